@@ -17,7 +17,7 @@ import { RootTokenFile } from "../node/storage/root-token-file.ts";
 import { shellWord } from "../node/text/shell.ts";
 import { VERBS } from "./api/access/caller.ts";
 import { Members, type StoreAddress } from "./api/access/members.ts";
-import { rightsOf } from "./api/access/users.ts";
+import { permissionsOf } from "./api/access/users.ts";
 import { STORE_SETTINGS } from "./history/open.ts";
 
 /** The flags that choose the hub's store: a cluster with `endpoints`, and otherwise one in the data directory. */
@@ -123,7 +123,7 @@ function checkAccess(me: Me, { auth, prefix }: StoreSettings): void {
     );
   }
   const data = `${prefix}data/`;
-  const missing = VERBS.filter((verb) => !rightsOf(me).covers(verb, prefixRange(Buffer.from(data))));
+  const missing = VERBS.filter((verb) => !permissionsOf(me).covers(verb, prefixRange(Buffer.from(data))));
   if (missing.length === 0) return;
   const role = shellWord(me.roles[0] ?? "ROLE");
   throw invalidConfiguration(

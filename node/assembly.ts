@@ -10,7 +10,7 @@ import { NONE } from "./raft/types.ts";
 import type { MachineLimits } from "./machine/machine.ts";
 import type { Environment, RuntimeLogger } from "./runtime/environment.ts";
 import { Member } from "./runtime/member/member.ts";
-import type { FoundingPeer, MemberOptions } from "./runtime/member/member-options.ts";
+import type { BootstrapPeer, MemberOptions } from "./runtime/member/member-options.ts";
 import { ConcordNode } from "./runtime/node.ts";
 import { ValueCompression } from "./runtime/value-compression.ts";
 import { GROUP_ID, TICK_MS } from "./runtime/constants.ts";
@@ -22,7 +22,7 @@ import { MemoryLogStore } from "./storage/memory/log-store.ts";
 import { LevelCheckpoints } from "./storage/level/checkpoints.ts";
 import { NodeDisk } from "./storage/node-disk.ts";
 import type { Disk } from "./storage/disk.ts";
-import { logSizes, roomAt } from "./storage/volume.ts";
+import { logSizes, capacityAt } from "./storage/volume.ts";
 import { createLog, openLog } from "./storage/wal/open.ts";
 import { PeerQuestions } from "./transport/questions.ts";
 import { TcpTransport, type TcpTransportOptions } from "./transport/tcp/transport.ts";
@@ -39,7 +39,7 @@ export interface AssemblyOptions {
   readonly listenPeerUrls: readonly string[];
   readonly advertisePeerUrls: readonly string[];
   readonly clientUrls: readonly string[];
-  readonly initialCluster: readonly FoundingPeer[];
+  readonly initialCluster: readonly BootstrapPeer[];
   readonly initialClusterState: "new" | "existing";
   readonly firstUsers?: MemberOptions["firstUsers"];
   readonly token: string;
@@ -172,7 +172,7 @@ async function diskStorage(
   const disk = new NodeDisk();
   const logDirectory = join(directory.path, "log");
   const checkpoints = new LevelCheckpoints(directory.path);
-  const { checkpointLogBytes, ...sizes } = logSizes(roomAt(directory.path));
+  const { checkpointLogBytes, ...sizes } = logSizes(capacityAt(directory.path));
   const walOptions = { groupId: GROUP_ID, ...sizes, onWriting: (bytes: number) => syncing(node, bytes) };
   return {
     openLog: () => openLog(disk, logDirectory, walOptions),
@@ -180,7 +180,7 @@ async function diskStorage(
     setAside: () => setAside(disk, directory.path, systemEnvironment),
     formerId: formerIdFile(disk, join(directory.path, "former-id")),
     checkpoints,
-    replica: { checkpointLogBytes, room: () => roomAt(directory.path) },
+    replica: { checkpointLogBytes, room: () => capacityAt(directory.path) },
     close: () => directory.close(),
   };
 }

@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { hostname } from "node:os";
 import {
   type ClusterOptions,
-  type FoundingList,
+  type BootstrapList,
   type FoundingMember,
   type OpenOptions,
   READY_TIMEOUT_MS,
@@ -11,7 +11,7 @@ import { ConcordError } from "./contract/errors.ts";
 import { findService, firstLabel } from "./transport/tcp/service-search.ts";
 
 /** The founding list of an embedded member, from DNS where its options say so; that takes of the time to be ready. */
-export async function foundingList(options: OpenOptions): Promise<FoundingList> {
+export async function bootstrapList(options: OpenOptions): Promise<BootstrapList> {
   const { cluster, dataDir, readyTimeoutMs = READY_TIMEOUT_MS } = options;
   if (cluster === undefined || isList(cluster.members)) {
     const { name = "default" } = options;
@@ -24,9 +24,9 @@ export async function foundingList(options: OpenOptions): Promise<FoundingList> 
     throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
   }
   // The list matters only to those who found the cluster.
-  const wanted = cluster.state === "existing" || hasData(dataDir) ? 1 : size;
+  const requested = cluster.state === "existing" || hasData(dataDir) ? 1 : size;
   const began = performance.now();
-  const targets = await findService({ service, size: wanted, name, servers, timeoutMs: readyTimeoutMs });
+  const targets = await findService({ service, size: requested, name, servers, timeoutMs: readyTimeoutMs });
   const scheme = cluster.tls === undefined ? "http" : "https";
   const members = targets.map(({ host, port }) => ({
     name: firstLabel(host),

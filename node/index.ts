@@ -8,7 +8,7 @@ import { type Assembled, openMember } from "./assembly.ts";
 import { ConcordError } from "./contract/errors.ts";
 import { checkedShape } from "./api/embed/check-options.ts";
 import { checkOptions, type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./api/embed/options.ts";
-import { foundingList } from "./founding-list.ts";
+import { bootstrapList } from "./founding-list.ts";
 import type { Listeners } from "./listeners.ts";
 import { ByteArena } from "./machine/tables/byte-arena.ts";
 import { Services } from "./service/services.ts";
@@ -96,7 +96,7 @@ export class Concord extends Store {
    */
   static async open(options: OpenOptions): Promise<Concord> {
     const given = checkedShape(options);
-    const checked = checkOptions(given, await foundingList(given));
+    const checked = checkOptions(given, await bootstrapList(given));
     let fail: (error: Error) => void = () => undefined;
     const failed = new Promise<Error>((resolve) => {
       fail = resolve;

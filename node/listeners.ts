@@ -1,7 +1,7 @@
 /** The client APIs of an embedded member, for `listenClientUrls` and `auth` of `Concord.open`. */
 import { chmod } from "node:fs/promises";
 import { join } from "node:path";
-import { Doors, type DoorsConfiguration } from "./api/doors.ts";
+import { ApiServer, type ApiServerConfiguration } from "./api/doors.ts";
 import type { CheckedOptions } from "./api/embed/options.ts";
 import type { Assembled } from "./assembly.ts";
 import { FileSink, fileSizes } from "./audit/file-sink.ts";
@@ -14,7 +14,7 @@ import type { Logger } from "./observability/log.ts";
 import { VERSION } from "./package.ts";
 import { RootToken } from "./root-token.ts";
 import { AUDIT_NAME } from "./storage/data-directory.ts";
-import { roomAt } from "./storage/volume.ts";
+import { capacityAt } from "./storage/volume.ts";
 
 export interface ListenerOptions extends CheckedOptions {
   readonly listenClientUrls: readonly string[];
@@ -36,10 +36,10 @@ export async function openListeners({ node, peerStatistics }: Assembled, options
   const { name, dataDir, logger } = options;
   const settings = configurationOf(options);
   const rootToken = dataDir === undefined ? undefined : new RootToken(dataDir, logger);
-  const sink = dataDir && new FileSink(join(dataDir, AUDIT_NAME), fileSizes(roomAt(dataDir).totalBytes));
+  const sink = dataDir && new FileSink(join(dataDir, AUDIT_NAME), fileSizes(capacityAt(dataDir).totalBytes));
   const log = sink ? new AuditLog(name, sink, logger) : undefined;
   const audit = log && { audit: { log, settings } };
-  const doors = new Doors(node, settings, {
+  const server = new ApiServer(node, settings, {
     ...audit,
     logger,
     tls: undefined,
@@ -48,14 +48,14 @@ export async function openListeners({ node, peerStatistics }: Assembled, options
   });
   const close = async (): Promise<void> => {
     rootToken?.close();
-    await doors.close();
+    await server.close();
     await log?.close();
   };
   try {
-    if (options.auth === "on") await rootToken?.enableAuth(doors.services);
-    const { clientUrls } = await doors.open();
+    if (options.auth === "on") await rootToken?.enableAuth(server.services);
+    const { clientUrls } = await server.open();
     for (const { path } of clientUrls.map(listenAddress)) if (path !== undefined) await chmod(path, 0o600);
-    await rootToken?.open(doors.services, clientUrls[0] ?? "");
+    await rootToken?.open(server.services, clientUrls[0] ?? "");
     return { urls: clientUrls, close };
   } catch (error) {
     await close();
@@ -64,7 +64,9 @@ export async function openListeners({ node, peerStatistics }: Assembled, options
 }
 
 /** What the options do not set has the default of `concord node`. */
-function configurationOf(options: ListenerOptions): DoorsConfiguration & Pick<Configuration, "audit" | "auditKeys"> {
+function configurationOf(
+  options: ListenerOptions,
+): ApiServerConfiguration & Pick<Configuration, "audit" | "auditKeys"> {
   const { name, quotaBytes, electionTimeoutMs, idempotency, limits } = options;
   const defaults = configurationFrom({ maxRequestBytes: String(limits.valueBytesMax) }, {});
   const listenClientUrls = options.listenClientUrls.map(localUrl);

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { Doors } from "./api/doors.ts";
+import { ApiServer } from "./api/doors.ts";
 import { type Assembled, openMember } from "./assembly.ts";
 import { FileSink, fileSizes } from "./audit/file-sink.ts";
 import { AuditLog } from "./audit/log.ts";
@@ -22,7 +22,7 @@ import { wantsTraces } from "./observability/otlp-endpoint.ts";
 import type { Tracing } from "./observability/tracing.ts";
 import { TlsSource } from "./security/tls.ts";
 import { AUDIT_NAME } from "./storage/data-directory.ts";
-import { roomAt } from "./storage/volume.ts";
+import { capacityAt } from "./storage/volume.ts";
 import { VERSION } from "./package.ts";
 import { RootToken } from "./root-token.ts";
 
@@ -33,7 +33,7 @@ export class NodeServer {
   readonly #sources: TlsSource[] = [];
   readonly #rootToken: RootToken;
   #assembled: Assembled | undefined;
-  #doors: Doors | undefined;
+  #server: ApiServer | undefined;
   #audit: AuditLog | undefined;
   #tracing: Tracing | undefined;
   #endSlowLog: () => void = () => undefined;
@@ -70,7 +70,7 @@ export class NodeServer {
         clientUrls: configuration.advertiseClientUrls,
         initialCluster: configuration.initialMembers,
         initialClusterState: configuration.initialClusterState,
-        firstUsers: configuration.foundingAuth === "on" ? () => this.#rootToken.firstUsers() : undefined,
+        firstUsers: configuration.bootstrapAuth === "on" ? () => this.#rootToken.firstUsers() : undefined,
         token: configuration.initialClusterToken,
         clusterUid: configuration.clusterUid,
         heartbeatMs: configuration.heartbeatInterval,
@@ -92,7 +92,7 @@ export class NodeServer {
       });
       const { member, node, peers, peerStatistics } = this.#assembled;
       this.#audit = new AuditLog(configuration.name, auditSinkOf(configuration), this.#logger);
-      this.#doors = new Doors(node, configuration, {
+      this.#server = new ApiServer(node, configuration, {
         audit: { log: this.#audit, settings: configuration },
         logger: this.#logger,
         tls: clientTls,
@@ -106,11 +106,11 @@ export class NodeServer {
           absentFounders: () => member.absentFounders,
         },
       });
-      this.#source.on("changed", () => this.#doors?.reconfigure(configuration));
+      this.#source.on("changed", () => this.#server?.reconfigure(configuration));
       this.#source.open(this.#logger);
       this.#endSlowLog = logSlowRequests(node.handle, this.#logger, configuration, () => node.header().leaderId !== "");
       await this.#trace(node.handle);
-      const { clientUrls, metricsUrls } = await this.#doors.open();
+      const { clientUrls, metricsUrls } = await this.#server.open();
       this.#logger.info("Listening", {
         clientUrls,
         metricsUrls,
@@ -152,9 +152,9 @@ export class NodeServer {
    */
   async drain(): Promise<void> {
     const { delayMs, graceMs } = this.#source.configuration.shutdown;
-    this.#doors?.leave();
+    this.#server?.leave();
     await Promise.all([this.#assembled?.node.resign(), setTimeout(delayMs, undefined, { ref: false })]);
-    if (this.#stopping === undefined) await this.#doors?.drain(graceMs);
+    if (this.#stopping === undefined) await this.#server?.drain(graceMs);
   }
 
   /** Hands leadership over, answers what is in flight, and gives everything back. Below 5 s. */
@@ -166,7 +166,7 @@ export class NodeServer {
   async #stop(): Promise<void> {
     this.#rootToken.close();
     await this.#assembled?.node.handOver();
-    await this.#doors?.close();
+    await this.#server?.close();
     await this.#assembled?.close();
     // Only now has every request its outcome.
     await this.#audit?.close();
@@ -177,9 +177,9 @@ export class NodeServer {
 
   /** Only a member that has caught up knows whether auth is on: the flags count at the founding alone. */
   async #openAuth(): Promise<void> {
-    if (this.#doors === undefined) return;
+    if (this.#server === undefined) return;
     const { configuration } = this.#source;
-    const { services } = this.#doors;
+    const { services } = this.#server;
     for (const reason of authWarnings(configuration, services.authority.mode))
       this.#logger.warn("A setting needs attention", { reason });
     await this.#rootToken.open(services, localEndpoint(configuration));
@@ -223,7 +223,7 @@ export class NodeServer {
 
 function auditSinkOf({ auditSink, startMode, dataDir }: Configuration): Sink {
   if (auditSink === "stdout" || (auditSink === "auto" && startMode === "wait")) return new StdoutSink();
-  return new FileSink(join(dataDir, AUDIT_NAME), fileSizes(roomAt(dataDir).totalBytes));
+  return new FileSink(join(dataDir, AUDIT_NAME), fileSizes(capacityAt(dataDir).totalBytes));
 }
 
 /** As the configuration has them whenever they are asked for. */

@@ -8,12 +8,12 @@ import { copyIssuer } from "./execute/issuer.ts";
 import { executeForTenant, removeTenant } from "./execute/tenant.ts";
 import { executeForUser, removeFormerUsers } from "./execute/user.ts";
 import { type AccessObjects, accessObjects } from "./observe/access-objects.ts";
-import { clusterFacts, secretData } from "./observe/facts.ts";
+import { clusterInfo, secretData } from "./observe/facts.ts";
 import type { ServiceAccountIssuer } from "./observe/service-account-issuer.ts";
 import { observeTenants } from "./observe/tenants.ts";
 import { observeUser, type OpenCluster, type SeenUser, withSecret } from "./observe/user.ts";
 import { ACCESS_VERSION } from "./plan/access.ts";
-import type { ClusterFacts } from "./plan/observed.ts";
+import type { ClusterInfo } from "./plan/observed.ts";
 import { authNotOn, type Outcome, outcome, type OutcomeStatus } from "./plan/outcome.ts";
 import { isPaused } from "./plan/plan.ts";
 import {
@@ -21,13 +21,20 @@ import {
   formerTenants,
   type ObservedTenants,
   planTenant,
-  type TenantFacts,
+  type TenantInfo,
   type TenantOutcome,
   tenantStatus,
 } from "./plan/tenant.ts";
-import { hasServiceAccounts, planRights, planUser, type UserFacts, type UserOutcome, userStatus } from "./plan/user.ts";
+import {
+  hasServiceAccounts,
+  planPermissions,
+  planUser,
+  type UserState,
+  type UserOutcome,
+  userStatus,
+} from "./plan/user.ts";
 import { clientSecretName, originOfUser, podName, userName, userSecretName } from "./resources/names.ts";
-import { isAlreadyExists, isConflict, isNamespaceTerminating, isNotFound, isRefused } from "./runtime/api-error.ts";
+import { isAlreadyExists, isConflict, isNamespaceTerminating, isNotFound, isRejected } from "./runtime/api-error.ts";
 import type { ReconcileResult } from "./runtime/controller.ts";
 import { NotLeaderError } from "./runtime/errors.ts";
 import type { EventRecorder } from "./runtime/events.ts";
@@ -97,7 +104,7 @@ export class AccessReconciler {
       return {};
     }
     const object = caches.in(namespace).clusters.get(key);
-    const cluster = object && clusterFacts(object);
+    const cluster = object && clusterInfo(object);
     if (cluster === undefined || cluster.deleting) {
       const message = `There is no ConcordCluster ${name} in the namespace ${namespace}. Create it, or this object for another one`;
       const results = await this.#reportAll(objects, outcome("waiting", "NoCluster", message), signal);
@@ -114,7 +121,7 @@ export class AccessReconciler {
     );
   }
 
-  async #open(cluster: ClusterFacts, signal: AbortSignal): Promise<OpenCluster | Outcome> {
+  async #open(cluster: ClusterInfo, signal: AbortSignal): Promise<OpenCluster | Outcome> {
     const { caches, doors, secrets } = this.#parts;
     const { name, namespace, status } = cluster;
     if (isPaused(cluster))
@@ -152,11 +159,11 @@ export class AccessReconciler {
     }
     const ofIssuer = await copyIssuer(open, this.#parts.issuer, staying.some(hasServiceAccounts)).catch(failed);
     // The rights of all come before the Secret of any: a namespace can make requests about its objects fail, or hang.
-    const begun = new Map<UserFacts, SeenUser | Outcome>();
+    const begun = new Map<UserState, SeenUser | Outcome>();
     for (const user of users)
       begun.set(
         user,
-        obstacleOf(user, objects) ?? (await this.#settleRights(open, user, ofTenants, ofIssuer).catch(failed)),
+        obstacleOf(user, objects) ?? (await this.#settlePermissions(open, user, ofTenants, ofIssuer).catch(failed)),
       );
     for (const [user, soFar] of begun) {
       const result = "type" in soFar ? soFar : await this.#settleUser(open, soFar).catch(failed);
@@ -167,7 +174,7 @@ export class AccessReconciler {
 
   async #removeUsers(
     open: OpenCluster,
-    staying: readonly UserFacts[],
+    staying: readonly UserState[],
     { mayBeHidden }: AccessObjects,
   ): Promise<undefined> {
     const names = new Set(staying.map(userName));
@@ -177,9 +184,9 @@ export class AccessReconciler {
     }
   }
 
-  async #settleRights(
+  async #settlePermissions(
     open: OpenCluster,
-    user: UserFacts,
+    user: UserState,
     ofTenants: ReadonlyMap<string, TenantOutcome>,
     issuerFault: Outcome | undefined,
   ): Promise<SeenUser | Outcome> {
@@ -189,7 +196,7 @@ export class AccessReconciler {
     if (prefix === undefined) return tenant?.state === "unseen" ? tenant : TENANT_NOT_READY;
     for (let count = 0; count < ACTIONS_MAX; count += 1) {
       const seen = await observeUser(open, { user, prefix, issuerFault });
-      const next = planRights(seen);
+      const next = planPermissions(seen);
       if (next === undefined || next.type === "outcome") return next ?? seen;
       await executeForUser({ ...open, client, failpoint }, seen, next);
     }
@@ -221,11 +228,11 @@ export class AccessReconciler {
     return results;
   }
 
-  #reportTenant(tenant: TenantFacts, result: TenantOutcome, signal: AbortSignal): Promise<Outcome> {
+  #reportTenant(tenant: TenantInfo, result: TenantOutcome, signal: AbortSignal): Promise<Outcome> {
     return this.#report(TENANT_KIND, tenant, tenantStatus(tenant, result, Date.now()), result, signal);
   }
 
-  async #reportUser(user: UserFacts, result: UserOutcome, signal: AbortSignal): Promise<Outcome> {
+  async #reportUser(user: UserState, result: UserOutcome, signal: AbortSignal): Promise<Outcome> {
     const reported = await this.#report(USER_KIND, user, userStatus(user, result, Date.now()), result, signal);
     const id = result.secret?.token?.id;
     if (reported === result && id !== undefined && id !== user.status.tokenID) {
@@ -243,14 +250,14 @@ export class AccessReconciler {
   /** @returns the result, or why it was not written */
   async #report(
     kind: string,
-    facts: UserFacts | TenantFacts,
+    info: UserState | TenantInfo,
     status: OutcomeStatus,
     result: Outcome,
     signal: AbortSignal,
   ): Promise<Outcome> {
-    if (isDeepStrictEqual(status, facts.status)) return result;
+    if (isDeepStrictEqual(status, info.status)) return result;
     const { client, events } = this.#parts;
-    const object = objectOf(kind, facts);
+    const object = objectOf(kind, info);
     try {
       await client.apply({ ...object, status }, { subresource: "status", signal });
     } catch (error) {
@@ -271,7 +278,7 @@ export class AccessReconciler {
 
 const objectOf = (
   kind: string,
-  { name, namespace, uid, resourceVersion }: UserFacts | TenantFacts,
+  { name, namespace, uid, resourceVersion }: UserState | TenantInfo,
 ): KubernetesObject => ({
   apiVersion: API_VERSION,
   kind,
@@ -279,19 +286,19 @@ const objectOf = (
 });
 
 /** While tenants cannot be listed, their users neither get nor lose anything. */
-const obstacleOf = (user: UserFacts, { tenants }: AccessObjects): Outcome | undefined =>
+const obstacleOf = (user: UserState, { tenants }: AccessObjects): Outcome | undefined =>
   tenants === undefined && user.spec.tenant !== undefined ? TENANTS_UNLISTED : exclusion(user, tenants ?? []);
 
 /** @returns what the cluster has afterwards */
-async function removeTenants(open: OpenCluster, wanted: AccessObjects["tenants"]): Promise<ObservedTenants> {
+async function removeTenants(open: OpenCluster, desired: AccessObjects["tenants"]): Promise<ObservedTenants> {
   const seen = await observeTenants(open);
-  const former = wanted === undefined ? [] : formerTenants(wanted, seen);
+  const former = desired === undefined ? [] : formerTenants(desired, seen);
   for (const name of former) await removeTenant(open, name);
   return former.length === 0 ? seen : observeTenants(open);
 }
 
 /** @param before - may show that all is well. Actions need a new look: an earlier tenant of this pass may have taken the prefix. */
-async function settleTenant(open: OpenCluster, tenant: TenantFacts, before: ObservedTenants): Promise<TenantOutcome> {
+async function settleTenant(open: OpenCluster, tenant: TenantInfo, before: ObservedTenants): Promise<TenantOutcome> {
   const glance = planTenant(tenant, before);
   if (glance.type === "outcome") return glance;
   for (let count = 0; count < ACTIONS_MAX; count += 1) {
@@ -312,7 +319,7 @@ function nextPass(results: readonly (Outcome | undefined)[]): ReconcileResult {
 /** Undefined for an error that is not expected. */
 function outcomeOfFailure(error: unknown): Outcome | undefined {
   if ([isConflict, isAlreadyExists, isNotFound, isNamespaceTerminating].some((test) => test(error))) return CONTESTED;
-  if (isRefused(error))
+  if (isRejected(error))
     return outcome("stalled", "SecretRefused", `The API server refuses the Secret: ${error.message}`);
   if (!ConcordError.is(error)) return undefined;
   if (error.code === "CONCORD_CONDITION_FAILED") return CONTESTED;

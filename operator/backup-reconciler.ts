@@ -4,14 +4,14 @@ import { isDeepStrictEqual } from "node:util";
 import { API_VERSION } from "./api/v1alpha1/cluster.ts";
 import { BACKUP_KIND, type ConcordBackupScheduleStatus, SCHEDULE_KIND } from "./api/v1alpha1/backup.ts";
 import type { Backup, Caches, Cluster, Schedule } from "./observe/caches.ts";
-import { clusterFacts, identityOf } from "./observe/facts.ts";
+import { clusterInfo, identityOf } from "./observe/facts.ts";
 import { Incidents } from "./observe/incidents.ts";
 import { observeJob } from "./observe/jobs.ts";
 import { runsOf } from "./observe/schedule.ts";
 import {
   type BackedUpCluster,
   type BackupAction,
-  type BackupFacts,
+  type BackupInfo,
   deletionJobName,
   FINALIZER,
   planBackup,
@@ -59,7 +59,7 @@ export class BackupReconciler {
     const { namespace, name } = splitKey(key);
     const object = this.#parts.caches.in(namespace).backups.get(key);
     if (object === undefined) return {};
-    const backup = backupFacts(object);
+    const backup = backupInfo(object);
     if (!backup.deleting && isOver(backup)) return {};
     const { client, defaultImage, assignsUserIds } = this.#parts;
     const sources = { client, incidents: this.#incidents };
@@ -95,9 +95,9 @@ export class BackupReconciler {
     const present = backups.values().filter(({ metadata }) => metadata.namespace === namespace);
     const { spec, status = {} } = object;
     const now = this.#now();
-    const facts = { ...identityOf(object), spec, status };
+    const info = { ...identityOf(object), spec, status };
     const runs = runsOf(spec.schedule, spec.timeZone, now);
-    const plan = planSchedule({ schedule: facts, backups: present.map(backupFacts), runs }, now);
+    const plan = planSchedule({ schedule: info, backups: present.map(backupInfo), runs }, now);
     const { client } = this.#parts;
     metrics.backupDue.set({ namespace, name }, dueSince(plan.status) / 1000);
     return lookAgainIfMoved(async () => {
@@ -116,8 +116,8 @@ export class BackupReconciler {
   #cluster(namespace: string, name: string): BackedUpCluster | undefined {
     const object: Cluster | undefined = this.#parts.caches.in(namespace).clusters.get(objectKey(namespace, name));
     if (object === undefined) return undefined;
-    const facts = clusterFacts(object);
-    const { uid, status } = facts;
+    const info = clusterInfo(object);
+    const { uid, status } = info;
     const members = (status.members ?? []).filter(({ role }) => role === "Leader" || role === "Follower");
     const running = members.filter(({ state }) => state !== "Stopped").map((member) => member.name);
     const image = status.image ?? this.#parts.defaultImage;
@@ -128,7 +128,7 @@ export class BackupReconciler {
       image,
       clusterId: status.clusterID ?? "",
       members: running,
-      tlsSecret: secretForBackups(facts),
+      tlsSecret: secretForBackups(info),
     };
   }
 
@@ -197,7 +197,7 @@ async function setFinalizer(client: RestClient, object: Backup, present: boolean
   await client.patchMerge(RESOURCES.concordBackups, namespace, name, { metadata }, { signal });
 }
 
-export function backupFacts(object: Backup): BackupFacts {
+export function backupInfo(object: Backup): BackupInfo {
   const { labels = {}, finalizers = [] } = object.metadata;
   return { ...identityOf(object), labels, finalizers, spec: object.spec, status: object.status ?? {} };
 }

@@ -5,7 +5,7 @@ import { execute } from "./execute/executor.ts";
 import { writeOperations } from "./execute/write-operations.ts";
 import { writeStatus } from "./execute/write-status.ts";
 import type { Caches, Cluster } from "./observe/caches.ts";
-import { clusterFacts } from "./observe/facts.ts";
+import { clusterInfo } from "./observe/facts.ts";
 import type { Observer } from "./observe/observer.ts";
 import { operationsOf } from "./observe/operations.ts";
 import { type Action, isDecisive } from "./plan/actions.ts";
@@ -13,7 +13,7 @@ import type { Observed } from "./plan/observed.ts";
 import { planOperations } from "./plan/operation.ts";
 import { plan, type Plan } from "./plan/plan.ts";
 import { isConflict, isNamespaceTerminating, isNotFound } from "./runtime/api-error.ts";
-import { CHANNELS, tellOf } from "./runtime/channels.ts";
+import { CHANNELS, traced } from "./runtime/channels.ts";
 import type { ReconcileResult } from "./runtime/controller.ts";
 import { NotLeaderError, StaleObservationError } from "./runtime/errors.ts";
 import type { EventRecorder } from "./runtime/events.ts";
@@ -80,7 +80,7 @@ export class ClusterReconciler {
     const { namespace, name } = splitKey(key);
     const operations = operationsOf(this.#caches.in(namespace), { namespace, name });
     if (operations.length === 0) return {};
-    const context = contextFor(this.#parts, clusterFacts({ metadata: { namespace, name } }), signal);
+    const context = contextFor(this.#parts, clusterInfo({ metadata: { namespace, name } }), signal);
     const why = `There is no ConcordCluster ${name}`;
     const planned = planOperations(operations, new Map(), { chosen: undefined, obstacle: why }, this.#now());
     try {
@@ -112,7 +112,7 @@ export class ClusterReconciler {
     if (isDecisive(action)) log.info(fields, "Acting");
     else log.debug(fields, "Acting");
     try {
-      await tellOf(
+      await traced(
         CHANNELS.action,
         () => acting,
         () => execute(context, action),

@@ -4,7 +4,7 @@ import { ClusterReconciler } from "./cluster-reconciler.ts";
 import type { Failpoint } from "./execute/context.ts";
 import { Caches, type CachesOptions } from "./observe/caches.ts";
 import { LastAppliedMemory } from "./observe/last-applied.ts";
-import { MemberDoors, type MemberDoorsOptions } from "./observe/member-doors.ts";
+import { MemberClients, type MemberClientsOptions } from "./observe/member-doors.ts";
 import { NamedCache } from "./observe/named-cache.ts";
 import { Observer } from "./observe/observer.ts";
 import { ServiceAccountIssuer } from "./observe/service-account-issuer.ts";
@@ -38,7 +38,7 @@ export interface OperatorOptions {
   readonly processMetrics?: boolean;
   /** Longest wait between two tries of a failing cluster, in milliseconds. @default 300000 */
   readonly retryMsMax?: number;
-  readonly doors?: MemberDoorsOptions;
+  readonly doors?: MemberClientsOptions;
   readonly reflector?: CachesOptions["reflector"];
   readonly failpoint?: Failpoint;
   /** Secrets are read by name, and again after so many milliseconds. @default 300000 */
@@ -62,7 +62,7 @@ export class Operator {
   readonly health: HealthServer | undefined;
   readonly #manager: Manager;
   readonly #events: EventRecorder;
-  readonly #doors: MemberDoors;
+  readonly #server: MemberClients;
 
   constructor(connection: Connection, log: Logger, options: OperatorOptions) {
     this.metrics = new OperatorMetrics({ process: options.processMetrics ?? false });
@@ -80,10 +80,10 @@ export class Operator {
     const secrets = new NamedCache<SecretObject>(client, RESOURCES.secrets, {
       ageMsMax: options.secretAgeMsMax ?? SECRET_AGE_MS_MAX,
     });
-    this.#doors = new MemberDoors(secrets, log, options.doors);
+    this.#server = new MemberClients(secrets, log, options.doors);
     this.#events = new EventRecorder(client, log, { controller: REPORTING_CONTROLLER, instance: options.instance });
     const memory = { expectations: new Expectations(), lastApplied: new LastAppliedMemory(options.conflictWindowMs) };
-    const shared = { client, caches, secrets, doors: this.#doors, ...memory };
+    const shared = { client, caches, secrets, doors: this.#server, ...memory };
     const failpoint = options.failpoint ?? (() => undefined);
     const reconciler = new ClusterReconciler({
       ...shared,
@@ -141,7 +141,7 @@ export class Operator {
       return await this.#manager.run(signal);
     } finally {
       await this.#events.flush();
-      await this.#doors.close();
+      await this.#server.close();
     }
   }
 }

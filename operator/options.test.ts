@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { parseFlags } from "./options.ts";
 
-function refused(argv: string[], env: NodeJS.ProcessEnv = {}): string {
+function rejected(argv: string[], env: NodeJS.ProcessEnv = {}): string {
   const written: string[] = [];
   const spy = vi.spyOn(process.stderr, "write").mockImplementation((text) => written.push(String(text)) > 0);
   try {
@@ -63,9 +63,9 @@ test.each([
   [["--unknown"], "--unknown"],
   [["surplus"], "too many arguments"],
 ])("%j is refused in one sentence that names it", (argv, part) => {
-  expect(refused(argv)).toContain(part);
+  expect(rejected(argv)).toContain(part);
 });
 
 test("an environment variable is refused by its name", () => {
-  expect(refused([], { CONCORD_OPERATOR_CONCURRENCY: "0" })).toContain('CONCORD_OPERATOR_CONCURRENCY="0"');
+  expect(rejected([], { CONCORD_OPERATOR_CONCURRENCY: "0" })).toContain('CONCORD_OPERATOR_CONCURRENCY="0"');
 });

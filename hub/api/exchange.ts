@@ -15,7 +15,7 @@ import { problemHeaders, problemOf } from "./problem.ts";
 export const CURL_DEFAULT_TYPE = "application/x-www-form-urlencoded";
 const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;\s*charset="?utf-?8"?\s*)?$/i;
 /** Unlike a file, a JSON body or a hook is held in memory, so it must not trickle in forever. */
-const WHOLE_BODY_MS = 120_000;
+const FULL_BODY_MS = 120_000;
 /** Closing a connection with unread input resets it, and the client may then never see the response. */
 const DISCARD_MS = 10_000;
 
@@ -115,7 +115,7 @@ export class Exchange {
       this.observation.bytes += whole.length;
       return this.#reserve(whole);
     }
-    const deadline = performance.now() + WHOLE_BODY_MS;
+    const deadline = performance.now() + FULL_BODY_MS;
     const chunks: Buffer[] = [];
     for await (const chunk of source) {
       chunks.push(this.#reserve(chunk));

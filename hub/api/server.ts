@@ -3,7 +3,7 @@ import { createServer as createSecureServer } from "node:https";
 import type { Socket } from "node:net";
 import express, { type Express, type NextFunction, type Request, type Response } from "express";
 import { printable } from "../../node/api/http/exchange.ts";
-import { refusalText } from "../../node/api/http/problem.ts";
+import { rejectionText } from "../../node/api/http/problem.ts";
 import { invalidArgument, ConcordError } from "../../node/contract/errors.ts";
 import { isPeerRequest } from "../cluster/peers.ts";
 import { ignore } from "../history/mutex.ts";
@@ -92,7 +92,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   server.on("request", router.app).on("checkContinue", router.app);
   server.on("clientError", ({ code }: NodeJS.ErrnoException, socket: Socket) => {
     if (!socket.writable || hasResponse(socket) || code?.startsWith("HPE_") !== true) socket.destroy();
-    else socket.end(refusalText(unreadable(code)), () => socket.destroy());
+    else socket.end(rejectionText(unreadable(code)), () => socket.destroy());
   });
   server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
     // A stream cannot begin while the response to a pipelined request is using the connection.

@@ -2,7 +2,7 @@ import { existsSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline/promises";
 import { type Command, Option } from "commander";
-import { filePlace } from "../../node/backup/file-place.ts";
+import { fileLocation } from "../../node/backup/file-place.ts";
 import { print } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
 import { ConcordError, usageError } from "../../node/contract/errors.ts";
@@ -76,7 +76,7 @@ async function exportTo(person: string, path: string, flags: ClientFlags, io: St
   // Closing fails the download, and the partial file with decrypted messages is then removed.
   const interrupted = io.interrupted();
   interrupted.addEventListener("abort", () => void history.close());
-  await filePlace(path)
+  await fileLocation(path)
     .write(history.export(person))
     .catch((error: unknown) => {
       throw interrupted.aborted ? new ConcordError("CONCORD_CANCELLED", "The export was interrupted") : error;

@@ -1,5 +1,5 @@
 import { Type } from "typebox";
-import { fits } from "../../node/api/http/schema-check.ts";
+import { matches } from "../../node/api/http/schema-check.ts";
 import { channelFields, Failure, FileReference, optional } from "../history/schema.ts";
 import type { ChannelEvent, Hook, Limits, Received } from "./connector.ts";
 import { fieldsOf, idOf, isFields, present } from "./content.ts";
@@ -49,7 +49,7 @@ export function receivePlain({ json, headers }: Hook): Received {
 
 function messageOf(native: unknown, position: string | undefined): ChannelEvent {
   const item = withoutNulls(native);
-  if (!fits(PlainMessage, item)) return { kind: "notice", address: idOf(fieldsOf(native)["from"]), native };
+  if (!matches(PlainMessage, item)) return { kind: "notice", address: idOf(fieldsOf(native)["from"]), native };
   const { from, channelId: id, replyTo, text, sender, senderName, choice, reaction, location, ...others } = item;
   const { time, files, edited, deleted, ...unknown } = others;
   const channelId = idOf(id);
@@ -67,7 +67,7 @@ function messageOf(native: unknown, position: string | undefined): ChannelEvent 
 
 function receiptOf(native: unknown): ChannelEvent {
   const item = withoutNulls(native);
-  if (!fits(PlainReceipt, item)) return { kind: "notice", address: idOf(fieldsOf(native)["to"]), native };
+  if (!matches(PlainReceipt, item)) return { kind: "notice", address: idOf(fieldsOf(native)["to"]), native };
   const error = item.status === "failed" ? (item.error ?? { reason: "channel" }) : undefined;
   return { kind: "receipt", address: String(item.to), id: item.id, status: item.status, error };
 }

@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { type Static, Type } from "typebox";
-import { cutText } from "../../node/text/cut-text.ts";
+import { truncateText } from "../../node/text/cut-text.ts";
 import { FAILURE_REASONS } from "../history/schema.ts";
 import type { Connector, HttpResponse, Rejected, Retry } from "./connector.ts";
 import { fieldsOf, idOf, merged, textOf } from "./content.ts";
@@ -50,6 +50,6 @@ function failureOf({ status, headers, json }: HttpResponse): Retry | Rejected {
     result: "rejected",
     reason: FAILURE_REASONS.find((known) => known === reason) ?? "channel",
     code,
-    detail: cutText(textOf(detail) ?? problem, 500),
+    detail: truncateText(textOf(detail) ?? problem, 500),
   };
 }

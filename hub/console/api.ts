@@ -1,6 +1,6 @@
 import { batch, signal } from "@preact/signals";
 import { createParser } from "eventsource-parser";
-import { problemError, provesNobody } from "../../node/client/refusals.ts";
+import { problemError, isAuthenticationFailure } from "../../node/client/refusals.ts";
 import { urlOf } from "../../node/console/cluster/api.ts";
 import { clusterTime, setClockBy } from "../../node/console/cluster/clock.ts";
 import { generation, lostAt } from "../../node/console/cluster/connection.ts";
@@ -53,7 +53,7 @@ export async function request(method: string, path: string, options: Options = {
     return response;
   } catch (error) {
     if (ConcordError.is(error)) {
-      if (provesNobody(error.code) && secret === token.peek()) rejectedToken.value = secret;
+      if (isAuthenticationFailure(error.code) && secret === token.peek()) rejectedToken.value = secret;
       throw error;
     }
     if (!(error instanceof DOMException && error.name === "AbortError")) lostAt.value ??= clusterTime();

@@ -5,7 +5,7 @@ import { Empty, Page, Panel, Tabs } from "../../node/console/parts/layout.tsx";
 import { go, parameter, setParameters } from "../../node/console/route.ts";
 import { link } from "../../node/console/text/address.ts";
 import { visible } from "../../node/console/text/bytes.ts";
-import { whole } from "../../node/console/text/numbers.ts";
+import { formatInteger } from "../../node/console/text/numbers.ts";
 import type { Conversation, PersonInfo } from "../history/schema.ts";
 import { call } from "./api.ts";
 import { Composer, Messages, useChat } from "./chat.tsx";
@@ -74,7 +74,7 @@ function ConversationTabs({ person, current, items }: { person: string; current:
     if (current === "") setParameters({ conversation: items[0]?.name });
   }, [current]);
   const tabs = items.map(({ name, count }) => ({
-    name: `${visible(name)} (${whole(count)})`,
+    name: `${visible(name)} (${formatInteger(count)})`,
     href: chatLink(person, name),
     isCurrent: name === current,
   }));

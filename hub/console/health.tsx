@@ -6,7 +6,7 @@ import { type Column, Table } from "../../node/console/parts/table.tsx";
 import { linkWith } from "../../node/console/route.ts";
 import { Time } from "../../node/console/shared/time.tsx";
 import { visible } from "../../node/console/text/bytes.ts";
-import { whole } from "../../node/console/text/numbers.ts";
+import { formatInteger } from "../../node/console/text/numbers.ts";
 import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
 import type { Message } from "../history/schema.ts";
 import { chatLink } from "./conversations.tsx";
@@ -37,7 +37,7 @@ export function healthColumns<Row extends AccountInfo | EndpointInfo>(own: {
     { name: "Name", cell: ({ name }) => <b>{visible(name)}</b> },
     { name: "State", cell: ({ state }) => <State tone={STATES[state][0]}>{STATES[state][1]}</State> },
     ...own.columns,
-    { name: "Waiting", kind: "number", cell: ({ waiting }) => whole(waiting) },
+    { name: "Waiting", kind: "number", cell: ({ waiting }) => formatInteger(waiting) },
     { name: "Failures", cell: (row) => <a href={linkWith({ failed: row.name })}>{own.failed(row)}</a> },
     { name: "Actions", kind: "actions", cell: (row) => (row.managed ? <i>Set in --config-file</i> : actions(row)) },
   ];

@@ -23,10 +23,10 @@ export function Sandbox({ about }: { about: About }): VNode {
   const [labels, setLabels] = useState("Yes, Another day");
   const pressing = useSave();
 
-  const say = (content: object, channelId: string): Promise<unknown> =>
+  const report = (content: object, channelId: string): Promise<unknown> =>
     call("POST", "v1/hooks/sandbox", { body: { messages: [{ from, channelId, ...content }] } });
   const press = ({ id, text }: { id: string; text: string }): void =>
-    void pressing.run((channelId) => say({ text, choice: id }, channelId));
+    void pressing.run((channelId) => report({ text, choice: id }, channelId));
   const choices = labels.split(",").flatMap((text, at) => (text.trim() ? { id: `${at + 1}`, text: text.trim() } : []));
   const replyWith = (text: string): object => ({ account: "sandbox", to: from, text, ...(choices[0] && { choices }) });
   const sendReply = (text: string, id: string): Promise<unknown> =>
@@ -47,7 +47,7 @@ export function Sandbox({ about }: { about: About }): VNode {
         <Panel title="1. Write as a customer" actions={name}>
           <Messages chat={chat} empty="No messages yet. Send the first one below." onChoice={press} />
           {pressing.error && <SaveNote saving={pressing} done="sent" />}
-          <Composer label="Message" action="Send" draft={question} send={(text, id) => say({ text }, id)} />
+          <Composer label="Message" action="Send" draft={question} send={(text, id) => report({ text }, id)} />
         </Panel>
         <div class="stack">
           <Panel title="2. Reply as your application">

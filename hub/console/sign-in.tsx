@@ -45,7 +45,7 @@ tabs.listenToOtherTabs({
   offered: (token) => void (hasValidToken.value || signIn(token).catch(() => undefined)),
   signedOut: forget,
 });
-if (!hasValidToken.value) tabs.askOtherTabs();
+if (!hasValidToken.value) tabs.requestFromOtherTabs();
 
 export function SignInForm(): VNode {
   const [token, setToken] = useState("");

@@ -144,7 +144,7 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     return {
       ...{ name, type },
       // Without its connector, it is unknown which settings are secret.
-      ...(schema && rules.shown(schema, row.given)),
+      ...(schema && rules.format(schema, row.given)),
       ...{ state, waiting },
       ...(problem !== undefined && { problem: account.redact(problem) }),
       ...(account.hookUrl !== undefined && { hookUrl: account.hookUrl }),

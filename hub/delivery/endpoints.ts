@@ -4,7 +4,7 @@ import { checked } from "../history/input.ts";
 import type { HttpClient } from "./http-client.ts";
 import { type Managed, Registry, type Scope } from "./registry.ts";
 import { type EndpointInfo, EndpointRequest } from "./schema.ts";
-import { normalized, originOf, shown } from "./settings.ts";
+import { normalized, originOf, format } from "./settings.ts";
 import type { StorageOptions } from "./table.ts";
 
 interface Row extends EndpointRequest, Managed {
@@ -85,7 +85,7 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
     const { problem, ...health } = await this.#options.hooks.health(name, scope);
     return {
       name,
-      ...(shown(EndpointRequest, { url, types }) as EndpointRequest),
+      ...(format(EndpointRequest, { url, types }) as EndpointRequest),
       ...health,
       ...(isDisabled ? { state: "disabled", problem: DISABLED } : problem !== undefined && { problem }),
       ...(managed === true && { managed }),

@@ -137,9 +137,9 @@ describe("failures", () => {
       [get("file:///SECRET"), "no http or https URL"],
     ];
     for (const [request, cause] of cases) {
-      const shown = await failure(clientOf().request(request, {}));
-      expect(shown).toContain(cause);
-      expect(shown).not.toContain("SECRET");
+      const displayed = await failure(clientOf().request(request, {}));
+      expect(displayed).toContain(cause);
+      expect(displayed).not.toContain("SECRET");
     }
   });
 
@@ -164,7 +164,7 @@ describe("failures", () => {
     const [socket] = (await once(silent, "connection")) as [Socket];
     await expect.poll(() => requests).toHaveLength(1);
     stop.abort();
-    for (const shown of await Promise.all(calls)) expect(shown).toContain("canceled");
+    for (const displayed of await Promise.all(calls)) expect(displayed).toContain("canceled");
     socket.destroy();
     silent.close();
   });

@@ -74,11 +74,11 @@ export class SharedPace {
   }
 
   /** Uses a turn. If there is none, it reserves up to `wanted`, and calls `resume` when it is worth trying again. */
-  take(wanted: number, intervalMs: number, resume: () => void): boolean {
+  take(requested: number, intervalMs: number, resume: () => void): boolean {
     if (intervalMs === 0) return true;
     if (this.#turns > 0 && performance.now() < this.#expiresMs) return this.#turns-- > 0;
     if (this.#reserving === undefined)
-      void this.#wait(Math.min(wanted, Math.ceil(BATCH_MS / intervalMs)), intervalMs).then(resume);
+      void this.#wait(Math.min(requested, Math.ceil(BATCH_MS / intervalMs)), intervalMs).then(resume);
     return false;
   }
 

@@ -1,6 +1,6 @@
 import { unescape } from "node:querystring";
 import type { TSchema } from "typebox";
-import { fits } from "../../node/api/http/schema-check.ts";
+import { matches } from "../../node/api/http/schema-check.ts";
 import { invalidArgument } from "../../node/contract/errors.ts";
 import { checked } from "../history/input.ts";
 
@@ -84,7 +84,7 @@ export function checkAccount(schema: TSchema, settings: Settings, hasMoved: bool
       hasMoved && field.writeOnly === true ? ", because a secret is kept only for the same type and host" : "";
     if (value === undefined && required.includes(name))
       throw invalidArgument(`account.${name} is missing${why}. ${help}`);
-    if (value !== undefined && (field.pattern ?? field.anyOf) !== undefined && !fits(field, value))
+    if (value !== undefined && (field.pattern ?? field.anyOf) !== undefined && !matches(field, value))
       throw invalidArgument(`account.${name} has the wrong format. ${help}`);
   }
   checked("account", schema, settings);
@@ -94,7 +94,7 @@ export const secretsOf = (schema: TSchema, settings: Settings): Settings =>
   mapSettings(settings, (value, name) => (fieldsOf(schema)[name]?.writeOnly === true ? value : undefined));
 
 /** Returns the settings without their secrets. */
-export const shown = (schema: TSchema, settings: Settings): Settings =>
+export const format = (schema: TSchema, settings: Settings): Settings =>
   mapSettings(settings, (value, name) => {
     if (fieldsOf(schema)[name]?.writeOnly === true) return undefined;
     return URL_FIELDS.includes(name) && typeof value === "string" ? withoutPassword(value) : value;

@@ -96,10 +96,10 @@ export class Webhooks {
   async retry(name: string, given: unknown): Promise<RetryReport> {
     this.#endpoints.require(name);
     const { ids } = checked("request", RetryRequest, given);
-    const wanted = ids && new Set(ids);
+    const requested = ids && new Set(ids);
     const rows: { readonly key: string; readonly partition: number }[] = [];
     for await (const { key, task } of this.#failedRows(name))
-      if (wanted?.has(idOf(task)) !== false)
+      if (requested?.has(idOf(task)) !== false)
         rows.push({ key, partition: this.#context.engine.hubs.partitionOf(task.pseudonym) });
     await mapInParallel([...Map.groupBy(rows, ({ partition }) => partition)], ([partition, group]) =>
       this.#requeue(

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { opened } from "../../node/backup/packing.ts";
 import { type Folder, isMissing } from "../../node/backup/place.ts";
-import type { SealKey } from "../../node/backup/seal-keys.ts";
-import { Opener, Sealer } from "../../node/backup/seal.ts";
+import type { EncryptionKey } from "../../node/backup/seal-keys.ts";
+import { Opener, Encryptor } from "../../node/backup/seal.ts";
 import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
 import type { UploadOptions } from "./backend.ts";
 import { decrypt, encrypt } from "./cipher.ts";
@@ -42,15 +42,15 @@ export class Attachments {
     const { name, type = "application/octet-stream" } = options;
     const info = { id, name, type, bytes: 0 };
     async function* encrypted(): AsyncGenerator<Uint8Array> {
-      const sealer = new Sealer(sealKeyOf(key));
-      yield sealer.header;
+      const encryptor = new Encryptor(encryptionKeyOf(key));
+      yield encryptor.header;
       for await (const chunk of content) {
         if (!(chunk instanceof Uint8Array)) throw invalidArgument("The content has a chunk that is not a Uint8Array");
         info.bytes += chunk.length;
         if (info.bytes > LIMITS.fileBytes) throw tooLarge(`The file has more than ${LIMITS.fileBytes} bytes. Split it`);
-        yield* sealer.push(chunk);
+        yield* encryptor.push(chunk);
       }
-      yield sealer.finish();
+      yield encryptor.finish();
     }
     await this.#folder.place(pathOf(key, id)).write(encrypted());
     await this.#describe(key, { info });
@@ -71,9 +71,9 @@ export class Attachments {
 
   /** The content is opened when it is first read. */
   async *read(key: PersonKey, id: string): AsyncGenerator<Uint8Array> {
-    const place = this.#folder.place(pathOf(key, id));
+    const location = this.#folder.place(pathOf(key, id));
     try {
-      yield* opened(await place.read(), new Opener(place.name, { file: { keys: [sealKeyOf(key)] } }));
+      yield* opened(await location.read(), new Opener(location.name, { file: { keys: [encryptionKeyOf(key)] } }));
     } catch (error) {
       throw isMissing(error) ? unknownFile(id) : error;
     }
@@ -108,7 +108,7 @@ export class Attachments {
 }
 
 const pathOf = (key: PersonKey, id: string): string => attachmentsFolder(key.id) + id;
-const sealKeyOf = ({ id, cipher }: PersonKey): SealKey => ({ id: id.slice(0, 16), wrapping: cipher });
+const encryptionKeyOf = ({ id, cipher }: PersonKey): EncryptionKey => ({ id: id.slice(0, 16), wrapping: cipher });
 
 export const unknownFile = (id: string): ConcordError =>
   new ConcordError(

@@ -1,6 +1,6 @@
 import { mkdir } from "node:fs/promises";
 import { resolve } from "node:path";
-import { type Folder, isMissing, placeError } from "../../node/backup/place.ts";
+import { type Folder, isMissing, locationError } from "../../node/backup/place.ts";
 import { folderOf } from "../../node/backup/places.ts";
 import { invalidArgument } from "../../node/contract/errors.ts";
 import { Concord } from "../../node/index.ts";
@@ -29,7 +29,7 @@ export async function backUp(people: People, given: string): Promise<BackupRepor
     );
   if (!isBucket)
     await mkdir(target.name, { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
-      throw placeError(`Cannot create "${target.name}"`, cause);
+      throw locationError(`Cannot create "${target.name}"`, cause);
     });
 
   const report = { people: 0, files: 0, bytes: (await store.backup(`${target.name}store.zst`)).bytes };

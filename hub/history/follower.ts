@@ -98,7 +98,7 @@ export class Follower {
       if (this.#isInterrupted()) return;
       const isUnseen = this.#unseen?.delete(notice.row.position) === true;
       this.#delivered = notice.row.changed;
-      yield isUnseen ? wholeEvent(notice.row) : eventOf(notice, this.#name);
+      yield isUnseen ? fullEvent(notice.row) : eventOf(notice, this.#name);
     }
   }
 
@@ -132,7 +132,7 @@ export class Follower {
         if (row?.changed !== changed) unseen.add(position);
         else {
           unseen.delete(position);
-          yield wholeEvent(row);
+          yield fullEvent(row);
         }
       }
     }
@@ -144,7 +144,7 @@ export function erasedEvent(person: string): HistoryEvent {
   return { type: "person.erased", timestamp: new Date().toISOString(), data: { person, changed: 0 } };
 }
 
-function wholeEvent(row: Row): HistoryEvent {
+function fullEvent(row: Row): HistoryEvent {
   const type = isLive(row) ? "message.stored" : "message.deleted";
   return { type, timestamp: new Date().toISOString(), data: messageOf(row) };
 }

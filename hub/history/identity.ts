@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { ReadableStream } from "node:stream/web";
-import { filePlace } from "../../node/backup/file-place.ts";
+import { fileLocation } from "../../node/backup/file-place.ts";
 import { type Folder, isMissing } from "../../node/backup/place.ts";
-import { parseKeys, type SealKeys } from "../../node/backup/seal-keys.ts";
+import { parseKeys, type EncryptionKeys } from "../../node/backup/seal-keys.ts";
 import { op } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError, invalidConfiguration } from "../../node/contract/errors.ts";
@@ -113,7 +113,7 @@ export function folderIdOf(folder: Folder): Promise<string | undefined> {
   });
 }
 
-function rootOf({ keyId, root }: Identity, keys: SealKeys, path: string, advice = "Add that key to it"): string {
+function rootOf({ keyId, root }: Identity, keys: EncryptionKeys, path: string, advice = "Add that key to it"): string {
   const key = keys.find(({ id }) => id === keyId);
   const plain = key && decrypt(key.wrapping, "root", Buffer.from(root, "base64"));
   if (plain !== undefined) return plain;
@@ -124,13 +124,13 @@ async function readKeyFile(
   path: string,
   mayCreate: boolean,
   advice = 'Restore it, or for a new history create it with "openssl rand -base64 32"',
-): Promise<SealKeys> {
+): Promise<EncryptionKeys> {
   const bytes = await readFile(path).catch(async (cause: unknown) => {
     const { code = "unknown error" } = cause as NodeJS.ErrnoException;
     if (code !== "ENOENT" || !mayCreate)
       throw invalidConfiguration(`The key file "${path}" cannot be read (${code}). ${advice}`);
     const created = Buffer.from(`${randomBytes(32).toString("base64")}\n`);
-    await filePlace(path).write(ReadableStream.from([created]));
+    await fileLocation(path).write(ReadableStream.from([created]));
     return created;
   });
   return parseKeys(bytes, `The key file "${path}"`);

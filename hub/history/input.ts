@@ -1,5 +1,5 @@
 import type { Static, TObject, TSchema } from "typebox";
-import { firstMismatch, fits } from "../../node/api/http/schema-check.ts";
+import { firstMismatch, matches } from "../../node/api/http/schema-check.ts";
 import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
 import { LIMITS } from "./limits.ts";
 import { type FileReference, type Message, MessagePatch, NewMessage, UploadOptions } from "./schema.ts";
@@ -135,23 +135,23 @@ function utcTime(what: string, text: string): string {
 }
 
 function matching<Schema extends TSchema>(what: string, schema: Schema, value: unknown): Static<Schema> {
-  if (fits(schema, value)) return value;
+  if (matches(schema, value)) return value;
   const mismatch = firstMismatch(schema, value);
   const steps = (mismatch?.instancePath ?? "").split("/").slice(1);
-  const place = what + steps.map((step) => (/^\d+$/.test(step) ? `[${step}]` : `.${step}`)).join("");
+  const location = what + steps.map((step) => (/^\d+$/.test(step) ? `[${step}]` : `.${step}`)).join("");
   const fields = Object.keys((schema as { readonly properties?: object }).properties ?? {}).join(", ");
   const advice = steps.length > 1 ? "" : `. The fields are ${fields}`;
   switch (mismatch?.keyword) {
     case "boolean":
-      throw invalidArgument(`${place.slice(0, 200)} is an unknown field${advice}`);
+      throw invalidArgument(`${location.slice(0, 200)} is an unknown field${advice}`);
     case "enum":
-      throw invalidArgument(`${place} must be one of ${mismatch.params.allowedValues.join(", ")}`);
+      throw invalidArgument(`${location} must be one of ${mismatch.params.allowedValues.join(", ")}`);
     case "type":
       throw invalidArgument(
-        `${place} must be of type ${[mismatch.params.type].flat().join(" or ")}${place === what ? advice : ""}`,
+        `${location} must be of type ${[mismatch.params.type].flat().join(" or ")}${location === what ? advice : ""}`,
       );
     default:
-      throw invalidArgument(`${place} ${mismatch?.message ?? "is invalid"}`);
+      throw invalidArgument(`${location} ${mismatch?.message ?? "is invalid"}`);
   }
 }
 
@@ -193,7 +193,7 @@ class JsonCopier {
   }
 
   #invalidArgument(problem: string): ConcordError {
-    const place = this.#path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`)).join("");
-    return invalidArgument(`${place.slice(1, 200)} ${problem}`);
+    const location = this.#path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`)).join("");
+    return invalidArgument(`${location.slice(1, 200)} ${problem}`);
   }
 }

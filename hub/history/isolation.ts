@@ -3,7 +3,7 @@ import type { People } from "./people.ts";
 import { partitionName } from "./positions.ts";
 
 /** By this time, another hub that is unreachable because it has died is no longer registered. */
-const PATIENCE_MS = 1000 * (LEASE_SECONDS + 2);
+const GRACE_PERIOD_MS = 1000 * (LEASE_SECONDS + 2);
 /** Partitions have different brokers, so the failure of one broker does not fail all of these. */
 const PROBED_PARTITIONS = 3;
 
@@ -22,7 +22,7 @@ export class Isolation {
     const startedMs = Date.now();
     const [journal, others] = await Promise.all([this.#reachesJournal(), hubs.reachesOthers()]);
     this.#failingSinceMs = journal && others ? undefined : (this.#failingSinceMs ?? startedMs);
-    const isIsolated = Date.now() - (this.#failingSinceMs ?? Infinity) >= PATIENCE_MS;
+    const isIsolated = Date.now() - (this.#failingSinceMs ?? Infinity) >= GRACE_PERIOD_MS;
     if (isIsolated === this.#isIsolated) return;
     this.#isIsolated = isIsolated;
     hubs.ownership.setIsolated(isIsolated);

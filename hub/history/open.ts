@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { placeError } from "../../node/backup/place.ts";
+import { locationError } from "../../node/backup/place.ts";
 import { folderOf } from "../../node/backup/places.ts";
 import { when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
@@ -47,7 +47,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
     : resolve(options.dataDir ?? "");
   if (options.dataDir !== undefined)
     await mkdir(dataDir, { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
-      throw placeError(`Cannot create the data directory "${dataDir}"`, cause);
+      throw locationError(`Cannot create the data directory "${dataDir}"`, cause);
     });
   const store = options.store ?? parts.use(await openStore(memory ? undefined : join(dataDir, "store"), logger));
   if (options.dataDir !== undefined && store instanceof Concord) checkNotMoved(dataDir);

@@ -3,9 +3,9 @@ import { Agent as SecureAgent } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ClientTls, clientMaterial, connectionFailure, hasTls } from "../../node/client/client-tls.ts";
 import { bearerHeader, type TokenSource, tokenSourceOf } from "../../node/client/credentials.ts";
-import { PatientTimeout } from "../../node/client/patient-timeout.ts";
+import { StallTolerantTimeout } from "../../node/client/patient-timeout.ts";
 import { problemError } from "../../node/client/refusals.ts";
-import { optionsOf, wholeNumber } from "../../node/client/store/checks.ts";
+import { optionsOf, checkedInteger } from "../../node/client/store/checks.ts";
 import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
 import { backoffMs, TIMER_MS_MAX, withJitter } from "../../node/contract/timing.ts";
 
@@ -81,7 +81,7 @@ export class RemoteConnection {
     this.#tokens = tokenSourceOf(
       token === undefined ? (tokenFile === undefined ? undefined : { tokenFile }) : { token },
     );
-    this.#timeoutMs = Math.min(wholeNumber("timeoutMs", timeoutMs, 1), TIMER_MS_MAX);
+    this.#timeoutMs = Math.min(checkedInteger("timeoutMs", timeoutMs, 1), TIMER_MS_MAX);
     // The agent closes an idle connection a little before the hub does, but only if it has a timeout of its own.
     const pool = { keepAlive: true, timeout: TIMEOUT_MS / 2 };
     this.#agent = parsed.protocol === "http:" ? new Agent(pool) : new SecureAgent({ ...pool, ...clientMaterial(tls) });
@@ -126,7 +126,8 @@ export class RemoteConnection {
 
   /** Yields a response's body. Only the time spent waiting for the hub counts as silence. */
   async *chunks(response: IncomingMessage, silentMs = this.#timeoutMs): AsyncGenerator<Buffer> {
-    const watch = (): PatientTimeout => new PatientTimeout(() => response.destroy(this.#timedOut()), silentMs);
+    const watch = (): StallTolerantTimeout =>
+      new StallTolerantTimeout(() => response.destroy(this.#timedOut()), silentMs);
     let timeout = watch();
     try {
       for await (const chunk of response as AsyncIterable<Buffer>) {
@@ -200,10 +201,11 @@ export class RemoteConnection {
     { json, content, isLong }: RemoteCall,
     progress: Progress,
   ): Promise<IncomingMessage> {
-    const watch = (ms: number): PatientTimeout => new PatientTimeout(() => request.destroy(this.#timedOut()), ms);
+    const watch = (ms: number): StallTolerantTimeout =>
+      new StallTolerantTimeout(() => request.destroy(this.#timedOut()), ms);
     let timeout = watch(isLong === true ? TIMER_MS_MAX : this.#timeoutMs);
     let hasEnded = false;
-    let continueTimer: PatientTimeout | undefined;
+    let continueTimer: StallTolerantTimeout | undefined;
     return new Promise<IncomingMessage>((resolve, reject) => {
       request.on("response", resolve).on("error", (error) => reject(this.#failure(error)));
       if (content === undefined) {
@@ -235,7 +237,7 @@ export class RemoteConnection {
           reject(error);
           request.destroy();
         });
-      continueTimer = new PatientTimeout(start, CONTINUE_MS);
+      continueTimer = new StallTolerantTimeout(start, CONTINUE_MS);
       request.on("continue", start);
     }).finally(() => {
       hasEnded = true;

@@ -1,7 +1,7 @@
 import { ConcordError, invalidArgument } from "../contract/errors.ts";
 import type { KeyRange, KeyValue, Operation, OperationReply } from "../contract/operations.ts";
-import { CONTEST_NAME_BYTES_MAX, KEY_BYTES_MAX, LOCK_WAIT_MAX_MS } from "../contract/rest-limits.ts";
-import { type ContestRequest, isContestRequest } from "../contract/wire/contests.ts";
+import { QUEUE_NAME_BYTES_MAX, KEY_BYTES_MAX, LOCK_WAIT_MAX_MS } from "../contract/rest-limits.ts";
+import { type AcquireRequest, isAcquireRequest } from "../contract/wire/contests.ts";
 import { isDataRequest } from "../contract/wire/query-requests.ts";
 import type { DataRequest } from "../contract/wire/query-types.ts";
 import type {
@@ -16,7 +16,7 @@ import type { Reply } from "../machine/commands.ts";
 import { isReadOnly } from "../machine/command-kind.ts";
 import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import type { ResponseMemory } from "../runtime/response-memory.ts";
-import { type ContestRequest as ServiceContention, placeOf } from "../service/contest.ts";
+import { type WaitRequest as ServiceContention, queueEntryOf } from "../service/contest.ts";
 import type { Principal } from "../service/principal.ts";
 import type { Services } from "../service/services.ts";
 
@@ -45,9 +45,9 @@ export type CallSettings = RequestSettings & {
 };
 
 /** Maximum size of the rows in one read response. Larger results must be paginated. */
-export const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+export const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
-const CUT_READS: readonly SessionRequest["type"][] = ["range", "history", "query", "txn"];
+const TRUNCATABLE_READS: readonly SessionRequest["type"][] = ["range", "history", "query", "txn"];
 
 /**
  * Executes one request from a session or an embedding program, using the same services as REST.
@@ -57,7 +57,7 @@ const CUT_READS: readonly SessionRequest["type"][] = ["range", "history", "query
 export async function carryOut(request: SessionRequest, options: CallSettings, context: CallContext): Promise<Done> {
   const { level = "strong" } = options;
   const { services, principal } = context;
-  if (options.valueBytesMax !== undefined && !CUT_READS.includes(request.type))
+  if (options.valueBytesMax !== undefined && !TRUNCATABLE_READS.includes(request.type))
     throw invalidArgument(`A ${request.type} takes no valueBytesMax`);
   switch (request.type) {
     case "range":
@@ -95,7 +95,7 @@ export async function carryOut(request: SessionRequest, options: CallSettings, c
       return { revision: services.header().revision, reply: { type: "status", status: await storeStatus(context) } };
     default:
       if (isDataRequest(request)) return dataCall(request, options, context);
-      if (isContestRequest(request)) return contestCall(request, options, context);
+      if (isAcquireRequest(request)) return acquireCall(request, options, context);
       return leaseCall(request, options, context);
   }
 }
@@ -161,13 +161,13 @@ async function leaseCall(
   }
 }
 
-async function contestCall(
-  request: ContestRequest,
+async function acquireCall(
+  request: AcquireRequest,
   { idempotencyKey, sessionWrite, timeoutMs, signal }: CallSettings,
   { services, principal, signal: waitSignal }: CallContext,
 ): Promise<Done> {
   const { election, lock } = services;
-  const name = contestName(request);
+  const name = queueName(request);
   const options = { timeoutMs, signal };
   if ((idempotencyKey ?? sessionWrite) !== undefined && request.type !== "proclaim")
     throw invalidArgument(
@@ -185,13 +185,13 @@ async function contestCall(
     }
     case "campaign": {
       const { value } = request;
-      const place = await election.campaign(principal, { ...contention(request, name), value }, waitSignal());
-      const { key, leaseId: lease, createRevision: fencingToken } = place;
+      const entry = await election.campaign(principal, { ...contention(request, name), value }, waitSignal());
+      const { key, leaseId: lease, createRevision: fencingToken } = entry;
       return { revision: services.header().revision, reply: { type: "campaign", key, lease, fencingToken } };
     }
     case "proclaim": {
-      const place = placeOf(name, holder(request), tokenOf(request));
-      const revision = await election.proclaim(principal, place, request.value, {
+      const entry = queueEntryOf(name, holder(request), tokenOf(request));
+      const revision = await election.proclaim(principal, entry, request.value, {
         ...options,
         idempotencyKey,
         sessionWrite,
@@ -199,8 +199,8 @@ async function contestCall(
       return { revision, reply: { type: "proclaim" } };
     }
     case "resign": {
-      const place = placeOf(name, holder(request), tokenOf(request));
-      const { revision, deleted } = await election.resign(principal, place, options);
+      const entry = queueEntryOf(name, holder(request), tokenOf(request));
+      const { revision, deleted } = await election.resign(principal, entry, options);
       return { revision, reply: { type: "resign", deleted } };
     }
     case "leader": {
@@ -211,13 +211,13 @@ async function contestCall(
 }
 
 /** @throws ConcordError if the name is empty, or too long for the keys under it. */
-function contestName({ type, name }: ContestRequest): Uint8Array {
+function queueName({ type, name }: AcquireRequest): Uint8Array {
   const what = type === "lock" || type === "unlock" ? "lock" : "election";
   if (name === "") throw new ConcordError("CONCORD_KEY_EMPTY", `The name of the ${what} is empty`);
   const bytes = Buffer.from(name, "utf8");
-  if (bytes.length <= CONTEST_NAME_BYTES_MAX) return bytes;
+  if (bytes.length <= QUEUE_NAME_BYTES_MAX) return bytes;
   throw invalidArgument(
-    `The name of the ${what} has ${bytes.length} bytes, at most ${CONTEST_NAME_BYTES_MAX} are allowed`,
+    `The name of the ${what} has ${bytes.length} bytes, at most ${QUEUE_NAME_BYTES_MAX} are allowed`,
   );
 }
 
@@ -314,8 +314,8 @@ function isOperationReply(reply: Reply): reply is Reply & OperationReply {
 
 /** @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` if the rows exceed the response size limit. */
 export function checkSize<T extends { readonly reply: SessionReply | Reply }>(done: T): T {
-  if (bytesOf(done.reply) <= ANSWER_BYTES_MAX) return done;
-  const message = `The answer is larger than ${ANSWER_BYTES_MAX} bytes; ask for fewer rows at a time`;
+  if (bytesOf(done.reply) <= RESPONSE_BYTES_MAX) return done;
+  const message = `The answer is larger than ${RESPONSE_BYTES_MAX} bytes; ask for fewer rows at a time`;
   throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
 }
 

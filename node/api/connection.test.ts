@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { x509Library } from "../certificates/x509-library.ts";
-import { connectionFacts, inspectConnection } from "./connection.ts";
+import { connectionInfo, inspectConnection } from "./connection.ts";
 
 test("of several common names the last is the user, as it is the one that has to be allowed [C25]", async () => {
   const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
@@ -26,5 +26,5 @@ test("of several common names the last is the user, as it is the one that has to
     server.close();
   });
   expect(inspectConnection(socket, "required", () => undefined)).toEqual({});
-  expect(connectionFacts(socket).certificate?.subject).toBe("web");
+  expect(connectionInfo(socket).certificate?.subject).toBe("web");
 });

@@ -4,11 +4,11 @@ import { type PeerCertificate, TLSSocket } from "node:tls";
 import { certificateFault } from "../certificates/tls-failure.ts";
 import { certificateIdentity } from "../security/identity.ts";
 import { commonName } from "../security/verdict.ts";
-import type { CertificateFacts, ConnectionFacts } from "../service/principal.ts";
-import { placeOf } from "./places.ts";
+import type { CertificateInfo, ConnectionInfo } from "../service/principal.ts";
+import { connectionStateOf } from "./places.ts";
 
 /** Caches certificate details per connection, because parsing a certificate takes longer than most requests. */
-const remembered = new WeakMap<PeerCertificate, CertificateFacts>();
+const remembered = new WeakMap<PeerCertificate, CertificateInfo>();
 
 /** The result of checking a client certificate. */
 export interface Inspection {
@@ -21,13 +21,13 @@ export interface Inspection {
 /**
  * Checks a connection's client certificate after the handshake and before any request.
  *
- * @param judge - returns a reason to reject a certificate that passed verification
+ * @param check - returns a reason to reject a certificate that passed verification
  * @param isWaived - a required certificate may be missing; one that is presented must still be valid
  */
 export function inspectConnection(
   socket: TLSSocket,
   certificates: "required" | "optional" | "none",
-  judge: (certificate: X509Certificate) => string | undefined,
+  check: (certificate: X509Certificate) => string | undefined,
   isWaived = false,
 ): Inspection {
   if (certificates === "none") return {};
@@ -46,7 +46,7 @@ export function inspectConnection(
   }
   const found = certificateIdentity(certificate);
   if (!found.ok) return { refused: found.reason };
-  const reason = judge(certificate);
+  const reason = check(certificate);
   if (reason !== undefined) return { refused: reason };
   const plain = socket.getPeerCertificate();
   const thumbprint = hash("sha256", certificate.raw, "base64url");
@@ -57,7 +57,7 @@ export function inspectConnection(
 }
 
 /** Returns undefined unless an inspected connection presented the certificate. */
-function rememberedCertificate(certificate: PeerCertificate | undefined): CertificateFacts | undefined {
+function rememberedCertificate(certificate: PeerCertificate | undefined): CertificateInfo | undefined {
   return certificate === undefined ? undefined : remembered.get(certificate);
 }
 
@@ -69,14 +69,14 @@ export function cameThroughFile(socket: Socket): void {
 }
 
 /** Returns the connection details that the APIs need. */
-export function connectionFacts(socket: Socket): ConnectionFacts {
+export function connectionInfo(socket: Socket): ConnectionInfo {
   const secure = socket instanceof TLSSocket;
   return {
     address: socket.remoteAddress,
     local: !secure && (throughFile.has(socket) || isLoopback(socket.remoteAddress)),
     secure,
     certificate: secure && socket.authorized ? rememberedCertificate(socket.getPeerCertificate()) : undefined,
-    place: placeOf(socket),
+    place: connectionStateOf(socket),
   };
 }
 

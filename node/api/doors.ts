@@ -11,20 +11,20 @@ import type { AuditOptions } from "../service/audit/auditor.ts";
 import { Services } from "../service/services.ts";
 import { ClusterMonitor, type MemberProcess } from "./cluster/monitor.ts";
 import { ETCD_API_VERSION } from "./etcd/version.ts";
-import { EtcdDoor } from "./etcd/door.ts";
+import { EtcdApi } from "./etcd/door.ts";
 import { Gateway } from "./gateway/gateway.ts";
 import { GatewaySockets } from "./gateway/websocket.ts";
 import { ConsoleFiles } from "./http/console-files.ts";
-import { HttpDoor } from "./http/door.ts";
+import { HttpApi } from "./http/door.ts";
 import { OwnPages } from "./http/own-page.ts";
 import { Http2Server } from "./http2-server.ts";
 import { memberNumbers } from "./member-numbers.ts";
 import { Port } from "./port.ts";
 import { RequestEvents } from "./request-events.ts";
 import { until } from "./until.ts";
-import { SessionDoor } from "./ws/door.ts";
+import { SessionApi } from "./ws/door.ts";
 
-export type DoorsConfiguration = Pick<
+export type ApiServerConfiguration = Pick<
   Configuration,
   | "name"
   | "clusterUid"
@@ -55,7 +55,7 @@ export type DoorsConfiguration = Pick<
   | "configFile"
 >;
 
-export interface DoorsOptions {
+export interface ApiServerOptions {
   readonly logger: Logger;
   /** TLS for the client addresses. The caller opens and closes it. */
   readonly tls: TlsSource | undefined;
@@ -89,12 +89,12 @@ const LINGER_MS = 250;
 const FAREWELL_MS = 1_000;
 
 /** All client-facing listeners. They open after the node's state is loaded and close before the node stops. */
-export class Doors {
+export class ApiServer {
   readonly services: Services;
   readonly #node: NodeApi;
-  readonly #etcd: EtcdDoor;
-  readonly #sessions: SessionDoor;
-  readonly #http: readonly HttpDoor[];
+  readonly #etcd: EtcdApi;
+  readonly #sessions: SessionApi;
+  readonly #http: readonly HttpApi[];
   readonly #http2: Readonly<Record<"client" | "httpOnly" | "metrics", Http2Server>>;
   readonly #ports: readonly Port[];
   readonly #metricsPorts: readonly Port[];
@@ -105,7 +105,7 @@ export class Doors {
   readonly #tls: TlsSource | undefined;
   readonly #onCertificate: () => void;
 
-  constructor(node: NodeApi, configuration: DoorsConfiguration, options: DoorsOptions) {
+  constructor(node: NodeApi, configuration: ApiServerConfiguration, options: ApiServerOptions) {
     const { logger, tls } = options;
     this.#handle = node.handle;
     this.#tls = tls;
@@ -125,8 +125,8 @@ export class Doors {
       backups: () => services.maintenance.backups,
     });
     const events = new RequestEvents(this.#handle);
-    this.#etcd = new EtcdDoor(services, configuration, events);
-    this.#sessions = new SessionDoor({
+    this.#etcd = new EtcdApi(services, configuration, events);
+    this.#sessions = new SessionApi({
       configuration,
       version: options.version,
       pingIntervalMs: options.sessionPingMs ?? SESSION_PING_MS,
@@ -159,8 +159,8 @@ export class Doors {
       events,
     };
     const gatewaySockets = shared.gateway === undefined ? undefined : new GatewaySockets(this.#etcd.messageBytesMax);
-    const http = new HttpDoor(services, { ...shared, sessions: this.#sessions, gatewaySockets, healthOnly: false });
-    const healthOnly = new HttpDoor(services, { ...shared, healthOnly: true });
+    const http = new HttpApi(services, { ...shared, sessions: this.#sessions, gatewaySockets, healthOnly: false });
+    const healthOnly = new HttpApi(services, { ...shared, healthOnly: true });
     this.#http = [http, healthOnly];
     this.#http2 = {
       client: new Http2Server({ grpc: this.#etcd.server, http }),
@@ -169,7 +169,7 @@ export class Doors {
     };
     const port = (
       url: string,
-      door: HttpDoor,
+      api: HttpApi,
       certificates: "required" | "optional" | "none",
       http2: Http2Server,
     ): Port =>
@@ -182,7 +182,7 @@ export class Doors {
         maxConnections: configuration.maxConnections,
         isAuthOn: () => services.authority.mode === "on",
         logger,
-        http1: (socket) => door.accept(socket),
+        http1: (socket) => api.accept(socket),
         http2: (socket) => http2.accept(socket),
       });
     const { clientCertAuth, clientCertOptional } = configuration;
@@ -219,7 +219,7 @@ export class Doors {
   }
 
   /** Applies a configuration change. Most settings need nothing here, because they are read on use. */
-  reconfigure({ maxConnections }: Pick<DoorsConfiguration, "maxConnections">): void {
+  reconfigure({ maxConnections }: Pick<ApiServerConfiguration, "maxConnections">): void {
     for (const port of [...this.#ports, ...this.#metricsPorts]) port.maxConnections = maxConnections;
   }
 
@@ -236,7 +236,7 @@ export class Doors {
     this.leave();
     for (const port of this.#ports) port.stopListening();
     await Promise.all(this.#ports.map(async (port) => port.decided(DECIDE_MS)));
-    for (const door of this.#http) door.drain();
+    for (const api of this.#http) api.drain();
     // The metrics ports still accept connections, so they are not drained.
     this.#http2.client.drain();
     this.#http2.httpOnly.drain();
@@ -254,7 +254,7 @@ export class Doors {
     const ports = [...this.#ports, ...this.#metricsPorts];
     for (const port of ports) port.stopListening();
     await Promise.all(ports.map(async (port) => port.decided(DECIDE_MS)));
-    for (const door of this.#http) door.close();
+    for (const api of this.#http) api.close();
     this.#etcd.close();
     await Promise.all([...Object.values(this.#http2), this.#sessions].map(async (each) => each.close(CLOSE_GRACE_MS)));
     await Promise.all(ports.map(async (port) => port.destroyConnections(LINGER_MS)));
@@ -265,16 +265,16 @@ export class Doors {
   }
 
   #isBusy(): boolean {
-    const requests = this.#http.reduce((sum, door) => sum + door.requestCount, this.#sessions.numbers().requests);
+    const requests = this.#http.reduce((sum, api) => sum + api.requestCount, this.#sessions.numbers().requests);
     return requests + this.#http2.client.streamCount > 0;
   }
 
   #watchCount(): number {
     const others = this.#etcd.watchCount + this.#sessions.numbers().watches;
-    return this.#http.reduce((sum, door) => sum + door.watchCount, others);
+    return this.#http.reduce((sum, api) => sum + api.watchCount, others);
   }
 
-  #snapshot(node: NodeApi, configuration: DoorsConfiguration, options: DoorsOptions): NodeSnapshot {
+  #snapshot(node: NodeApi, configuration: ApiServerConfiguration, options: ApiServerOptions): NodeSnapshot {
     const sessions = this.#sessions.numbers();
     const info = node.info();
     const { mode, observations, keyRefresh } = this.services.authority;

@@ -24,12 +24,12 @@ export function healthOf(info: NodeInfo, process: Partial<MemberHealth>, behindM
       // Only the leader knows the other members' progress.
       ...(matchIndex < 0 ? {} : { lag: Math.max(0, commitIndex - matchIndex), lagMs: behindMs(matchIndex), caughtUp }),
       ...(matchIndex < 0 && id === memberId ? { lag: commitIndex - info.appliedIndex } : {}),
-      ...(id === memberId ? ownFacts(info, process) : {}),
+      ...(id === memberId ? ownInfo(info, process) : {}),
     };
   });
   const members = known.some(({ id }) => id === memberId)
     ? known
-    : [...known, { ...stranger(memberId, memberName), ...ownFacts(info, process) }];
+    : [...known, { ...statelessMember(memberId, memberName), ...ownInfo(info, process) }];
   return assess({ members, revision, awaited: [...awaited], flags: flagsOf(members, memberId), now: Date.now() });
 }
 
@@ -43,7 +43,7 @@ export const historyBytesOf = ({ databaseBytes, databaseBytesInUse, idempotencyB
   Math.max(0, databaseBytes - databaseBytesInUse - idempotencyBytes);
 
 /** A member that has no state yet, because it is waiting or was just added. */
-const stranger = (id: string, name: string): MemberHealth => ({
+const statelessMember = (id: string, name: string): MemberHealth => ({
   id,
   name,
   role: "learner",
@@ -53,7 +53,7 @@ const stranger = (id: string, name: string): MemberHealth => ({
   alarms: [],
 });
 
-function ownFacts(info: NodeInfo, process: Partial<MemberHealth>): Partial<MemberHealth> {
+function ownInfo(info: NodeInfo, process: Partial<MemberHealth>): Partial<MemberHealth> {
   const { state, databaseBytes, quotaBytes, autoCompaction } = info;
   return { state, databaseBytes, historyBytes: historyBytesOf(info), quotaBytes, autoCompaction, ...process };
 }

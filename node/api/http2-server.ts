@@ -1,19 +1,19 @@
 import type { Socket } from "node:net";
 import type { Client } from "../service/load/load.ts";
-import type { ConnectionFacts } from "../service/principal.ts";
+import type { ConnectionInfo } from "../service/principal.ts";
 import { clientOf } from "./client-connection.ts";
-import { connectionFacts } from "./connection.ts";
+import { connectionInfo } from "./connection.ts";
 import { isGrpc } from "./grpc/headers.ts";
 import { Connection } from "./http2/connection.ts";
 import type { HeaderText } from "./http2/headers.ts";
 import type { Stream } from "./http2/stream.ts";
 import { WORK } from "./loop-share.ts";
-import { placeOf } from "./places.ts";
+import { connectionStateOf } from "./places.ts";
 import { until } from "./until.ts";
 
 export interface Http2Handlers {
   /** Handles gRPC calls. Without it they go to `http`, which has no route for them. */
-  readonly grpc?: { begin(stream: Stream, headers: HeaderText, connection: ConnectionFacts, client: Client): void };
+  readonly grpc?: { begin(stream: Stream, headers: HeaderText, connection: ConnectionInfo, client: Client): void };
   /** Handles all other requests. */
   readonly http: { begin(stream: Stream, headers: HeaderText, socket: Socket): void };
 }
@@ -56,9 +56,9 @@ export class Http2Server {
     socket.allowHalfOpen = false;
     socket.setKeepAlive(true, KEEPALIVE_INTERVAL_MS);
     const { grpc, http } = this.#handlers;
-    const facts: ConnectionFacts = { ...connectionFacts(socket), door: "etcd" };
+    const info: ConnectionInfo = { ...connectionInfo(socket), door: "etcd" };
     const client = clientOf(socket);
-    const place = placeOf(socket);
+    const state = connectionStateOf(socket);
     const usage: Usage = { hasGrpc: false, hasHttp: false, idleChecks: 0 };
     const connection: Connection = new Connection(socket, {
       streamsMax: STREAMS_PER_CONNECTION_MAX,
@@ -66,11 +66,11 @@ export class Http2Server {
       streamWindowBytes: STREAM_WINDOW_BYTES,
       windowBytes: CONNECTION_WINDOW_BYTES,
       begin: (stream, headers) => {
-        place.hasAsked = true;
+        state.hasSentRequest = true;
         if (grpc !== undefined && isGrpc(headers) && headers[":method"] === "POST") {
           usage.hasGrpc = true;
           connection.share.spend(WORK.call);
-          grpc.begin(stream, headers, facts, client);
+          grpc.begin(stream, headers, info, client);
         } else {
           usage.hasHttp = true;
           usage.idleChecks = 0;

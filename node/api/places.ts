@@ -1,37 +1,37 @@
 import type { Socket } from "node:net";
 import { acceptedSocket } from "../transport/tcp/accepted-socket.ts";
 
-/** The state of an open connection. The APIs and `Authority` write it, and it is read only at the connection limit. */
-export interface Place {
+/** The state of an open connection. The APIs and `Authorizer` write it, and it is read only at the connection limit. */
+export interface ConnectionState {
   /** The head of a request has arrived. */
-  hasAsked: boolean;
+  hasSentRequest: boolean;
   /** The client has presented a trusted certificate, a valid token or a correct password. */
-  isProven: boolean;
+  isVerified: boolean;
 }
 
-const placeBySocket = new WeakMap<Socket, Place>();
+const stateBySocket = new WeakMap<Socket, ConnectionState>();
 
 /** A connection that did not come through a port also gets a state, but counts towards no limit. */
-export function placeOf(socket: Socket): Place {
+export function connectionStateOf(socket: Socket): ConnectionState {
   const accepted = acceptedSocket(socket);
-  let place = placeBySocket.get(accepted);
-  if (place === undefined) {
-    place = { hasAsked: false, isProven: false };
-    placeBySocket.set(accepted, place);
+  let state = stateBySocket.get(accepted);
+  if (state === undefined) {
+    state = { hasSentRequest: false, isVerified: false };
+    stateBySocket.set(accepted, state);
   }
-  return place;
+  return state;
 }
 
 /** The open connections of one port, oldest first. */
-export class Places {
-  readonly #open = new Map<Socket, Place>();
+export class OpenConnections {
+  readonly #open = new Map<Socket, ConnectionState>();
 
   get size(): number {
     return this.#open.size;
   }
 
   add(socket: Socket): void {
-    this.#open.set(socket, placeOf(socket));
+    this.#open.set(socket, connectionStateOf(socket));
     socket.once("close", () => this.#open.delete(socket));
   }
 
@@ -39,9 +39,9 @@ export class Places {
    * Returns the oldest unauthenticated connection, even one with a request in flight, since anyone can keep a request
    * open. While auth is off, any connection that has sent a request is exempt.
    */
-  oldestStranger(isAuthOn: boolean): Socket | undefined {
-    for (const [socket, { isProven, hasAsked }] of this.#open) {
-      if (!isProven && (isAuthOn || !hasAsked)) return socket;
+  oldestUnauthenticated(isAuthOn: boolean): Socket | undefined {
+    for (const [socket, { isVerified, hasSentRequest }] of this.#open) {
+      if (!isVerified && (isAuthOn || !hasSentRequest)) return socket;
     }
     return undefined;
   }
@@ -52,7 +52,7 @@ export class Places {
     socket.destroy();
   }
 
-  cutAll(): void {
+  closeAll(): void {
     for (const socket of this.#open.keys()) this.cut(socket);
   }
 }

@@ -6,9 +6,9 @@ import type { ListenAddress } from "../config/values.ts";
 import type { Logger } from "../observability/log.ts";
 import type { TlsSource } from "../security/tls.ts";
 import { bindHost } from "../transport/tcp/address.ts";
-import { cameThroughFile, connectionFacts, inspectConnection } from "./connection.ts";
-import { placeOf, Places } from "./places.ts";
-import { RefusalLog, refuseConnection } from "./refused.ts";
+import { cameThroughFile, connectionInfo, inspectConnection } from "./connection.ts";
+import { connectionStateOf, OpenConnections } from "./places.ts";
+import { RejectionLog, rejectConnection } from "./refused.ts";
 import { removeStaleSocket } from "../transport/tcp/socket-file.ts";
 import { until } from "./until.ts";
 
@@ -49,19 +49,19 @@ const TLS_HANDSHAKE = 0x16;
 export class Port {
   readonly #options: PortOptions;
   readonly #server: Server;
-  readonly #places = new Places();
+  readonly #connections = new OpenConnections();
   /** Accepted connections whose protocol is not known yet. */
   readonly #undecided = new Set<Socket>();
   /** This server never listens. It gets its connections from `#server`. */
   readonly #secure: TlsServer | undefined;
-  readonly #refusals: RefusalLog;
+  readonly #rejections: RejectionLog;
   readonly #detach: () => void = () => undefined;
   #maxConnections: number;
 
   constructor(options: PortOptions) {
     this.#options = options;
     const { address, logger } = options;
-    this.#refusals = new RefusalLog(logger, urlOf(address, address.port));
+    this.#rejections = new RejectionLog(logger, urlOf(address, address.port));
     // A client that half-closes early still expects its response.
     this.#server = createPlainServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#admit(socket));
     if (address.secure) {
@@ -80,7 +80,7 @@ export class Port {
         // Clients that do not trust this member simply disconnect, as do load balancer probes.
         const reason = tlsFailure(error, "the client certificate") ?? error.message;
         if (error.code === "ECONNRESET") logger.debug("TLS handshake failed", { reason });
-        else this.#refusals.refused(socket, reason);
+        else this.#rejections.refused(socket, reason);
         socket.destroy();
       });
     }
@@ -120,7 +120,7 @@ export class Port {
   }
 
   get connectionCount(): number {
-    return this.#places.size;
+    return this.#connections.size;
   }
 
   /** Stops accepting connections. Open ones remain until `destroyConnections`. */
@@ -142,29 +142,29 @@ export class Port {
    * unread data resets it, which leaves the client with an unknown outcome.
    */
   async destroyConnections(lingerMs: number): Promise<void> {
-    await until(() => this.#places.size === 0, lingerMs);
-    this.#places.cutAll();
+    await until(() => this.#connections.size === 0, lingerMs);
+    this.#connections.closeAll();
   }
 
   #admit(socket: Socket): void {
     // The connection's next owner adds its own handlers; a reset must not crash the process before or after that.
     socket.on("error", () => undefined);
-    if (this.#places.size >= this.#maxConnections && !this.#makeRoom()) {
-      this.#refusals.refused(socket, "too many connections");
+    if (this.#connections.size >= this.#maxConnections && !this.#makeSpace()) {
+      this.#rejections.refused(socket, "too many connections");
       socket.destroy();
       return;
     }
     if (this.#options.address.path !== undefined) cameThroughFile(socket);
-    this.#places.add(socket);
+    this.#connections.add(socket);
     this.#accept(socket);
   }
 
   /** @returns Whether a connection was evicted. */
-  #makeRoom(): boolean {
-    const stranger = this.#places.oldestStranger(this.#options.isAuthOn());
+  #makeSpace(): boolean {
+    const stranger = this.#connections.oldestUnauthenticated(this.#options.isAuthOn());
     if (stranger === undefined) return false;
-    this.#refusals.refused(stranger, "too many connections: this one had no user, and gave way to a new one");
-    this.#places.cut(stranger);
+    this.#rejections.refused(stranger, "too many connections: this one had no user, and gave way to a new one");
+    this.#connections.cut(stranger);
     return true;
   }
 
@@ -175,13 +175,13 @@ export class Port {
     const { refused, ignored } = inspectConnection(
       socket,
       certificates,
-      (each) => tls.judgeClient(each),
+      (each) => tls.checkClient(each),
       waivesCertificates?.(),
     );
     const reason = refused ?? ignored;
-    if (reason !== undefined) this.#refusals.refused(socket, reason);
-    placeOf(socket).isProven = connectionFacts(socket).certificate !== undefined;
-    if (refused !== undefined) refuseConnection(socket, new ConcordError("CONCORD_UNAUTHENTICATED", refused));
+    if (reason !== undefined) this.#rejections.refused(socket, reason);
+    connectionStateOf(socket).isVerified = connectionInfo(socket).certificate !== undefined;
+    if (refused !== undefined) rejectConnection(socket, new ConcordError("CONCORD_UNAUTHENTICATED", refused));
     else if (socket.alpnProtocol === "h2") this.#options.http2(socket);
     else this.#options.http1(socket);
   }
@@ -233,11 +233,11 @@ export class Port {
         return;
       }
       const reason = "this address speaks TLS, and the client does not: use https";
-      this.#refusals.refused(socket, reason);
-      refuseConnection(socket, new ConcordError("CONCORD_INVALID_ARGUMENT", reason));
+      this.#rejections.refused(socket, reason);
+      rejectConnection(socket, new ConcordError("CONCORD_INVALID_ARGUMENT", reason));
       return;
     }
-    if (speaksTls) this.#refusals.refused(socket, "the client speaks TLS, and this address does not: use http");
+    if (speaksTls) this.#rejections.refused(socket, "the client speaks TLS, and this address does not: use http");
     (isPreface ? http2 : http1)(socket);
   }
 }

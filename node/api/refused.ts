@@ -1,16 +1,16 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { type ConcordError, ERROR_TABLE } from "../contract/errors.ts";
-import { REFUSED_CONNECTION } from "../client/refusals.ts";
-import { PatientTimeout } from "../client/patient-timeout.ts";
+import { REJECTED_CONNECTION } from "../client/refusals.ts";
+import { StallTolerantTimeout } from "../client/patient-timeout.ts";
 import type { Logger } from "../observability/log.ts";
 import { isGrpc, statusHeaders } from "./grpc/headers.ts";
 import { http2Messages } from "./http/http2-messages.ts";
-import { refusalText, sendProblem } from "./http/problem.ts";
+import { rejectionText, sendProblem } from "./http/problem.ts";
 import { Connection } from "./http2/connection.ts";
 
 /** Time for a client to send a request, read the error and disconnect. */
-const REFUSAL_MS = 5_000;
+const REJECTION_MS = 5_000;
 const STREAMS_MAX = 8;
 const HEADER_BYTES_MAX = 16 * 1024;
 /** Must exceed the initial window, because the difference is sent as a WINDOW_UPDATE. */
@@ -20,11 +20,11 @@ const WINDOW_BYTES = 128 * 1024;
  * Responds to a client's requests with one error, in its own protocol, and closes the connection. Closing it silently
  * would hide the cause. The requests are not processed.
  */
-export function refuseConnection(socket: Socket, refusal: ConcordError): void {
-  const giveUp = new PatientTimeout(() => socket.destroy(), REFUSAL_MS);
+export function rejectConnection(socket: Socket, rejection: ConcordError): void {
+  const giveUp = new StallTolerantTimeout(() => socket.destroy(), REJECTION_MS);
   socket.once("close", () => giveUp.clear());
   if (socket instanceof TLSSocket && socket.alpnProtocol === "h2") {
-    const status = statusHeaders({ code: ERROR_TABLE[refusal.code].grpc, details: refusal.message });
+    const status = statusHeaders({ code: ERROR_TABLE[rejection.code].grpc, details: rejection.message });
     new Connection(socket, {
       streamsMax: STREAMS_MAX,
       headerBytesMax: HEADER_BYTES_MAX,
@@ -32,14 +32,14 @@ export function refuseConnection(socket: Socket, refusal: ConcordError): void {
       windowBytes: WINDOW_BYTES,
       begin: (stream, headers) => {
         if (isGrpc(headers)) stream.respond(status, true);
-        else sendProblem(http2Messages(stream, headers, socket).response, refusal, { title: REFUSED_CONNECTION });
+        else sendProblem(http2Messages(stream, headers, socket).response, rejection, { title: REJECTED_CONNECTION });
       },
       ended: () => undefined,
     });
     return;
   }
   // Wait for the request, because a client would not accept an unsolicited response.
-  socket.once("data", () => socket.end(refusalText(refusal, REFUSED_CONNECTION)));
+  socket.once("data", () => socket.end(rejectionText(rejection, REJECTED_CONNECTION)));
 }
 
 /** Minimum interval between identical log lines, because rejected clients retry immediately. */
@@ -47,7 +47,7 @@ const REPEAT_MS = 60_000;
 const REMEMBERED_MAX = 100;
 
 /** Logs rejected connections once a minute per address and reason, with a count of the suppressed repeats. */
-export class RefusalLog {
+export class RejectionLog {
   readonly #logger: Logger;
   readonly #url: string;
   readonly #repeats = new Map<string, number>();

@@ -42,11 +42,11 @@ export class RequestEvents {
       tracestate: typeof tracestate === "string" ? tracestate : undefined,
       trace: undefined,
     };
-    return new HeardRequest(request, isRead);
+    return new ObservedRequest(request, isRead);
   }
 }
 
-class HeardRequest implements OpenRequest {
+class ObservedRequest implements OpenRequest {
   readonly #request: ApiRequest;
   readonly #startedAt = performance.now();
   /** Whether its work runs with `currentRequest` set. */

@@ -2,18 +2,18 @@
  * A request is authorized after it is parsed, but parsing megabytes of tiny values takes up to a second. To keep
  * unauthenticated clients from stalling a member that way, a large request must authenticate first while auth is on.
  */
-import type { Authority } from "../service/access/authority.ts";
+import type { Authorizer } from "../service/access/authority.ts";
 import type { Principal } from "../service/principal.ts";
 
 /** Enough for a login that has the longest token as its password. */
 export const UNSCREENED_BYTES_MAX = 20 * 1024;
 
 /** @throws ConcordError that the request would otherwise get after parsing */
-export async function screen(authority: Authority, principal: Principal): Promise<void> {
-  if (authority.mode === "on") await authority.authorize({ ...principal, isCounted: true }, []);
+export async function screen(authorizer: Authorizer, principal: Principal): Promise<void> {
+  if (authorizer.mode === "on") await authorizer.authorize({ ...principal, isCounted: true }, []);
 }
 
 /** Screens a stream message, which cannot wait for this member to catch up. Such messages are rarely large. */
-export function screenAtOnce(authority: Authority, principal: Principal): void {
-  if (authority.mode === "on") authority.recheck(principal, []);
+export function screenAtOnce(authorizer: Authorizer, principal: Principal): void {
+  if (authorizer.mode === "on") authorizer.recheck(principal, []);
 }

@@ -1,4 +1,4 @@
-import { STOOD_STILL_MS } from "../contract/timing.ts";
+import { STALL_MS } from "../contract/timing.ts";
 
 const LOOK_PERIOD_MS = 5;
 
@@ -13,7 +13,7 @@ export async function until(holds: () => boolean, maxMs: number): Promise<number
     const beganAt = performance.now();
     await new Promise((resolve) => setTimeout(resolve, LOOK_PERIOD_MS));
     const tookMs = performance.now() - beganAt;
-    waitedMs += tookMs < STOOD_STILL_MS ? tookMs : LOOK_PERIOD_MS;
+    waitedMs += tookMs < STALL_MS ? tookMs : LOOK_PERIOD_MS;
   }
   return waitedMs;
 }

@@ -3,13 +3,13 @@ import type { Watch, WatchBatch } from "../runtime/node-api.ts";
 /** The protocol-specific side of a watch delivery. */
 export interface WatchWriter {
   /** Whether the client can accept more now. After returning false, the writer must call `resume` once it can. */
-  hasRoom(): boolean;
+  hasSpace(): boolean;
   /** @param partial - more changes of the last revision follow */
   changes(batches: readonly WatchBatch[], partial: boolean): void;
   /** Pre-encodes a batch that will be written together with the rest of its revision. */
   prepare?(batch: WatchBatch): void;
   /**
-   * Reports that everything up to the revision was written. It is called in response to `askProgress`.
+   * Reports that everything up to the revision was written. It is called in response to `requestProgress`.
    *
    * @param unread - changes that a `where` could not evaluate. These are reported without a request.
    */
@@ -39,7 +39,7 @@ export class WatchDelivery {
   readonly #options: WatchDeliveryOptions;
   /** Batches of an incomplete revision that must be written as one message. */
   #parts: WatchBatch[] = [];
-  #isAsked = false;
+  #isRequested = false;
   #isHeard = true;
   #over = false;
 
@@ -70,7 +70,7 @@ export class WatchDelivery {
   resume(): void {
     if (this.#over) return;
     try {
-      const batch = this.#writer.hasRoom() ? this.#watch.take() : undefined;
+      const batch = this.#writer.hasSpace() ? this.#watch.take() : undefined;
       if (batch !== undefined) this.#write(batch);
     } catch (error) {
       this.cancel();
@@ -81,13 +81,13 @@ export class WatchDelivery {
     if (end !== undefined) {
       this.#over = true;
       this.#writer.ended(end);
-    } else if (this.#isAsked) this.askProgress();
+    } else if (this.#isRequested) this.requestProgress();
   }
 
   /** Reports progress to the writer as soon as the watch is synced. */
-  askProgress(): void {
-    this.#isAsked = !this.isSynced;
-    if (this.#isAsked) this.#watch.callWhenSeen();
+  requestProgress(): void {
+    this.#isRequested = !this.isSynced;
+    if (this.#isRequested) this.#watch.callWhenSeen();
     else this.#writer.progress(this.writtenRevision);
   }
 

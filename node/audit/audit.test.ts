@@ -9,10 +9,10 @@ import { type AuditEvent, type AuditLine, chained, type Link, newChain, readLine
 import { AuditLog } from "./log.ts";
 import { type Verification, verify } from "./verify.ts";
 
-const PATIENCE_MS = 120_000;
+const GRACE_PERIOD_MS = 120_000;
 const ROOMY: FileSizes = { bytesMax: 1 << 30, reserveBytes: 0 };
 const PUT: AuditEvent = { event: "write", operation: "put", outcome: "ok" };
-const REFUSAL: AuditEvent = { event: "refusal", operation: "read", outcome: "denied" };
+const REJECTION: AuditEvent = { event: "refusal", operation: "read", outcome: "denied" };
 
 const check = (copy: string | Buffer): Promise<Verification> =>
   verify(new CopyReader(() => undefined).read("f", textLines([Buffer.from(copy)])));
@@ -31,7 +31,7 @@ describe("the audit log in files", () => {
   async function run(events: readonly AuditEvent[], sizes = ROOMY): Promise<AuditLog> {
     const log = new AuditLog("a", new FileSink(directory, sizes), SILENT_LOGGER);
     for (const each of events) log[each.event === "refusal" ? "recordFolded" : "record"](each);
-    await log.close(PATIENCE_MS);
+    await log.close(GRACE_PERIOD_MS);
     return log;
   }
 
@@ -94,7 +94,7 @@ describe("the audit log in files", () => {
     expect(await text()).toBe("");
     sizes.reserveBytes = 0;
     await expect.poll(() => log.counts).toEqual({ written: 2, dropped: 0 });
-    await log.close(PATIENCE_MS);
+    await log.close(GRACE_PERIOD_MS);
   });
 
   it("closes although its directory cannot be used", async () => {
@@ -104,12 +104,12 @@ describe("the audit log in files", () => {
   });
 
   it("[C96] folds refusals, also those that all differ, and loses none", async () => {
-    const different = times(3_000, REFUSAL).map((each, at) => ({ ...each, keys: [String(at)] }));
-    await run([...times(500, { ...REFUSAL, user: "web" }), ...different]);
-    const refusals = (await lines()).filter(({ event }) => event === "refusal");
-    expect(refusals.filter(({ user }) => user === "web").map(({ count }) => count)).toEqual([undefined, 499]);
-    expect(refusals).toHaveLength(1_003);
-    expect(refusals.reduce((sum, { count = 1 }) => sum + count, 0)).toBe(3_500);
+    const different = times(3_000, REJECTION).map((each, at) => ({ ...each, keys: [String(at)] }));
+    await run([...times(500, { ...REJECTION, user: "web" }), ...different]);
+    const rejections = (await lines()).filter(({ event }) => event === "refusal");
+    expect(rejections.filter(({ user }) => user === "web").map(({ count }) => count)).toEqual([undefined, 499]);
+    expect(rejections).toHaveLength(1_003);
+    expect(rejections.reduce((sum, { count = 1 }) => sum + count, 0)).toBe(3_500);
   });
 
   it("[C96] writes any name as printable ASCII, and no token", async () => {

@@ -16,7 +16,7 @@ const PAGE_BYTES = MIB / 2;
 /** Some file systems round the times of files. */
 const FILE_TIME_SLACK_MS = 2_000;
 const LINE_FEED = 0x0a;
-const BEHIND_ALL = "9999999999-0";
+const AFTER_ALL = "9999999999-0";
 
 export interface FileSizes {
   /** Of all files together. */
@@ -77,20 +77,20 @@ export class FileSink implements Sink {
       this.#number += 1;
       this.#bytes = 0;
     }
-    await this.#makeRoom(lines.length);
+    await this.#makeSpace(lines.length);
     await this.#atEnd((file) => file.appendFile(lines));
     this.#bytes += lines.length;
   }
 
   async read({ cursor, backward = false, sinceMs = 0, untilMs = Infinity }: AuditQuery): Promise<AuditPage> {
-    const from = cursor ?? (backward ? BEHIND_ALL : "0-0");
+    const from = cursor ?? (backward ? AFTER_ALL : "0-0");
     if (!/^\d{1,10}-\d{1,10}$/.test(from))
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", 'The cursor must be the field "next" of a page');
     const [number = 0, offset = 0] = from.split("-").map(Number);
     try {
       const files = await filesBetween(this.#directory, sinceMs, untilMs);
       return (
-        (await (backward ? pageBefore : pageBehind)(files, number, offset)) ?? { lines: [], next: from, more: false }
+        (await (backward ? pageBefore : pageAfter)(files, number, offset)) ?? { lines: [], next: from, more: false }
       );
     } catch (cause) {
       throw new ConcordError("CONCORD_FILE_FAILED", `Cannot read the audit log in "${this.#directory}"`, { cause });
@@ -110,8 +110,8 @@ export class FileSink implements Sink {
     await use(file);
   }
 
-  async #makeRoom(wanted: number): Promise<void> {
-    let total = this.#full.reduce((sum, { bytes }) => sum + bytes, this.#bytes + wanted);
+  async #makeSpace(requested: number): Promise<void> {
+    let total = this.#full.reduce((sum, { bytes }) => sum + bytes, this.#bytes + requested);
     while (total > this.#sizes.bytesMax && this.#full[0] !== undefined) {
       const { path, bytes } = this.#full[0];
       await rm(path, { force: true });
@@ -119,7 +119,7 @@ export class FileSink implements Sink {
       total -= bytes;
     }
     const { bavail, bsize } = await statfs(this.#directory);
-    if (bavail * bsize - wanted < this.#sizes.reserveBytes)
+    if (bavail * bsize - requested < this.#sizes.reserveBytes)
       throw new ConcordError("CONCORD_NO_SPACE", "The disk is nearly full, and the rest is left to the store");
   }
 }
@@ -141,10 +141,10 @@ async function filesBetween(directory: string, sinceMs: number, untilMs: number)
   });
 }
 
-async function pageBehind(files: readonly SizedFile[], first: number, offset: number): Promise<AuditPage | undefined> {
+async function pageAfter(files: readonly SizedFile[], first: number, offset: number): Promise<AuditPage | undefined> {
   for (const { number, path, size } of files.filter((file) => file.number >= first)) {
     const start = number === first ? offset : 0;
-    const page = await wholeLines(path, start).catch(unlessMissing);
+    const page = await completeLines(path, start).catch(unlessMissing);
     if (page === undefined || page.length === 0) continue;
     const end = start + page.length;
     return { lines: linesOf(page), next: `${number}-${end}`, more: end < size || number !== files.at(-1)?.number };
@@ -154,7 +154,7 @@ async function pageBehind(files: readonly SizedFile[], first: number, offset: nu
 
 async function pageBefore(files: readonly SizedFile[], last: number, offset: number): Promise<AuditPage | undefined> {
   for (const { number, path, size } of files.filter((file) => file.number <= last).reverse()) {
-    const page = await wholeLinesBefore(path, number === last ? Math.min(offset, size) : size).catch(unlessMissing);
+    const page = await completeLinesBefore(path, number === last ? Math.min(offset, size) : size).catch(unlessMissing);
     if (page === undefined || page.lines.length === 0) continue;
     const { lines, start } = page;
     return { lines, next: `${number}-${start}`, more: start > 0 || number !== files[0]?.number };
@@ -165,8 +165,8 @@ async function pageBefore(files: readonly SizedFile[], last: number, offset: num
 /** Without a last one that is torn. */
 const linesOf = (page: Buffer): string[] => page.toString().split("\n").slice(0, -1);
 
-/** As `wholeLines`, but up to a place. */
-async function wholeLinesBefore(path: string, end: number): Promise<{ lines: string[]; start: number }> {
+/** As `completeLines`, but up to a place. */
+async function completeLinesBefore(path: string, end: number): Promise<{ lines: string[]; start: number }> {
   await using file = await open(path);
   for (let length = PAGE_BYTES; ; length *= 2) {
     const from = Math.max(0, end - length);
@@ -178,7 +178,7 @@ async function wholeLinesBefore(path: string, end: number): Promise<{ lines: str
 }
 
 /** A page of them, or more where a single line is longer. */
-async function wholeLines(path: string, start: number): Promise<Buffer> {
+async function completeLines(path: string, start: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   for await (const chunk of createReadStream(path, { start, highWaterMark: PAGE_BYTES }) as AsyncIterable<Buffer>) {
     const end = chunk.lastIndexOf(LINE_FEED) + 1;

@@ -7,7 +7,7 @@ export const EVENTS = ["login", "refusal", "admin", "write", "read", "log"] as c
 export const OUTCOMES = ["ok", "failed", "unknown", "denied"] as const;
 
 /** A key, or the start and the end of a range. */
-export type ShownRange = string | readonly [string, string];
+export type DisplayedRange = string | readonly [string, string];
 export type Action = "put" | "add" | "touch" | "delete";
 export type KeyForm = "hashed" | "plain";
 
@@ -26,12 +26,12 @@ export interface AuditEvent {
   readonly certificate?: string | undefined;
   readonly door?: string | undefined;
   readonly from?: string | undefined;
-  readonly keys?: readonly ShownRange[] | undefined;
+  readonly keys?: readonly DisplayedRange[] | undefined;
   /** Of a write: what it compared or returned. */
-  readonly keysRead?: readonly ShownRange[] | undefined;
+  readonly keysRead?: readonly DisplayedRange[] | undefined;
   readonly keysOmitted?: number | undefined;
   /** The keys that a write put or deleted, in the branches that ran. Earlier releases did not record them. */
-  readonly actions?: Readonly<Partial<Record<Action, readonly ShownRange[]>>> | undefined;
+  readonly actions?: Readonly<Partial<Record<Action, readonly DisplayedRange[]>>> | undefined;
   /** The number of keys that a write deleted. */
   readonly deleted?: number | undefined;
   /** The first keys that a write deleted, if it deleted a range or revoked a lease. */
@@ -97,7 +97,7 @@ export function readLine(text: string): AuditLine | undefined {
 }
 
 /** Keys that are long or no text are hashed in either form. */
-export function shownKey(key: Uint8Array, form: KeyForm): string {
-  const isShown = form === "plain" && key.length <= PLAIN_KEY_BYTES_MAX && isUtf8(key);
-  return isShown ? Buffer.from(key).toString() : hash("sha256", key);
+export function formatKey(key: Uint8Array, form: KeyForm): string {
+  const isDisplayed = form === "plain" && key.length <= PLAIN_KEY_BYTES_MAX && isUtf8(key);
+  return isDisplayed ? Buffer.from(key).toString() : hash("sha256", key);
 }

@@ -24,7 +24,7 @@ export class AuditLog {
   /** Lines get their place in the chain when they are written, so neither a drop nor a failure breaks it. */
   readonly #queue: string[] = [];
   #queuedBytes = 0;
-  #untoldDrops = 0;
+  #unreportedDrops = 0;
   #last: Link | undefined;
   #state: "unused" | "open" | "closed" = "unused";
   #isFailing = false;
@@ -59,16 +59,16 @@ export class AuditLog {
     return this.#sink.read(query);
   }
 
-  /** Writes what is left, unless the sink fails or takes more than `patienceMs`. */
-  async close(patienceMs = CLOSE_MS): Promise<void> {
+  /** Writes what is left, unless the sink fails or takes more than `gracePeriodMs`. */
+  async close(gracePeriodMs = CLOSE_MS): Promise<void> {
     this.#repeats.endWindow();
     const wasUsed = this.#state === "open";
     this.#state = "closed";
     clearTimeout(this.#timer);
     if (!wasUsed) return;
-    this.#tellDrops();
+    this.#reportDrops();
     this.#enqueue({ event: "log", operation: "stop" });
-    const late = new Promise((resolve) => (this.#timer = setTimeout(resolve, patienceMs)));
+    const late = new Promise((resolve) => (this.#timer = setTimeout(resolve, gracePeriodMs)));
     await Promise.race([late, Promise.resolve(this.#writing).then(() => this.#writeWhileOver(0))]);
     clearTimeout(this.#timer);
     const lines = this.#queue.splice(0).length;
@@ -86,13 +86,13 @@ export class AuditLog {
 
   #drop(count: number): void {
     this.counts.dropped += count;
-    this.#untoldDrops += count;
+    this.#unreportedDrops += count;
     this.#schedule();
   }
 
-  #tellDrops(): void {
-    if (this.#untoldDrops > 0) this.#enqueue({ event: "log", operation: "dropped", count: this.#untoldDrops });
-    this.#untoldDrops = 0;
+  #reportDrops(): void {
+    if (this.#unreportedDrops > 0) this.#enqueue({ event: "log", operation: "dropped", count: this.#unreportedDrops });
+    this.#unreportedDrops = 0;
   }
 
   #schedule(): void {
@@ -101,7 +101,7 @@ export class AuditLog {
       await this.#writeWhileOver(BATCH_BYTES);
       if (this.#state === "closed") return;
       this.#timer = undefined;
-      if (this.#queue.length > 0 || this.#untoldDrops > 0) this.#schedule();
+      if (this.#queue.length > 0 || this.#unreportedDrops > 0) this.#schedule();
     };
     this.#timer = setTimeout(() => void (this.#writing = write()), this.#isFailing ? RETRY_MS : GATHER_MS).unref();
   }
@@ -112,7 +112,7 @@ export class AuditLog {
       this.#last ??= (await this.#sink.open()) ?? newChain();
       do {
         if (this.#queue.length > 0) this.#last = await this.#writeBatch(this.#last);
-        this.#tellDrops();
+        this.#reportDrops();
       } while (this.#queue.length > 0 && this.#queuedBytes > bytes);
       if (this.#isFailing) this.#logger.info("The audit log is written again");
       this.#isFailing = false;

@@ -1,7 +1,7 @@
 import type { Found } from "./copies.ts";
 import type { AuditLine } from "./line.ts";
 
-export interface Flaw {
+export interface Violation {
   readonly kind: "changed" | "moved" | "removed";
   readonly place: string;
   readonly message: string;
@@ -28,7 +28,7 @@ export interface Verification {
   /** Places at which a member started without having stopped. It may have lost the lines that it had not written yet. */
   readonly crashes: readonly string[];
   /** The first one. */
-  readonly flaw: Flaw | undefined;
+  readonly flaw: Violation | undefined;
 }
 
 /** Chains may be interleaved, as in an export of several members. */
@@ -38,7 +38,7 @@ export async function verify(lines: AsyncIterable<Found>): Promise<Verification>
   const crashes: string[] = [];
   /** By member, because on standard output a restart begins another chain. */
   const running = new Set<string>();
-  let flaw: Flaw | undefined;
+  let flaw: Violation | undefined;
   for await (const { place, line } of lines) {
     if (flaw !== undefined) {
       // Only the rest can tell whether a missing line is gone or elsewhere.
@@ -48,7 +48,7 @@ export async function verify(lines: AsyncIterable<Found>): Promise<Verification>
     else if (line === "changed") flaw = { kind: "changed", place, message: "this line was changed" };
     else {
       const known = chains.get(line.chain);
-      flaw = known && flawOf(known, line, place);
+      flaw = known && violationOf(known, line, place);
       if (flaw === undefined) chains.set(line.chain, extended(known, line, place));
       const own = line.event === "log" ? line.operation : undefined;
       if (own === "start" && running.has(line.member)) crashes.push(place);
@@ -60,11 +60,15 @@ export async function verify(lines: AsyncIterable<Found>): Promise<Verification>
   return { chains: [...chains.values()], torn, crashes, flaw };
 }
 
-function isMissing({ missing }: Flaw, { chain, seq }: AuditLine): boolean {
+function isMissing({ missing }: Violation, { chain, seq }: AuditLine): boolean {
   return missing?.chain === chain && missing.seq === seq;
 }
 
-function flawOf({ chain, lastSeq, lastHash, lastPlace }: Chain, line: AuditLine, place: string): Flaw | undefined {
+function violationOf(
+  { chain, lastSeq, lastHash, lastPlace }: Chain,
+  line: AuditLine,
+  place: string,
+): Violation | undefined {
   const gap = line.seq - lastSeq - 1;
   if (gap < 0)
     return { kind: "moved", place, message: `this line was moved or repeated: it cannot follow ${lastPlace}` };

@@ -49,12 +49,12 @@ describe("what can be restored", () => {
     expect(whole.ranges()).toEqual([{ clusterId: CLUSTER, from: snapshot(7), to: log(16, 30) }]);
     expect(whole.gaps()).toEqual([{ clusterId: CLUSTER, first: 31, last: 40 }]);
     expect(archive(snapshot(7), log(8, 9), snapshot(12)).gaps()).toEqual([{ clusterId: CLUSTER, first: 10, last: 12 }]);
-    expect(NAMES([whole.segmentBehind(7)!, whole.segmentBehind(9)!, whole.segmentBehind(20)!])).toEqual([
+    expect(NAMES([whole.segmentAfter(7)!, whole.segmentAfter(9)!, whole.segmentAfter(20)!])).toEqual([
       "log 4 9",
       "log 9 20",
       "log 15 30",
     ]);
-    expect(whole.segmentBehind(30)).toBeUndefined();
+    expect(whole.segmentAfter(30)).toBeUndefined();
   });
 
   test("begins with the last whole backup before it; for a revision, with the first state that has it", () => {

@@ -146,7 +146,7 @@ export class Archive {
   }
 
   /** The segment that leads furthest from an entry on. */
-  segmentBehind(index: Index): Stored | undefined {
+  segmentAfter(index: Index): Stored | undefined {
     let best: Stored | undefined;
     for (const segment of this.segments) {
       if (segment.after > index) break;

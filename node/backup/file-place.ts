@@ -3,7 +3,7 @@ import { createReadStream } from "node:fs";
 import { link, lstat, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { type Folder, type Guard, type Place, placeError } from "./place.ts";
+import { type Folder, type Guard, type BackupLocation, locationError } from "./place.ts";
 
 const READ_BYTES = 1 << 20;
 /** A partial file that has not grown for this long belongs to a process that was killed. */
@@ -18,7 +18,7 @@ export const targetOfPartial = (name: string): string | undefined =>
   PARTIAL_SUFFIX.test(name) ? name.replace(PARTIAL_SUFFIX, "") : undefined;
 
 /** A file that only its owner may read. It gets its name once it is complete and on disk. */
-export function filePlace(path: string): Place {
+export function fileLocation(path: string): BackupLocation {
   const file = plainFile(path);
   return {
     ...file,
@@ -36,9 +36,9 @@ export function filePlace(path: string): Place {
   };
 }
 
-function plainFile(path: string): Place {
+function plainFile(path: string): BackupLocation {
   // An error of the file shows at its first byte.
-  const read: Place["read"] = () => Promise.resolve(readFile(path));
+  const read: BackupLocation["read"] = () => Promise.resolve(readFile(path));
   return {
     name: path,
     read,
@@ -57,13 +57,13 @@ function plainFile(path: string): Place {
       } catch (error) {
         await rm(partial, { force: true }).catch(() => undefined);
         // File system errors name the failed system call; errors from the source of the bytes do not.
-        throw error instanceof Error && "syscall" in error ? placeError(`Cannot write "${path}"`, error) : error;
+        throw error instanceof Error && "syscall" in error ? locationError(`Cannot write "${path}"`, error) : error;
       }
     },
     remove: async (guard) => {
       await guard?.check(read);
       await rm(path, { force: true }).catch((cause: unknown) => {
-        throw placeError(`Cannot remove "${path}"`, cause);
+        throw locationError(`Cannot remove "${path}"`, cause);
       });
     },
   };
@@ -102,14 +102,14 @@ export function fileFolder(path: string): Folder {
     readEnd: (name, bytes) => readEnd(`${path}${name}`, bytes),
     place: (name) => {
       // Names in a folder are never reused, so retention removes their partial files.
-      const place = plainFile(`${path}${name}`);
-      const write: Place["write"] = async (bytes, guard) => {
-        await makeDirectory(dirname(place.name)).catch((cause: unknown) => {
-          throw placeError(`Cannot write "${place.name}"`, cause);
+      const location = plainFile(`${path}${name}`);
+      const write: BackupLocation["write"] = async (bytes, guard) => {
+        await makeDirectory(dirname(location.name)).catch((cause: unknown) => {
+          throw locationError(`Cannot write "${location.name}"`, cause);
         });
-        await place.write(bytes, guard);
+        await location.write(bytes, guard);
       };
-      return { ...place, write };
+      return { ...location, write };
     },
   };
 }
@@ -121,7 +121,7 @@ async function listFiles(path: string): Promise<string[]> {
     return files.map(({ parentPath, name }) => relative(path, `${parentPath}/${name}`));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-    throw placeError(`Cannot read the directory "${path}"`, error);
+    throw locationError(`Cannot read the directory "${path}"`, error);
   }
 }
 
@@ -130,7 +130,7 @@ async function readEnd(path: string, bytes: number): Promise<Uint8Array> {
     const { size } = await stat(path);
     return await buffer(createReadStream(path, { start: Math.max(0, size - bytes) }));
   } catch (cause) {
-    throw placeError(`Cannot read the file "${path}"`, cause);
+    throw locationError(`Cannot read the file "${path}"`, cause);
   }
 }
 
@@ -146,7 +146,7 @@ async function* readFile(path: string): AsyncGenerator<Uint8Array> {
   try {
     yield* createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Uint8Array>;
   } catch (cause) {
-    throw placeError(`Cannot read the file "${path}"`, cause);
+    throw locationError(`Cannot read the file "${path}"`, cause);
   }
 }
 

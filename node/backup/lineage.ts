@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import { foundingList, type FoundingPeer } from "../runtime/member/member-options.ts";
+import { bootstrapList, type BootstrapPeer } from "../runtime/member/member-options.ts";
 import type { SnapshotState } from "./snapshot-file.ts";
 
 /** The options of `concord snapshot restore` that determine the id of the new cluster. */
 export interface ClusterIdOptions {
   /** All members of the new cluster, each to be restored from the same state with the same options. */
-  readonly initialCluster: readonly FoundingPeer[];
+  readonly initialCluster: readonly BootstrapPeer[];
   /** Another token makes another cluster of the same state and the same list. */
   readonly token: string;
   readonly clusterUid: string;
@@ -26,7 +26,7 @@ export function restoredClusterId(
 ): string {
   // Members with different credentials have different states, so they must reject each other.
   const state = [backup.clusterId, String(backup.index), ...(newCredentials ? ["new credentials"] : [])];
-  return idOf("cluster", ...state, token, clusterUid, String(revisionBump), foundingList(initialCluster));
+  return idOf("cluster", ...state, token, clusterUid, String(revisionBump), bootstrapList(initialCluster));
 }
 
 export const restoredMemberId = (clusterId: string, name: string): string => idOf("member", clusterId, name);

@@ -12,10 +12,10 @@ import { unreadable } from "./snapshot-file.ts";
  * @throws ConcordError `CONCORD_FILE_FAILED`, which names the segment, when it cannot be read or is not what its name says
  */
 export async function* segmentEntries(folder: Folder, segment: Stored): AsyncGenerator<readonly Entry[]> {
-  const place = folder.place(segment.name);
+  const location = folder.place(segment.name);
   const decoder = new LogStreamDecoder();
   try {
-    for await (const chunk of unpacked(place)) {
+    for await (const chunk of unpacked(location)) {
       const records = decoder.push(chunk);
       // Before the first entry: a reader that has come to its target does not read to the end.
       const { clusterId, after } = decoder.header ?? segment;
@@ -27,6 +27,6 @@ export async function* segmentEntries(folder: Folder, segment: Stored): AsyncGen
     if (index !== segment.index || revision !== segment.revision)
       throw new CodecError(`It ends at entry ${index} and revision ${revision}`);
   } catch (error) {
-    throw unreadable(place.name, error);
+    throw unreadable(location.name, error);
   }
 }

@@ -84,8 +84,8 @@ export class LogTail {
     const { index, revision, wallTimeMs: timeMs } = mark;
     const segment = named({ type: "log", clusterId, after: this.#after, index, revision, timeMs });
     const header = encodeLogHeader({ groupId: GROUP_ID, clusterId, after: this.#after });
-    const place = this.#folder.place(segment.name);
-    await place.write(packed(place, [header, ...records, encodeLogMark(mark)]));
+    const location = this.#folder.place(segment.name);
+    await location.write(packed(location, [header, ...records, encodeLogMark(mark)]));
     this.#saved = segment;
     this.#isOpen = !this.#finish(records, index);
     if (former !== undefined) await this.#folder.place(former.name).remove();

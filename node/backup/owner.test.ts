@@ -15,15 +15,15 @@ import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { awsVariables } from "../../test/support/aws-variables.ts";
 import { runCommand } from "../../test/support/command.ts";
-import { type Answer, FakeBucket } from "../../test/support/fake-bucket.ts";
+import { type Reply, FakeBucket } from "../../test/support/fake-bucket.ts";
 import { SnapshotEncoder } from "../codec/snapshot.ts";
 import { encodeMeta } from "../machine/pages/meta.ts";
-import { filePlace } from "./file-place.ts";
+import { fileLocation } from "./file-place.ts";
 import { continues } from "./lineage.ts";
 import { removeOf, shippedBy } from "./owner.ts";
 import { keyIdAt } from "./packing.ts";
 import type { Source } from "./place.ts";
-import { folderOf, placeOf } from "./places.ts";
+import { folderOf, locationOf } from "./places.ts";
 import { Bucket } from "./s3/bucket.ts";
 import { type SaveOptions, saveSnapshot } from "./save.ts";
 import { readSnapshotFile, type SnapshotState, stateOf } from "./snapshot-file.ts";
@@ -37,7 +37,7 @@ const LARGE = 16 << 20;
 
 const headerAt = async (source: Source) => (await readSnapshotFile(source, () => ({ page: () => undefined }))).header;
 const stateAt = async (source: Source): Promise<SnapshotState> => stateOf(await headerAt(source));
-const template = await headerAt(filePlace(RELEASED));
+const template = await headerAt(fileLocation(RELEASED));
 
 let directory: string;
 let bucket: FakeBucket;
@@ -67,17 +67,17 @@ async function save(name: string, backup: Buffer, options?: SaveOptions, beforeE
     await beforeEnd?.();
     yield backup.subarray(-1);
   }
-  const place = await placeOf(name, bucket.env);
-  return saveSnapshot({ snapshot: () => Promise.resolve(chunks()) }, () => place, options);
+  const location = await locationOf(name, bucket.env);
+  return saveSnapshot({ snapshot: () => Promise.resolve(chunks()) }, () => location, options);
 }
 
-const ownerOf = async (name: string): Promise<string> => (await stateAt(await placeOf(name, bucket.env))).clusterId;
-const failure = (status: number, code: string): Answer => [status, `<Error><Code>${code}</Code></Error>`];
+const ownerOf = async (name: string): Promise<string> => (await stateAt(await locationOf(name, bucket.env))).clusterId;
+const failure = (status: number, code: string): Reply => [status, `<Error><Code>${code}</Code></Error>`];
 const OF_EAST = `it is a backup of cluster ${EAST}, not ${WEST}. Choose another name`;
 
 /** Fails the requests that match. A listing is `GET ` without a key. */
-function fail(requests: RegExp, answer = failure(403, "AccessDenied")): void {
-  bucket.answers = (request) => (requests.test(request) ? answer : undefined);
+function fail(requests: RegExp, response = failure(403, "AccessDenied")): void {
+  bucket.answers = (request) => (requests.test(request) ? response : undefined);
 }
 
 describe("an object that cannot be read", () => {
@@ -85,12 +85,12 @@ describe("an object that cannot be read", () => {
     ["write-only credentials", /^(GET|HEAD)/, failure(403, "AccessDenied"), "honored"],
     ["credentials that can only list and write", /^(GET|HEAD) b/, failure(403, "AccessDenied"), "ignored"],
     ["no permission to decrypt", /^GET/, failure(403, "AccessDenied"), "rejected"],
-  ] as const)("with %s is kept, and new names can be saved", async (_, requests, answer, conditions) => {
+  ] as const)("with %s is kept, and new names can be saved", async (_, requests, response, conditions) => {
     bucket.conditions = conditions;
-    fail(requests, answer);
+    fail(requests, response);
     await save(OBJECT, backupOf(EAST));
     await expect(save(OBJECT, backupOf(WEST))).rejects.toThrow(/^Nothing was saved or replaced: .*403.*--overwrite$/);
-    await expect(removeOf(await placeOf(OBJECT, bucket.env), WEST)).rejects.toThrow("403");
+    await expect(removeOf(await locationOf(OBJECT, bucket.env), WEST)).rejects.toThrow("403");
     expect(bucket.objects.get("b")).toEqual(backupOf(EAST));
     await save(OBJECT, backupOf(WEST), { overwrite: true });
     expect(bucket.objects.get("b")).toEqual(backupOf(WEST));
@@ -124,11 +124,11 @@ describe("an object that cannot be read", () => {
   });
 
   test("counts as unencrypted for a shipper only if a retry cannot help", async () => {
-    const place = await placeOf(OBJECT, bucket.env);
+    const location = await locationOf(OBJECT, bucket.env);
     fail(/^GET/);
-    expect(await keyIdAt(place)).toBeUndefined();
+    expect(await keyIdAt(location)).toBeUndefined();
     fail(/^GET/, failure(501, "NotImplemented"));
-    await expect(keyIdAt(place)).rejects.toThrow("NotImplemented");
+    await expect(keyIdAt(location)).rejects.toThrow("NotImplemented");
   });
 
   test("is not skipped in the search for the newest continuous backup of a cluster", async () => {
@@ -155,7 +155,7 @@ describe("of two clusters that save to one name", () => {
       await expect(save(OBJECT, backupOf(WEST), {}, () => save(OBJECT, backupOf(EAST)))).rejects.toThrow(OF_EAST);
       await save(OBJECT, backupOf(EAST, 2));
       expect(bucket.objects.get("b")).toEqual(backupOf(EAST, 2));
-      expect(await removeOf(await placeOf(OBJECT, bucket.env), EAST)).toBe(true);
+      expect(await removeOf(await locationOf(OBJECT, bucket.env), EAST)).toBe(true);
       expect(bucket.objects.size).toBe(0);
     },
   );
@@ -182,7 +182,7 @@ describe("of two clusters that save to one name", () => {
   test("the one that arrives just before a delete keeps it", async () => {
     await save(OBJECT, backupOf(WEST));
     overtake("DELETE b");
-    expect(await removeOf(await placeOf(OBJECT, bucket.env), WEST)).toBe(false);
+    expect(await removeOf(await locationOf(OBJECT, bucket.env), WEST)).toBe(false);
     expect(await ownerOf(OBJECT)).toBe(EAST);
   });
 
@@ -222,7 +222,7 @@ test("a delete checks the key that an earlier release used, too", async () => {
   const formerKey = vi.spyOn(Bucket.prototype, "formerKey").mockReturnValue("former/b");
   onTestFinished(() => formerKey.mockRestore());
   bucket.objects.set("b", backupOf(WEST)).set("former/b", backupOf(EAST));
-  await removeOf(await placeOf(OBJECT, bucket.env), WEST);
+  await removeOf(await locationOf(OBJECT, bucket.env), WEST);
   expect([...bucket.objects.keys()]).toEqual(["former/b"]);
 });
 
@@ -231,7 +231,7 @@ test("a save removes the partial files of killed attempts at its name", async ()
     writeFileSync(join(directory, name), "");
     utimesSync(join(directory, name), 0, 0);
   }
-  await filePlace(join(directory, "b")).write(Readable.from([backupOf(EAST)]));
+  await fileLocation(join(directory, "b")).write(Readable.from([backupOf(EAST)]));
   expect(readdirSync(directory).sort()).toEqual(["b", "c.partial"]);
 });
 
@@ -250,10 +250,11 @@ describe("a restored cluster", () => {
     const sibling = await restore(RELEASED, "sibling", "--initial-cluster-token=sibling");
     const grandchild = await restore(child.name, "grandchild");
     const file = join(directory, "latest");
-    const saveFrom = (source: Source) => saveSnapshot({ snapshot: () => source.read() }, () => filePlace(file));
+    const saveFrom = (source: Source) => saveSnapshot({ snapshot: () => source.read() }, () => fileLocation(file));
     copyFileSync(RELEASED, file);
     await saveFrom(child);
-    for (const other of [sibling, filePlace(RELEASED)]) await expect(saveFrom(other)).rejects.toThrow("stays as it is");
+    for (const other of [sibling, fileLocation(RELEASED)])
+      await expect(saveFrom(other)).rejects.toThrow("stays as it is");
     await saveFrom(grandchild);
     copyFileSync(RELEASED, file);
     await saveFrom(grandchild);

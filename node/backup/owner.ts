@@ -3,8 +3,8 @@ import { ETCDCTL_REST_BYTES_MAX, SnapshotDecoder } from "../codec/snapshot.ts";
 import { archivesIn } from "./archive.ts";
 import { continues } from "./lineage.ts";
 import { unpacked } from "./packing.ts";
-import { type Folder, type Guard, isMissing, type Place, placeError, type Source } from "./place.ts";
-import { refusedKeyId } from "./seal.ts";
+import { type Folder, type Guard, isMissing, type BackupLocation, locationError, type Source } from "./place.ts";
+import { rejectedKeyId } from "./seal.ts";
 import { type SnapshotState, stateOf, unreadable } from "./snapshot-file.ts";
 
 /**
@@ -13,13 +13,13 @@ import { type SnapshotState, stateOf, unreadable } from "./snapshot-file.ts";
  * @returns undefined when there is none, or an empty file
  * @throws ConcordError `CONCORD_FILE_FAILED` when it cannot be read, or is no backup of Concord
  */
-async function stateAt(place: Source): Promise<SnapshotState | undefined> {
+async function stateAt(location: Source): Promise<SnapshotState | undefined> {
   const decoder = new SnapshotDecoder({ restBytesMax: ETCDCTL_REST_BYTES_MAX });
   let isEmpty = true;
   // Nothing is restored from here, and a sealed backup may take the place of one from before there was a key.
-  const seal = place.seal && { ...place.seal, allowUnsealed: true };
+  const seal = location.seal && { ...location.seal, allowUnsealed: true };
   try {
-    for await (const chunk of unpacked({ ...place, seal })) {
+    for await (const chunk of unpacked({ ...location, seal })) {
       isEmpty = false;
       decoder.push(chunk);
       if (decoder.header !== undefined) return stateOf(decoder.header);
@@ -27,7 +27,7 @@ async function stateAt(place: Source): Promise<SnapshotState | undefined> {
     return isEmpty ? undefined : stateOf(decoder.finish());
   } catch (error) {
     if (isMissing(error)) return undefined;
-    throw unreadable(place.name, error);
+    throw unreadable(location.name, error);
   }
 }
 
@@ -48,16 +48,16 @@ const ADVICE = "Choose another name, or replace it with --overwrite";
  * @param saved - the state that is being saved, or only the id of a cluster that is not Concord's
  */
 export function replacementGuard(
-  place: Place,
+  location: BackupLocation,
   saved: SnapshotState | string,
   { overwrite = false, warn = (message) => process.emitWarning(message) }: Replacing = {},
 ): Guard | undefined {
   if (overwrite) return undefined;
-  const { name } = place;
+  const { name } = location;
   const clusterId = typeof saved === "string" ? saved : saved.clusterId;
   return {
     check: async (read) => {
-      const existing = await stateAt({ ...place, read }).catch((cause: unknown) => {
+      const existing = await stateAt({ ...location, read }).catch((cause: unknown) => {
         if (!ConcordError.is(cause)) throw cause;
         const message = `Nothing was saved or replaced: ${cause.message}. ${ADVICE}`;
         throw new ConcordError("CONCORD_FILE_FAILED", message, { cause });
@@ -78,13 +78,13 @@ export function replacementGuard(
 class OtherClusterError extends Error {}
 
 /** Removes a backup only if it belongs to the given cluster. @returns false if it belongs to another one */
-export async function removeOf(place: Place, clusterId: string): Promise<boolean> {
+export async function removeOf(location: BackupLocation, clusterId: string): Promise<boolean> {
   const check: Guard["check"] = async (read) => {
-    const existing = await stateAt({ ...place, read });
+    const existing = await stateAt({ ...location, read });
     if (existing !== undefined && existing.clusterId !== clusterId) throw new OtherClusterError();
   };
   try {
-    await place.remove({ check });
+    await location.remove({ check });
     return true;
   } catch (error) {
     if (error instanceof OtherClusterError) return false;
@@ -108,8 +108,8 @@ export function shippedBy(folder: Folder, clusterUid: string): Folder {
         if (isOwn === undefined) {
           isOwn = await isShippedBy(folder.place(whole.name), clusterUid).catch((error: unknown) => {
             // The newest come first. To pass over one that may be the newest of its own would restore an old state unnoticed.
-            if (refusedKeyId(error) !== undefined && names.length > 0) return false;
-            throw placeError(
+            if (rejectedKeyId(error) !== undefined && names.length > 0) return false;
+            throw locationError(
               `Cannot tell who shipped cluster ${clusterId}; if others did, name the folder of yours`,
               error,
             );

@@ -1,18 +1,18 @@
 import { ConcordError } from "../contract/errors.ts";
 import { compressed, COMPRESSED_SUFFIX, decompressed } from "./compression.ts";
-import { isDenied, isMissing, type Place, type Source } from "./place.ts";
-import { Opener, refusedKeyId, Sealer } from "./seal.ts";
+import { isDenied, isMissing, type BackupLocation, type Source } from "./place.ts";
+import { Opener, rejectedKeyId, Encryptor } from "./seal.ts";
 
 /** Bytes as they are to lie at a place: compressed if its name says so, then sealed if it has a key. */
 export async function* packed(
-  { name, seal }: Pick<Place, "name" | "seal">,
+  { name, seal }: Pick<BackupLocation, "name" | "seal">,
   bytes: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  const sealer = seal && new Sealer(seal.file.keys[0]);
-  if (sealer !== undefined) yield sealer.header;
+  const encryptor = seal && new Encryptor(seal.file.keys[0]);
+  if (encryptor !== undefined) yield encryptor.header;
   for await (const chunk of name.endsWith(COMPRESSED_SUFFIX) ? compressed(bytes) : bytes)
-    yield* sealer?.push(chunk) ?? [chunk];
-  if (sealer !== undefined) yield sealer.finish();
+    yield* encryptor?.push(chunk) ?? [chunk];
+  if (encryptor !== undefined) yield encryptor.finish();
 }
 
 /** What lies at a place, as it was before it was packed. */
@@ -26,7 +26,7 @@ export async function* opened(bytes: AsyncIterable<Uint8Array>, opener: Opener):
 }
 
 /**
- * Id of the key that something is encrypted with, or `UNSEALED`. Undefined if it is missing, damaged or may not be read.
+ * Id of the key that something is encrypted with, or `UNENCRYPTED`. Undefined if it is missing, damaged or may not be read.
  *
  * @throws ConcordError `CONCORD_FILE_FAILED` when the storage fails, so that an outage is not taken for a missing encryption
  */
@@ -40,6 +40,6 @@ export async function keyIdAt(source: Source): Promise<string | undefined> {
   } catch (error) {
     if (!ConcordError.is(error)) throw error;
     if (error.cause !== undefined && !isMissing(error) && !isDenied(error)) throw error;
-    return refusedKeyId(error);
+    return rejectedKeyId(error);
   }
 }

@@ -1,12 +1,12 @@
 import { ConcordError } from "../contract/errors.ts";
-import type { Seal } from "./seal-keys.ts";
+import type { Encryption } from "./seal-keys.ts";
 
 /** Where a backup lies, or is to lie. All methods reject with ConcordError `CONCORD_FILE_FAILED`, besides what `bytes` throws. */
-export interface Place {
+export interface BackupLocation {
   /** As people write it. */
   readonly name: string;
   /** For `packed` and `unpacked`: `read` and `write` take the bytes as they lie there. */
-  readonly seal?: Seal | undefined;
+  readonly seal?: Encryption | undefined;
   read(): Promise<AsyncIterable<Uint8Array>>;
   /** Atomic: a failure leaves what was there. Without a guard, it replaces anything. */
   write(bytes: AsyncIterable<Uint8Array>, guard?: Guard): Promise<void>;
@@ -17,13 +17,13 @@ export interface Place {
 /** Decides whether what is stored under a name may be replaced or removed. A place may consult it several times. */
 export interface Guard {
   /** Rejects to keep it. @param read - rejects if it cannot be read */
-  check(read: Place["read"]): Promise<void>;
+  check(read: BackupLocation["read"]): Promise<void>;
   /** Called when a write proceeds although the storage offers no way to find out whether the name is taken. */
   skipped?(): void;
 }
 
 /** What can be read like a backup. */
-export type Source = Pick<Place, "name" | "seal" | "read">;
+export type Source = Pick<BackupLocation, "name" | "seal" | "read">;
 
 /** Places that lie together: a directory, or a prefix of a bucket. */
 export interface Folder {
@@ -38,7 +38,7 @@ export interface Folder {
   /** Reads the last bytes of a file, or all of it if it is shorter. */
   readEnd(name: string, bytes: number): Promise<Uint8Array>;
   /** @param name - as `list` gives it */
-  place(name: string): Place;
+  place(name: string): BackupLocation;
 }
 
 /** Whether a place could not be read because nothing is there. */
@@ -53,7 +53,7 @@ function hasCause(error: unknown, ...values: readonly unknown[]): boolean {
 }
 
 /** The one error of a place that does not do what it should. */
-export function placeError(what: string, cause: unknown): ConcordError {
+export function locationError(what: string, cause: unknown): ConcordError {
   const text = cause instanceof Error ? cause.message : String(cause);
   return new ConcordError("CONCORD_FILE_FAILED", `${what}: ${text}`, { cause });
 }

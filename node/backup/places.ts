@@ -1,7 +1,7 @@
 import { stat } from "node:fs/promises";
-import { fileFolder, filePlace } from "./file-place.ts";
-import type { Folder, Place } from "./place.ts";
-import type { Seal } from "./seal-keys.ts";
+import { fileFolder, fileLocation } from "./file-place.ts";
+import type { Folder, BackupLocation } from "./place.ts";
+import type { Encryption } from "./seal-keys.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -12,17 +12,17 @@ const isInBucket = (name: string): boolean => name.startsWith("s3://");
  * @param env - for buckets, the variables that AWS's own tools know
  * @throws ConcordError `CONCORD_USAGE`
  */
-export async function placeOf(name: string, env: Environment, seal?: Seal): Promise<Place> {
-  if (!isInBucket(name)) return { ...filePlace(name), seal };
-  const { s3Place } = await import("./s3/place.ts");
-  return { ...(await s3Place(name, env)), seal };
+export async function locationOf(name: string, env: Environment, seal?: Encryption): Promise<BackupLocation> {
+  if (!isInBucket(name)) return { ...fileLocation(name), seal };
+  const { s3Location } = await import("./s3/place.ts");
+  return { ...(await s3Location(name, env)), seal };
 }
 
 /**
  * @param name - path of a directory, or `s3://<bucket>/<prefix>`; a slash at its end makes no difference
  * @throws ConcordError `CONCORD_USAGE`
  */
-export async function folderOf(name: string, env: Environment, seal?: Seal): Promise<Folder> {
+export async function folderOf(name: string, env: Environment, seal?: Encryption): Promise<Folder> {
   const withSlash = name.endsWith("/") ? name : `${name}/`;
   const folder = isInBucket(name)
     ? await (await import("./s3/place.ts")).s3Folder(withSlash, env)

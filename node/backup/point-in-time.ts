@@ -3,7 +3,7 @@ import type { Index } from "../raft/types.ts";
 import { snapshotChunks } from "../runtime/replica/snapshot-chunks.ts";
 import { type Archive, archivesIn, type Chain, chainTo, type Stored, type Target } from "./archive.ts";
 import { segmentEntries } from "./log-segment.ts";
-import { type Folder, placeError, type Source } from "./place.ts";
+import { type Folder, locationError, type Source } from "./place.ts";
 import { Replay } from "./replay.ts";
 import { unreadable } from "./snapshot-file.ts";
 
@@ -38,7 +38,7 @@ async function* stateAt(folder: Folder, { snapshot, end }: Chain, target: Target
   const log = new LogReader(folder, snapshot.clusterId);
   let { isThere } = replay;
   while (!isThere && replay.index < end.index) {
-    const segment = await log.segmentBehind(replay.index);
+    const segment = await log.segmentAfter(replay.index);
     try {
       for await (const entries of segmentEntries(folder, segment)) {
         isThere = replay.apply(entries, end.index);
@@ -50,7 +50,7 @@ async function* stateAt(folder: Folder, { snapshot, end }: Chain, target: Target
     }
   }
   if (target.revision !== undefined && replay.machine.revision !== target.revision)
-    throw placeError(`"${folder.name}" is damaged`, `its log does not lead to revision ${target.revision}`);
+    throw locationError(`"${folder.name}" is damaged`, `its log does not lead to revision ${target.revision}`);
   for (const chunks of snapshotChunks(replay.machine, replay.term)) yield* chunks;
 }
 
@@ -65,8 +65,8 @@ class LogReader {
     this.#clusterId = clusterId;
   }
 
-  async segmentBehind(index: Index): Promise<Stored> {
-    const segment = (this.#archive ?? (await this.#look())).segmentBehind(index);
+  async segmentAfter(index: Index): Promise<Stored> {
+    const segment = (this.#archive ?? (await this.#look())).segmentAfter(index);
     if (segment !== undefined) return segment;
     throw new ConcordError("CONCORD_FILE_FAILED", `"${this.#folder.name}" lacks the log behind entry ${index}`);
   }
@@ -78,7 +78,7 @@ class LogReader {
 
   async #look(): Promise<Archive> {
     const found = (await archivesIn(this.#folder)).find(({ clusterId }) => clusterId === this.#clusterId);
-    if (found === undefined) throw placeError(`"${this.#folder.name}" cannot be read`, "it is empty now");
+    if (found === undefined) throw locationError(`"${this.#folder.name}" cannot be read`, "it is empty now");
     this.#archive = found;
     return found;
   }

@@ -29,14 +29,14 @@ export class Replay {
 
   /** @param expected - what the backup is said to be */
   static async from(
-    place: Source,
+    location: Source,
     target: Target,
     expected?: { readonly clusterId: string; readonly index: Index },
   ): Promise<Replay> {
-    const { header, machine } = await loadSnapshotFile(place);
+    const { header, machine } = await loadSnapshotFile(location);
     const { clusterId, snapshot } = header;
     if (expected !== undefined && (clusterId !== expected.clusterId || snapshot.index !== expected.index))
-      throw unreadable(place.name, new CodecError(`It is of entry ${snapshot.index} of cluster ${clusterId}`));
+      throw unreadable(location.name, new CodecError(`It is of entry ${snapshot.index} of cluster ${clusterId}`));
     return new Replay(machine, snapshot.term, target);
   }
 

@@ -2,7 +2,7 @@ import { ConcordError } from "../contract/errors.ts";
 import type { SavedBackup } from "../contract/saved-backup.ts";
 import { replacementGuard, type Replacing } from "./owner.ts";
 import { packed } from "./packing.ts";
-import type { Place } from "./place.ts";
+import type { BackupLocation } from "./place.ts";
 import { Measured, SnapshotCheck, type SnapshotState } from "./snapshot-file.ts";
 
 export interface SaveOptions extends Replacing {
@@ -13,12 +13,12 @@ export interface SaveOptions extends Replacing {
 /**
  * Takes a backup from a member. What comes is checked on its way, so that what is saved can be restored.
  *
- * @param placeFor - told what it is a backup of
+ * @param locationFor - told what it is a backup of
  * @throws ConcordError of the member or of the place; `CONCORD_UNREACHABLE` when the member was lost on the way
  */
 export async function saveSnapshot(
   member: { snapshot(): Promise<AsyncIterable<unknown>> },
-  placeFor: (state: SnapshotState) => Place,
+  locationFor: (state: SnapshotState) => BackupLocation,
   options: SaveOptions = {},
 ): Promise<SavedBackup> {
   const check = new SnapshotCheck();
@@ -42,11 +42,11 @@ export async function saveSnapshot(
       if (next.done !== true) head.push(next.value);
     }
     const { clusterId, revision } = state;
-    const place = placeFor(state);
-    const { name } = place;
-    const whole = behind(head, chunks);
-    const stored = new Measured(packed(place, whole));
-    await place.write(stored, replacementGuard(place, state, options));
+    const location = locationFor(state);
+    const { name } = location;
+    const whole = concatenated(head, chunks);
+    const stored = new Measured(packed(location, whole));
+    await location.write(stored, replacementGuard(location, state, options));
     // If the reader stopped early, the backup is incomplete too.
     check.finish();
     return { file: name, ...stored.measure(), clusterId, revision };
@@ -59,7 +59,7 @@ export async function saveSnapshot(
   }
 }
 
-async function* behind(head: readonly Uint8Array[], rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* concatenated(head: readonly Uint8Array[], rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   yield* head;
   yield* rest;
 }

@@ -11,7 +11,7 @@ export const KEY_ID_BYTES = 8;
 const FILE_BYTES_MAX = 1 << 16;
 const ADVICE = `expected one key of ${KEY_BYTES} bytes in each line, as "openssl rand -base64 ${KEY_BYTES}" makes it`;
 
-export interface SealKey {
+export interface EncryptionKey {
   /** 16 hex digits, which say nothing about the key. */
   readonly id: string;
   /** Encrypts the data keys. */
@@ -19,11 +19,11 @@ export interface SealKey {
 }
 
 /** The first one seals, all of them open. */
-export type SealKeys = readonly [SealKey, ...SealKey[]];
+export type EncryptionKeys = readonly [EncryptionKey, ...EncryptionKey[]];
 
 /** How the backups at a place are sealed. */
-export interface Seal {
-  readonly file: { readonly keys: SealKeys };
+export interface Encryption {
+  readonly file: { readonly keys: EncryptionKeys };
   /** Whether what is not sealed is read too. Anybody who can write to the place may have put it there. */
   readonly allowUnsealed?: boolean | undefined;
 }
@@ -31,9 +31,9 @@ export interface Seal {
 /** The file of `--seal-key-file`. No error has anything of what is in it. */
 export class KeyFile {
   readonly #path: string;
-  #keys: SealKeys;
+  #keys: EncryptionKeys;
 
-  private constructor(path: string, keys: SealKeys) {
+  private constructor(path: string, keys: EncryptionKeys) {
     this.#path = path;
     this.#keys = keys;
   }
@@ -43,7 +43,7 @@ export class KeyFile {
     return new KeyFile(path, await readKeys(path));
   }
 
-  get keys(): SealKeys {
+  get keys(): EncryptionKeys {
     return this.#keys;
   }
 
@@ -55,19 +55,19 @@ export class KeyFile {
   }
 }
 
-async function readKeys(path: string): Promise<SealKeys> {
+async function readKeys(path: string): Promise<EncryptionKeys> {
   // A variable that a script forgot to set must not turn sealing off.
-  if (path === "") throw refusal("The name of the seal key file is empty");
+  if (path === "") throw rejection("The name of the seal key file is empty");
   const name = `The seal key file "${path}"`;
   let bytes: Buffer;
   try {
     bytes = await buffer(createReadStream(path, { end: FILE_BYTES_MAX }));
   } catch (cause) {
     if (/^\s*([0-9a-f]{64}|[\w+/-]{43}=)\s*$/im.test(path))
-      throw refusal("A key was given as the name of the seal key file: put it into a file, and name that");
-    throw refusal(`${name} cannot be read: ${(cause as Error).message}`);
+      throw rejection("A key was given as the name of the seal key file: put it into a file, and name that");
+    throw rejection(`${name} cannot be read: ${(cause as Error).message}`);
   }
-  if (bytes.length > FILE_BYTES_MAX) throw refusal(`${name} has more than ${FILE_BYTES_MAX} bytes, ${ADVICE}`);
+  if (bytes.length > FILE_BYTES_MAX) throw rejection(`${name} has more than ${FILE_BYTES_MAX} bytes, ${ADVICE}`);
   return parseKeys(bytes, name);
 }
 
@@ -77,16 +77,16 @@ async function readKeys(path: string): Promise<SealKeys> {
  * @param name - what the bytes are, for the message
  * @throws ConcordError `CONCORD_FILE_FAILED`
  */
-export function parseKeys(bytes: Uint8Array, name: string): SealKeys {
+export function parseKeys(bytes: Uint8Array, name: string): EncryptionKeys {
   const lines = linesOf(bytes, name).map((line) => line.replace(/#.*/, "").trim());
   const [first, ...others] = lines.flatMap((line, at) => {
     if (line === "") return [];
     const secret = secretOf(line);
     if (secret?.length === KEY_BYTES) return [keyOf(secret)];
     const found = secret === undefined ? "neither base64 nor hex" : `a key of ${secret.length} bytes`;
-    throw refusal(`${name} has ${found} in line ${at + 1}, ${ADVICE}`);
+    throw rejection(`${name} has ${found} in line ${at + 1}, ${ADVICE}`);
   });
-  if (first === undefined) throw refusal(`${name} has no key, ${ADVICE}`);
+  if (first === undefined) throw rejection(`${name} has no key, ${ADVICE}`);
   return [first, ...others];
 }
 
@@ -95,7 +95,7 @@ function linesOf(bytes: Uint8Array, name: string): readonly string[] {
     return decodeText(bytes, name).split(/\r\n|\r|\n/);
   } catch {
     // Its own message shows a byte, which may be one of a key.
-    throw refusal(`${name} is no text in UTF-8 or UTF-16, ${ADVICE}`);
+    throw rejection(`${name} is no text in UTF-8 or UTF-16, ${ADVICE}`);
   }
 }
 
@@ -104,7 +104,7 @@ function secretOf(line: string): Buffer | undefined {
   return /^[\w+/-]+={0,2}$/.test(line) ? Buffer.from(line, "base64") : undefined;
 }
 
-function keyOf(secret: Uint8Array): SealKey {
+function keyOf(secret: Uint8Array): EncryptionKey {
   const derived = (purpose: string, bytes: number): Buffer =>
     Buffer.from(hkdfSync("sha256", secret, "", purpose, bytes));
   return {
@@ -113,4 +113,4 @@ function keyOf(secret: Uint8Array): SealKey {
   };
 }
 
-const refusal = (message: string): ConcordError => new ConcordError("CONCORD_FILE_FAILED", message);
+const rejection = (message: string): ConcordError => new ConcordError("CONCORD_FILE_FAILED", message);

@@ -1,6 +1,6 @@
 import { type CipherKey, createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { ConcordError } from "../contract/errors.ts";
-import { KEY_BYTES, KEY_ID_BYTES, type Seal, type SealKey } from "./seal-keys.ts";
+import { KEY_BYTES, KEY_ID_BYTES, type Encryption, type EncryptionKey } from "./seal-keys.ts";
 
 // A sealed object, as docs/operate/backups.md describes it:
 //
@@ -21,16 +21,16 @@ export const HEADER_BYTES = DATA_KEY_AT + KEY_BYTES + TAG_BYTES;
 export const CHUNK_BYTES = 1 << 16;
 
 /** Stands for the id of the key where there is none. */
-export const UNSEALED = "";
+export const UNENCRYPTED = "";
 
 /** Seals one object, with a data key of its own. */
-export class Sealer {
+export class Encryptor {
   readonly header: Uint8Array;
   readonly #dataKey: Uint8Array;
   readonly #chunks = new Chunks(CHUNK_BYTES);
   #count = 0;
 
-  constructor({ id, wrapping }: SealKey, random: (bytes: number) => Uint8Array = randomBytes) {
+  constructor({ id, wrapping }: EncryptionKey, random: (bytes: number) => Uint8Array = randomBytes) {
     this.#dataKey = random(KEY_BYTES);
     const nonce = random(NONCE_BYTES);
     const label = Buffer.concat([MAGIC, Buffer.of(VERSION), Buffer.from(id, "hex")]);
@@ -55,19 +55,19 @@ export class Sealer {
  */
 export class Opener {
   readonly #name: string;
-  readonly #seal: Seal | undefined;
+  readonly #encryption: Encryption | undefined;
   readonly #chunks = new Chunks(CHUNK_BYTES + TAG_BYTES);
   #head = Buffer.alloc(0);
   #keyId: string | undefined;
   #dataKey: Uint8Array | undefined;
   #count = 0;
 
-  constructor(name: string, seal: Seal | undefined) {
+  constructor(name: string, encryption: Encryption | undefined) {
     this.#name = name;
-    this.#seal = seal;
+    this.#encryption = encryption;
   }
 
-  /** Of the key that it is sealed with, or `UNSEALED`; undefined until the header has come. */
+  /** Of the key that it is sealed with, or `UNENCRYPTED`; undefined until the header has come. */
   get keyId(): string | undefined {
     return this.#keyId;
   }
@@ -90,8 +90,8 @@ export class Opener {
   #begin(): Uint8Array {
     const head = this.#head;
     if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
-      if (this.#seal !== undefined && this.#seal.allowUnsealed !== true) throw notSealed(this.#name);
-      this.#keyId = UNSEALED;
+      if (this.#encryption !== undefined && this.#encryption.allowUnsealed !== true) throw notEncrypted(this.#name);
+      this.#keyId = UNENCRYPTED;
       return head;
     }
     if (head.length < HEADER_BYTES) throw this.#damaged("it ends within its header");
@@ -109,8 +109,8 @@ export class Opener {
     return head.subarray(HEADER_BYTES);
   }
 
-  #keyWith(sealKeyId: string): SealKey {
-    const keys = this.#seal?.file.keys;
+  #keyWith(sealKeyId: string): EncryptionKey {
+    const keys = this.#encryption?.file.keys;
     const key = keys?.find(({ id }) => id === sealKeyId);
     if (key !== undefined) return key;
     const advice =
@@ -134,15 +134,15 @@ export class Opener {
   }
 }
 
-export const notSealed = (name: string): ConcordError =>
+export const notEncrypted = (name: string): ConcordError =>
   new ConcordError(
     "CONCORD_FILE_FAILED",
     `"${name}" is not sealed, so anybody may have written it. If you trust it, give --allow-unsealed (allowUnsealed on Kubernetes)`,
-    { details: { sealKeyId: UNSEALED } },
+    { details: { sealKeyId: UNENCRYPTED } },
   );
 
-/** Of an object that was refused for its key: the id of that, or `UNSEALED`. Undefined for every other error. */
-export function refusedKeyId(error: unknown): string | undefined {
+/** Of an object that was refused for its key: the id of that, or `UNENCRYPTED`. Undefined for every other error. */
+export function rejectedKeyId(error: unknown): string | undefined {
   const id = ConcordError.is(error) ? error.details["sealKeyId"] : undefined;
   return typeof id === "string" ? id : undefined;
 }

@@ -8,11 +8,11 @@ import type { Index } from "../raft/types.ts";
 import { type Archive, archivesIn, named, type Stored } from "./archive.ts";
 import { LogTail } from "./log-tail.ts";
 import { keyIdAt } from "./packing.ts";
-import type { Folder, Place } from "./place.ts";
+import type { Folder, BackupLocation } from "./place.ts";
 import { leftovers, outdated } from "./retention.ts";
 import { saveSnapshot } from "./save.ts";
 import type { KeyFile } from "./seal-keys.ts";
-import { UNSEALED } from "./seal.ts";
+import { UNENCRYPTED } from "./seal.ts";
 import type { SnapshotState } from "./snapshot-file.ts";
 
 /** What has come is written so often. With the second in which a member looks, that is well below the 5 s that are promised. */
@@ -35,7 +35,7 @@ export interface ShipperOptions {
   readonly endpoints: () => Promise<readonly string[]>;
   readonly open: (url: string) => AdminClient;
   /** Age of the last whole backup at which the next one is taken. */
-  readonly wholeEveryMs: number;
+  readonly fullEveryMs: number;
   /** Age of the oldest state that must be restorable. Infinity: nothing is removed. */
   readonly keepMs: number;
   readonly logger: Logger;
@@ -79,11 +79,11 @@ export class Shipper {
   /** The log in the folder has no gap behind this entry. */
   #gapless: Index = 0;
   #whole: Stored | undefined;
-  #wholeAt = 0;
+  #fullAt = 0;
   /** Ids of the keys that the newest state in the folder needs. */
   #neededKeys: readonly string[] = [];
   /** No member has what comes next. */
-  #isCut = false;
+  #isTruncated = false;
   /** The states that can be restored, as the folder was when it was looked at. */
   #from: State | undefined;
   #to: State | undefined;
@@ -97,18 +97,18 @@ export class Shipper {
   /** Undefined until something can be restored up to now. */
   shipped(): Shipped | undefined {
     const saved = this.#tail?.saved;
-    if (saved === undefined || this.#lacksWhole) return undefined;
+    if (saved === undefined || this.#lacksFull) return undefined;
     const secondsSince = (timeMs: number): number => Math.max(0, Date.now() - timeMs) / 1000;
     return {
       revision: saved.revision,
       secondsBehind: secondsSince(saved.timeMs),
-      wholeBackupSeconds: secondsSince(this.#wholeAt),
+      wholeBackupSeconds: secondsSince(this.#fullAt),
     };
   }
 
   get state(): ShipperState {
     const { clusterId, saved } = this.#tail ?? {};
-    const to = this.#lacksWhole ? this.#to : (saved ?? this.#to);
+    const to = this.#lacksFull ? this.#to : (saved ?? this.#to);
     const point = (of: State | undefined) => of && { revision: of.revision, timeMs: of.timeMs };
     return { clusterId, from: point(this.#from), to: point(to), fault: [...this.#faults.values()][0] ?? "" };
   }
@@ -118,30 +118,30 @@ export class Shipper {
     await Promise.all([
       this.#repeat(UNREADABLE, AGAIN_MS, signal, () => this.#follow(signal)),
       this.#repeat("The log cannot be saved", SAVE_MS, signal, async () => this.#tail?.save()),
-      this.#repeat("No whole backup can be taken", LOOK_MS, signal, () => this.#maybeTakeWhole(signal)),
+      this.#repeat("No whole backup can be taken", LOOK_MS, signal, () => this.#maybeTakeFull(signal)),
       this.#repeat("The seal key stays as it was", SAVE_MS, signal, async () => this.#options.keyFile?.reload()),
     ]);
     await this.#tail?.save();
   }
 
-  get #lacksWhole(): boolean {
+  get #lacksFull(): boolean {
     return this.#whole === undefined || this.#whole.index < this.#gapless;
   }
 
-  async #repeat(trouble: string, pauseMs: number, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+  async #repeat(problem: string, pauseMs: number, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     for (let failures = 0; !signal.aborted;) {
       let waitMs = pauseMs;
       try {
         await work();
         failures = 0;
-        this.#faults.delete(trouble);
+        this.#faults.delete(problem);
       } catch (error) {
         if (isAborted(signal)) return;
         if (!ConcordError.is(error)) throw error;
         waitMs = backoffMs(failures, RETRY_MS, RETRY_MAX_MS);
         failures += 1;
-        this.#faults.set(trouble, error.message.replaceAll(STORED_NAME, ""));
-        this.#options.logger.warn(trouble, { code: error.code, reason: error.message, retryMs: waitMs });
+        this.#faults.set(problem, error.message.replaceAll(STORED_NAME, ""));
+        this.#options.logger.warn(problem, { code: error.code, reason: error.message, retryMs: waitMs });
       }
       await sleep(waitMs, undefined, { signal }).catch(() => undefined);
     }
@@ -171,18 +171,18 @@ export class Shipper {
 
   /** Reads the log from a member that has it, until that is gone. */
   async #follow(signal: AbortSignal): Promise<void> {
-    let isCut = false;
+    let isTruncated = false;
     try {
       await this.#atAnyMember(signal, async (admin) => {
         try {
           await this.#read(admin, signal);
         } catch (error) {
-          isCut ||= ConcordError.is(error) && error.code === "CONCORD_COMPACTED";
+          isTruncated ||= ConcordError.is(error) && error.code === "CONCORD_COMPACTED";
           throw error;
         }
       });
     } catch (error) {
-      this.#isCut = isCut;
+      this.#isTruncated = isTruncated;
       throw error;
     }
   }
@@ -215,7 +215,7 @@ export class Shipper {
   async #tailOf(clusterId: string, now: Index, signal: AbortSignal): Promise<LogTail> {
     const { folder, keyFile, logger } = this.#options;
     const former = this.#tail;
-    if (former?.clusterId === clusterId && !this.#isCut) return former;
+    if (former?.clusterId === clusterId && !this.#isTruncated) return former;
     // What has come already belongs to the backup, whatever follows.
     while (former?.isSaved === false && !signal.aborted) await sleep(LOOK_MS);
     const archive = (await archivesIn(folder)).find((each) => each.clusterId === clusterId);
@@ -227,20 +227,20 @@ export class Shipper {
       logger.warn("Cannot read the backup to check whether it is encrypted; shipping continues without encryption", {
         folder: folder.name,
       });
-    const neededKeys = keyIds.map((id) => id ?? UNSEALED);
-    if (keyFile === undefined && neededKeys.some((id) => id !== UNSEALED)) throw keyMissing(folder);
+    const neededKeys = keyIds.map((id) => id ?? UNENCRYPTED);
+    if (keyFile === undefined && neededKeys.some((id) => id !== UNENCRYPTED)) throw keyMissing(folder);
     this.#neededKeys = neededKeys;
     // No member has what is behind this entry.
-    const cutAt = this.#isCut ? (former?.index ?? 0) : -1;
+    const cutAt = this.#isTruncated ? (former?.index ?? 0) : -1;
     let [after, gapless] = [now, now];
     if (run !== undefined && run.end.index > cutAt) [after, gapless] = [run.end.index, run.after];
     else if (whole !== undefined && whole.index > cutAt) [after, gapless] = [whole.index, whole.index];
-    if (this.#isCut) logger.warn("The log has a gap: no member has what is in it", { from: cutAt, to: after });
-    this.#isCut = false;
+    if (this.#isTruncated) logger.warn("The log has a gap: no member has what is in it", { from: cutAt, to: after });
+    this.#isTruncated = false;
     this.#setRange(archive);
     this.#gapless = gapless;
     this.#whole = whole;
-    this.#wholeAt = this.#whole?.timeMs ?? 0;
+    this.#fullAt = this.#whole?.timeMs ?? 0;
     this.#tail = new LogTail(folder, clusterId, after);
     logger.info("Shipping the log", { folder: folder.name, clusterId, after });
     return this.#tail;
@@ -249,7 +249,7 @@ export class Shipper {
   /** Another key begins with a whole backup behind all that was shipped, so that it alone restores what follows. */
   #followKey(tail: LogTail): void {
     const { keyFile, logger } = this.#options;
-    const sealKeyId = keyFile?.keys[0].id ?? UNSEALED;
+    const sealKeyId = keyFile?.keys[0].id ?? UNENCRYPTED;
     if (this.#neededKeys.some((id) => id !== sealKeyId)) {
       [this.#whole, this.#gapless] = [undefined, tail.index];
       logger.info("Sealing with a new key", { sealKeyId });
@@ -257,29 +257,28 @@ export class Shipper {
     this.#neededKeys = [sealKeyId];
   }
 
-  async #maybeTakeWhole(signal: AbortSignal): Promise<void> {
+  async #maybeTakeFull(signal: AbortSignal): Promise<void> {
     if (this.#tail !== undefined) this.#followKey(this.#tail);
     const clusterId = this.#tail?.clusterId;
-    if (clusterId === undefined || (!this.#lacksWhole && Date.now() - this.#wholeAt < this.#options.wholeEveryMs))
-      return;
-    await this.#atAnyMember(signal, (admin) => this.#takeWhole(admin, clusterId));
+    if (clusterId === undefined || (!this.#lacksFull && Date.now() - this.#fullAt < this.#options.fullEveryMs)) return;
+    await this.#atAnyMember(signal, (admin) => this.#takeFull(admin, clusterId));
     await this.#tidy(clusterId);
   }
 
-  async #takeWhole(admin: AdminClient, wanted: string): Promise<void> {
+  async #takeFull(admin: AdminClient, requested: string): Promise<void> {
     const { folder, logger } = this.#options;
     const now = Date.now();
     let stored: Stored | undefined;
-    const placeFor = ({ clusterId, index, revision, wallTimeMs }: SnapshotState): Place => {
-      if (clusterId !== wanted || index < this.#gapless)
+    const locationFor = ({ clusterId, index, revision, wallTimeMs }: SnapshotState): BackupLocation => {
+      if (clusterId !== requested || index < this.#gapless)
         throw new ConcordError("CONCORD_UNHEALTHY", `${admin.url} is behind the log that was shipped`);
       const timeMs = Math.max(now, wallTimeMs);
       stored = named({ type: "snapshot", clusterId, after: index, index, revision, timeMs });
       return folder.place(stored.name);
     };
     // The name contains the cluster's id, so no other cluster's backup can have it.
-    const { bytes } = await saveSnapshot(admin, placeFor, { overwrite: true });
-    [this.#whole, this.#wholeAt] = [stored, now];
+    const { bytes } = await saveSnapshot(admin, locationFor, { overwrite: true });
+    [this.#whole, this.#fullAt] = [stored, now];
     logger.info("Whole backup taken", { name: stored?.name, revision: stored?.revision, bytes });
   }
 

@@ -12,7 +12,7 @@ import type { Index, Term } from "../raft/types.ts";
 import { decompressed } from "./compression.ts";
 import { opened } from "./packing.ts";
 import type { Source } from "./place.ts";
-import { Opener, UNSEALED } from "./seal.ts";
+import { Opener, UNENCRYPTED } from "./seal.ts";
 
 /** The limits of the members that wrote a backup do not apply when reading it. */
 export const BACKUP_MACHINE: MachineOptions = {
@@ -28,7 +28,7 @@ const BOLT_MAGIC_AT = 16;
 const BOLT_MAGIC = 0xed0cdaed;
 
 /** Everything that a file says of itself, once all of it was found to be right. */
-export interface SnapshotFacts {
+export interface SnapshotInfo {
   readonly file: string;
   readonly bytes: number;
   /** Of the file. */
@@ -72,17 +72,20 @@ export interface ReadFile {
  * @param begin - called with the header before the first page
  * @throws ConcordError `CONCORD_FILE_FAILED` when it cannot be read, is damaged or cut, or is no backup of Concord
  */
-export async function readSnapshotFile(place: Source, begin: (header: SnapshotHeader) => PageSink): Promise<ReadFile> {
-  const { name } = place;
+export async function readSnapshotFile(
+  location: Source,
+  begin: (header: SnapshotHeader) => PageSink,
+): Promise<ReadFile> {
+  const { name } = location;
   const decoder = new SnapshotDecoder({ restBytesMax: ETCDCTL_REST_BYTES_MAX });
-  const stored = new Measured(await place.read());
-  const opener = new Opener(name, place.seal);
+  const stored = new Measured(await location.read());
+  const opener = new Opener(name, location.seal);
   const before = new HashBeforeEnd();
   let sink: PageSink | undefined;
   let isFirst = true;
   try {
     for await (const chunk of decompressed(opened(stored, opener))) {
-      if (isFirst) refuseEtcds(name, chunk);
+      if (isFirst) rejectEtcds(name, chunk);
       isFirst = false;
       before.update(chunk);
       const pages = decoder.push(chunk);
@@ -91,7 +94,7 @@ export async function readSnapshotFile(place: Source, begin: (header: SnapshotHe
     }
     const header = decoder.finish();
     const savedBy = saverOf(decoder.rest, before.digest());
-    return { header, ...stored.measure(), sealKeyId: opener.keyId === UNSEALED ? undefined : opener.keyId, savedBy };
+    return { header, ...stored.measure(), sealKeyId: opener.keyId === UNENCRYPTED ? undefined : opener.keyId, savedBy };
   } catch (error) {
     throw unreadable(name, error);
   }
@@ -139,22 +142,22 @@ class HashBeforeEnd {
 }
 
 /** Reads a backup and builds the state in it. @throws ConcordError as `readSnapshotFile`, also when it does not fit together */
-export async function loadSnapshotFile(place: Source): Promise<ReadFile & { readonly machine: Machine }> {
+export async function loadSnapshotFile(location: Source): Promise<ReadFile & { readonly machine: Machine }> {
   const loader = Machine.loader(BACKUP_MACHINE);
-  const file = await readSnapshotFile(place, () => loader);
+  const file = await readSnapshotFile(location, () => loader);
   try {
     return { ...file, machine: loader.finish(file.header.machine) };
   } catch (error) {
-    throw unreadable(place.name, error);
+    throw unreadable(location.name, error);
   }
 }
 
 /** What is in a backup that is whole, fits together, and has values that can be read. */
-export async function verifySnapshotFile(place: Source): Promise<SnapshotFacts> {
-  const { header, bytes, sha256, sealKeyId, savedBy, machine } = await loadSnapshotFile(place);
+export async function verifySnapshotFile(location: Source): Promise<SnapshotInfo> {
+  const { header, bytes, sha256, sealKeyId, savedBy, machine } = await loadSnapshotFile(location);
   const stats = machine.stats();
   return {
-    file: place.name,
+    file: location.name,
     bytes,
     sha256,
     sealKeyId,
@@ -218,7 +221,7 @@ export function unreadable(file: string, error: unknown): unknown {
   return error;
 }
 
-function refuseEtcds(file: string, first: Uint8Array): void {
+function rejectEtcds(file: string, first: Uint8Array): void {
   const view = Buffer.from(first.buffer, first.byteOffset, first.byteLength);
   if (view.length < BOLT_MAGIC_AT + 4 || view.readUInt32LE(BOLT_MAGIC_AT) !== BOLT_MAGIC) return;
   throw new ConcordError(

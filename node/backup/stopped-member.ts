@@ -27,10 +27,10 @@ export const isDataDirectory = (path: string): boolean => existsSync(join(path, 
  */
 export const stoppedMember = (path: string): Source => ({
   name: path,
-  read: () => Promise.resolve(wholeState(path)),
+  read: () => Promise.resolve(fullState(path)),
 });
 
-async function* wholeState(path: string): AsyncGenerator<Uint8Array> {
+async function* fullState(path: string): AsyncGenerator<Uint8Array> {
   const directory = await openDataDirectory(path);
   try {
     const log = readLog(path);

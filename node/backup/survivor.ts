@@ -11,10 +11,10 @@ import { unreadable } from "./snapshot-file.ts";
  */
 export const survivor = (admin: AdminClient): Source => ({
   name: admin.url,
-  read: () => Promise.resolve(wholeState(admin)),
+  read: () => Promise.resolve(fullState(admin)),
 });
 
-async function* wholeState(admin: AdminClient): AsyncGenerator<Uint8Array> {
+async function* fullState(admin: AdminClient): AsyncGenerator<Uint8Array> {
   const replay = await Replay.from({ name: admin.url, read: () => admin.snapshot() }, {});
   const decoder = new LogStreamDecoder();
   for await (const chunk of (await admin.log(replay.index, { uncommitted: true })) as AsyncIterable<Buffer>) {

@@ -3,10 +3,10 @@ import { type Archive, archivesIn, type Gap, type Range, type Stored, type Targe
 import { segmentEntries } from "./log-segment.ts";
 import type { Folder } from "./place.ts";
 import { pointInTime } from "./point-in-time.ts";
-import { refusedKeyId } from "./seal.ts";
-import { readSnapshotFile, type SnapshotFacts, verifySnapshotFile } from "./snapshot-file.ts";
+import { rejectedKeyId } from "./seal.ts";
+import { readSnapshotFile, type SnapshotInfo, verifySnapshotFile } from "./snapshot-file.ts";
 
-export interface FolderFacts extends SnapshotFacts {
+export interface FolderInfo extends SnapshotInfo {
   /** What can be restored; the newest cluster first. */
   readonly ranges: readonly Range[];
   /** What the log lacks; a whole backup behind it leads on. */
@@ -18,12 +18,12 @@ export interface FolderFacts extends SnapshotFacts {
  *
  * @throws ConcordError `CONCORD_FILE_FAILED`, which names everything that is damaged
  */
-export async function verifyFolder(folder: Folder, target: Target | undefined): Promise<FolderFacts> {
+export async function verifyFolder(folder: Folder, target: Target | undefined): Promise<FolderInfo> {
   const archives = await archivesIn(folder);
   if (target === undefined) await verifyFiles(folder, archives);
-  const facts = await verifySnapshotFile(await pointInTime(folder, target ?? {}));
+  const info = await verifySnapshotFile(await pointInTime(folder, target ?? {}));
   return {
-    ...facts,
+    ...info,
     ranges: archives.flatMap((archive) => archive.ranges()),
     gaps: archives.flatMap((archive) => archive.gaps()),
   };
@@ -31,25 +31,25 @@ export async function verifyFolder(folder: Folder, target: Target | undefined): 
 
 async function verifyFiles(folder: Folder, archives: readonly Archive[]): Promise<void> {
   const damaged: string[] = [];
-  const refusedKeys = new Set<string>();
+  const rejectedKeys = new Set<string>();
   for (const stored of archives.flatMap(({ snapshots, segments }) => [...snapshots, ...segments])) {
     try {
-      await readWhole(folder, stored);
+      await readFull(folder, stored);
     } catch (error) {
       if (!ConcordError.is(error)) throw error;
       // One file stands for all that lack the same key: there may be thousands.
-      const keyId = refusedKeyId(error);
-      if (keyId !== undefined && refusedKeys.has(keyId)) continue;
+      const keyId = rejectedKeyId(error);
+      if (keyId !== undefined && rejectedKeys.has(keyId)) continue;
       // A shipper that is still running may have replaced it.
       if (!(await folder.list()).includes(stored.name)) continue;
       damaged.push(error.message);
-      if (keyId !== undefined) refusedKeys.add(keyId);
+      if (keyId !== undefined) rejectedKeys.add(keyId);
     }
   }
   if (damaged.length > 0) throw new ConcordError("CONCORD_FILE_FAILED", damaged.join("; "));
 }
 
-async function readWhole(folder: Folder, stored: Stored): Promise<void> {
+async function readFull(folder: Folder, stored: Stored): Promise<void> {
   if (stored.type === "snapshot") {
     await readSnapshotFile(folder.place(stored.name), () => ({ page: () => undefined }));
     return;

@@ -2,10 +2,10 @@ import { generateKeyPairSync } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { readPair } from "./certificate.ts";
 import { readCertificates, readPrivateKeys } from "./pem.ts";
-import { createAuthority, issueCertificate } from "./pki.ts";
+import { createCa, issueCertificate } from "./pki.ts";
 
-const authority = await createAuthority({ commonName: "ca", days: 10 });
-const other = await createAuthority({ commonName: "other", days: 10 });
+const authority = await createCa({ commonName: "ca", days: 10 });
+const other = await createCa({ commonName: "other", days: 10 });
 const leaf = await issueCertificate(authority, { commonName: "m1", days: 1, usages: ["serverAuth"] });
 const [ca, second] = [authority.certificate, other.certificate];
 

@@ -50,10 +50,10 @@ export function readCertificates(source: PemSource): readonly X509Certificate[] 
       try {
         return new X509Certificate(der);
       } catch (cause) {
-        throw refusal(source, `holds a certificate in line ${line} that cannot be read`, cause);
+        throw rejection(source, `holds a certificate in line ${line} that cannot be read`, cause);
       }
     });
-  if (certificates.length === 0) throw refusal(source, `holds no PEM certificate${instead(blocks)}`);
+  if (certificates.length === 0) throw rejection(source, `holds no PEM certificate${instead(blocks)}`);
   return [...new Map(certificates.map((each) => [each.fingerprint256, each])).values()];
 }
 
@@ -68,20 +68,20 @@ export function readPrivateKeys(source: PemSource): readonly KeyObject[] {
     .filter(({ label }) => PRIVATE_KEY.test(label))
     .map(({ label, der, line, isEncrypted }) => {
       if (isEncrypted)
-        throw refusal(
+        throw rejection(
           source,
           "holds a private key that is encrypted; `openssl pkey -in FILE -out NEW` writes it without a passphrase",
         );
       const type = KEY_TYPES[label];
       if (type === undefined)
-        throw refusal(source, `holds a key of the kind "${label}", expected one of TLS: "PRIVATE KEY"`);
+        throw rejection(source, `holds a key of the kind "${label}", expected one of TLS: "PRIVATE KEY"`);
       try {
         return crypto().createPrivateKey({ key: der, format: "der", type });
       } catch (cause) {
-        throw refusal(source, `holds a private key in line ${line} that cannot be read`, cause);
+        throw rejection(source, `holds a private key in line ${line} that cannot be read`, cause);
       }
     });
-  if (keys.length === 0) throw refusal(source, `holds no PEM private key${instead(blocks)}`);
+  if (keys.length === 0) throw rejection(source, `holds no PEM private key${instead(blocks)}`);
   return keys;
 }
 
@@ -94,7 +94,7 @@ export function readRevocationLists(source: PemSource): readonly Buffer[] {
   if (isDer(source.content)) return [Buffer.from(source.content as Uint8Array)];
   const blocks = blocksOf(source);
   const lists = blocks.filter(({ label }) => LIST.test(label)).map(({ der }) => der);
-  if (lists.length === 0) throw refusal(source, `holds no list of revoked certificates${instead(blocks)}`);
+  if (lists.length === 0) throw rejection(source, `holds no list of revoked certificates${instead(blocks)}`);
   return lists;
 }
 
@@ -130,10 +130,10 @@ function blocksOf(source: PemSource): readonly Block[] {
       begin = undefined;
     } else {
       const lost = begin === undefined ? "beginning" : "end";
-      throw refusal(source, `is damaged: the ${begin?.label ?? label} of line ${begin?.line ?? line} has no ${lost}`);
+      throw rejection(source, `is damaged: the ${begin?.label ?? label} of line ${begin?.line ?? line} has no ${lost}`);
     }
   }
-  if (begin !== undefined) throw refusal(source, `is damaged: the ${begin.label} of line ${begin.line} has no end`);
+  if (begin !== undefined) throw rejection(source, `is damaged: the ${begin.label} of line ${begin.line} has no end`);
   return blocks;
 }
 
@@ -145,7 +145,7 @@ function blockOf(
   const headers = HEADERS.exec(body)?.[0] ?? "";
   const base64 = body.slice(headers.length).replace(/\s+/g, "");
   if (!/^[A-Za-z0-9+/]+={0,2}$/.test(base64) || base64.length % 4 !== 0)
-    throw refusal(source, `is damaged: the ${label} of line ${line} is not whole`);
+    throw rejection(source, `is damaged: the ${label} of line ${line} is not whole`);
   const isEncrypted = label === "ENCRYPTED PRIVATE KEY" || /^DEK-Info:|ENCRYPTED/m.test(headers);
   return { label, line, der: Buffer.from(base64, "base64"), isEncrypted };
 }
@@ -153,14 +153,17 @@ function blockOf(
 function textOf(source: PemSource): string {
   const { content, name, code = "CONCORD_INVALID_ARGUMENT" } = source;
   if (isDer(content))
-    throw refusal(source, "is DER, expected PEM; `openssl x509 -inform der -in FILE -out NEW` converts a certificate");
+    throw rejection(
+      source,
+      "is DER, expected PEM; `openssl x509 -inform der -in FILE -out NEW` converts a certificate",
+    );
   const text = typeof content === "string" ? content : (asciiOf(content) ?? decodeText(content, name, code));
-  if (text.trim() === "") throw refusal(source, "is empty");
+  if (text.trim() === "") throw rejection(source, "is empty");
   if (typeof content === "string" && !looksLikePem(text) && !text.trim().includes("\n")) {
-    if (/^LS0tLS1CRUdJTi/.test(text)) throw refusal(source, "is PEM in base64, expected the PEM text itself");
+    if (/^LS0tLS1CRUdJTi/.test(text)) throw rejection(source, "is PEM in base64, expected the PEM text itself");
     // Text without a dot may be a key, which must not appear in an error message.
     const found = text.includes(".") ? `is "${text.slice(0, 200)}", ` : "is no PEM, ";
-    throw refusal(source, `${found}expected the text of a PEM file and not its path`);
+    throw rejection(source, `${found}expected the text of a PEM file and not its path`);
   }
   // Environment variables and JSON often carry line breaks as two-character escapes.
   return text.replace(/\\r|\\n/g, "\n").replace(/\r\n?/g, "\n");
@@ -183,6 +186,6 @@ function instead(blocks: readonly Block[]): string {
   return found.length === 0 ? "" : `, but ${found.join(", ")}`;
 }
 
-function refusal({ name, code = "CONCORD_INVALID_ARGUMENT" }: PemSource, reason: string, cause?: unknown) {
+function rejection({ name, code = "CONCORD_INVALID_ARGUMENT" }: PemSource, reason: string, cause?: unknown) {
   return new ConcordError(code, `${name} ${reason}`, cause === undefined ? {} : { cause });
 }

@@ -7,12 +7,12 @@ import {
   parseCertificate,
   splitBundle,
 } from "./certificate.ts";
-import { BACKDATE_MS, createAuthority, issueCertificate } from "./pki.ts";
+import { BACKDATE_MS, createCa, issueCertificate } from "./pki.ts";
 
 const NOW = new Date("2026-01-01T00:00:00Z");
-const authority = await createAuthority({ commonName: "peers, O=strangers", days: 10, now: NOW });
-const stranger = await createAuthority({ commonName: "peers, O=strangers", days: 10, now: NOW });
-const leaf = await issueCertificate(authority, {
+const ca = await createCa({ commonName: "peers, O=strangers", days: 10, now: NOW });
+const stranger = await createCa({ commonName: "peers, O=strangers", days: 10, now: NOW });
+const leaf = await issueCertificate(ca, {
   commonName: "m1",
   days: 90,
   now: NOW,
@@ -24,13 +24,13 @@ const leaf = await issueCertificate(authority, {
 
 describe("certificates", () => {
   it("an authority may sign and nothing in its name is syntax", () => {
-    const info = parseCertificate(authority.certificate);
+    const info = parseCertificate(ca.certificate);
     expect(info.isAuthority).toBe(true);
     expect(info.usages).toEqual([]);
     expect(info.subject).toBe("CN=peers\\, O=strangers");
     expect(info.notBefore.getTime()).toBe(NOW.getTime() - BACKDATE_MS);
-    expect(keyMatchesCertificate(authority.certificate, authority.privateKey)).toBe(true);
-    expect(isSignedBy(authority.certificate, authority.certificate)).toBe(true);
+    expect(keyMatchesCertificate(ca.certificate, ca.privateKey)).toBe(true);
+    expect(isSignedBy(ca.certificate, ca.certificate)).toBe(true);
   });
 
   it("a leaf carries its names and usages and does not outlive its authority", () => {
@@ -42,28 +42,28 @@ describe("certificates", () => {
       ipAddresses: ["127.0.0.1", "0:0:0:0:0:0:0:1"],
       uris: ["concord://uid-1/member/m1"],
       usages: [CERTIFICATE_USAGES.serverAuth, CERTIFICATE_USAGES.clientAuth],
-      notAfter: parseCertificate(authority.certificate).notAfter,
+      notAfter: parseCertificate(ca.certificate).notAfter,
     });
   });
 
   it("serial numbers differ and are positive", async () => {
     const options = { commonName: "m2", days: 1, now: NOW, usages: ["clientAuth"] as const };
-    const one = parseCertificate((await issueCertificate(authority, options)).certificate);
-    const two = parseCertificate((await issueCertificate(authority, options)).certificate);
+    const one = parseCertificate((await issueCertificate(ca, options)).certificate);
+    const two = parseCertificate((await issueCertificate(ca, options)).certificate);
     expect(one.serialNumber).not.toBe(two.serialNumber);
     expect(one.serialNumber).toMatch(/^[4-7][0-9A-F]{31}$/);
     expect(one.uris).toEqual([]);
   });
 
   it("tells signer and key apart from those of the same name", () => {
-    expect(isSignedBy(leaf.certificate, authority.certificate)).toBe(true);
+    expect(isSignedBy(leaf.certificate, ca.certificate)).toBe(true);
     expect(isSignedBy(leaf.certificate, stranger.certificate)).toBe(false);
-    expect(isSignedBy(leaf.certificate, stranger.certificate + authority.certificate)).toBe(true);
+    expect(isSignedBy(leaf.certificate, stranger.certificate + ca.certificate)).toBe(true);
     expect(isSignedBy(leaf.certificate, leaf.certificate)).toBe(false);
-    expect(isSignedBy("", authority.certificate)).toBe(false);
-    expect(keyMatchesCertificate(leaf.certificate, authority.privateKey)).toBe(false);
+    expect(isSignedBy("", ca.certificate)).toBe(false);
+    expect(keyMatchesCertificate(leaf.certificate, ca.privateKey)).toBe(false);
     expect(keyMatchesCertificate(leaf.certificate, "no key")).toBe(false);
-    expect(splitBundle(`x\n${leaf.certificate}y\n${authority.certificate}`)).toHaveLength(2);
+    expect(splitBundle(`x\n${leaf.certificate}y\n${ca.certificate}`)).toHaveLength(2);
   });
 
   const good = { commonName: "m", days: 1, usages: ["clientAuth"] as const };
@@ -76,7 +76,7 @@ describe("certificates", () => {
     [{ ...good, uris: ["concord://u/member/a\0b"] }, '"concord://u/member/a\0b" is not an absolute URI in ASCII'],
     [{ ...good, now: new Date("2027-01-01") }, "The certificate authority ended at 2026-01-11T00:00:00.000Z"],
   ])("refuses %j", async (options, message) => {
-    await expect(issueCertificate(authority, options)).rejects.toThrow(message);
+    await expect(issueCertificate(ca, options)).rejects.toThrow(message);
   });
 
   it("leaves the globals of the process as they were", () => {
@@ -99,7 +99,7 @@ describe("alternative names", () => {
     ["DNS:a, ", []],
     ['URI:"concord://u/role/admin', []],
     ["nonsense", []],
-  ])("%s", (text, wanted) => {
-    expect(parseAlternativeNames(text).map((name) => `${name.type}=${name.value}`)).toEqual(wanted);
+  ])("%s", (text, expected) => {
+    expect(parseAlternativeNames(text).map((name) => `${name.type}=${name.value}`)).toEqual(expected);
   });
 });

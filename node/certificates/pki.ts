@@ -25,7 +25,7 @@ const DNS_NAME =
   /^(\*\.)?[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?)*$/;
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
-export interface AuthorityOptions {
+export interface CaOptions {
   readonly commonName: string;
   /** Validity in days; fractions are allowed. */
   readonly days: number;
@@ -35,7 +35,7 @@ export interface AuthorityOptions {
   readonly uris?: readonly string[];
 }
 
-export interface CertificateOptions extends AuthorityOptions {
+export interface CertificateOptions extends CaOptions {
   /** @default [] */
   readonly dnsNames?: readonly string[];
   /** @default [] */
@@ -51,7 +51,7 @@ export interface CertificateOptions extends AuthorityOptions {
  *
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` when a field is empty, too long or not positive.
  */
-export async function createAuthority(options: AuthorityOptions): Promise<KeyPair> {
+export async function createCa(options: CaOptions): Promise<KeyPair> {
   checkOptions(options);
   const names = alternativeNames(options);
   const library = x509Library();
@@ -82,20 +82,20 @@ export async function createAuthority(options: AuthorityOptions): Promise<KeyPai
  * key.
  * @example
  * ```ts
- * import { createAuthority, issueCertificate } from "./pki.ts";
+ * import { createCa, issueCertificate } from "./pki.ts";
  *
- * const authority = await createAuthority({ commonName: "peers", days: 3650 });
+ * const authority = await createCa({ commonName: "peers", days: 3650 });
  * const leaf = await issueCertificate(authority, {
  *   commonName: "m1", days: 90, dnsNames: ["localhost"], uris: ["concord://7f3a/member/m1"],
  *   usages: ["serverAuth", "clientAuth"],
  * });
  * ```
  */
-export async function issueCertificate(authority: KeyPair, options: CertificateOptions): Promise<KeyPair> {
+export async function issueCertificate(ca: KeyPair, options: CertificateOptions): Promise<KeyPair> {
   checkOptions(options);
   if (options.usages.length === 0) throw invalidArgument("A certificate needs at least one usage");
   const names = alternativeNames(options);
-  const { certificate: signing, privateKey } = readAuthority(authority);
+  const { certificate: signing, privateKey } = readCa(ca);
   const library = x509Library();
   const issuer = new library.X509Certificate(signing.raw);
   const dates = validity(options);
@@ -160,7 +160,7 @@ async function leafExtensions(
 }
 
 /** Parses a key pair and checks that it is a CA. */
-function readAuthority({ certificate, privateKey }: KeyPair): {
+function readCa({ certificate, privateKey }: KeyPair): {
   readonly certificate: X509Certificate;
   readonly privateKey: string;
 } {
@@ -184,7 +184,7 @@ function keyIdOf(certificate: x509.X509Certificate): string | undefined {
   return certificate.getExtension(x509Library().SubjectKeyIdentifierExtension)?.keyId;
 }
 
-function checkOptions(options: AuthorityOptions): void {
+function checkOptions(options: CaOptions): void {
   const { commonName, days } = options;
   if (commonName === "" || commonName.length > COMMON_NAME_MAX)
     throw invalidArgument(
@@ -217,13 +217,13 @@ function plainAddress(address: string): string {
   return mapped ?? new URL(`http://[${address}]`).hostname.slice(1, -1);
 }
 
-function validity(options: AuthorityOptions): { notBefore: Date; notAfter: Date } {
+function validity(options: CaOptions): { notBefore: Date; notAfter: Date } {
   const now = (options.now ?? new Date()).getTime();
-  return { notBefore: wholeSecond(now - BACKDATE_MS), notAfter: wholeSecond(now + options.days * DAY_MS) };
+  return { notBefore: roundedToSecond(now - BACKDATE_MS), notAfter: roundedToSecond(now + options.days * DAY_MS) };
 }
 
 /** Certificate times have no fractional seconds (RFC 5280, section 4.1.2.5.2). */
-export function wholeSecond(unixMs: number): Date {
+export function roundedToSecond(unixMs: number): Date {
   return new Date(Math.floor(unixMs / 1000) * 1000);
 }
 

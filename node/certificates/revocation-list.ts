@@ -1,6 +1,6 @@
 import { webcrypto } from "node:crypto";
 import { pemBlock, type PemSource, readCertificates, readPrivateKeys, readRevocationLists } from "./pem.ts";
-import { type KeyPair, signer, wholeSecond } from "./pki.ts";
+import { type KeyPair, signer, roundedToSecond } from "./pki.ts";
 import { x509Library } from "./x509-library.ts";
 
 /**
@@ -10,15 +10,15 @@ import { x509Library } from "./x509-library.ts";
  * @throws ConcordError if the CA or the previous list cannot be read
  */
 export async function revocationList(
-  authority: KeyPair,
+  ca: KeyPair,
   before: PemSource | undefined,
   serialNumbers: readonly string[],
 ): Promise<{ readonly pem: string; readonly size: number }> {
   const library = x509Library();
-  const [certificate] = readCertificates({ content: authority.certificate, name: "The certificate of the authority" });
-  const [key] = readPrivateKeys({ content: authority.privateKey, name: "The key of the authority" });
+  const [certificate] = readCertificates({ content: ca.certificate, name: "The certificate of the authority" });
+  const [key] = readPrivateKeys({ content: ca.privateKey, name: "The key of the authority" });
   const issuer = new library.X509Certificate(certificate?.raw ?? Buffer.alloc(0));
-  const now = wholeSecond(Date.now());
+  const now = roundedToSecond(Date.now());
   const entries = new Map(serialNumbers.map((serialNumber) => [serialNumber.toLowerCase(), now]));
   for (const der of before === undefined ? [] : readRevocationLists(before))
     for (const { serialNumber, revocationDate } of new library.X509Crl(der).entries)

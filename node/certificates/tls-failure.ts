@@ -58,7 +58,7 @@ export function tlsFailure(error: unknown, whose: string): string | undefined {
     return `${whose} is not for "${String(host)}", but for ${names}`;
   }
   // The reason is in the code or, where many failures share one, in the message.
-  const told = `${code} ${error.message}`.toUpperCase().replaceAll(" ", "_");
+  const reported = `${code} ${error.message}`.toUpperCase().replaceAll(" ", "_");
   const isTls = code.startsWith("ERR_SSL_") || code === "EPROTO";
-  return certificateFault(code, whose) ?? (isTls ? ALERTS.find(([pattern]) => pattern.test(told))?.[1] : undefined);
+  return certificateFault(code, whose) ?? (isTls ? ALERTS.find(([pattern]) => pattern.test(reported))?.[1] : undefined);
 }

@@ -39,11 +39,11 @@ export async function* linesOfMembers(
 
 /** Of the members that answer. */
 async function urlsById(urls: readonly string[], options: ClientOptions): Promise<Map<string, string>> {
-  const asked = urls.map(async (url) => {
+  const requested = urls.map(async (url) => {
     await using admin = new AdminClient(url, memberOptions(options, url));
     return [(await admin.storeStatus()).memberId, url] as const;
   });
-  return new Map((await Promise.allSettled(asked)).flatMap((each) => ("value" in each ? [each.value] : [])));
+  return new Map((await Promise.allSettled(requested)).flatMap((each) => ("value" in each ? [each.value] : [])));
 }
 
 async function* pages(

@@ -14,12 +14,12 @@ export interface SavedPair {
 }
 
 /** An authority, and the file of its certificate. */
-export interface AuthorityFiles extends KeyPair {
+export interface CaFiles extends KeyPair {
   readonly path: string;
 }
 
 /** The URI in the certificate of an authority that names the cluster it is for. */
-export const authorityUri = (clusterUid: string): string => `concord://${clusterUid}/authority`;
+export const caUri = (clusterUid: string): string => `concord://${clusterUid}/authority`;
 
 /** The cluster that an authority names; undefined for those that other programs made. */
 export function clusterOf({ certificate }: KeyPair): string | undefined {
@@ -55,7 +55,7 @@ export function savePair(directory: string, name: string, pair: KeyPair): SavedP
 }
 
 /** @throws ConcordError `CONCORD_FILE_FAILED` that names the file. */
-export function readAuthorityFiles({
+export function readCaFiles({
   dir,
   ca = join(dir, "ca.crt"),
   caKey = join(dir, "ca.key"),
@@ -63,7 +63,7 @@ export function readAuthorityFiles({
   readonly dir: string;
   readonly ca?: string;
   readonly caKey?: string;
-}): AuthorityFiles {
+}): CaFiles {
   const [certificate, key] = [sourceOf(ca), sourceOf(caKey)];
   readCertificates(certificate);
   readPrivateKeys(key);
@@ -84,20 +84,20 @@ export function revocationsIn(directory: string): string | undefined {
  */
 export async function revoke(
   directory: string,
-  authority: AuthorityFiles,
+  ca: CaFiles,
   files: readonly string[],
 ): Promise<{ readonly path: string; readonly size: number }> {
   const path = join(directory, "ca.crl");
-  const [signing] = readCertificates(sourceOf(authority.path));
+  const [signing] = readCertificates(sourceOf(ca.path));
   const serialNumbers = files.map((file) => {
     const [certificate] = readCertificates(sourceOf(file));
     if (certificate !== undefined && signing !== undefined && issued(signing, certificate))
       return certificateInfo(certificate).serialNumber;
-    throw new ConcordError("CONCORD_USAGE", `The certificate in "${file}" was not signed by "${authority.path}"`);
+    throw new ConcordError("CONCORD_USAGE", `The certificate in "${file}" was not signed by "${ca.path}"`);
   });
   const { revocationList } = await import("../certificates/revocation-list.ts");
   const before = existsSync(path) ? sourceOf(path) : undefined;
-  const { pem, size } = await revocationList(authority, before, serialNumbers);
+  const { pem, size } = await revocationList(ca, before, serialNumbers);
   // Members read the whole list or the one before.
   writeFileSync(`${path}.new`, pem, { mode: 0o644 });
   renameSync(`${path}.new`, path);

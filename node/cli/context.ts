@@ -79,7 +79,7 @@ export function addEndpointOptions(command: Command, io: CommandIo): Command {
 
 /** Where the cluster is, and who asks. */
 export function addClientOptions(command: Command, io: CommandIo): Command {
-  const ask = async (prompt: string): Promise<string> => {
+  const request = async (prompt: string): Promise<string> => {
     if (io.terminal?.() !== undefined) return (await import("./password-input.ts")).readPassword(io, prompt);
     // Standard input belongs to the command: it may be the value of a put.
     const message = "The user has no password, and there is no terminal to ask at: set CONCORD_PASSWORD";
@@ -87,7 +87,7 @@ export function addClientOptions(command: Command, io: CommandIo): Command {
   };
   return addCredentialOptions(addEndpointOptions(command, io)).hook("preAction", async () => {
     command.setOptionValue("logins", StoredLogins.of(io.env));
-    const credentials = await credentialsOf(command.opts(), io.env, ask);
+    const credentials = await credentialsOf(command.opts(), io.env, request);
     command.setOptionValue("credentials", credentials ?? tokenOfVariable(command.opts(), io));
   });
 }
@@ -220,14 +220,14 @@ export async function atAnyEndpoint<C extends Client, T>(
 }
 
 /** A whole number that a flag or an argument has to be. */
-export function wholeNumber(flag: string, text: string, minimum: number): number {
+export function parseInteger(flag: string, text: string, minimum: number): number {
   const value = /^\d{1,15}$/.test(text) ? Number(text) : NaN;
   if (value >= minimum) return value;
   throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected an integer of at least ${minimum}`);
 }
 
 export function optionalNumber(flag: string, text: string | undefined, minimum: number): number | undefined {
-  return text === undefined ? undefined : wholeNumber(flag, text, minimum);
+  return text === undefined ? undefined : parseInteger(flag, text, minimum);
 }
 
 /** As `etcdctl` and this print it; leading zeros may be missing. */

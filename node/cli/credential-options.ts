@@ -21,13 +21,13 @@ export function addCredentialOptions(command: Command): Command {
 /**
  * What the flags say or, without them, the variables.
  *
- * @param ask - for a password that neither has
+ * @param request - for a password that neither has
  * @throws ConcordError `CONCORD_USAGE`
  */
 export async function credentialsOf(
   flags: CredentialFlags,
   env: Env,
-  ask: (prompt: string) => Promise<string>,
+  request: (prompt: string) => Promise<string>,
 ): Promise<Credentials | undefined> {
   const own = { user: variable(env, "CONCORD_USER"), tokenFile: variable(env, "CONCORD_TOKEN_FILE") };
   const { user = "", tokenFile = "" } = [flags, own, ofEtcdctl(env)].find(isGiven) ?? {};
@@ -35,7 +35,7 @@ export async function credentialsOf(
   if (tokenFile !== "") throw new ConcordError("CONCORD_USAGE", "Give either a user or a token file, not both");
   const separate = variable(env, "CONCORD_PASSWORD", "ETCDCTL_PASSWORD");
   if (!user.includes(":")) {
-    const password = separate ?? (await ask(`Password of ${user}: `));
+    const password = separate ?? (await request(`Password of ${user}: `));
     if (password !== "") return { user, password };
   }
   // With a separate password, `system:backup` is either a name or name:password. A flag wins over a variable.

@@ -31,7 +31,7 @@ export function etcdctlFiles(
   const endpoints = own.endpoints.split(",").filter((each) => each.trim() !== "");
   // Certificates make an endpoint without a scheme https. Dropping them would send credentials unencrypted.
   if (!isBorrowed || endpoints.some((each) => !each.includes("://"))) return files;
-  const problem = problemOf(files) ?? otherAuthority(own.cacert, theirs.cacert);
+  const problem = problemOf(files) ?? otherCa(own.cacert, theirs.cacert);
   if (problem === undefined) return files;
   if (endpoints.some((each) => /^\s*https:/i.test(each)))
     warn(
@@ -47,7 +47,7 @@ function problemOf({ cacert, cert, key }: TlsFlags): string | undefined {
 }
 
 /** A profile that trusts none of this cluster's CAs has a client certificate for another cluster. */
-function otherAuthority(own: string | undefined, theirs: string | undefined): string | undefined {
+function otherCa(own: string | undefined, theirs: string | undefined): string | undefined {
   if (!own || theirs === undefined) return undefined;
   const [ours = [], others = []] = [own, theirs].map((ca) => {
     const read = tryReading({ ca });

@@ -43,7 +43,7 @@ export async function hold(
     win,
     keyVariable,
   }: {
-    readonly win: (wish: {
+    readonly win: (request: {
       readonly ttlSeconds: number;
       readonly waitMs: number;
       readonly signal: AbortSignal;
@@ -58,8 +58,8 @@ export async function hold(
   try {
     if (command.length > 0) return await run(command, held, signal, keyVariable);
     const { fencingToken } = held;
-    const shown = { name, ...keyJson(held.key), leaseId: leaseText(held.lease.id), fencingToken };
-    print(io, options.output, shown, () => `Holding ${name}, fencing token ${fencingToken}\n`);
+    const displayed = { name, ...keyJson(held.key), leaseId: leaseText(held.lease.id), fencingToken };
+    print(io, options.output, displayed, () => `Holding ${name}, fencing token ${fencingToken}\n`);
     const lost = await Promise.race([aborted(signal), held.lost]);
     if (lost !== undefined) throw lostError(held, lost);
     return 0;

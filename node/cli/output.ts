@@ -33,7 +33,7 @@ export function table(rows: readonly (readonly string[])[], widthMax = Infinity)
  * Bytes for a terminal: text where it is text without control characters, otherwise base64 with its prefix. A value
  * must not be able to drive somebody's terminal.
  */
-export function shown(row: Partial<Row>, field: "key" | "value"): string {
+export function formatBytes(row: Partial<Row>, field: "key" | "value"): string {
   const text = field === "key" ? row.keyText : row.valueText;
   // eslint-disable-next-line no-control-regex -- exactly those are meant; a carriage return does no harm before a line feed
   if (text !== undefined && !/[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f-\u009f]|\r(?!\n)/.test(text)) return text;
@@ -41,13 +41,13 @@ export function shown(row: Partial<Row>, field: "key" | "value"): string {
 }
 
 /** The same for a text that another user may have written. */
-export function shownText(text: string): string {
-  return shown(keyJson(Buffer.from(text)), "key");
+export function formatText(text: string): string {
+  return formatBytes(keyJson(Buffer.from(text)), "key");
 }
 
 /** The same for a table or a list, where text of several lines is quoted to keep it on one. */
-export function shownLine(row: Partial<Row>, field: "key" | "value"): string {
-  const text = shown(row, field);
+export function formatLine(row: Partial<Row>, field: "key" | "value"): string {
+  const text = formatBytes(row, field);
   return text.includes("\n") ? quotedText(text) : text;
 }
 

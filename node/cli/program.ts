@@ -110,8 +110,8 @@ export async function buildProgram(
     .exitOverride();
   if (first === "--version" || first === "-V") return program;
   const all = [...options.groups, ...CLIENT_GROUPS];
-  const asked = all.filter(({ names }) => first !== undefined && names.includes(ALIASES.get(first) ?? first));
-  const registrations = await Promise.all((asked.length > 0 ? asked : all).map(({ load }) => load()));
+  const requested = all.filter(({ names }) => first !== undefined && names.includes(ALIASES.get(first) ?? first));
+  const registrations = await Promise.all((requested.length > 0 ? requested : all).map(({ load }) => load()));
   for (const register of registrations) register(program, io, setStatus);
   organizeCommands(program);
   warnOfRepeatedFlags(program, io);
@@ -131,7 +131,7 @@ export async function runProgram(argv: readonly string[], options: ProgramOption
     status = next;
   };
   try {
-    refuseOtherEncodings(argv);
+    rejectOtherEncodings(argv);
     const leading = leadingOptions(argv);
     const rest = argv.slice(leading.length);
     const program = await buildProgram(options, setStatus, rest[0]);
@@ -177,7 +177,7 @@ function wordsOfCommand(program: Command, [first, second]: readonly string[]): n
  * Node.js takes arguments for UTF-8, and puts U+FFFD in place of what is something else, as in a terminal with another code
  * page. That must not become a key. Somebody may mean that very character, so the bytes decide, where the system shows them.
  */
-function refuseOtherEncodings(argv: readonly string[]): void {
+function rejectOtherEncodings(argv: readonly string[]): void {
   const wrong = argv.find((each) => each.includes("\ufffd"));
   if (wrong === undefined) return;
   // Started on an older Node.js, the launcher has read them first.

@@ -5,7 +5,7 @@ import { blameOlderMember } from "../client/session/rest-older-member.ts";
 import type { Selection } from "../client/store/operations.ts";
 import { ConcordError } from "../contract/errors.ts";
 import type { RevisionsAtTime } from "../contract/rest-inspection.ts";
-import { atAnyEndpoint, type ClientOptions, type CommandIo, wholeNumber } from "./context.ts";
+import { atAnyEndpoint, type ClientOptions, type CommandIo, parseInteger } from "./context.ts";
 import { pastTimeMs } from "./flag-units.ts";
 import { timeText } from "./output.ts";
 import { pastChanges } from "./past-changes.ts";
@@ -20,7 +20,7 @@ export async function revisionOf(
   options: ClientOptions,
   io: CommandIo,
 ): Promise<number> {
-  if (/^-?\d*$/.test(text)) return wholeNumber(name, text, 1);
+  if (/^-?\d*$/.test(text)) return parseInteger(name, text, 1);
   const timeMs = pastTimeMs(name, text);
   if (timeMs > Date.now())
     throw new ConcordError("CONCORD_USAGE", `${name} is "${text}", which is in the future. Check its time zone`);

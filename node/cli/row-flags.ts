@@ -54,7 +54,7 @@ export function isPath(text: string): text is Path {
 }
 
 /** @returns the field for the JSON output, which a command without `--where` does not have */
-export function reportUnread(io: CommandIo, { where }: RowFlags, unread: number): { readonly unread?: number } {
+export function reportSkipped(io: CommandIo, { where }: RowFlags, unread: number): { readonly unread?: number } {
   if (unread > 0)
     io.stderr(
       `Warning: ${unread === 1 ? "1 row was" : `${unread} rows were`} left out as unread: ` +

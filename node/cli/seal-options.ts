@@ -1,19 +1,19 @@
-import type { KeyFile, Seal } from "../backup/seal-keys.ts";
+import type { KeyFile, Encryption } from "../backup/seal-keys.ts";
 
-export interface SealFlags {
+export interface EncryptionFlags {
   readonly sealKeyFile?: string;
   readonly allowUnsealed?: true;
 }
 
-export const SEAL_OPTION = ["--seal-key-file <path>", "encrypt with the first key in this file"] as const;
+export const ENCRYPTION_OPTION = ["--seal-key-file <path>", "encrypt with the first key in this file"] as const;
 export const OPEN_OPTION = ["--seal-key-file <path>", "file with the keys of a sealed backup"] as const;
-export const UNSEALED_OPTION = ["--allow-unsealed", "with --seal-key-file: also read what is not sealed"] as const;
+export const UNENCRYPTED_OPTION = ["--allow-unsealed", "with --seal-key-file: also read what is not sealed"] as const;
 
 /** Once for a command, since the file may be a pipe. @throws ConcordError `CONCORD_FILE_FAILED` */
-export async function sealOf({
+export async function encryptionOf({
   sealKeyFile,
   allowUnsealed,
-}: SealFlags): Promise<(Seal & { readonly file: KeyFile }) | undefined> {
+}: EncryptionFlags): Promise<(Encryption & { readonly file: KeyFile }) | undefined> {
   if (sealKeyFile === undefined) return undefined;
   const { KeyFile } = await import("../backup/seal-keys.ts");
   return { file: await KeyFile.open(sealKeyFile), allowUnsealed };

@@ -12,13 +12,13 @@ export type JsonCaller = <T extends TSchema>(schema: T, call: Call, options?: Sl
 export function jsonCaller(connection: HttpConnection): JsonCaller {
   return async (schema, call, options) => {
     const { body } = await connection.call(call, options);
-    let answer: unknown;
+    let response: unknown;
     try {
-      answer = JSON.parse(body.toString("utf8"));
+      response = JSON.parse(body.toString("utf8"));
     } catch {
-      answer = undefined;
+      response = undefined;
     }
-    if (Value.Check(schema, answer)) return answer;
+    if (Value.Check(schema, response)) return response;
     throw new ConcordError(
       "CONCORD_INTERNAL",
       `${connection.url}${call.path} did not answer in the form of the admin door`,

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { shownKey } from "../audit/line.ts";
+import { formatKey } from "../audit/line.ts";
 import { actionsOf, concernsKey, keyTestOf } from "./audit-keys.ts";
 
-const hashed = (key: string | Uint8Array) => shownKey(Buffer.from(key), "hashed");
+const hashed = (key: string | Uint8Array) => formatKey(Buffer.from(key), "hashed");
 const testOf = (key: string) => keyTestOf(Buffer.from(key), (bytes) => Promise.resolve(hashed(bytes)));
 
 test.each([

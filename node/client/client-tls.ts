@@ -85,14 +85,14 @@ function pemMaterial(
 /**
  * Why a server could not be reached, in words for who configured the connection.
  *
- * @param shown - the client certificate
+ * @param displayed - the client certificate
  */
-export function connectionFailure(error: unknown, shown?: string): string {
+export function connectionFailure(error: unknown, displayed?: string): string {
   const message = error instanceof Error ? error.message : String(error);
   const known = tlsFailure(error, "its certificate");
   if (known !== undefined) return known;
   // Servers that do not accept a certificate often just hang up.
-  const fault = shown === undefined || !HUNG_UP.test(message) ? undefined : faultOf(shown);
+  const fault = displayed === undefined || !HUNG_UP.test(message) ? undefined : faultOf(displayed);
   return fault === undefined ? message : `${message}; ${fault}`;
 }
 

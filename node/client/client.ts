@@ -4,7 +4,7 @@ import type { SessionLink } from "./session/link.ts";
 import type { Transport } from "./session/member-connection.ts";
 import { RemoteWatch } from "./session/remote-watch.ts";
 import {
-  type BackendAnswer,
+  type BackendResponse,
   type BackendOptions,
   type BackendWatch,
   REQUEST_OPTIONS,
@@ -75,13 +75,13 @@ class RemoteBackend implements StoreBackend {
     return this.#link.cluster.restores;
   }
 
-  async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer> {
+  async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendResponse> {
     let settings = checkedOptions(options);
     const minRevision = settings.level === "eventual" ? Math.max(this.#seen, settings.minRevision ?? 0) : undefined;
     if (minRevision !== settings.minRevision) settings = { ...settings, minRevision };
-    const answer = await this.#link.request(checkedRequest(request), settings);
-    this.#seen = Math.max(this.#seen, answer.revision);
-    return answer;
+    const response = await this.#link.request(checkedRequest(request), settings);
+    this.#seen = Math.max(this.#seen, response.revision);
+    return response;
   }
 
   watch(request: Omit<WatchRequest, "fragment">): BackendWatch {

@@ -4,11 +4,11 @@ import { Client } from "./client.ts";
 import { type Credentials, tokenSourceOf } from "./credentials.ts";
 import { baseUrl } from "./endpoint.ts";
 import { HttpConnection, REQUEST_TIMEOUT_MS } from "./http-connection.ts";
-import { isRefusal } from "./refusals.ts";
+import { isRejection } from "./refusals.ts";
 import type { ConnectionSettings } from "./session/connection-settings.ts";
 import { SessionLink } from "./session/link.ts";
 import type { MemberConnection, Transport } from "./session/member-connection.ts";
-import { isSessionRefused, openSession } from "./session/node-socket.ts";
+import { isSessionRejected, openSession } from "./session/node-socket.ts";
 import { RestConnection } from "./session/rest-connection.ts";
 import { type Names, unexpected } from "./store/checks.ts";
 import { choiceOf, type Converters, lenientOptions, numberOrNothing } from "./store/lenient.ts";
@@ -89,7 +89,7 @@ export async function connect(options: ConnectOptions): Promise<Client> {
     endpoints: endpoints.map((each) => baseUrl(each, hasTls(tls))),
     open: (url) => openMember(url, transport, settings),
     timeoutMs: timeoutMs ?? REQUEST_TIMEOUT_MS,
-    patienceMs: connectTimeoutMs,
+    gracePeriodMs: connectTimeoutMs,
     backoffMaxMs: BACKOFF_MAX_MS,
     random: Math.random,
   });
@@ -124,10 +124,10 @@ async function openMember(
   try {
     return await openSessionAsUser(url, settings);
   } catch (error) {
-    if (transport === "session" || !isSessionRefused(error)) throw error;
+    if (transport === "session" || !isSessionRejected(error)) throw error;
     return RestConnection.open(url, settings).catch((second: unknown) => {
       // When REST does not reach a member either, the first refusal says more.
-      throw ConcordError.is(second) && isRefusal(second.code) ? second : error;
+      throw ConcordError.is(second) && isRejection(second.code) ? second : error;
     });
   }
 }

@@ -18,8 +18,8 @@ export function baseUrl(address: string | URL, secure = false): string {
     return url.origin;
   // Without its brackets, nobody can tell an address of IPv6 from its port.
   const hint = /^[\da-f]*:[\da-f:.]*:[\da-f:.]*$/i.test(text) ? ", or like [::1]:2379" : "";
-  const shown = typeof address === "string" ? `"${address}"` : String(address);
-  throw new ConcordError("CONCORD_INVALID_ARGUMENT", `${shown} is not an address like https://host:2379${hint}`);
+  const displayed = typeof address === "string" ? `"${address}"` : String(address);
+  throw new ConcordError("CONCORD_INVALID_ARGUMENT", `${displayed} is not an address like https://host:2379${hint}`);
 }
 
 /** Of a URL as `baseUrl` gives it: the socket in the file system, if it names one. */

@@ -38,7 +38,7 @@ async function failure(call: Pick<Call, "method">, signal?: AbortSignal): Promis
   throw new Error("The call succeeded");
 }
 
-const answer = (status: string, body: string) => (socket: Socket) =>
+const respond = (status: string, body: string) => (socket: Socket) =>
   socket.end(`HTTP/1.1 ${status}\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`);
 
 test.each<[string, (socket: Socket) => void, ErrorCode, ErrorCode]>([
@@ -56,12 +56,12 @@ test.each<[string, (socket: Socket) => void, ErrorCode, ErrorCode]>([
   ],
   [
     "the member says why",
-    answer("503 X", '{"code":"CONCORD_NO_LEADER","detail":"no leader"}'),
+    respond("503 X", '{"code":"CONCORD_NO_LEADER","detail":"no leader"}'),
     "CONCORD_NO_LEADER",
     "CONCORD_NO_LEADER",
   ],
-  ["a proxy answers", answer("502 X", "<html>"), "CONCORD_UNREACHABLE", "CONCORD_OUTCOME_UNKNOWN"],
-  ["something else listens there", answer("404 X", "null"), "CONCORD_INVALID_ARGUMENT", "CONCORD_INVALID_ARGUMENT"],
+  ["a proxy answers", respond("502 X", "<html>"), "CONCORD_UNREACHABLE", "CONCORD_OUTCOME_UNKNOWN"],
+  ["something else listens there", respond("404 X", "null"), "CONCORD_INVALID_ARGUMENT", "CONCORD_INVALID_ARGUMENT"],
 ])("%s: a read fails, a write may have happened", async (_what, behaviour, read, write) => {
   onRequest = behaviour;
   expect((await failure({ method: "GET" })).code).toBe(read);

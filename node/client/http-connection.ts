@@ -6,8 +6,8 @@ import { bearerHeader, type Credentials, type LogIn, type TokenSource, tokenSour
 import { baseUrl, socketPathOf } from "./endpoint.ts";
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 import { hasNameInQuery, sendNamed } from "./named-path.ts";
-import { PatientTimeout } from "./patient-timeout.ts";
-import { isRefusal, problemError } from "./refusals.ts";
+import { StallTolerantTimeout } from "./patient-timeout.ts";
+import { isRejection, problemError } from "./refusals.ts";
 import { restCall } from "./rest-call.ts";
 import { Deadline } from "./session/deadline.ts";
 import { USER_AGENT } from "./user-agent.ts";
@@ -49,7 +49,7 @@ export interface BodyReaders {
 }
 
 /** What a server says, of whatever status. Its body is read or destroyed. */
-export interface Answer {
+export interface HttpResponse {
   readonly statusCode: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Readable & BodyReaders;
@@ -69,7 +69,7 @@ const TOKENS_MAX = 3;
 /** A body of this size reaches the member together with its headers. */
 const SMALL_BODY_BYTES_MAX = 16 * 1024;
 /** Largest answer that is read into memory. Snapshots are streamed and have no limit here. */
-const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * One member, reached over HTTP/1.1. Every failure is a ConcordError: the server's own code where it gave one, otherwise
@@ -107,8 +107,8 @@ export class HttpConnection {
     });
     const socketPath = socketPathOf(this.url);
     // An address of IPv6 has brackets in a URL only.
-    const place = socketPath === undefined ? { hostname: hostname.replace(/^\[|\]$/g, ""), port } : { socketPath };
-    const member = { agent: this.#agent, ...place };
+    const location = socketPath === undefined ? { hostname: hostname.replace(/^\[|\]$/g, ""), port } : { socketPath };
+    const member = { agent: this.#agent, ...location };
     const { userAgent = USER_AGENT } = options;
     this.#begin = ({ method, path, headers = {} }, signal) =>
       // By path, not as a URL: a URL parser would resolve dot segments, which are parts of keys here.
@@ -122,10 +122,10 @@ export class HttpConnection {
   ): Promise<{ readonly body: Buffer; readonly headers: IncomingHttpHeaders }> {
     const deadline = withDeadline(options, Math.max(this.#timeoutMs, options.timeoutMinMs ?? 0));
     try {
-      const answer = await this.send(call, deadline.signal);
-      const body = await collect(answer.body);
-      if (answer.statusCode >= 400) throw errorOf(answer.statusCode, body, call, this.url);
-      return { body, headers: answer.headers };
+      const response = await this.send(call, deadline.signal);
+      const body = await collect(response.body);
+      if (response.statusCode >= 400) throw errorOf(response.statusCode, body, call, this.url);
+      return { body, headers: response.headers };
     } catch (error) {
       throw this.#translate(reasonOf(error, deadline.signal), call, options.signal);
     } finally {
@@ -137,9 +137,9 @@ export class HttpConnection {
   async stream(call: Call, options: CallOptions = {}): Promise<Readable> {
     const deadline = withDeadline(options, this.#timeoutMs);
     try {
-      const answer = await this.send(call, deadline.signal);
-      if (answer.statusCode >= 400) throw errorOf(answer.statusCode, await collect(answer.body), call, this.url);
-      return answer.body;
+      const response = await this.send(call, deadline.signal);
+      if (response.statusCode >= 400) throw errorOf(response.statusCode, await collect(response.body), call, this.url);
+      return response.body;
     } catch (error) {
       throw this.#translate(reasonOf(error, deadline.signal), call, options.signal);
     } finally {
@@ -158,18 +158,18 @@ export class HttpConnection {
    * An answer as it comes. Rejects with whatever the connection fails with. A connection with credentials rejects with a
    * ConcordError for 401 and 403, and a request with a name in its query for 400; every other status is an answer.
    */
-  send(call: Call, signal: AbortSignal): Promise<Answer> {
+  send(call: Call, signal: AbortSignal): Promise<HttpResponse> {
     if (!hasNameInQuery(call.path)) return this.#sendWithToken(call, signal);
-    const send = async (path: string): Promise<Answer> => {
-      const answer = await this.#sendWithToken({ ...call, path }, signal);
-      if (answer.statusCode !== 400 || !hasNameInQuery(path)) return answer;
-      throw errorOf(answer.statusCode, await collect(answer.body), call, this.url);
+    const send = async (path: string): Promise<HttpResponse> => {
+      const response = await this.#sendWithToken({ ...call, path }, signal);
+      if (response.statusCode !== 400 || !hasNameInQuery(path)) return response;
+      throw errorOf(response.statusCode, await collect(response.body), call, this.url);
     };
     const get = async (path: string): Promise<void> => {
       const probe = { method: "GET", path } as const;
-      const answer = await this.#sendWithToken(probe, signal);
-      const body = await collect(answer.body);
-      if (answer.statusCode >= 400) throw errorOf(answer.statusCode, body, probe, this.url);
+      const response = await this.#sendWithToken(probe, signal);
+      const body = await collect(response.body);
+      if (response.statusCode >= 400) throw errorOf(response.statusCode, body, probe, this.url);
     };
     return sendNamed(call.path, {
       send,
@@ -178,12 +178,12 @@ export class HttpConnection {
     });
   }
 
-  #sendWithToken(call: Call, signal: AbortSignal): Promise<Answer> {
+  #sendWithToken(call: Call, signal: AbortSignal): Promise<HttpResponse> {
     if (this.#tokens === undefined || call.path === LOGIN_PATH) return this.#send(call, signal);
-    const attempt = async (token: string | undefined): Promise<Answer> => {
-      const answer = await this.#send({ ...call, headers: { ...call.headers, ...bearerHeader(token) } }, signal);
-      if (answer.statusCode !== 401 && answer.statusCode !== 403) return answer;
-      throw errorOf(answer.statusCode, await collect(answer.body), call, this.url);
+    const attempt = async (token: string | undefined): Promise<HttpResponse> => {
+      const response = await this.#send({ ...call, headers: { ...call.headers, ...bearerHeader(token) } }, signal);
+      if (response.statusCode !== 401 && response.statusCode !== 403) return response;
+      throw errorOf(response.statusCode, await collect(response.body), call, this.url);
     };
     return this.withToken(attempt, signal, isStream(call.body) ? 1 : TOKENS_MAX);
   }
@@ -238,7 +238,7 @@ export class HttpConnection {
     }
   };
 
-  #send(call: Call, signal: AbortSignal): Promise<Answer> {
+  #send(call: Call, signal: AbortSignal): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
       const request = this.#begin(call, signal);
       this.#requests.add(request);
@@ -306,7 +306,7 @@ function isStream(body: Call["body"]): body is Readable {
 /** Without a token, the member has judged the client certificate, and denies permission if that names no user. */
 function needsAnotherToken(error: unknown, token: string | undefined): boolean {
   if (!ConcordError.is(error)) return false;
-  return token === undefined ? isRefusal(error.code) : error.code === "CONCORD_TOKEN_INVALID";
+  return token === undefined ? isRejection(error.code) : error.code === "CONCORD_TOKEN_INVALID";
 }
 
 /** An aborted request does not say why it was aborted. */
@@ -317,7 +317,7 @@ function reasonOf(error: unknown, deadline: AbortSignal): unknown {
 /** A server that is not there may leave a connection without any answer. */
 function limitConnecting(socket: Socket): void {
   if (!socket.connecting) return;
-  const timeout = new PatientTimeout(() => {
+  const timeout = new StallTolerantTimeout(() => {
     socket.destroy(Object.assign(new Error("no connection in time"), { code: "ETIMEDOUT", syscall: "connect" }));
   }, CONNECT_TIMEOUT_MS);
   const stop = (): void => timeout.clear();
@@ -328,7 +328,7 @@ function limitConnecting(socket: Socket): void {
 function withDeadline(options: CallOptions, fallbackMs: number): { signal: AbortSignal; clear(): void } {
   const controller = new AbortController();
   const onAbort = (): void => controller.abort(options.signal?.reason);
-  const timeout = new PatientTimeout(() => {
+  const timeout = new StallTolerantTimeout(() => {
     controller.abort(new DOMException("The request timed out", "TimeoutError"));
   }, options.timeoutMs ?? fallbackMs);
   if (options.signal?.aborted === true) onAbort();
@@ -343,7 +343,7 @@ function withDeadline(options: CallOptions, fallbackMs: number): { signal: Abort
 }
 
 /** @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` */
-export async function collect(body: Readable, bytesMax = ANSWER_BYTES_MAX): Promise<Buffer> {
+export async function collect(body: Readable, bytesMax = RESPONSE_BYTES_MAX): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let length = 0;
   for await (const chunk of body as AsyncIterable<Buffer>) {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { PatientTimeout } from "./patient-timeout.ts";
+import { StallTolerantTimeout } from "./patient-timeout.ts";
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
@@ -11,7 +11,7 @@ afterEach(() => {
 
 test("a deadline is over when its time is", () => {
   const onOver = vi.fn();
-  new PatientTimeout(onOver, 5_000);
+  new StallTolerantTimeout(onOver, 5_000);
   vi.advanceTimersByTime(4_999);
   expect(onOver).not.toHaveBeenCalled();
   vi.advanceTimersByTime(1);
@@ -21,7 +21,7 @@ test("a deadline is over when its time is", () => {
 test("a process that stood still waits once more", () => {
   const onOver = vi.fn();
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
-  new PatientTimeout(onOver, 5_000);
+  new StallTolerantTimeout(onOver, 5_000);
   // Ten seconds are gone when the timer is looked at.
   now.mockReturnValue(10_000);
   vi.advanceTimersByTime(5_000);
@@ -34,7 +34,7 @@ test("a process that stood still waits once more", () => {
 test("an answer ends the wait, the second one too", () => {
   const onOver = vi.fn();
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
-  const timeout = new PatientTimeout(onOver, 5_000);
+  const timeout = new StallTolerantTimeout(onOver, 5_000);
   now.mockReturnValue(10_000);
   vi.advanceTimersByTime(5_000);
   timeout.clear();

@@ -1,10 +1,10 @@
-import { STOOD_STILL_MS } from "../contract/timing.ts";
+import { STALL_MS } from "../contract/timing.ts";
 
 /**
  * `setTimeout` for deadlines. When the timer fires much too late, the whole process stood still: it was paused, or moved to
  * another machine. The answer may have arrived, or be on its way, so the timer starts once more.
  */
-export class PatientTimeout {
+export class StallTolerantTimeout {
   #timer: ReturnType<typeof setTimeout>;
   #dueAt: number;
 
@@ -12,7 +12,7 @@ export class PatientTimeout {
     this.#dueAt = performance.now() + ms;
     this.#timer = setTimeout(() => {
       const now = performance.now();
-      if (now < this.#dueAt + STOOD_STILL_MS) {
+      if (now < this.#dueAt + STALL_MS) {
         onOver();
         return;
       }

@@ -1,15 +1,15 @@
 import { ConcordError, type ErrorCode, isErrorCode } from "../contract/errors.ts";
 
 /** Title of the problem with which a member refuses a connection, whatever was asked. */
-export const REFUSED_CONNECTION = "connection refused";
+export const REJECTED_CONNECTION = "connection refused";
 
 /** Whether a request was refused for who sent it. */
-export function isRefusal(code: ErrorCode): boolean {
-  return code === "CONCORD_PERMISSION_DENIED" || provesNobody(code);
+export function isRejection(code: ErrorCode): boolean {
+  return code === "CONCORD_PERMISSION_DENIED" || isAuthenticationFailure(code);
 }
 
 /** Whether the credentials are missing or wrong. Every member would say the same. */
-export function provesNobody(code: ErrorCode): boolean {
+export function isAuthenticationFailure(code: ErrorCode): boolean {
   return code === "CONCORD_CREDENTIALS_MISSING" || code === "CONCORD_TOKEN_INVALID" || code === "CONCORD_LOGIN_FAILED";
 }
 
@@ -39,6 +39,6 @@ export function problemError(status: number, body: string, url: string): Concord
   if (code === undefined) return undefined;
   const details = { status, ...(compactRevision === undefined ? {} : { compactRevision }) };
   const sentence = typeof detail === "string" ? detail : undefined;
-  const message = title === REFUSED_CONNECTION ? `${url} refused the connection: ${sentence ?? code}` : sentence;
+  const message = title === REJECTED_CONNECTION ? `${url} refused the connection: ${sentence ?? code}` : sentence;
   return new ConcordError(code, message, { details });
 }

@@ -23,8 +23,8 @@ export async function restCall<T>(
     json === undefined
       ? { method, path, headers, ...(body === undefined ? {} : { body }) }
       : { method, path, headers: { ...headers, "content-type": "application/json" }, body: JSON.stringify(json) };
-  const answer = await connection.call(call, options);
-  return JSON.parse(answer.body.toString("utf8")) as T;
+  const response = await connection.call(call, options);
+  return JSON.parse(response.body.toString("utf8")) as T;
 }
 
 /** A query of the parameters that are given; their values are escaped already. */

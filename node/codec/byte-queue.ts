@@ -13,8 +13,8 @@ export class ByteQueue {
   push(chunk: Uint8Array): void {
     const kept = this.#end - this.#start;
     if (this.#end + chunk.length > this.#buffer.length) {
-      const room = kept + chunk.length;
-      const buffer = room > this.#buffer.length ? new Uint8Array(2 * room) : this.#buffer;
+      const space = kept + chunk.length;
+      const buffer = space > this.#buffer.length ? new Uint8Array(2 * space) : this.#buffer;
       buffer.set(this.bytes);
       this.#buffer = buffer;
       this.#start = 0;

@@ -239,7 +239,7 @@ const outcome: fc.Arbitrary<Outcome> = fc.oneof(
 );
 
 /** Checks that every truncation throws CodecError, rather than yielding a partial value or another error. */
-function expectEveryCutRefused(encoded: Uint8Array, decode: (bytes: Uint8Array) => unknown): void {
+function expectEveryCutRejected(encoded: Uint8Array, decode: (bytes: Uint8Array) => unknown): void {
   for (let length = 0; length < encoded.length; length += Math.max(1, encoded.length >> 6))
     expect(() => decode(encoded.subarray(0, length))).toThrow(CodecError);
   expect(() => decode(new Uint8Array([...encoded, 0]))).toThrow(CodecError);
@@ -251,7 +251,7 @@ describe("command codec", () => {
       fc.property(command, (value) => {
         const encoded = encodeCommand(value);
         expect(decodeCommand(encoded)).toEqual(value);
-        expectEveryCutRefused(encoded, decodeCommand);
+        expectEveryCutRejected(encoded, decodeCommand);
       }),
       { numRuns: 200, seed: 1 },
     );
@@ -262,7 +262,7 @@ describe("command codec", () => {
       fc.property(outcome, member, (value, who) => {
         const encoded = encodeOutcome(value);
         expect(decodeOutcome(encoded)).toEqual(value);
-        expectEveryCutRefused(encoded, decodeOutcome);
+        expectEveryCutRejected(encoded, decodeOutcome);
         const added = { ...who, learner: true };
         for (const more of [{}, { promoteWhenReady: true } as const, { drawnId: "" }, { drawnId: "00000000000000ab" }])
           expect(decodeAddition(encodeAddition({ ...added, ...more }), who.id)).toEqual({ ...added, ...more });

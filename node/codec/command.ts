@@ -16,7 +16,7 @@ import { readNames, writeNames } from "../machine/access/object-fields.ts";
 import { readChange, readObjects, writeChange, writeObjects } from "./access.ts";
 import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
 import { readCode, readFlags, readInteger, readList, TXN_DEPTH_MAX, writeInteger } from "./command-fields.ts";
-import { readFound, readMember, readStrings, writeFound, writeMember, writeStrings } from "./member-fields.ts";
+import { readBootstrap, readMember, readStrings, writeBootstrap, writeMember, writeStrings } from "./member-fields.ts";
 
 export { decodeOutcome, encodeOutcome, readOutcome, writeOutcome } from "./outcome.ts";
 
@@ -29,7 +29,7 @@ const RANGE = 2;
 const DELETE = 3;
 const TXN = 4;
 const COMPACT = 5;
-const FOUND = 6;
+const BOOTSTRAP = 6;
 const PUBLISH = 7;
 const ALARM = 8;
 const RAISE_VERSION = 9;
@@ -42,7 +42,7 @@ const ADVANCE_TIME = 15;
 const TOUCH = 16;
 const EXPIRE_ROWS = 17;
 // From machine version 2 on.
-const FOUND_WITH_VERSION = 18;
+const BOOTSTRAP_WITH_VERSION = 18;
 const ACCESS = 19;
 const LOGIN_KEY = 20;
 const TOKENS_USED = 21;
@@ -72,7 +72,7 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
       return;
     case "found": {
       const { initial } = command;
-      writeFound(writer.u8(initial === undefined ? FOUND : FOUND_WITH_VERSION), command);
+      writeBootstrap(writer.u8(initial === undefined ? BOOTSTRAP : BOOTSTRAP_WITH_VERSION), command);
       if (initial !== undefined) writeObjects(writer.u32(initial.version), initial.access);
       return;
     }
@@ -137,10 +137,10 @@ export function readCommand(reader: ByteReader): Command {
       return readOperationOf(reader, type, 0);
     case COMPACT:
       return { type: "compact", revision: readInteger(reader) };
-    case FOUND:
-      return readFound(reader);
-    case FOUND_WITH_VERSION:
-      return { ...readFound(reader), initial: { version: reader.u32(), access: readObjects(reader) } };
+    case BOOTSTRAP:
+      return readBootstrap(reader);
+    case BOOTSTRAP_WITH_VERSION:
+      return { ...readBootstrap(reader), initial: { version: reader.u32(), access: readObjects(reader) } };
     case ACCESS:
       return { type: "access", epoch: reader.u53(), ...readChange(reader) };
     case LOGIN_KEY:

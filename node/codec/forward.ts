@@ -1,5 +1,5 @@
 import type { Member } from "../machine/commands.ts";
-import type { MemberId, Refusal } from "../raft/types.ts";
+import type { MemberId, Rejection } from "../raft/types.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "./bytes.ts";
 import {
   copyBytes,
@@ -35,7 +35,7 @@ export type ForwardResult =
   /** The machine applied or rejected the command. Carries the encoded outcome. */
   | { readonly type: "outcome"; readonly outcome: Uint8Array }
   /** The command was definitely not proposed. */
-  | { readonly type: "refused"; readonly reason: Refusal }
+  | { readonly type: "refused"; readonly reason: Rejection }
   /** The command was proposed, but its outcome is unknown. */
   | { readonly type: "unknown" };
 
@@ -92,7 +92,7 @@ const ADMIN_TAGS: Tags<AdminRequest["type"]> = {
   raiseVersion: 7,
 };
 const RESULT_TAGS: Tags<ForwardResult["type"]> = { outcome: 1, refused: 2, unknown: 3 };
-const REFUSAL_TAGS: Tags<Refusal> = {
+const REJECTION_TAGS: Tags<Rejection> = {
   notLeader: 1,
   transferring: 2,
   tooManyUncommitted: 3,
@@ -129,7 +129,7 @@ export const FORWARD_FORMATS: ForwardFormats = {
     code: 65,
     write(writer, { requestId, result }) {
       writer.u53(requestId).u8(RESULT_TAGS[result.type]);
-      if (result.type === "refused") writer.u8(REFUSAL_TAGS[result.reason]);
+      if (result.type === "refused") writer.u8(REJECTION_TAGS[result.reason]);
       if (result.type === "outcome") writer.u32(result.outcome.length);
     },
     tail: ({ result }) => (result.type === "outcome" ? result.outcome : undefined),
@@ -154,7 +154,7 @@ export const FORWARD_FORMATS: ForwardFormats = {
       writer.u53(requestId);
       writeFlag(writer, result.type === "ok");
       if (result.type === "failed") {
-        writer.string(result.code).string(cutText(result.message));
+        writer.string(result.code).string(truncateText(result.message));
         return;
       }
       writer.id(result.leader).u32(result.members.length);
@@ -177,7 +177,7 @@ function readForwardResult(reader: ByteReader): ForwardResult {
     case "outcome":
       return { type, outcome: copyBytes(reader.bytes(FORWARD_BYTES_MAX)) };
     case "refused":
-      return { type, reason: readTag(reader, REFUSAL_TAGS, "refusal") };
+      return { type, reason: readTag(reader, REJECTION_TAGS, "refusal") };
     case "unknown":
       return { type };
   }
@@ -257,7 +257,7 @@ function readMember(reader: ByteReader): Member {
 }
 
 /** Truncates an error message, which may quote user input, so that the receiver does not reject the reply. */
-function cutText(text: string): string {
+function truncateText(text: string): string {
   // A UTF-16 unit takes at most three bytes. A pair cut in half becomes U+FFFD.
   return text.slice(0, Math.floor(TEXT_BYTES_MAX / 3));
 }

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
 import {
   decodeHello,
-  decodeHelloAnswer,
+  decodeHelloResponse,
   encodeHello,
-  encodeHelloAnswer,
+  encodeHelloResponse,
   type Hello,
-  type HelloAnswer,
+  type HelloResponse,
   PROBE_MEMBERS_MAX,
 } from "./handshake.ts";
 
@@ -19,10 +19,10 @@ const HELLO: Hello = {
   givenId: "",
   kind: "session",
   tokenHash: new Uint8Array(32).fill(1),
-  foundingListHash: new Uint8Array(),
+  bootstrapListHash: new Uint8Array(),
 };
 
-const ANSWERS: readonly HelloAnswer[] = [
+const RESPONSES: readonly HelloResponse[] = [
   {
     type: "accepted",
     protocolVersion: 1,
@@ -78,20 +78,20 @@ describe("hello", () => {
 });
 
 describe("answer", () => {
-  it.each(ANSWERS)("$type reads back, and not in part", (answer) => {
-    const bytes = encodeHelloAnswer(answer);
-    expect(decodeHelloAnswer(bytes)).toEqual(answer);
+  it.each(RESPONSES)("$type reads back, and not in part", (response) => {
+    const bytes = encodeHelloResponse(response);
+    expect(decodeHelloResponse(bytes)).toEqual(response);
     for (let length = 0; length < bytes.length; length += 1)
-      expect(() => decodeHelloAnswer(bytes.subarray(0, length))).toThrow(/^Ends at byte/);
+      expect(() => decodeHelloResponse(bytes.subarray(0, length))).toThrow(/^Ends at byte/);
   });
 
   it("with a version that was not offered is refused", () => {
-    const bytes = encodeHelloAnswer({ ...ANSWERS[0]!, protocolVersion: 9 } as HelloAnswer);
-    expect(() => decodeHelloAnswer(bytes)).toThrow("Peer chose protocol version 9, which was not offered");
+    const bytes = encodeHelloResponse({ ...RESPONSES[0]!, protocolVersion: 9 } as HelloResponse);
+    expect(() => decodeHelloResponse(bytes)).toThrow("Peer chose protocol version 9, which was not offered");
   });
 
   it("of an unknown type is refused", () => {
-    expect(() => decodeHelloAnswer(Buffer.of(9))).toThrow("Unknown answer to a hello: 9");
+    expect(() => decodeHelloResponse(Buffer.of(9))).toThrow("Unknown answer to a hello: 9");
   });
 
   it("is bounded: long reasons and lists are cut by the writer", () => {
@@ -109,8 +109,8 @@ describe("answer", () => {
       members,
       reason: "€".repeat(2000),
     };
-    const bytes = encodeHelloAnswer({ type: "probed", reply });
+    const bytes = encodeHelloResponse({ type: "probed", reply });
     expect(bytes.length).toBeLessThan(65_536);
-    expect(decodeHelloAnswer(bytes)).toMatchObject({ reply: { members: members.slice(1), reason: "€".repeat(341) } });
+    expect(decodeHelloResponse(bytes)).toMatchObject({ reply: { members: members.slice(1), reason: "€".repeat(341) } });
   });
 });

@@ -26,17 +26,17 @@ export function protocolOf(machineVersion: number): number {
 }
 
 /** Every release rejects a hello of an unknown version with this text, so it is part of the protocol. */
-const VERSION_REFUSAL = "Peer speaks protocol versions";
+const VERSION_REJECTION = "Peer speaks protocol versions";
 
 /** Returns whether a peer rejected a hello for lack of a common version. */
-export function isVersionRefusal(reason: string): boolean {
-  return reason.startsWith(VERSION_REFUSAL);
+export function isVersionRejection(reason: string): boolean {
+  return reason.startsWith(VERSION_REJECTION);
 }
 
 /** Handshake messages have a much lower size limit than frames, because the peer is not yet authenticated. */
 export const HANDSHAKE_BYTES_MAX = 65_536;
 export const MEMBER_NAME_BYTES_MAX = 256;
-export const REFUSAL_BYTES_MAX = 1024;
+export const REJECTION_BYTES_MAX = 1024;
 /** Maximum number of members listed in a probe response. */
 export const PROBE_MEMBERS_MAX = 128;
 const HASH_BYTES_MAX = 64;
@@ -64,10 +64,10 @@ export interface Hello {
   /** SHA-256 of the cluster token. */
   readonly tokenHash: Uint8Array;
   /** SHA-256 of the initial member list, or empty if there is none. */
-  readonly foundingListHash: Uint8Array;
+  readonly bootstrapListHash: Uint8Array;
 }
 
-/** The response to a probe. The fields match those of the transport's `ProbeAnswer`. */
+/** The response to a probe. The fields match those of the transport's `ProbeResponse`. */
 export interface ProbeReply {
   readonly state: "empty" | "member" | "refused";
   readonly memberId: MemberId;
@@ -78,7 +78,7 @@ export interface ProbeReply {
   readonly reason: string;
 }
 
-export type HelloAnswer =
+export type HelloResponse =
   | {
       readonly type: "accepted";
       /** The version both speak from now on. */
@@ -95,14 +95,14 @@ export type HelloAnswer =
 
 const KINDS = ["session", "probe"] as const;
 const STATES = ["empty", "member", "refused"] as const;
-const ANSWERS = ["accepted", "refused", "removed", "probed"] as const;
+const RESPONSES = ["accepted", "refused", "removed", "probed"] as const;
 
 export function encodeHello(hello: Hello): Uint8Array {
   const writer = new ByteWriter(256);
   writer.u16(hello.protocolVersion).u16(hello.minimumVersion).u32(hello.groupId).id(hello.clusterId);
   writeMember(writer, hello.from);
   writeMember(writer, hello.to);
-  writer.u8(KINDS.indexOf(hello.kind)).bytes(hello.tokenHash).bytes(hello.foundingListHash);
+  writer.u8(KINDS.indexOf(hello.kind)).bytes(hello.tokenHash).bytes(hello.bootstrapListHash);
   if (hello.minimumVersion >= GIVEN_ID_VERSION) writer.id(hello.givenId);
   return writer.finish();
 }
@@ -118,7 +118,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const minimumVersion = reader.u16();
   if (minimumVersion > PROTOCOL_VERSION || protocolVersion < PROTOCOL_VERSION_MIN || protocolVersion < minimumVersion)
     throw new CodecError(
-      `${VERSION_REFUSAL} ${minimumVersion} to ${protocolVersion}, wanted ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`,
+      `${VERSION_REJECTION} ${minimumVersion} to ${protocolVersion}, wanted ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`,
     );
   const hello = {
     protocolVersion,
@@ -129,7 +129,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
     to: readMember(reader),
     kind: readOne(reader, KINDS, "kind of hello"),
     tokenHash: reader.bytes(HASH_BYTES_MAX).slice(),
-    foundingListHash: reader.bytes(HASH_BYTES_MAX).slice(),
+    bootstrapListHash: reader.bytes(HASH_BYTES_MAX).slice(),
     givenId: minimumVersion >= GIVEN_ID_VERSION ? reader.id() : "",
   };
   reader.end();
@@ -137,33 +137,33 @@ export function decodeHello(bytes: Uint8Array): Hello {
   return hello;
 }
 
-export function encodeHelloAnswer(answer: HelloAnswer): Uint8Array {
-  const writer = new ByteWriter(256).u8(ANSWERS.indexOf(answer.type));
-  switch (answer.type) {
+export function encodeHelloResponse(response: HelloResponse): Uint8Array {
+  const writer = new ByteWriter(256).u8(RESPONSES.indexOf(response.type));
+  switch (response.type) {
     case "accepted":
-      writer.u16(answer.protocolVersion).id(answer.clusterId);
-      writeMember(writer, answer.member);
-      return writer.u8(answer.adopted ? 1 : 0).finish();
+      writer.u16(response.protocolVersion).id(response.clusterId);
+      writeMember(writer, response.member);
+      return writer.u8(response.adopted ? 1 : 0).finish();
     case "refused":
-      return writer.string(cut(answer.reason)).finish();
+      return writer.string(truncateReason(response.reason)).finish();
     case "removed":
-      return writer.id(answer.clusterId).id(answer.member).finish();
+      return writer.id(response.clusterId).id(response.member).finish();
     case "probed":
-      writeReply(writer, answer.reply);
+      writeReply(writer, response.reply);
       return writer.finish();
   }
 }
 
 /** @throws CodecError if the response is malformed or selects an unsupported version. */
-export function decodeHelloAnswer(bytes: Uint8Array): HelloAnswer {
+export function decodeHelloResponse(bytes: Uint8Array): HelloResponse {
   const reader = new ByteReader(bytes);
-  const answer = readAnswer(reader);
+  const response = readResponse(reader);
   reader.end();
-  return answer;
+  return response;
 }
 
-function readAnswer(reader: ByteReader): HelloAnswer {
-  const type = readOne(reader, ANSWERS, "answer to a hello");
+function readResponse(reader: ByteReader): HelloResponse {
+  const type = readOne(reader, RESPONSES, "answer to a hello");
   switch (type) {
     case "accepted": {
       const protocolVersion = reader.u16();
@@ -174,7 +174,7 @@ function readAnswer(reader: ByteReader): HelloAnswer {
       return { type, protocolVersion, clusterId, member, adopted: readFlag(reader) };
     }
     case "refused":
-      return { type, reason: reader.string(REFUSAL_BYTES_MAX) };
+      return { type, reason: reader.string(REJECTION_BYTES_MAX) };
     case "removed":
       return { type, clusterId: reader.id(), member: reader.id() };
     case "probed":
@@ -192,7 +192,7 @@ function writeReply(writer: ByteWriter, reply: ProbeReply): void {
     writeMember(writer, member);
     writer.u8(member.joined ? 1 : 0);
   }
-  writer.string(cut(reply.reason));
+  writer.string(truncateReason(reply.reason));
 }
 
 function readReply(reader: ByteReader): ProbeReply {
@@ -203,7 +203,7 @@ function readReply(reader: ByteReader): ProbeReply {
   const count = reader.u16();
   if (count > PROBE_MEMBERS_MAX) throw new CodecError(`${count} members in a probe, at most ${PROBE_MEMBERS_MAX}`);
   const members = Array.from({ length: count }, () => ({ ...readMember(reader), joined: readFlag(reader) }));
-  return { state, memberId, memberName, clusterId, formerId, members, reason: reader.string(REFUSAL_BYTES_MAX) };
+  return { state, memberId, memberName, clusterId, formerId, members, reason: reader.string(REJECTION_BYTES_MAX) };
 }
 
 function writeMember(writer: ByteWriter, member: MemberName): void {
@@ -228,6 +228,6 @@ function readOne<T extends string>(reader: ByteReader, values: readonly T[], wha
 }
 
 /** Truncates a human-readable reason instead of failing. A UTF-16 unit takes at most three bytes. */
-function cut(reason: string): string {
-  return reason.slice(0, Math.floor(REFUSAL_BYTES_MAX / 3));
+function truncateReason(reason: string): string {
+  return reason.slice(0, Math.floor(REJECTION_BYTES_MAX / 3));
 }

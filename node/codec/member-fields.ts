@@ -1,12 +1,12 @@
 /** Encoding of members and bootstrap data in commands and configuration entries. */
-import type { FoundCommand, Member } from "../machine/commands.ts";
+import type { BootstrapCommand, Member } from "../machine/commands.ts";
 import type { ByteReader, ByteWriter } from "./bytes.ts";
 import { readFlags, readList } from "./command-fields.ts";
 
 /** Limit on the number of initial members, and on the URLs per member. */
 const LIST_LENGTH_MAX = 1000;
 
-export function writeFound(writer: ByteWriter, command: FoundCommand): void {
+export function writeBootstrap(writer: ByteWriter, command: BootstrapCommand): void {
   writer.id(command.clusterId).string(command.clusterUid).u32(command.size);
   writeMember(writer, command.founder);
   writer.u32(command.awaited.length);
@@ -16,7 +16,7 @@ export function writeFound(writer: ByteWriter, command: FoundCommand): void {
   }
 }
 
-export function readFound(reader: ByteReader): FoundCommand {
+export function readBootstrap(reader: ByteReader): BootstrapCommand {
   return {
     type: "found",
     clusterId: reader.id(),

@@ -1,12 +1,12 @@
 import type { KeyValue } from "../contract/operations.ts";
 import { unreachable } from "../machine/assert.ts";
-import type { Outcome, RefusedReason, Reply } from "../machine/commands.ts";
+import type { Outcome, RejectionReason, Reply } from "../machine/commands.ts";
 import { PLAIN_LENGTH_BYTES } from "../machine/compressed-value.ts";
 import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
 import { readCode, readFlags, readInteger, readList, TXN_DEPTH_MAX, writeInteger } from "./command-fields.ts";
 
 /** Encoding of outcomes, which the leader returns to a member that forwarded a command. */
-const REFUSED = 0;
+const REJECTED = 0;
 const APPLIED = 1;
 /** Applied at an earlier attempt. */
 const REPLAYED = 2;
@@ -27,7 +27,7 @@ const REPLIES = [
 ] as const;
 
 /** Positions in this list are wire codes, so only append to it. */
-const REASONS: readonly RefusedReason[] = [
+const REASONS: readonly RejectionReason[] = [
   "keyEmpty",
   "keyTooLong",
   "valueTooLong",
@@ -100,7 +100,7 @@ export function writeOutcome(writer: ByteWriter, outcome: Outcome): void {
 
 export function readOutcome(reader: ByteReader): Outcome {
   const tag = reader.u8();
-  if (tag !== APPLIED && tag !== REFUSED && tag !== REPLAYED)
+  if (tag !== APPLIED && tag !== REJECTED && tag !== REPLAYED)
     throw new CodecError(`Outcome has tag ${tag}, known are 0 to 2`);
   const revision = reader.u53();
   if (tag === APPLIED) return { ok: true, revision, reply: readReply(reader, 0) };
@@ -109,7 +109,7 @@ export function readOutcome(reader: ByteReader): Outcome {
 }
 
 function tagOf(outcome: Outcome): number {
-  if (!outcome.ok) return REFUSED;
+  if (!outcome.ok) return REJECTED;
   return outcome.replayed === true ? REPLAYED : APPLIED;
 }
 

@@ -31,7 +31,7 @@ export function compressedValue(length: number, frame: Uint8Array): Uint8Array {
 /** Returns a compressed value's zstd frame, or undefined if it is not exactly one complete frame. */
 export function frameOf(compressed: Uint8Array): Uint8Array | undefined {
   const frame = compressed.subarray(PLAIN_LENGTH_BYTES);
-  return isWhole(frame) ? frame : undefined;
+  return isComplete(frame) ? frame : undefined;
 }
 
 /** Decompresses a value, never beyond its declared length. Returns undefined if it is invalid or the length differs. */
@@ -58,7 +58,7 @@ const RUN = 1;
  * Returns whether the frame ends exactly where the bytes do (RFC 8878, section 3.1.1). zlib ignores trailing bytes, and
  * would complete a truncated frame from the next input.
  */
-function isWhole(bytes: Uint8Array): boolean {
+function isComplete(bytes: Uint8Array): boolean {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   if (bytes.length < 5 || view.getUint32(0, true) !== MAGIC) return false;
   const descriptor = view.getUint8(4);

@@ -25,7 +25,7 @@ describe("a new cluster", () => {
     `${TLS} --trusted-ca-file=ca`,
     `${EVERY} --auth=off`,
   ])("has auth off with %s", (line) => {
-    expect(load(line).foundingAuth).toBe("off");
+    expect(load(line).bootstrapAuth).toBe("off");
   });
 
   test.each([
@@ -37,7 +37,7 @@ describe("a new cluster", () => {
     `${EVERY} ${ADVERTISED} --initial-cluster-token=t --auth=on`,
     "--config-file=c.yaml",
   ])("has auth on with %s", (line) => {
-    expect(load(line).foundingAuth).toBe("on");
+    expect(load(line).bootstrapAuth).toBe("on");
   });
 
   test.each([
@@ -50,8 +50,8 @@ describe("a new cluster", () => {
   });
 
   test("does not depend on variables that only look like etcd's", () => {
-    expect(load(EVERY, { ETCD_SERVICE_HOST: "10.0.0.9" }).foundingAuth).toBe("on");
-    for (const value of ["on", "root:secret"]) expect(load(ONE, { ETCD_AUTH: value }).foundingAuth).toBe("off");
+    expect(load(EVERY, { ETCD_SERVICE_HOST: "10.0.0.9" }).bootstrapAuth).toBe("on");
+    for (const value of ["on", "root:secret"]) expect(load(ONE, { ETCD_AUTH: value }).bootstrapAuth).toBe("off");
   });
 });
 

@@ -26,7 +26,7 @@ type AuthSettings = Pick<
  * @param hasEtcdFlags - whether an initial cluster, an etcd-only flag or an etcd variable was given
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID`
  */
-export function foundingAuth(settings: AuthSettings, hasEtcdFlags: boolean): "on" | "off" {
+export function bootstrapAuth(settings: AuthSettings, hasEtcdFlags: boolean): "on" | "off" {
   if (settings.auth !== "auto") return settings.auth;
   if (settings.advertiseClientUrls.length > 0) return "off";
   const every = unguarded(settings.listenClientUrls, needsCertificate(settings)).find(isEveryAddress);

@@ -9,7 +9,7 @@ import {
   plainAddresses,
   sameAddresses,
 } from "./addresses.ts";
-import { foundingAuth } from "./auth-defaults.ts";
+import { bootstrapAuth } from "./auth-defaults.ts";
 import { flagName, KEY_BYTES_MAX, type Settings, type SettingName } from "./schema.ts";
 import { type TlsSettings, tlsSettings } from "./tls-settings.ts";
 import { listenAddress } from "./values.ts";
@@ -50,7 +50,7 @@ export interface Configuration extends Readonly<
   /** The initial cluster; empty in `wait` mode. */
   readonly initialMembers: readonly InitialMember[];
   /** The auth mode of a cluster that this member bootstraps. */
-  readonly foundingAuth: "on" | "off";
+  readonly bootstrapAuth: "on" | "off";
   readonly clientTls: TlsSettings | undefined;
   readonly peerTls: TlsSettings | undefined;
   readonly autoCompaction: AutoCompaction;
@@ -189,7 +189,7 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
       [...given].map(([name, label]) => [name, { from: sourceOf(label), value: settings[name] }]),
     ),
     initialMembers: initialMembers(resolved, given),
-    foundingAuth: foundingAuth(
+    bootstrapAuth: bootstrapAuth(
       { ...resolved, advertiseClientUrls: settings.advertiseClientUrls },
       circumstances.usesEtcdNames || startedLikeEtcd(given),
     ),
@@ -218,11 +218,11 @@ function sourceOf(label: string): GivenSetting["from"] {
 
 /** Writes are rejected before the member runs out of memory or disk; reads and deletes still work. */
 function quotaBytes(dataDir: string, { memoryBytes, diskBytes }: Circumstances, most: number): number {
-  const room = Math.min(
+  const space = Math.min(
     memoryBytes * QUOTA_SHARE_OF_MEMORY,
     (diskBytes(dataDir) - DISK_BYTES_TAKEN) * QUOTA_SHARE_OF_DISK,
   );
-  return Math.max(1, Math.min(most, Math.floor(room)));
+  return Math.max(1, Math.min(most, Math.floor(space)));
 }
 
 /** A frame must be able to hold a request of the maximum size. */

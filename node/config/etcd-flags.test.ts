@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { ConcordError } from "../contract/errors.ts";
-import { OTHER_ETCD_FLAGS, REFUSED_FLAGS } from "./etcd-flags.ts";
+import { OTHER_ETCD_FLAGS, REJECTED_FLAGS } from "./etcd-flags.ts";
 import { configurationFrom, loadConfiguration, type LoadOptions } from "./load.ts";
 import { flagName, SETTING_NAMES } from "./schema.ts";
 
@@ -13,7 +13,7 @@ const MACHINE: LoadOptions = {
 const load = (argv: readonly string[], env: Record<string, string> = {}) => loadConfiguration(argv, env, MACHINE);
 const variableOf = (flag: string): string => `ETCD_${flag.toUpperCase().replaceAll("-", "_")}`;
 
-function refusal(given: () => unknown): string {
+function rejection(given: () => unknown): string {
   try {
     given();
   } catch (error) {
@@ -223,14 +223,14 @@ describe.each(Object.entries(FORMS))("flags of type %s", (type, { taken, refused
     const variable = variableOf(flag);
     const isSetting = SETTING_NAMES.includes(settingOf(flag));
     for (const value of taken) {
-      const because = REFUSED_FLAGS[flag]?.because;
+      const because = REJECTED_FLAGS[flag]?.because;
       const asksForSomething = because !== undefined && !FORMS.bool.taken.slice(6).includes(value as "0");
-      if (asksForSomething) expect(refusal(() => fromVariables({ [variable]: value }))).toContain(because);
+      if (asksForSomething) expect(rejection(() => fromVariables({ [variable]: value }))).toContain(because);
       else expect(fromVariables({ [variable]: value }).warnings.join()).toContain(isSetting || because ? "" : variable);
     }
     if (!isSetting) return;
     for (const value of refused)
-      expect(refusal(() => fromVariables({ [variable]: value }))).toContain(`${variable} is "${value}", expected `);
+      expect(rejection(() => fromVariables({ [variable]: value }))).toContain(`${variable} is "${value}", expected `);
   });
 });
 
@@ -240,7 +240,7 @@ test.each(SPECIAL.map(([flag, values, others = {}]) => ({ flag, values, others }
 });
 
 test("flags with one dash or two, with their values behind them or after =", () => {
-  const wanted = load([
+  const expected = load([
     "--name=a",
     "--client-cert-auth=false",
     "--memory-mlock=true",
@@ -251,10 +251,10 @@ test("flags with one dash or two, with their values behind them or after =", () 
     ["-name", "a", "-client-cert-auth", "false", "-memory-mlock", "-max-wals", "5", "-max-txn-ops=7"],
     ["--name", "a", "--client-cert-auth=F", "-memory-mlock=T", "-max-wals=5", "--max-txn-ops", "7"],
   ];
-  for (const argv of forms) expect(load(argv)).toEqual(wanted);
+  for (const argv of forms) expect(load(argv)).toEqual(expected);
   expect(load(["-data-dir", "-odd-", "-name=x"])).toMatchObject({ dataDir: "-odd-", name: "x" });
-  expect(refusal(() => load(["-nmae=x"]))).toBe("CONCORD_USAGE: unknown option '--nmae' (Did you mean --name?)");
-  expect(refusal(() => load(["-name"]))).toContain("argument missing");
+  expect(rejection(() => load(["-nmae=x"]))).toBe("CONCORD_USAGE: unknown option '--nmae' (Did you mean --name?)");
+  expect(rejection(() => load(["-name"]))).toContain("argument missing");
 });
 
 /** Has all features of etcd's sample file: empty keys, sections, lists, and a closing bracket in the first column. */
@@ -309,7 +309,7 @@ test("a configuration file of etcd, as it is and as Windows saves it", () => {
     expect(configFile?.hash).toBe(createHash("sha256").update(bytes).digest("hex"));
     expect({ ...settings, configFile: undefined }).toEqual({ ...configuration, configFile: undefined });
   }
-  expect(refusal(() => read(Buffer.from(ETCD_FILE.replace("trusted-ca-file", "trusted-ca"))))).toBe(
+  expect(rejection(() => read(Buffer.from(ETCD_FILE.replace("trusted-ca-file", "trusted-ca"))))).toBe(
     'CONCORD_CONFIGURATION_INVALID: "client-transport-security.trusted-ca" in line 14 of etcd.yml is not a setting',
   );
   expect(read(Buffer.from("# name: n1\n")).name).toBe("default");
@@ -342,9 +342,11 @@ test.each([
   ["--host-whitelist", "a.example", "a member that passed over it would let in whom it keeps out"],
 ])("%s=%s cannot be passed over", (flag, value, because) => {
   const sentence = `is "${value}", which cannot be honoured: ${because}`;
-  expect(refusal(() => load([`${flag}=${value}`]))).toBe(`CONCORD_USAGE: ${flag} ${sentence}`);
+  expect(rejection(() => load([`${flag}=${value}`]))).toBe(`CONCORD_USAGE: ${flag} ${sentence}`);
   const variable = `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`;
-  expect(refusal(() => load([], { [variable]: value }))).toBe(`CONCORD_CONFIGURATION_INVALID: ${variable} ${sentence}`);
+  expect(rejection(() => load([], { [variable]: value }))).toBe(
+    `CONCORD_CONFIGURATION_INVALID: ${variable} ${sentence}`,
+  );
 });
 
 test("no flag of the list is a setting, and none stands in it twice", () => {

@@ -100,7 +100,7 @@ const INSTEAD: Readonly<Record<string, string>> = {
   "enable-distributed-tracing": "; traces are sent once --otlp-endpoint is given",
 };
 
-interface RefusedFlag {
+interface RejectedFlag {
   /** Values that leave the feature disabled. */
   readonly harmless: readonly string[];
   /** Why the flag cannot be ignored. */
@@ -112,7 +112,7 @@ const OTHER_CLUSTER =
 const LETS_IN = "a member that passed over it would let in whom it keeps out";
 
 /** etcd flags that are rejected when set, because ignoring them would change access or the cluster's identity. */
-export const REFUSED_FLAGS: Readonly<Record<string, RefusedFlag>> = {
+export const REJECTED_FLAGS: Readonly<Record<string, RejectedFlag>> = {
   discovery: { harmless: [""], because: OTHER_CLUSTER },
   "discovery-endpoints": { harmless: [""], because: OTHER_CLUSTER },
   "discovery-srv": { harmless: [""], because: OTHER_CLUSTER },
@@ -126,7 +126,7 @@ export const REFUSED_FLAGS: Readonly<Record<string, RefusedFlag>> = {
 };
 
 /** All flags that are accepted besides the settings. */
-export const OTHER_ETCD_FLAGS: readonly string[] = [...FLAGS_WITHOUT_EFFECT, ...Object.keys(REFUSED_FLAGS)].sort();
+export const OTHER_ETCD_FLAGS: readonly string[] = [...FLAGS_WITHOUT_EFFECT, ...Object.keys(REJECTED_FLAGS)].sort();
 
 /** Matches the flags that take no value. */
 const SWITCHES =
@@ -189,12 +189,12 @@ export function etcdWarnings(
     if (given === undefined) continue;
     // Scripts also use ETCD_PROXY for the address of a proxy, which is not one of etcd's modes.
     const isForeign = given.label === "ETCD_PROXY" && !["on", "off", "readonly"].includes(String(given.value));
-    const refused = isForeign ? undefined : REFUSED_FLAGS[flag];
-    if (refused === undefined) warnings.push(`${given.label} has no effect${INSTEAD[flag] ?? ""}`);
-    else if (!asksForNothing(refused, given.value)) {
+    const rejected = isForeign ? undefined : REJECTED_FLAGS[flag];
+    if (rejected === undefined) warnings.push(`${given.label} has no effect${INSTEAD[flag] ?? ""}`);
+    else if (!isNoOp(rejected, given.value)) {
       const code = typed === undefined ? "CONCORD_CONFIGURATION_INVALID" : "CONCORD_USAGE";
       const value = String(given.value).slice(0, 200);
-      throw new ConcordError(code, `${given.label} is "${value}", which cannot be honoured: ${refused.because}`);
+      throw new ConcordError(code, `${given.label} is "${value}", which cannot be honoured: ${rejected.because}`);
     }
   }
   for (const [variable, value] of Object.entries(env)) {
@@ -204,7 +204,7 @@ export function etcdWarnings(
   return warnings;
 }
 
-function asksForNothing({ harmless }: RefusedFlag, value: unknown): boolean {
+function isNoOp({ harmless }: RejectedFlag, value: unknown): boolean {
   return harmless.includes(String(value)) || (harmless.includes("false") && readBoolean(value) === false);
 }
 

@@ -10,7 +10,7 @@ function load(argv: readonly string[], env: Record<string, string> = {}, options
 
 const fileOf = (text: string): LoadOptions => ({ readFile: () => Buffer.from(text) });
 
-function refusal(argv: readonly string[], env: Record<string, string> = {}, options: LoadOptions = {}): string {
+function rejection(argv: readonly string[], env: Record<string, string> = {}, options: LoadOptions = {}): string {
   try {
     load(argv, env, options);
   } catch (error) {
@@ -76,10 +76,10 @@ describe("derived values", () => {
     expect(load([]).shutdown).toEqual({ delayMs: 0, graceMs: 15_000 });
     expect(load(["--shutdown-delay-duration=5s"]).shutdown).toEqual({ delayMs: 5_000, graceMs: 10_000 });
     expect(load(["--shutdown-timeout=5s"]).shutdown).toEqual({ delayMs: 0, graceMs: 0 });
-    expect(refusal(["--shutdown-delay-duration=16s"])).toBe(
+    expect(rejection(["--shutdown-delay-duration=16s"])).toBe(
       'CONCORD_CONFIGURATION_INVALID: --shutdown-timeout is "20s", expected a duration of at least 5s more than --shutdown-delay-duration (16s)',
     );
-    expect(refusal(["--shutdown-delay-duration=soon"])).toBe(
+    expect(rejection(["--shutdown-delay-duration=soon"])).toBe(
       'CONCORD_CONFIGURATION_INVALID: --shutdown-delay-duration is "soon", expected a duration like 5s, or 0',
     );
   });
@@ -168,14 +168,14 @@ describe("refusals are one sentence that names the value and what was expected",
     [["--auto-compaction-mode=revision"], "expected a number of revisions"],
     [["extra"], "CONCORD_USAGE"],
   ])("%j", (argv, sentence) => {
-    expect(refusal(argv)).toContain(sentence);
+    expect(rejection(argv)).toContain(sentence);
   });
 
   test("a misspelt variable is named; those Kubernetes makes for a Service are left alone", () => {
-    expect(refusal([], { CONCORD_NMAE: "x" })).toBe(
+    expect(rejection([], { CONCORD_NMAE: "x" })).toBe(
       "CONCORD_CONFIGURATION_INVALID: The variable CONCORD_NMAE is not a setting; did you mean CONCORD_NAME?",
     );
-    expect(refusal([], { CONCORD_LOG_LEVEL: "loud" })).toContain("CONCORD_CONFIGURATION_INVALID: CONCORD_LOG_LEVEL");
+    expect(rejection([], { CONCORD_LOG_LEVEL: "loud" })).toContain("CONCORD_CONFIGURATION_INVALID: CONCORD_LOG_LEVEL");
     load([], {
       CONCORD_SERVICE_HOST: "10.0.0.1",
       CONCORD_DEMO_PORT_2379_TCP_ADDR: "10.0.0.1",
@@ -195,7 +195,7 @@ describe("refusals are one sentence that names the value and what was expected",
     ["heartbeat-interval: 1.5", '"heartbeat-interval" in line 1 of c.yaml is "1.5", expected a whole number'],
     ["listen-client-urls: {a: b}", "expected URLs like"],
   ])("file %j [C105]", (text, sentence) => {
-    const message = refusal(["--config-file=c.yaml"], {}, fileOf(text));
+    const message = rejection(["--config-file=c.yaml"], {}, fileOf(text));
     expect(message).toContain("CONCORD_CONFIGURATION_INVALID: ");
     expect(message).toContain(sentence);
   });
@@ -206,17 +206,17 @@ describe("refusals are one sentence that names the value and what was expected",
       ["!!js/function 'function () {}'", "js/function"],
       [`[&a0 x, ${doubling.join(", ")}]`, "aliases"],
     ])
-      expect(refusal(["--config-file=c.yaml"], {}, fileOf(`name: ${value}`))).toContain(sentence);
+      expect(rejection(["--config-file=c.yaml"], {}, fileOf(`name: ${value}`))).toContain(sentence);
   });
 
   test("a variable from an env file in a code page of Windows", () => {
-    expect(refusal([], { ETCD_NAME: "gr\uFFFDn" })).toBe(
+    expect(rejection([], { ETCD_NAME: "gr\uFFFDn" })).toBe(
       "CONCORD_CONFIGURATION_INVALID: ETCD_NAME is not UTF-8; save the file that sets it as UTF-8",
     );
   });
 
   test("a file that cannot be read", () => {
-    expect(refusal(["--config-file=/does/not/exist"])).toContain(
+    expect(rejection(["--config-file=/does/not/exist"])).toContain(
       'Cannot read the configuration file "/does/not/exist"',
     );
   });
@@ -259,7 +259,7 @@ describe("etcd's own flags and variables", () => {
       heartbeatInterval: 20,
       warnings: [],
     });
-    expect(refusal([], { ETCD_HEARTBEAT_INTERVAL: "soon" })).toMatch(
+    expect(rejection([], { ETCD_HEARTBEAT_INTERVAL: "soon" })).toMatch(
       /^CONCORD_CONFIGURATION_INVALID: ETCD_HEARTBEAT_INTERVAL is "soon", expected a whole number/,
     );
   });
@@ -267,7 +267,7 @@ describe("etcd's own flags and variables", () => {
   test("a list of members may have empty entries, as templates leave them", () => {
     const { initialMembers } = load(["--name=a", "--initial-cluster=,a=http://localhost:2380, "]);
     expect(initialMembers).toEqual([{ name: "a", peerUrls: ["http://localhost:2380"] }]);
-    expect(refusal(["--name=a", "--initial-cluster=,"])).toContain("does not contain this member's name");
+    expect(rejection(["--name=a", "--initial-cluster=,"])).toContain("does not contain this member's name");
   });
 
   test("its flags of tracing are settings, where they fit; OpenTelemetry's variables say the same", () => {
@@ -284,10 +284,10 @@ describe("etcd's own flags and variables", () => {
     expect(load([], { ...env, CONCORD_OTLP_ENDPOINT: "http://other:4318" }).otlpEndpoint).toBe("http://other:4318");
     expect(load([], { OTEL_EXPORTER_OTLP_ENDPOINT: "collector:4317" }).otlpEndpoint).toBe("collector:4317");
     expect(load([])).toMatchObject({ otlpEndpoint: "", enableGrpcGateway: true, slowRequestMs: 300 });
-    expect(refusal(["--otlp-endpoint=collector:4318"])).toBe(
+    expect(rejection(["--otlp-endpoint=collector:4318"])).toBe(
       'CONCORD_CONFIGURATION_INVALID: --otlp-endpoint is "collector:4318", expected an http or https URL like http://localhost:4318',
     );
-    expect(refusal(["--warning-unary-request-duration=soon"])).toBe(
+    expect(rejection(["--warning-unary-request-duration=soon"])).toBe(
       'CONCORD_CONFIGURATION_INVALID: --warning-unary-request-duration is "soon", expected a duration like 300ms, or 0',
     );
   });
@@ -300,7 +300,7 @@ describe("etcd's own flags and variables", () => {
     expect(load(["--config-file=c.yaml"], {}, file).consoleOrigins).toEqual(origins);
     expect(load([]).consoleOrigins).toEqual([]);
     for (const wrong of ["ops.example.org", "https://ops.example.org/console", "*", "null", "https://a b"])
-      expect(refusal([`--console-origins=${wrong}`])).toBe(
+      expect(rejection([`--console-origins=${wrong}`])).toBe(
         `CONCORD_USAGE: --console-origins is "${wrong}", expected origins of web pages like https://ops.example.org`,
       );
   });
@@ -310,5 +310,5 @@ test("links of the console lead to web pages, and hold no password", () => {
   const links = ["Grafana=https://grafana.example.org/d?a=b", "Run book=http://wiki/concord"];
   expect(load([`--console-links=${links.join(", ")}`]).consoleLinks).toEqual(links);
   for (const wrong of ["a=javascript:alert(1)", "https://wiki", "=https://wiki", "a=https://ann:pw@wiki", "a=http://["])
-    expect(refusal([`--console-links=${wrong}`])).toContain("expected links like Grafana=");
+    expect(rejection([`--console-links=${wrong}`])).toContain("expected links like Grafana=");
 });

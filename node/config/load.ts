@@ -88,7 +88,7 @@ function readConfiguration(
   env: Readonly<Record<string, string | undefined>>,
   options: LoadOptions,
 ): Configuration {
-  refuseUnknownVariables(env);
+  rejectUnknownVariables(env);
   const path = [flags["configFile"] as string | undefined, env["CONCORD_CONFIG_FILE"], env["ETCD_CONFIG_FILE"]].find(
     isSet,
   );
@@ -133,9 +133,9 @@ function flagOf(name: SettingName): Option {
   const { type, placeholder, description, default: fallback } = settingSchema(name);
   const flag = `--${flagName(name)}`;
   const value = type === "boolean" ? `[${placeholder}]` : `<${placeholder}>`;
-  const shown = Array.isArray(fallback) ? fallback.join(",") : String(fallback);
+  const displayed = Array.isArray(fallback) ? fallback.join(",") : String(fallback);
   const reload = isReloadable(name) ? "; reloadable" : "";
-  const suffix = (shown === "" || type === "boolean" ? "" : `; default ${shown}`) + reload;
+  const suffix = (displayed === "" || type === "boolean" ? "" : `; default ${displayed}`) + reload;
   return new Option(`${flag} ${value}`, `${description} (${variableName(name)}${suffix})`);
 }
 
@@ -192,8 +192,8 @@ function parse(name: SettingName, { value, label }: Given): unknown {
   } catch (error) {
     if (!(error instanceof BadValue)) throw error;
     const code = label.startsWith("--") ? "CONCORD_USAGE" : "CONCORD_CONFIGURATION_INVALID";
-    const shown = typeof value === "string" ? value : JSON.stringify(value);
-    throw new ConcordError(code, `${label} is "${shown.slice(0, 200)}", expected ${error.message}`);
+    const displayed = typeof value === "string" ? value : JSON.stringify(value);
+    throw new ConcordError(code, `${label} is "${displayed.slice(0, 200)}", expected ${error.message}`);
   }
 }
 
@@ -202,7 +202,7 @@ const OTHER_VARIABLES =
   /^CONCORD_(CONFIG_FILE|VERIFY|SLOW|ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD|TOKEN(_FILE)?|CLUSTER_ID|SHIPPED_BY|OVERWRITE|LOCK_KEY|LEASE_ID|FENCING_TOKEN|IMAGE|SEEDS?|(E2E|HUB|MODEL|OPERATOR|TEST)(_.*)?)$/;
 
 /** A misspelt variable would otherwise be a setting that silently keeps its default. */
-function refuseUnknownVariables(env: Readonly<Record<string, string | undefined>>): void {
+function rejectUnknownVariables(env: Readonly<Record<string, string | undefined>>): void {
   const known = new Set(SETTING_NAMES.map((name) => variableName(name)));
   for (const [name, value] of Object.entries(env)) {
     if (!name.startsWith("CONCORD_") || known.has(name) || !isSet(value)) continue;

@@ -23,8 +23,10 @@ const choice = <const T extends readonly [string, ...string[]]>(what: string, va
     default: fallback,
     placeholder: values.join("|"),
   });
-const whole = (what: string, options: { minimum: number; maximum: number; default: number; placeholder: string }) =>
-  Type.Integer({ description: what, ...options });
+const integerSetting = (
+  what: string,
+  options: { minimum: number; maximum: number; default: number; placeholder: string },
+) => Type.Integer({ description: what, ...options });
 const yesNo = (what: string, fallback = false) =>
   Type.Boolean({ description: what, default: fallback, placeholder: "true|false" });
 const text = (what: string, fallback: string, placeholder: string, pattern?: string) =>
@@ -143,7 +145,7 @@ const SECURITY = {
   peerAutoTls: yesNo(
     "Encrypt the peer addresses with a self-signed certificate; nobody is verified. Set it at all members",
   ),
-  selfSignedCertValidity: whole("How long certificates of --auto-tls and --peer-auto-tls are valid", {
+  selfSignedCertValidity: integerSetting("How long certificates of --auto-tls and --peer-auto-tls are valid", {
     minimum: 1,
     maximum: 100,
     default: 1,
@@ -177,17 +179,17 @@ const CONSOLE = {
 };
 
 const CONSENSUS = {
-  heartbeatInterval: whole("Time between two heartbeats of the leader", {
+  heartbeatInterval: integerSetting("Time between two heartbeats of the leader", {
     minimum: 5,
     maximum: 10_000,
     default: 50,
     placeholder: "ms",
   }),
-  electionTimeout: whole(
+  electionTimeout: integerSetting(
     "Time without a heartbeat after which an election starts; at least 5 heartbeats, and about 10 round trips between members",
     { minimum: 50, maximum: 50_000, default: 300, placeholder: "ms" },
   ),
-  snapshotCount: whole(
+  snapshotCount: integerSetting(
     "Log entries that are retained after a checkpoint, at most 16 MiB; a member that lags further gets a snapshot. 0: the default",
     {
       minimum: 0,
@@ -199,11 +201,11 @@ const CONSENSUS = {
 };
 
 const STORAGE = {
-  quotaBackendBytes: whole(
+  quotaBackendBytes: integerSetting(
     "Most data, including history; beyond it writes are refused (NOSPACE). 0: the smallest of 8 GiB, 60 % of the memory this process may use, and 30 % of what the disk has beyond 32 MiB. -1: the same without the 8 GiB",
     { minimum: -1, maximum: Number.MAX_SAFE_INTEGER, default: 0, placeholder: "size" },
   ),
-  compressValuesOver: whole(
+  compressValuesOver: integerSetting(
     "Values longer than this are stored and replicated compressed (zstd); clients see no difference. 0: only when a write asks for it",
     { minimum: 0, maximum: 64 * 1024 * 1024, default: 32_768, placeholder: "size" },
   ),
@@ -220,13 +222,13 @@ const STORAGE = {
 };
 
 const LIMITS = {
-  maxRequestBytes: whole("Largest request of a client", {
+  maxRequestBytes: integerSetting("Largest request of a client", {
     minimum: 1024,
     maximum: 64 * 1024 * 1024,
     default: 1_572_864,
     placeholder: "size",
   }),
-  maxKeyBytes: whole(
+  maxKeyBytes: integerSetting(
     "Longest key of an etcd client; other clients may use 1024 bytes at most. 0: --max-request-bytes",
     {
       minimum: 0,
@@ -235,41 +237,41 @@ const LIMITS = {
       placeholder: "size",
     },
   ),
-  maxTxnOps: whole("Most operations in one branch of a txn of an etcd client; other clients may use 500", {
+  maxTxnOps: integerSetting("Most operations in one branch of a txn of an etcd client; other clients may use 500", {
     minimum: 1,
     maximum: 4096,
     default: 128,
     placeholder: "operations",
   }),
-  maxConnections: whole("Most open connections at each client address; those without a user give way", {
+  maxConnections: integerSetting("Most open connections at each client address; those without a user give way", {
     minimum: 1,
     maximum: 1_000_000,
     default: 10_000,
     placeholder: "connections",
   }),
-  maxSessions: whole("Most open sessions (WebSocket); further ones are refused", {
+  maxSessions: integerSetting("Most open sessions (WebSocket); further ones are refused", {
     minimum: 1,
     maximum: 1_000_000,
     default: 5_000,
     placeholder: "sessions",
   }),
-  maxSessionFrameBytes: whole(
+  maxSessionFrameBytes: integerSetting(
     "Largest frame of a session, which may hold many requests. 0: 512 KiB more than --max-request-bytes",
     { minimum: 0, maximum: 128 * 1024 * 1024, default: 0, placeholder: "size" },
   ),
-  maxSessionRequests: whole("Most unanswered requests of a session; further ones are refused", {
+  maxSessionRequests: integerSetting("Most unanswered requests of a session; further ones are refused", {
     minimum: 1,
     maximum: 100_000,
     default: 1_000,
     placeholder: "requests",
   }),
-  maxSessionWatches: whole("Most open watches of a session; further ones are refused", {
+  maxSessionWatches: integerSetting("Most open watches of a session; further ones are refused", {
     minimum: 1,
     maximum: 100_000,
     default: 1_000,
     placeholder: "watches",
   }),
-  maxSessionBufferBytes: whole(
+  maxSessionBufferBytes: integerSetting(
     "Most data that waits for the client of a session to read it. Beyond it requests and watches pause, and watches end after 10 seconds",
     { minimum: 65_536, maximum: 1024 * 1024 * 1024, default: 4_194_304, placeholder: "size" },
   ),
@@ -278,7 +280,7 @@ const LIMITS = {
     "24h",
     "duration",
   ),
-  idempotencyBytesMax: whole(
+  idempotencyBytesMax: integerSetting(
     "Most memory for idempotency keys and write sessions; beyond it writes with new ones are refused. 0: half of the quota",
     { minimum: 0, maximum: Number.MAX_SAFE_INTEGER, default: 0, placeholder: "size" },
   ),
@@ -318,7 +320,7 @@ const TRACING = {
     "",
     "url",
   ),
-  distributedTracingSamplingRate: whole(
+  distributedTracingSamplingRate: integerSetting(
     "How many of a million requests start a trace; those that their client has sampled are always traced",
     { minimum: 0, maximum: 1_000_000, default: 0, placeholder: "requests" },
   ),

@@ -95,8 +95,10 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
 
   #take(next: Configuration): void {
     // Only the files' own settings are compared. Other changes derive from them, as `dataDir` does from `name`.
-    const said = [this.configuration, next].flatMap(({ configFile }) => configFile?.settings ?? []);
-    const fixed = [...new Set(said)].filter((name) => !isReloadable(name) && !isSame(name, this.configuration, next));
+    const reported = [this.configuration, next].flatMap(({ configFile }) => configFile?.settings ?? []);
+    const fixed = [...new Set(reported)].filter(
+      (name) => !isReloadable(name) && !isSame(name, this.configuration, next),
+    );
     if (fixed.length > 0) {
       const names = fixed.map((name) => `"${flagName(name)}"`).join(", ");
       const message = `The configuration file "${next.configFile?.path}" changes ${names}, which needs a restart`;

@@ -4,7 +4,7 @@ import { loadConfiguration } from "./load.ts";
 
 const load = (...argv: string[]) =>
   loadConfiguration(argv, {}, { memoryBytes: 2 ** 32, diskBytes: () => Number.POSITIVE_INFINITY });
-const refusal = (...argv: string[]): string => {
+const rejection = (...argv: string[]): string => {
   try {
     load(...argv);
   } catch (error) {
@@ -29,10 +29,10 @@ test("suites by their IANA names; those of TLS 1.3 are always there", () => {
   });
   // Listing no TLS 1.2 suite enables only TLS 1.3, as in etcd.
   expect(suites("TLS_AES_128_GCM_SHA256")).toMatchObject({ ciphers: undefined, minVersion: "TLSv1.3" });
-  expect(refusal(...CLIENT, "--cipher-suites=TLS_RSA_WITH_RC4_128_SHA")).toMatch(
+  expect(rejection(...CLIENT, "--cipher-suites=TLS_RSA_WITH_RC4_128_SHA")).toMatch(
     /^--cipher-suites contains "TLS_RSA_WITH_RC4_128_SHA", expected suites that OpenSSL has/,
   );
-  expect(refusal(...CLIENT, "--cipher-suites=TLS_AES_128_GCM_SHA256", "--tls-min-version=TLS1.3")).toMatch(
+  expect(rejection(...CLIENT, "--cipher-suites=TLS_AES_128_GCM_SHA256", "--tls-min-version=TLS1.3")).toMatch(
     /^--cipher-suites is given, expected none with --tls-min-version=TLS1.3/,
   );
 });
@@ -40,10 +40,10 @@ test("suites by their IANA names; those of TLS 1.3 are always there", () => {
 test("versions of TLS", () => {
   expect(load(...CLIENT, "--tls-min-version=TLS1.3").clientTls).toMatchObject({ minVersion: "TLSv1.3" });
   expect(load(...CLIENT, "--tls-max-version=TLS1.2").clientTls).toMatchObject({ maxVersion: "TLSv1.2" });
-  expect(refusal(...CLIENT, "--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2")).toBe(
+  expect(rejection(...CLIENT, "--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2")).toBe(
     "--tls-min-version is TLS1.3, expected at most --tls-max-version (TLS1.2)",
   );
-  expect(refusal("--tls-min-version=TLS1.1")).toBe('--tls-min-version is "TLS1.1", expected TLS1.2 or TLS1.3');
+  expect(rejection("--tls-min-version=TLS1.1")).toBe('--tls-min-version is "TLS1.1", expected TLS1.2 or TLS1.3');
 });
 
 test("a member makes its own certificate where none is given", () => {
@@ -55,7 +55,7 @@ test("a member makes its own certificate where none is given", () => {
   });
   const given = load("--peer-auto-tls", url, "--peer-cert-file=a.crt", "--peer-key-file=a.key").peerTls;
   expect(given).toMatchObject({ certFile: "a.crt", selfSigned: undefined });
-  expect(refusal("--auto-tls", "--listen-client-urls=http://localhost:2379")).toBe(
+  expect(rejection("--auto-tls", "--listen-client-urls=http://localhost:2379")).toBe(
     "--listen-client-urls contains http://localhost:2379, expected https because --auto-tls is given",
   );
 });
@@ -68,14 +68,14 @@ test("what keeps somebody out is never passed over", () => {
     allowed: { commonNames: [], hostnames: ["a.b", "c.d"] },
   });
   for (const flag of ["client-crl-file", "client-cert-allowed-hostname"])
-    expect(refusal(...CLIENT, `--${flag}=x`)).toBe(`--${flag} is given, expected --trusted-ca-file with it`);
-  expect(refusal("--peer-cert-allowed-cn=m")).toBe(
+    expect(rejection(...CLIENT, `--${flag}=x`)).toBe(`--${flag} is given, expected --trusted-ca-file with it`);
+  expect(rejection("--peer-cert-allowed-cn=m")).toBe(
     "--peer-cert-allowed-cn is given, expected --peer-trusted-ca-file with it",
   );
-  expect(refusal("--peer-cert-allowed-cn=m", "--peer-cert-allowed-hostname=h")).toBe(
+  expect(rejection("--peer-cert-allowed-cn=m", "--peer-cert-allowed-hostname=h")).toBe(
     "--peer-cert-allowed-cn and --peer-cert-allowed-hostname are given, expected one of them",
   );
-  expect(refusal("--peer-client-cert-file=a.crt")).toBe(
+  expect(rejection("--peer-client-cert-file=a.crt")).toBe(
     "--peer-client-key-file is not given, expected one together with --peer-client-cert-file",
   );
 });

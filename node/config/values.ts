@@ -37,7 +37,7 @@ export function mostAllowed(name: SettingName, given: unknown): number | undefin
 }
 
 /** Decimal, or with one of Go's prefixes. `010` is 10, as in version 0.1.0, although Go reads it as 8. */
-const WHOLE_NUMBER = /^(\d+|0x[\da-f]+|0o[0-7]+|0b[01]+)$/;
+const INTEGER = /^(\d+|0x[\da-f]+|0o[0-7]+|0b[01]+)$/;
 
 /** Integer settings with these placeholders also accept a number with a unit. */
 const UNITS: Readonly<Record<string, { readonly parse: typeof sizeBytes; readonly hint: string }>> = {
@@ -47,7 +47,7 @@ const UNITS: Readonly<Record<string, { readonly parse: typeof sizeBytes; readonl
 
 function numberOf(name: SettingName, given: unknown): number {
   if (typeof given !== "string") return typeof given === "number" ? given : NaN;
-  return UNITS[settingSchema(name).placeholder]?.parse(given) ?? wholeNumber(given);
+  return UNITS[settingSchema(name).placeholder]?.parse(given) ?? parseInteger(given);
 }
 
 function integer(name: SettingName, given: unknown): number {
@@ -63,12 +63,12 @@ function integer(name: SettingName, given: unknown): number {
 
 const GO_NUMBER_MAX = 2 ** 64;
 
-function wholeNumber(text: string): number {
+function parseInteger(text: string): number {
   const digits = text
     .toLowerCase()
     .replace(/^[+-]/, "")
     .replace(/(?<=[\da-f])_(?=[\da-f])/g, "");
-  if (!WHOLE_NUMBER.test(digits) || digits.length > 66) return NaN;
+  if (!INTEGER.test(digits) || digits.length > 66) return NaN;
   return text.startsWith("-") ? -Number(digits) : Number(digits);
 }
 

@@ -23,7 +23,7 @@ export const CONTENT_TYPE_MAX = 255;
 /** Maximum time that one request waits for a lock or an election. */
 export const LOCK_WAIT_MAX_MS = 60_000;
 /** Maximum UTF-8 length of a lock or election name. Its keys append a slash and up to 16 hex digits. */
-export const CONTEST_NAME_BYTES_MAX = KEY_BYTES_MAX - 17;
+export const QUEUE_NAME_BYTES_MAX = KEY_BYTES_MAX - 17;
 /** The id 0 is excluded because it means no lease. */
 export const LEASE_ID_PATTERN = "^(?!0{16}$)[0-9a-f]{16}$";
 /** A member rejects a request with this header if it belongs to another cluster. */

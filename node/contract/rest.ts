@@ -351,7 +351,7 @@ export const WatchCompacted = Type.Object(
 export type WatchCompacted = Static<typeof WatchCompacted>;
 
 /** The caller gives either an existing lease or the TTL for a new one, which it must then renew. */
-const ContestFields = {
+const AcquireFields = {
   ttlSeconds: Type.Optional(LeaseTtl),
   leaseId: Type.Optional(LeaseId),
   waitMs: Type.Optional(Type.Integer({ minimum: 0, maximum: LOCK_WAIT_MAX_MS, default: 0 })),
@@ -363,7 +363,7 @@ const ContestFields = {
   ),
 };
 export const AcquireLock = request({
-  ...ContestFields,
+  ...AcquireFields,
   holder: Type.Optional(
     Type.String({
       description: "A label of up to 160 bytes, such as host and pid, that other clients see as the holder",
@@ -380,7 +380,7 @@ export const AcquiredLock = Type.Object({
 export type AcquiredLock = Static<typeof AcquiredLock>;
 
 /** The value is what observers see of the leader. It is empty by default. */
-export const Campaign = request({ ...ContestFields, ...ValueFields });
+export const Campaign = request({ ...AcquireFields, ...ValueFields });
 export type Campaign = Static<typeof Campaign>;
 export const WonElection = Type.Object({
   name: Type.String(),

@@ -2,7 +2,7 @@
  * A timer that is later than this indicates that the process or its machine was paused, not merely busy. Clients and
  * members do not count such a pause against a request.
  */
-export const STOOD_STILL_MS = 1_000;
+export const STALL_MS = 1_000;
 
 /** The longest delay of `setTimeout`, which fires immediately for a longer one. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;

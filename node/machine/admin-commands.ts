@@ -1,12 +1,12 @@
 import { applyAccess, applyChange } from "./access/apply.ts";
 import { ACCESS_VERSION, type AccessCommand, type AccessObject } from "./access/objects.ts";
-import { flawOf } from "./access/shape.ts";
+import { violationOf } from "./access/shape.ts";
 import type { AccessTable } from "./access/table.ts";
 import { countTenants } from "./access/tenant-limits.ts";
 import { newTenants } from "./access/tenants.ts";
 import { invariant } from "./assert.ts";
 import type { Budget, Sliced } from "./budget.ts";
-import type { Command, FoundCommand, RefusedReason } from "./commands.ts";
+import type { Command, BootstrapCommand, RejectionReason } from "./commands.ts";
 import type { Store } from "./store.ts";
 import type { Members } from "./tables/members.ts";
 
@@ -19,12 +19,12 @@ export function* administer(
   command: AdminCommand,
   wallTimeMs: number,
   budget: Budget,
-): Sliced<RefusedReason | undefined> {
+): Sliced<RejectionReason | undefined> {
   // Count before changing anything, because readers and checkpoints see the state between slices.
   const counted = yield* countTenants(store, newTenants(store.access, putsOf(command)), budget);
-  const refused = apply(members, store.access, command, wallTimeMs);
-  if (refused === undefined) for (const [account, count] of counted) store.access.ledger.open(account, count);
-  return refused;
+  const rejected = apply(members, store.access, command, wallTimeMs);
+  if (rejected === undefined) for (const [account, count] of counted) store.access.ledger.open(account, count);
+  return rejected;
 }
 
 function putsOf(command: AdminCommand): readonly AccessObject[] {
@@ -37,7 +37,7 @@ function apply(
   access: AccessTable,
   command: AdminCommand,
   wallTimeMs: number,
-): RefusedReason | undefined {
+): RejectionReason | undefined {
   switch (command.type) {
     case "found":
       members.found(command);
@@ -57,9 +57,9 @@ function apply(
   }
 }
 
-function addFirstUsers(access: AccessTable, { initial }: FoundCommand): void {
+function addFirstUsers(access: AccessTable, { initial }: BootstrapCommand): void {
   if (initial === undefined || initial.access.length === 0) return;
   const change = { puts: initial.access, deletes: [] };
-  const refused = flawOf(change) ?? applyChange(access, change);
-  invariant(refused === undefined && initial.version >= ACCESS_VERSION, "The first users of a cluster are refused");
+  const rejected = violationOf(change) ?? applyChange(access, change);
+  invariant(rejected === undefined && initial.version >= ACCESS_VERSION, "The first users of a cluster are refused");
 }

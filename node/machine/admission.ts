@@ -1,10 +1,10 @@
 import { isClientWrite, mayPut, versionOf } from "./command-kind.ts";
-import type { Command, RefusedReason } from "./commands.ts";
+import type { Command, RejectionReason } from "./commands.ts";
 import { checkCommand, LIMIT_CEILINGS } from "./limits.ts";
 import type { Members } from "./tables/members.ts";
 
 /** Returns the reason to reject a command before evaluating its operations, or undefined. */
-export function admission(members: Members, version: number, command: Command): RefusedReason | undefined {
+export function admission(members: Members, version: number, command: Command): RejectionReason | undefined {
   if (command.type === "found") return members.isFounded ? "alreadyFounded" : undefined;
   if (!members.isFounded) return "notFounded";
   if (versionOf(command) > version) return "unknownVersion";

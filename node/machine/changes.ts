@@ -126,14 +126,10 @@ export class ChangeHistory {
       events.push(event);
       read += bytesOf(event.row, valueBytesMax);
       // All members omit the previous row of a compacted change, whether or not they have swept it yet.
-      const isShown = previous && modRevision > store.compactRevision;
-      const row = isShown || filter !== undefined ? rowBefore(store, version, valueBytesMax) : undefined;
-      filter?.inspect(
-        wholeEvent(store, event, version),
-        row && wholeRow(store, row, versions.previous(version)),
-        budget,
-      );
-      if (previous) previousRows.push(isShown ? row : undefined);
+      const isDisplayed = previous && modRevision > store.compactRevision;
+      const row = isDisplayed || filter !== undefined ? rowBefore(store, version, valueBytesMax) : undefined;
+      filter?.inspect(fullEvent(store, event, version), row && fullRow(store, row, versions.previous(version)), budget);
+      if (previous) previousRows.push(isDisplayed ? row : undefined);
       if (row !== undefined) read += bytesOf(row, valueBytesMax);
     }
     return { events, previousRows, next: end, revision: store.revision, partial: false };
@@ -151,12 +147,12 @@ function bytesOf({ key, value, compressed }: KeyValue, valueBytesMax = Infinity)
   return key.length + Math.max(value.length, compressed ? Math.min(plainLength(value), valueBytesMax) : 0);
 }
 
-function wholeRow(store: Store, row: KeyValue, version: number): KeyValue {
+function fullRow(store: Store, row: KeyValue, version: number): KeyValue {
   return row.valueBytes === undefined ? row : store.rowInPlace(version);
 }
 
-function wholeEvent(store: Store, event: ChangeEvent, version: number): ChangeEvent {
-  const row = wholeRow(store, event.row, version);
+function fullEvent(store: Store, event: ChangeEvent, version: number): ChangeEvent {
+  const row = fullRow(store, event.row, version);
   return row === event.row ? event : { ...event, row };
 }
 

@@ -59,8 +59,8 @@ function isPut({ type }: Command): boolean {
   return type === "put" || type === "add";
 }
 
-function hasOperation(operation: Operation, wanted: (operation: Operation) => boolean): boolean {
-  if (operation.type !== "txn") return wanted(operation);
-  const inBranch = (branch: readonly Operation[]): boolean => branch.some((inner) => hasOperation(inner, wanted));
+function hasOperation(operation: Operation, requested: (operation: Operation) => boolean): boolean {
+  if (operation.type !== "txn") return requested(operation);
+  const inBranch = (branch: readonly Operation[]): boolean => branch.some((inner) => hasOperation(inner, requested));
   return inBranch(operation.success) || inBranch(operation.failure);
 }

@@ -40,7 +40,7 @@ export function isUnclaimed({ name, joined, drawnId }: Member): boolean {
 }
 
 /** Bootstraps the cluster. This is the first command in its log. */
-export interface FoundCommand {
+export interface BootstrapCommand {
   readonly type: "found";
   /** 16 hex digits. */
   readonly clusterId: string;
@@ -61,7 +61,7 @@ export interface FoundCommand {
 export type Command =
   | Operation
   | { readonly type: "compact"; readonly revision: number }
-  | FoundCommand
+  | BootstrapCommand
   | AccessCommand
   /** Publishes a member's name and URLs, at startup and whenever they change. */
   | {
@@ -123,7 +123,7 @@ export interface HistoryReply {
 export type ReadReply = Reply | HistoryReply;
 
 /** Reason for rejecting a command, which then has no effect. Rejections are expected, so they are values. */
-export type RefusedReason =
+export type RejectionReason =
   | "keyEmpty"
   | "keyTooLong"
   | "valueTooLong"
@@ -191,7 +191,7 @@ export type Outcome =
   | {
       readonly ok: false;
       readonly revision: number;
-      readonly reason: RefusedReason;
+      readonly reason: RejectionReason;
       /** For `compacted`. */ readonly compactRevision: number;
     };
 

@@ -4,7 +4,7 @@ import {
   bytes,
   count,
   Fixture,
-  FOUND_NEWEST,
+  BOOTSTRAP_NEWEST,
   memberOf,
   named,
   OPTIONS,
@@ -20,7 +20,7 @@ const MIN = -(2n ** 63n);
 let at: Fixture;
 
 beforeEach(() => {
-  at = new Fixture(OPTIONS, FOUND_NEWEST);
+  at = new Fixture(OPTIONS, BOOTSTRAP_NEWEST);
 });
 
 test.each(["", "-", "-0", "+1", "01", " 1", "1\n", "1.0", "1e3", "0x10", '"1"', String(MAX + 1n), String(MIN - 1n)])(
@@ -51,7 +51,7 @@ test("an add is refused where a put would be", () => {
     expect(at.say(txn([], [other, txn([], [add("n", 1n)])]))).toBe("duplicateKey");
   at.apply({ type: "alarm", action: "set", alarm: "noSpace", member: memberOf(1).id });
   expect([at.say(add("n", 1n)), at.say(txn([], [add("n", 1n)]))]).toEqual(["noSpace", "noSpace"]);
-  expect(new Fixture(OPTIONS, { ...FOUND_NEWEST, size: 3 }).say(add("n", 1n))).toBe("founding");
+  expect(new Fixture(OPTIONS, { ...BOOTSTRAP_NEWEST, size: 3 }).say(add("n", 1n))).toBe("founding");
 });
 
 test.each([add("n", 1n), put("n", "2", { keepTtl: true })])(

@@ -1,7 +1,7 @@
 /** A counter is a row whose whole value is a signed 64-bit integer in decimal. */
 import type { Bytes } from "../contract/operations.ts";
 import { InvariantError } from "./assert.ts";
-import type { RefusedReason } from "./commands.ts";
+import type { RejectionReason } from "./commands.ts";
 import type { Store } from "./store.ts";
 
 /** Each number has one spelling, so a counter is valid JSON, and equal counters have equal bytes. */
@@ -13,7 +13,7 @@ export function isInt64(number: bigint): boolean {
 }
 
 /** Why `delta` cannot be added to a version of a row, or undefined. Version 0 is a missing row. */
-export function checkAdd(store: Store, version: number, delta: bigint): RefusedReason | undefined {
+export function checkAdd(store: Store, version: number, delta: bigint): RejectionReason | undefined {
   const counter = counterIn(store, version);
   if (counter === undefined) return "notCounter";
   return isInt64(counter + delta) ? undefined : "counterOverflow";

@@ -67,8 +67,8 @@ describe("fields", () => {
 
   it("can be patched, filled in place and begun anew", () => {
     const writer = new FieldWriter(2).u32(0);
-    const room = writer.reserve(2);
-    room.bytes.set([7, 8], room.offset);
+    const space = writer.reserve(2);
+    space.bytes.set([7, 8], space.offset);
     writer.patchU32(0, 2);
     expect([...writer.view()]).toEqual([2, 0, 0, 0, 7, 8]);
     expect(writer.reset().u8(1).finish()).toEqual(Uint8Array.of(1));

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytes, Fixture, put, remove, txn } from "../../test/model/machine-fixture.ts";
 import { prefixRange } from "../client/store/prefix-range.ts";
-import { Rights, rightsOfRole } from "./access/rights.ts";
+import { Permissions, permissionsOfRole } from "./access/rights.ts";
 import type { Command } from "./commands.ts";
 import type { FolderPage } from "./folder.ts";
 
@@ -56,14 +56,14 @@ function actual({ machine }: Fixture, { prefix, separator, startAt, limit, permi
   const range = prefixRange(bytes(prefix));
   const roles = permitted?.map(([from, to]) => {
     const permissions = [{ verbs: ["read" as const], key: bytes(from), rangeEnd: bytes(to) }];
-    return rightsOfRole({ kind: "role", name: "some", capabilities: [], permissions });
+    return permissionsOfRole({ kind: "role", name: "some", capabilities: [], permissions });
   });
-  const ranges = roles === undefined ? [range] : new Rights(roles).within("read", range);
+  const ranges = roles === undefined ? [range] : new Permissions(roles).within("read", range);
   const from = bytes(prefix + startAt);
-  return shown(machine.rows.folder({ prefix: bytes(prefix), separator: bytes(separator), from, limit, ranges }));
+  return format(machine.rows.folder({ prefix: bytes(prefix), separator: bytes(separator), from, limit, ranges }));
 }
 
-function shown(page: FolderPage) {
+function format(page: FolderPage) {
   const entries = page.entries.map((entry) =>
     entry.type === "key"
       ? { key: text(entry.row.key), length: entry.row.valueBytes ?? 0 }

@@ -1,10 +1,10 @@
 import type { Bytes } from "../contract/operations.ts";
 import type { Budget, Sliced } from "./budget.ts";
 import { isReadOnly } from "./command-kind.ts";
-import type { Command, Outcome, RefusedReason } from "./commands.ts";
+import type { Command, Outcome, RejectionReason } from "./commands.ts";
 import { compareBytes } from "./key-range.ts";
 import type { Idempotency, WriteNumber } from "./machine-types.ts";
-import { factsOf, type KeyedCommand, replyAgain } from "./reply-facts.ts";
+import { summaryOf, type KeyedCommand, replyAgain } from "./reply-facts.ts";
 import type { Store } from "./store.ts";
 import type { WriteRecord, WriteRecords } from "./tables/write-records.ts";
 import { SESSION_WINDOW, type WriteSessions } from "./tables/write-sessions.ts";
@@ -58,17 +58,17 @@ export function* once(
   records.expire(times.nowSeconds);
   sessions.expire(times.nowSeconds);
   const memory = inSession === undefined ? ofKey(records, key, times) : ofSession(sessions, key, inSession, times);
-  if (typeof memory === "string") return refusal(store, memory);
+  if (typeof memory === "string") return rejection(store, memory);
   const { known } = memory;
   if (known !== undefined) {
     const isRetry = compareBytes(known.request, request) === 0;
     const reply = isRetry ? yield* replyAgain(store, command, known, budget) : undefined;
-    if (reply === undefined) return refusal(store, "idempotencyConflict");
+    if (reply === undefined) return rejection(store, "idempotencyConflict");
     return { ok: true, revision: known.revision, reply, replayed: true };
   }
-  if (memory.takesRoom && records.bytes + sessions.bytes >= budgetBytes) return refusal(store, "tooManyRecords");
+  if (memory.needsSpace && records.bytes + sessions.bytes >= budgetBytes) return rejection(store, "tooManyRecords");
   const outcome = yield* work;
-  if (outcome.ok) memory.keep({ request, revision: outcome.revision, facts: factsOf(outcome.reply) });
+  if (outcome.ok) memory.keep({ request, revision: outcome.revision, facts: summaryOf(outcome.reply) });
   return outcome;
 }
 
@@ -92,14 +92,14 @@ interface Memory {
   /** Undefined if the write has not been applied. */
   readonly known: Kept | undefined;
   /** Whether recording the write requires free space in the budget. */
-  readonly takesRoom: boolean;
+  readonly needsSpace: boolean;
   readonly keep: (kept: Kept) => void;
 }
 
 function ofKey(records: WriteRecords, key: Bytes, { nowSeconds, expiresAtSeconds }: Times): Memory {
   return {
     known: records.find(key, nowSeconds),
-    takesRoom: true,
+    needsSpace: true,
     keep: (kept) => records.add({ key, expiresAtSeconds, ...kept }),
   };
 }
@@ -110,25 +110,25 @@ function ofSession(
   id: Bytes,
   { sequence, acknowledgedBelow }: WriteNumber,
   { nowSeconds, expiresAtSeconds }: Times,
-): Memory | RefusedReason {
+): Memory | RejectionReason {
   if (sequence < acknowledgedBelow || sequence - acknowledgedBelow >= SESSION_WINDOW) return "numberInvalid";
   const session = { id, acknowledgedBelow, expiresAtSeconds };
   const slot = sessions.resume(session, nowSeconds);
   if (slot === 0)
     return {
       known: undefined,
-      takesRoom: true,
+      needsSpace: true,
       keep: (kept) => sessions.add(sessions.begin(session), { sequence, ...kept }),
     };
   if (sessions.isAcknowledged(slot, sequence)) return "writeAcknowledged";
   return {
     known: sessions.find(slot, sequence),
     // The client frees space with every response that it acknowledges.
-    takesRoom: false,
+    needsSpace: false,
     keep: (kept) => sessions.add(slot, { sequence, ...kept }),
   };
 }
 
-function refusal({ revision, compactRevision }: Store, reason: RefusedReason): Outcome {
+function rejection({ revision, compactRevision }: Store, reason: RejectionReason): Outcome {
   return { ok: false, revision, reason, compactRevision };
 }

@@ -1,5 +1,5 @@
 import type { Budget, Sliced } from "./budget.ts";
-import type { Command, RefusedReason, Reply } from "./commands.ts";
+import type { Command, RejectionReason, Reply } from "./commands.ts";
 import { type Lease, LEASE_TTL_MIN_SECONDS, LEASES_MAX } from "./tables/leases.ts";
 import { sortSlots } from "./tables/slot-sort.ts";
 import { STAMP_GRAIN_MS } from "./stamp-grain.ts";
@@ -11,7 +11,7 @@ export type LeaseCommand = Extract<
 >;
 
 /** Returns the reason to reject a lease command, or undefined. */
-export function checkLease({ leases }: Store, command: LeaseCommand): RefusedReason | undefined {
+export function checkLease({ leases }: Store, command: LeaseCommand): RejectionReason | undefined {
   switch (command.type) {
     case "leaseGrant":
       if (leases.has(command.id)) return "leaseExists";

@@ -1,7 +1,7 @@
 import type { Bytes, Compare, Operation, RangeOperation } from "../contract/operations.ts";
-import { ACCESS_LIMITS, flawOf } from "./access/shape.ts";
+import { ACCESS_LIMITS, violationOf } from "./access/shape.ts";
 import { InvariantError, unreachable } from "./assert.ts";
-import type { Command, ReadOperation, RefusedReason } from "./commands.ts";
+import type { Command, ReadOperation, RejectionReason } from "./commands.ts";
 import { plainLength } from "./compressed-value.ts";
 import { isContentType } from "./content-type.ts";
 import { isInt64 } from "./counter.ts";
@@ -50,7 +50,7 @@ export function checkLimits(limits: MachineLimits): void {
 }
 
 /** Returns why a command is malformed, or undefined. Does not depend on the state. */
-export function checkCommand(command: Command, limits: MachineLimits): RefusedReason | undefined {
+export function checkCommand(command: Command, limits: MachineLimits): RejectionReason | undefined {
   switch (command.type) {
     case "put":
     case "add":
@@ -60,7 +60,7 @@ export function checkCommand(command: Command, limits: MachineLimits): RefusedRe
     case "txn":
       return checkOperation(command, limits, limits.operationsMax, 0);
     case "compact":
-      return areWhole(command.revision) ? undefined : "numberInvalid";
+      return areIntegers(command.revision) ? undefined : "numberInvalid";
     case "leaseGrant":
       return command.ttlSeconds > LEASE_TTL_MAX_SECONDS ? "leaseTtlTooLarge" : undefined;
     case "leaseKeepAlive":
@@ -68,8 +68,8 @@ export function checkCommand(command: Command, limits: MachineLimits): RefusedRe
     case "expireRows":
       return command.rows.length > ROW_EXPIRIES_MAX ? "tooManyOperations" : undefined;
     case "access":
-      if (!areWhole(command.epoch) || command.epoch < 0) return "numberInvalid";
-      return flawOf(command) === undefined ? undefined : "accessMalformed";
+      if (!areIntegers(command.epoch) || command.epoch < 0) return "numberInvalid";
+      return violationOf(command) === undefined ? undefined : "accessMalformed";
     case "tokensUsed":
       return command.ids.length > ACCESS_LIMITS.objectsOfChange ? "tooManyOperations" : undefined;
     case "loginKey":
@@ -88,16 +88,18 @@ export function checkCommand(command: Command, limits: MachineLimits): RefusedRe
 }
 
 /** Returns why a read is malformed, or undefined. */
-export function checkRead(operation: ReadOperation, limits: MachineLimits): RefusedReason | undefined {
+export function checkRead(operation: ReadOperation, limits: MachineLimits): RejectionReason | undefined {
   if (operation.type === "history") {
     const { fromRevision, toRevision, limit } = operation;
-    return areWhole(fromRevision, toRevision, limit) ? checkRangeKey(operation.key, NO_END, limits) : "numberInvalid";
+    return areIntegers(fromRevision, toRevision, limit)
+      ? checkRangeKey(operation.key, NO_END, limits)
+      : "numberInvalid";
   }
   return checkCommand(operation, limits);
 }
 
 /** Returns why a single-key read is malformed, or undefined. */
-export function checkGet(key: Bytes, revision: number, limits: MachineLimits): RefusedReason | undefined {
+export function checkGet(key: Bytes, revision: number, limits: MachineLimits): RejectionReason | undefined {
   return Number.isSafeInteger(revision) ? checkRangeKey(key, NO_END, limits) : "numberInvalid";
 }
 
@@ -106,7 +108,7 @@ function checkOperation(
   limits: MachineLimits,
   operationsLeft: number,
   depth: number,
-): RefusedReason | undefined {
+): RejectionReason | undefined {
   switch (operation.type) {
     case "put":
       if (operation.key.length === 0) return "keyEmpty";
@@ -127,7 +129,7 @@ function checkOperation(
       if (operation.ttlMs > ROW_TTL_MS_MAX) return "ttlTooLarge";
       return checkRangeKey(operation.key, NO_END, limits);
     case "range":
-      if (!areRangeNumbersWhole(operation)) return "numberInvalid";
+      if (!areRangeNumbersIntegers(operation)) return "numberInvalid";
       return checkRangeKey(operation.key, operation.rangeEnd, limits);
     case "delete":
       return checkRangeKey(operation.key, operation.rangeEnd, limits);
@@ -143,7 +145,7 @@ function checkTxn(
   limits: MachineLimits,
   operationsLeft: number,
   depth: number,
-): RefusedReason | undefined {
+): RejectionReason | undefined {
   if (depth >= limits.nestingMax) return "nestedTooDeep";
   const operations = Math.max(txn.compares.length, txn.success.length, txn.failure.length);
   if (operations > operationsLeft) return "tooManyOperations";
@@ -160,25 +162,25 @@ function checkTxn(
   return depth === 0 && hasDuplicateKey(txn) ? "duplicateKey" : undefined;
 }
 
-function checkCompare(compare: Compare, limits: MachineLimits): RefusedReason | undefined {
-  if (typeof compare.operand === "number" && !areWhole(compare.operand)) return "numberInvalid";
+function checkCompare(compare: Compare, limits: MachineLimits): RejectionReason | undefined {
+  if (typeof compare.operand === "number" && !areIntegers(compare.operand)) return "numberInvalid";
   if (compare.target === "value" && compare.operand.length > limits.valueBytesMax) return "valueTooLong";
   return checkRangeKey(compare.key, compare.rangeEnd, limits);
 }
 
 /** A bound of a range may be one byte longer than a key: "the key after k" is k and a zero byte. */
-function checkRangeKey(key: Bytes, rangeEnd: Bytes, limits: MachineLimits): RefusedReason | undefined {
+function checkRangeKey(key: Bytes, rangeEnd: Bytes, limits: MachineLimits): RejectionReason | undefined {
   if (key.length === 0) return "keyEmpty";
   if (key.length > limits.keyBytesMax + 1 || rangeEnd.length > limits.keyBytesMax + 1) return "keyTooLong";
   return undefined;
 }
 
-function areRangeNumbersWhole(range: RangeOperation): boolean {
+function areRangeNumbersIntegers(range: RangeOperation): boolean {
   const { limit, revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = range;
-  return areWhole(limit, revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision);
+  return areIntegers(limit, revision, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision);
 }
 
 /** Entries can encode only safe integers, and it is too late to reject a command during encoding. */
-function areWhole(...numbers: readonly number[]): boolean {
+function areIntegers(...numbers: readonly number[]): boolean {
   return numbers.every((number) => Number.isSafeInteger(number));
 }

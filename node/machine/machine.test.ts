@@ -4,7 +4,7 @@ import {
   bytes,
   changesFrom,
   Fixture,
-  FOUND,
+  BOOTSTRAP,
   memberOf,
   OPTIONS,
   put,
@@ -297,14 +297,14 @@ describe("what is refused", () => {
     const at = new Fixture(OPTIONS, "none");
     expect(at.say(put("a", "1"))).toBe("notFounded");
     expect(at.say(range("a"))).toBe("notFounded");
-    expect(at.say(FOUND)).toEqual({ type: "ok" });
-    expect(at.say(FOUND)).toBe("alreadyFounded");
+    expect(at.say(BOOTSTRAP)).toEqual({ type: "ok" });
+    expect(at.say(BOOTSTRAP)).toBe("alreadyFounded");
     expect(at.machine).toMatchObject({ clusterId: "00000000000000c1", clusterUid: "uid" });
   });
 
   it("client writes until as many members vote as were asked for", () => {
     const awaited = [memberOf(2), memberOf(3)].map(({ name, peerUrls }) => ({ name, peerUrls }));
-    const at = new Fixture(OPTIONS, { ...FOUND, size: 3, awaited });
+    const at = new Fixture(OPTIONS, { ...BOOTSTRAP, size: 3, awaited });
     const { machine } = at;
     const change = (type: "addLearner" | "promote" | "remove", n: number): void =>
       machine.applyMembership(machine.appliedIndex + 1, { type, member: memberOf(n).id }, memberOf(n));

@@ -1,13 +1,13 @@
 import type { Access } from "./access/accesses.ts";
 import { denial, permits } from "./access/permits.ts";
-import type { Rights } from "./access/rights.ts";
+import type { Permissions } from "./access/rights.ts";
 import type { AccessView } from "./access/table.ts";
 import { admission } from "./admission.ts";
 import { InvariantError, invariant, unreachable } from "./assert.ts";
 import { atOnce, Budget, type Sliced } from "./budget.ts";
 import { ChangeHistory } from "./changes.ts";
 import { isReadOnly, versionOf } from "./command-kind.ts";
-import type { Command, Member, Outcome, RefusedReason, Reply, ReadOperation } from "./commands.ts";
+import type { Command, Member, Outcome, RejectionReason, Reply, ReadOperation } from "./commands.ts";
 import { type EndedRow, endedRows, expireRows } from "./expire-rows.ts";
 import { ALL_CLEAN, FrozenStore, hasLargePages, laterEpochs, NOTHING_CLEAN } from "./pages/frozen.ts";
 import { hashTask } from "./hash.ts";
@@ -203,8 +203,8 @@ export class Machine {
     return this.#store.access;
   }
 
-  permits(rights: Rights, access: Access): boolean {
-    return permits(this.#store, rights, access);
+  permits(permissions: Permissions, access: Access): boolean {
+    return permits(this.#store, permissions, access);
   }
 
   /** Number of rows with an expiry. */
@@ -228,14 +228,14 @@ export class Machine {
   }
 
   /** Whether a tenth of the quota is free, so that resumed writes do not immediately exceed it again. */
-  get hasRoom(): boolean {
+  get hasSpace(): boolean {
     return this.#store.bytes < 0.9 * this.#options.quotaBytes;
   }
 
   /** Reads one key at once; revision 0 is the current one. The key of the row is `key` itself. */
   get(key: Uint8Array, revision = 0, arena?: ByteArena): ReadResult {
     const reason = checkGet(key, revision, this.#options.limits) ?? checkRevision(this.#store, revision);
-    if (reason !== undefined) return { ...this.#refusal(reason), reason: readReason(reason) };
+    if (reason !== undefined) return { ...this.#rejection(reason), reason: readReason(reason) };
     const view = this.#store.committedAt(revision);
     const version = this.#store.find(view, key);
     const rows = version === 0 ? [] : [this.#store.rowWithKey(view, version, key, arena)];
@@ -255,10 +255,11 @@ export class Machine {
 
   /** Checks limits and shape before a command is proposed. Apply repeats this with ceilings that all members share. */
   check(command: Command): Outcome | undefined {
-    if (command.type === "raiseVersion" && command.version > Machine.versionMax) return this.#refusal("unknownVersion");
-    if (versionOf(command) > this.#version) return this.#refusal("unknownVersion");
+    if (command.type === "raiseVersion" && command.version > Machine.versionMax)
+      return this.#rejection("unknownVersion");
+    if (versionOf(command) > this.#version) return this.#rejection("unknownVersion");
     const reason = checkCommand(command, this.#options.limits);
-    return reason === undefined ? undefined : this.#refusal(reason);
+    return reason === undefined ? undefined : this.#rejection(reason);
   }
 
   /** The changes since the last compaction. */
@@ -293,9 +294,9 @@ export class Machine {
    */
   hash(revision = 0, { history = true } = {}): HashTask {
     const { revision: current, compactRevision } = this.#store;
-    const wanted = revision === 0 ? current : revision;
-    invariant(wanted >= compactRevision && wanted <= current, "Hash of a revision that is not there");
-    return hashTask(this.#store, { revision: wanted, compactRevision: history ? compactRevision : wanted });
+    const requested = revision === 0 ? current : revision;
+    invariant(requested >= compactRevision && requested <= current, "Hash of a revision that is not there");
+    return hashTask(this.#store, { revision: requested, compactRevision: history ? compactRevision : requested });
   }
 
   /** The state as of the last finished command, to be paged out while further commands are applied. */
@@ -371,9 +372,9 @@ export class Machine {
     return once(this.#store, command, idempotency, this.#timeOf(context), this.#budget, work);
   }
 
-  *#execute(command: Command, context: EntryContext, denied: RefusedReason | undefined): Sliced<Outcome> {
-    const refused = denied ?? admission(this.#members, this.#version, command);
-    if (refused !== undefined) return this.#refusal(refused);
+  *#execute(command: Command, context: EntryContext, denied: RejectionReason | undefined): Sliced<Outcome> {
+    const rejected = denied ?? admission(this.#members, this.#version, command);
+    if (rejected !== undefined) return this.#rejection(rejected);
     switch (command.type) {
       case "put":
       case "add":
@@ -382,7 +383,7 @@ export class Machine {
       case "touch":
       case "txn": {
         const done = yield* operate(this.#store, command, this.#budget);
-        return typeof done === "string" ? this.#refusal(done) : this.#ok(done);
+        return typeof done === "string" ? this.#rejection(done) : this.#ok(done);
       }
       case "compact":
         return this.#compact(command.revision);
@@ -393,8 +394,8 @@ export class Machine {
       case "loginKey":
       case "tokensUsed": {
         if (command.type === "found") this.#raiseVersion(command.initial?.version ?? 1);
-        const refusedFor = yield* administer(this.#members, this.#store, command, context.wallTimeMs, this.#budget);
-        return refusedFor === undefined ? this.#ok({ type: "ok" }) : this.#refusal(refusedFor);
+        const rejectedFor = yield* administer(this.#members, this.#store, command, context.wallTimeMs, this.#budget);
+        return rejectedFor === undefined ? this.#ok({ type: "ok" }) : this.#rejection(rejectedFor);
       }
       case "leaseGrant":
       case "leaseRevoke":
@@ -414,14 +415,14 @@ export class Machine {
   }
 
   *#lease(command: LeaseCommand, nowMs: number): Sliced<Outcome> {
-    const refused = checkLease(this.#store, command);
-    if (refused !== undefined) return this.#refusal(refused);
+    const rejected = checkLease(this.#store, command);
+    if (rejected !== undefined) return this.#rejection(rejected);
     return this.#ok(yield* applyLease(this.#store, command, nowMs, this.#budget));
   }
 
   #compact(revision: number): Outcome {
-    if (revision > this.revision) return this.#refusal("futureRevision");
-    if (revision <= this.compactRevision) return this.#refusal("compacted");
+    if (revision > this.revision) return this.#rejection("futureRevision");
+    if (revision <= this.compactRevision) return this.#rejection("compacted");
     this.#store.compact(revision);
     return this.#ok({ type: "compact" });
   }
@@ -440,7 +441,7 @@ export class Machine {
     return { ok: true, revision: this.revision, reply };
   }
 
-  #refusal<R extends RefusedReason>(
+  #rejection<R extends RejectionReason>(
     reason: R,
   ): { readonly ok: false; readonly revision: number; readonly reason: R; readonly compactRevision: number } {
     return { ok: false, revision: this.revision, reason, compactRevision: this.compactRevision };

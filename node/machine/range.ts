@@ -21,8 +21,8 @@ export function* readRange(store: Store, view: View, operation: RangeOperation, 
   const inKeyOrder = isInKeyOrder(operation);
   const all = !inKeyOrder || hasFilters(operation);
   // Sorting and filtering need the entire range. Otherwise one key beyond the limit is enough to set `more`.
-  const wanted = all || operation.limit <= 0 ? Infinity : operation.limit + 1;
-  const found = yield* collectRange(store, view, operation, wanted, budget);
+  const requested = all || operation.limit <= 0 ? Infinity : operation.limit + 1;
+  const found = yield* collectRange(store, view, operation, requested, budget);
   let { versions } = found;
   if (budget.reply.isIncomplete) return { type: "range", rows: [], count: found.count, more: false };
   if (hasFilters(operation)) versions = versions.filter((version) => passes(store, version, operation));
@@ -45,9 +45,14 @@ export function* readRange(store: Store, view: View, operation: RangeOperation, 
 export function readSingle(store: Store, view: View, operation: RangeOperation, budget: Budget): RangeReply {
   const version = store.find(view, operation.key);
   if (version === 0) return { type: "range", rows: [], count: 0, more: false };
-  const shown =
+  const displayed =
     !operation.countOnly && passes(store, version, operation) && mayReturn(store, view, version, operation, budget);
-  return { type: "range", rows: shown ? [store.rowIn(view, version, operation.keysOnly)] : [], count: 1, more: false };
+  return {
+    type: "range",
+    rows: displayed ? [store.rowIn(view, version, operation.keysOnly)] : [],
+    count: 1,
+    more: false,
+  };
 }
 
 function mayReturn(store: Store, view: View, version: number, { keysOnly }: RangeOperation, budget: Budget): boolean {
@@ -68,7 +73,7 @@ function* collectRange(
   store: Store,
   view: View,
   range: KeyRange,
-  wanted: number,
+  requested: number,
   budget: Budget,
 ): Sliced<{ versions: number[]; count: number }> {
   const end = endOf(range);
@@ -81,7 +86,7 @@ function* collectRange(
     if (version !== 0) {
       count += 1;
       // A write needs all versions regardless of the meter, so only a read's driver acts on it here.
-      if (versions.length < wanted) {
+      if (versions.length < requested) {
         versions.push(version);
         budget.reply.add(COLLECTED_BYTES);
       } else if (view.counted) return { versions, count: countLive(store, view, range) };

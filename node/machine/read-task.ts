@@ -1,7 +1,7 @@
 import type { Operation } from "../contract/operations.ts";
 import { invariant } from "./assert.ts";
 import { Budget, type Sliced } from "./budget.ts";
-import type { ReadOperation, ReadReply, RefusedReason } from "./commands.ts";
+import type { ReadOperation, ReadReply, RejectionReason } from "./commands.ts";
 import { readHistory } from "./history.ts";
 import { isSingleKey } from "./key-range.ts";
 import type { ReadResult, ReadTask } from "./machine-types.ts";
@@ -25,12 +25,12 @@ type ReadReason = Extract<ReadResult, { ok: false }>["reason"];
 /**
  * Starts a read of the current state.
  *
- * @param refused - the operation's validation error, if any
+ * @param rejected - the operation's validation error, if any
  */
 export function readTask(
   store: Store,
   operation: ReadOperation,
-  refused: RefusedReason | undefined,
+  rejected: RejectionReason | undefined,
   valueBytesMax?: number,
   meter?: ReplyMeter,
   arena?: ByteArena,
@@ -41,7 +41,7 @@ export function readTask(
   const view = isPlain && arena === undefined ? store.committed : { ...store.committed, valueBytesMax, arena };
   const views = new FrozenViews(view, store.compactRevision);
   const budget = new Budget(meter);
-  if (refused !== undefined) return finished(views.refusal(readReason(refused)));
+  if (rejected !== undefined) return finished(views.refusal(readReason(rejected)));
   // One key is read at once. A pin would make the next writer copy the nodes on its path.
   if (operation.type === "range" && isSingleKey(operation)) {
     const reason = checkRevision(views, operation.revision);
@@ -58,13 +58,13 @@ function finished(result: ReadResult): ReadTask {
 
 function* read(store: Store, views: FrozenViews, operation: ReadOperation, budget: Budget): Sliced<ReadResult> {
   if (operation.type === "history") {
-    const refused = checkRevision(views, operation.fromRevision) ?? checkRevision(views, operation.toRevision);
-    if (refused !== undefined) return views.refusal(refused);
+    const rejected = checkRevision(views, operation.fromRevision) ?? checkRevision(views, operation.toRevision);
+    if (rejected !== undefined) return views.refusal(rejected);
     return views.reply(yield* readHistory(store, views.viewAt(0), views.compactRevision, operation, budget));
   }
   if (operation.type === "range") {
-    const refused = checkRevision(views, operation.revision);
-    if (refused !== undefined) return views.refusal(refused);
+    const rejected = checkRevision(views, operation.revision);
+    if (rejected !== undefined) return views.refusal(rejected);
     return views.reply(yield* applyOperation(store, views, operation, budget));
   }
   const plan = yield* planTxn(store, views.viewAt(0), operation, budget);
@@ -116,7 +116,7 @@ function oldestRevision(operation: Operation): number {
 }
 
 /** Narrows a reason to those that can apply to a read. */
-export function readReason(reason: RefusedReason): ReadReason {
+export function readReason(reason: RejectionReason): ReadReason {
   switch (reason) {
     case "compacted":
     case "futureRevision":

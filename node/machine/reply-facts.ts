@@ -31,14 +31,14 @@ interface Recorded {
  * Encodes the parts of a reply that cannot be reread from the store: the txn branches taken, delete counts, the sum of
  * an add, and a lease's id and time to live. Rows are not included, and are reread at the write's revision.
  */
-export function factsOf(reply: Reply): Uint8Array {
+export function summaryOf(reply: Reply): Uint8Array {
   if (reply.type === "put" || reply.type === "compact") return EMPTY;
   const writer = new FieldWriter(32);
-  writeFacts(writer, reply);
+  writeSummary(writer, reply);
   return writer.finish();
 }
 
-function writeFacts(writer: FieldWriter, reply: Reply): void {
+function writeSummary(writer: FieldWriter, reply: Reply): void {
   switch (reply.type) {
     case "put":
     case "range":
@@ -59,7 +59,7 @@ function writeFacts(writer: FieldWriter, reply: Reply): void {
       return;
     case "txn":
       writer.u8(Number(reply.succeeded));
-      for (const inner of reply.replies) writeFacts(writer, inner);
+      for (const inner of reply.replies) writeSummary(writer, inner);
       return;
     case "leaseKeepAlive":
     case "leaseTimeToLive":
@@ -83,13 +83,13 @@ export function* replyAgain(
   record: Recorded,
   budget: Budget,
 ): Sliced<Reply | undefined> {
-  const facts = new FactsReader(record.facts);
+  const summary = new SummaryReader(record.facts);
   try {
-    const reply = yield* replyFrom(store, command, record, facts, budget);
-    facts.end();
+    const reply = yield* replyFrom(store, command, record, summary, budget);
+    summary.end();
     return reply;
   } catch (error) {
-    if (error instanceof ForeignFactsError) return undefined;
+    if (error instanceof ForeignSummaryError) return undefined;
     throw error;
   }
 }
@@ -98,49 +98,51 @@ function* replyFrom(
   store: Store,
   command: KeyedCommand,
   record: Recorded,
-  facts: FactsReader,
+  summary: SummaryReader,
   budget: Budget,
 ): Sliced<Reply> {
   switch (command.type) {
     case "compact":
       return { type: "compact" };
     case "leaseGrant":
-      return { type: "leaseGrant", id: facts.i64(), ttlSeconds: facts.u53() };
+      return { type: "leaseGrant", id: summary.i64(), ttlSeconds: summary.u53() };
     case "leaseRevoke":
-      return { type: "leaseRevoke", deleted: facts.u32() };
+      return { type: "leaseRevoke", deleted: summary.u32() };
     case "put":
     case "add":
     case "range":
     case "delete":
     case "touch":
     case "txn":
-      return yield* new Replay(store, record.revision, changesOf(command, new FactsReader(record.facts)), budget).reply(
-        command,
-        facts,
-      );
+      return yield* new Replay(
+        store,
+        record.revision,
+        changesOf(command, new SummaryReader(record.facts)),
+        budget,
+      ).reply(command, summary);
     default:
       return unreachable(command);
   }
 }
 
 /** How many changes an operation made. */
-function changesOf(operation: Operation, facts: FactsReader): number {
+function changesOf(operation: Operation, summary: SummaryReader): number {
   switch (operation.type) {
     case "put":
       return 1;
     case "add":
-      facts.i64();
+      summary.i64();
       return 1;
     case "range":
       return 0;
     case "delete":
-      return facts.u32();
+      return summary.u32();
     case "touch":
-      facts.u8();
+      summary.u8();
       return 0;
     case "txn": {
-      const branch = facts.u8() === 1 ? operation.success : operation.failure;
-      return branch.reduce((changes, inner) => changes + changesOf(inner, facts), 0);
+      const branch = summary.u8() === 1 ? operation.success : operation.failure;
+      return branch.reduce((changes, inner) => changes + changesOf(inner, summary), 0);
     }
     default:
       return unreachable(operation);
@@ -161,21 +163,21 @@ class Replay {
     this.#changes = changes === 0 ? ALL_CHANGES : 0;
   }
 
-  *reply(operation: Operation, facts: FactsReader): Sliced<Reply> {
+  *reply(operation: Operation, summary: SummaryReader): Sliced<Reply> {
     switch (operation.type) {
       case "put":
         return this.#put(operation);
       case "add":
         this.#changes += 1;
-        return { type: "add", sum: facts.i64() };
+        return { type: "add", sum: summary.i64() };
       case "range":
         return yield* this.#range(operation);
       case "delete":
-        return yield* this.#delete(operation, facts.u32());
+        return yield* this.#delete(operation, summary.u32());
       case "touch":
-        return { type: "touch", touched: facts.u8() === 1 };
+        return { type: "touch", touched: summary.u8() === 1 };
       case "txn":
-        return yield* this.#txn(operation, facts);
+        return yield* this.#txn(operation, summary);
       default:
         return unreachable(operation);
     }
@@ -208,10 +210,10 @@ class Replay {
     return { type: "delete", deleted, previous };
   }
 
-  *#txn(txn: TxnOperation, facts: FactsReader): Sliced<Reply> {
-    const succeeded = facts.u8() === 1;
+  *#txn(txn: TxnOperation, summary: SummaryReader): Sliced<Reply> {
+    const succeeded = summary.u8() === 1;
     const replies: Reply[] = [];
-    for (const operation of succeeded ? txn.success : txn.failure) replies.push(yield* this.reply(operation, facts));
+    for (const operation of succeeded ? txn.success : txn.failure) replies.push(yield* this.reply(operation, summary));
     return { type: "txn", succeeded, replies };
   }
 
@@ -223,10 +225,10 @@ class Replay {
   }
 }
 
-class ForeignFactsError extends Error {}
+class ForeignSummaryError extends Error {}
 
-class FactsReader extends FieldReader {
+class SummaryReader extends FieldReader {
   override fail(reason: string): never {
-    throw new ForeignFactsError(reason);
+    throw new ForeignSummaryError(reason);
   }
 }

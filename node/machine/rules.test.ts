@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { bytes, Fixture, OPTIONS, put, range, remove, txn } from "../../test/model/machine-fixture.ts";
 import type { Compare, Operation, RangeOperation } from "../contract/operations.ts";
-import type { Command, RefusedReason } from "./commands.ts";
+import type { Command, RejectionReason } from "./commands.ts";
 import { checkCommand, checkLimits, LIMIT_CEILINGS } from "./limits.ts";
 
 /** c (mod 2, version 1), b (mod 5, version 2, create 3), a (mod 4), d (mod 6); values in another order. */
@@ -130,7 +130,7 @@ describe("txns", () => {
     });
   });
 
-  it.each<[string, Operation, RefusedReason]>([
+  it.each<[string, Operation, RejectionReason]>([
     ["a lease that is not there", put("z", "1", { lease: 5n }), "leaseNotFound"],
     ["a value to keep that is not there", put("z", "", { ignoreValue: true }), "keyNotFound"],
     ["a lease to keep that is not there", put("z", "1", { ignoreLease: true }), "keyNotFound"],
@@ -167,7 +167,7 @@ describe("shape and limits", () => {
       operand: 1,
     }));
 
-  it.each<[string, Command, RefusedReason | undefined]>([
+  it.each<[string, Command, RejectionReason | undefined]>([
     ["a put without a key", put("", "1"), "keyEmpty"],
     ["a range without a key", range("", "\0"), "keyEmpty"],
     ["a delete without a key", remove(""), "keyEmpty"],

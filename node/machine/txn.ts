@@ -10,7 +10,7 @@ import { overfills } from "./access/tenant-limits.ts";
 import { unreachable } from "./assert.ts";
 import { atOnce, Budget, type Sliced } from "./budget.ts";
 import { evaluateCompare } from "./compare.ts";
-import type { RefusedReason, Reply } from "./commands.ts";
+import type { RejectionReason, Reply } from "./commands.ts";
 import { contentTypeBytes } from "./content-type.ts";
 import { checkAdd, counterBytes, sumOf } from "./counter.ts";
 import { EMPTY, isSingleKey } from "./key-range.ts";
@@ -40,12 +40,12 @@ export interface Plan {
 }
 
 /** Applies an operation as one revision, or none if nothing changes. Returns its reply or rejection reason. */
-export function* operate(store: Store, operation: Operation, budget: Budget): Sliced<Reply | RefusedReason> {
+export function* operate(store: Store, operation: Operation, budget: Budget): Sliced<Reply | RejectionReason> {
   const hasTenants = !store.access.ledger.isEmpty;
   if (operation.type === "txn") {
     const plan = yield* planTxn(store, store.committed, operation, budget);
-    const refused = checkPlan(store, store, plan);
-    if (refused !== undefined) return refused;
+    const rejected = checkPlan(store, store, plan);
+    if (rejected !== undefined) return rejected;
     if (hasTenants && (yield* overfills(store, operationsOf(plan), budget))) return "tenantFull";
     const short = isShort(plan);
     store.begin(short);
@@ -110,7 +110,7 @@ export function* planTxn(store: Store, view: View, txn: TxnOperation, budget: Bu
 }
 
 /** Returns the reason to reject an operation on the chosen path, or undefined. Called before anything is applied. */
-export function checkPlan(store: Store, bounds: RevisionBounds, plan: Plan): RefusedReason | undefined {
+export function checkPlan(store: Store, bounds: RevisionBounds, plan: Plan): RejectionReason | undefined {
   let nested = 0;
   for (const operation of plan.operations) {
     const reason =
@@ -127,7 +127,7 @@ export function checkApplicable(
   store: Store,
   bounds: RevisionBounds,
   operation: SingleOperation,
-): RefusedReason | undefined {
+): RejectionReason | undefined {
   switch (operation.type) {
     case "put":
       if ((operation.ignoreValue || operation.ignoreLease) && store.find(store.committed, operation.key) === 0)

@@ -1,4 +1,4 @@
-import type { Place } from "../backup/place.ts";
+import type { BackupLocation } from "../backup/place.ts";
 import { loadSnapshotFile } from "../backup/snapshot-file.ts";
 import { decompressValue } from "../codec/value.ts";
 import type { KeyValue } from "../contract/operations.ts";
@@ -35,8 +35,12 @@ const OPEN_END = Uint8Array.of(0);
  *
  * @throws ConcordError `CONCORD_FILE_FAILED`, `CONCORD_COMPACTED` when the cluster has forgotten that revision
  */
-export async function compare(place: Place, source: EtcdSource, options: CompareOptions): Promise<Comparison> {
-  const { machine } = await loadSnapshotFile(place);
+export async function compare(
+  location: BackupLocation,
+  source: EtcdSource,
+  options: CompareOptions,
+): Promise<Comparison> {
+  const { machine } = await loadSnapshotFile(location);
   const { revisionBump, report } = options;
   // An etcd that was compacted up to its newest revision is two behind its backup, and has all that is in it.
   const revision = Math.min(machine.revision + revisionBump, (await source.now()).revision);
@@ -47,11 +51,11 @@ export async function compare(place: Place, source: EtcdSource, options: Compare
     differences += 1;
     if (named.length < NAMED_MAX) named.push(`${nameOf(key)} ${how}`);
   };
-  const wanted = rowsOf(machine);
-  let next = wanted.next().value;
+  const requested = rowsOf(machine);
+  let next = requested.next().value;
   for await (const rows of source.pages(revision)) {
     for (const row of rows) {
-      for (; next !== undefined && compareBytes(next.key, row.key) < 0; next = wanted.next().value)
+      for (; next !== undefined && compareBytes(next.key, row.key) < 0; next = requested.next().value)
         differs(next.key, "is not in the cluster");
       if (next === undefined || compareBytes(next.key, row.key) > 0) {
         differs(row.key, "is not in the file");
@@ -59,12 +63,12 @@ export async function compare(place: Place, source: EtcdSource, options: Compare
       }
       const how = difference(next, row, revisionBump);
       if (how !== undefined) differs(row.key, how);
-      next = wanted.next().value;
+      next = requested.next().value;
     }
     keys += rows.length;
     report(`${keys} keys`);
   }
-  for (; next !== undefined; next = wanted.next().value) differs(next.key, "is not in the cluster");
+  for (; next !== undefined; next = requested.next().value) differs(next.key, "is not in the cluster");
   return { revision, keys, differences, named };
 }
 
@@ -82,11 +86,11 @@ function* rowsOf(machine: Machine): Generator<KeyValue, undefined> {
   }
 }
 
-function difference(wanted: KeyValue, row: ImportedRow, bump: number): string | undefined {
-  const value = wanted.compressed ? decompressValue(wanted.value) : wanted.value;
+function difference(requested: KeyValue, row: ImportedRow, bump: number): string | undefined {
+  const value = requested.compressed ? decompressValue(requested.value) : requested.value;
   if (value === undefined || compareBytes(value, row.value) !== 0) return "has another value";
-  if (row.createRevision !== wanted.createRevision + bump) return `was created at revision ${row.createRevision}`;
-  if (row.modRevision !== wanted.modRevision + bump) return `was changed at revision ${row.modRevision}`;
-  if (row.version !== wanted.version) return `has version ${row.version}`;
-  return row.lease === wanted.lease ? undefined : `has lease ${row.lease.toString(16)}`;
+  if (row.createRevision !== requested.createRevision + bump) return `was created at revision ${row.createRevision}`;
+  if (row.modRevision !== requested.modRevision + bump) return `was changed at revision ${row.modRevision}`;
+  if (row.version !== requested.version) return `has version ${row.version}`;
+  return row.lease === requested.lease ? undefined : `has lease ${row.lease.toString(16)}`;
 }

@@ -7,7 +7,7 @@ import { ConcordError } from "../contract/errors.ts";
 import type { Role, User } from "../machine/access/objects.ts";
 import type { ImportedChange, ImportedLease, ImportedRow } from "../machine/pages/imported-store.ts";
 import { KeyWalk } from "./key-walk.ts";
-import { type ChannelOptions, GrpcChannel, type Method, refusal } from "./grpc-channel.ts";
+import { type ChannelOptions, GrpcChannel, type Method, rejection } from "./grpc-channel.ts";
 
 export interface EtcdOptions extends ChannelOptions {
   /** `http(s)://host:port`; any member will do, and the next one when it is lost. */
@@ -108,14 +108,14 @@ export class EtcdSource {
     const walk = new KeyWalk();
     let limit = PAGE_ROWS_FIRST;
     for (let { range } = walk; range !== undefined; range = walk.range) {
-      const answer = await this.#range({ ...range, limit, revision }).catch((error: unknown) => {
+      const response = await this.#range({ ...range, limit, revision }).catch((error: unknown) => {
         if (!ConcordError.is(error) || error.code !== "CONCORD_REQUEST_TOO_LARGE" || limit === 1) throw error;
       });
-      if (answer === undefined) {
+      if (response === undefined) {
         limit = Math.ceil(limit / 10);
         continue;
       }
-      const { kvs, count } = answer;
+      const { kvs, count } = response;
       walk.advance({ keys: kvs.map(({ key }) => key), limit, count: Number(count) });
       if (kvs.length === 0) continue;
       const bytes = kvs.reduce((sum, row) => sum + row.key.length + row.value.length, 0);
@@ -148,12 +148,12 @@ export class EtcdSource {
 
   async *#watch(channel: GrpcChannel, from: number): AsyncGenerator<readonly ImportedChange[]> {
     const request = { key: FIRST_KEY, range_end: OPEN_END, start_revision: from, fragment: true };
-    const asked = { request_union: "create_request", create_request: request };
+    const requested = { request_union: "create_request", create_request: request };
     let together: ImportedChange[] = [];
-    for await (const answer of channel.stream<WatchResponse>(WATCH, asked, this.#token)) {
-      const { canceled, compact_revision: compacted, cancel_reason: reason, fragment, events } = answer;
+    for await (const response of channel.stream<WatchResponse>(WATCH, requested, this.#token)) {
+      const { canceled, compact_revision: compacted, cancel_reason: reason, fragment, events } = response;
       if (compacted !== "0") throw new ConcordError("CONCORD_COMPACTED");
-      if (canceled) throw refusal(reason, STATUS.cancelled);
+      if (canceled) throw rejection(reason, STATUS.cancelled);
       for (const { type, kv } of events) {
         const row = rowOf(kv);
         if (together[0] !== undefined && together[0].row.modRevision !== row.modRevision) {
@@ -175,7 +175,7 @@ export class EtcdSource {
    * @param known - asked for by their ids: the list is that of one member, which may be behind, but the leader knows them
    */
   async *leases(known: Iterable<bigint>): AsyncGenerator<readonly ImportedLease[]> {
-    const { leases } = await this.#ask<{ readonly leases: readonly { readonly ID: string }[] }>(LEASES, {});
+    const { leases } = await this.#request<{ readonly leases: readonly { readonly ID: string }[] }>(LEASES, {});
     const ids = [...new Set([...Array.from(known, String), ...leases.map(({ ID }) => ID)])];
     for (let from = 0; from < ids.length; from += LEASES_AT_ONCE) {
       const found = await Promise.all(ids.slice(from, from + LEASES_AT_ONCE).map(async (id) => this.#lease(id)));
@@ -184,24 +184,24 @@ export class EtcdSource {
   }
 
   async *roles(): AsyncGenerator<Pick<Role, "name" | "permissions">> {
-    const { roles } = await this.#ask<{ readonly roles: readonly string[] }>(ROLES, {});
+    const { roles } = await this.#request<{ readonly roles: readonly string[] }>(ROLES, {});
     for (const name of roles) {
-      const { perm } = await this.#ask<{ readonly perm: readonly PermissionMessage[] }>(ROLE, { role: name });
+      const { perm } = await this.#request<{ readonly perm: readonly PermissionMessage[] }>(ROLE, { role: name });
       yield { name, permissions: perm.map(permissionOf) };
     }
   }
 
   async *users(): AsyncGenerator<Pick<User, "name" | "roles">> {
-    const { users } = await this.#ask<{ readonly users: readonly string[] }>(USERS, {});
+    const { users } = await this.#request<{ readonly users: readonly string[] }>(USERS, {});
     for (const name of users) {
-      const { roles } = await this.#ask<Pick<User, "roles">>(USER, { name });
+      const { roles } = await this.#request<Pick<User, "roles">>(USER, { name });
       yield { name, roles };
     }
   }
 
   async #lease(id: string): Promise<ImportedLease | undefined> {
-    type Answer = { readonly TTL: string; readonly grantedTTL: string };
-    const { TTL: left, grantedTTL: granted } = await this.#ask<Answer>(TIME_TO_LIVE, { ID: id });
+    type Reply = { readonly TTL: string; readonly grantedTTL: string };
+    const { TTL: left, grantedTTL: granted } = await this.#request<Reply>(TIME_TO_LIVE, { ID: id });
     // It ended since.
     if (Number(left) < 0) return undefined;
     const ttlSeconds = Number(granted);
@@ -210,15 +210,15 @@ export class EtcdSource {
   }
 
   #range(request: object): Promise<RangeResponse> {
-    return this.#ask<RangeResponse>(RANGE, request);
+    return this.#request<RangeResponse>(RANGE, request);
   }
 
-  async #ask<Response>(asked: Method, request: object): Promise<Response> {
+  async #request<Response>(requested: Method, request: object): Promise<Response> {
     for (let attempt = 1; ; attempt += 1) {
       const used = this.#connected();
       try {
         await this.#authenticate(used);
-        return await used.unary<Response>(asked, request, this.#token);
+        return await used.unary<Response>(requested, request, this.#token);
       } catch (error) {
         await this.#recover(error, used, attempt);
       }

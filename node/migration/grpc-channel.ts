@@ -91,7 +91,7 @@ export class GrpcChannel {
           timer.refresh();
         }
       }
-      refuseBad(await status);
+      rejectBad(await status);
     } catch (error) {
       if (ConcordError.is(error)) throw error;
       const cause = error instanceof Error ? error : new Error(String(error));
@@ -130,13 +130,13 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
 };
 const PREFIX = "etcdserver: ";
 
-function refuseBad(headers: IncomingHttpHeaders): void {
+function rejectBad(headers: IncomingHttpHeaders): void {
   const code = Number(headers["grpc-status"] ?? NaN);
   if (code === STATUS.ok) return;
   if (Number.isNaN(code))
     throw new ConcordError("CONCORD_UNREACHABLE", `No gRPC server answers: HTTP status ${String(headers[":status"])}`);
   const text = String(headers["grpc-message"] ?? "").replace(/%(?![0-9a-f]{2})/gi, "%25");
-  throw refusal(decodeURIComponent(text), code);
+  throw rejection(decodeURIComponent(text), code);
 }
 
 /**
@@ -144,7 +144,7 @@ function refuseBad(headers: IncomingHttpHeaders): void {
  *
  * @param code - google.rpc.Code, for texts that it does not have
  */
-export function refusal(text: string, code: number): ConcordError {
+export function rejection(text: string, code: number): ConcordError {
   const own = text.startsWith(PREFIX) ? text.slice(PREFIX.length) : text;
   const known = (Object.keys(ERROR_TABLE) as ErrorCode[]).find((each) => ERROR_TABLE[each].message === own);
   return new ConcordError(known ?? CODES[code] ?? "CONCORD_INVALID_ARGUMENT", `The cluster refuses: ${own}`);

@@ -11,8 +11,8 @@ function walk(keys: readonly Buffer[]): { readonly read: readonly Buffer[]; read
   for (let { range } = way; range !== undefined; range = way.range) {
     const { key, range_end: end } = range;
     const isOpen = end.equals(Buffer.of(0));
-    const from = placeOf(keys, key);
-    const found = keys.slice(from, isOpen ? keys.length : placeOf(keys, end));
+    const from = locationOf(keys, key);
+    const found = keys.slice(from, isOpen ? keys.length : locationOf(keys, end));
     const page = found.slice(0, LIMIT);
     counted += found.length;
     read.push(...page);
@@ -22,7 +22,7 @@ function walk(keys: readonly Buffer[]): { readonly read: readonly Buffer[]; read
 }
 
 /** How many keys come before one. */
-function placeOf(keys: readonly Buffer[], key: Buffer): number {
+function locationOf(keys: readonly Buffer[], key: Buffer): number {
   let [low, high] = [0, keys.length];
   while (low < high) {
     const middle = (low + high) >> 1;

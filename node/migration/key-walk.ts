@@ -5,7 +5,7 @@ export interface WalkRange {
 }
 
 /** What etcd says of a range. */
-export interface WalkAnswer {
+export interface WalkResponse {
   /** Keys from the beginning of the range on, in order, at most `limit`. */
   readonly keys: readonly Buffer[];
   readonly limit: number;
@@ -36,7 +36,7 @@ export class KeyWalk {
     return this.#done ? undefined : { key: this.#key, range_end: endOf(this.#key.subarray(0, this.#common)) };
   }
 
-  advance({ keys, limit, count }: WalkAnswer): void {
+  advance({ keys, limit, count }: WalkResponse): void {
     const [first, last] = [keys[0], keys.at(-1)];
     if (first !== undefined && last !== undefined && count > keys.length) {
       // The first key behind the last one.

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { replacementGuard, type Replacing } from "../backup/owner.ts";
 import { packed } from "../backup/packing.ts";
-import type { Place } from "../backup/place.ts";
+import type { BackupLocation } from "../backup/place.ts";
 import { Measured } from "../backup/snapshot-file.ts";
 import { ConcordError } from "../contract/errors.ts";
 import type { SavedBackup } from "../contract/saved-backup.ts";
@@ -48,22 +48,26 @@ const FIRST_TERM = 1;
  * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` and `CONCORD_TOO_MANY_LEASES` for what Concord cannot keep,
  * `CONCORD_COMPACTED` when etcd compacts faster than it can be read, `CONCORD_CANCELLED`; those of the cluster and the place
  */
-export async function migrate(source: EtcdSource, place: Place, options: MigrationOptions): Promise<Migrated> {
-  const guard = replacementGuard(place, (await source.now()).clusterId, options);
-  let facts: Omit<Migrated, "file" | "bytes" | "sha256"> | undefined;
+export async function migrate(
+  source: EtcdSource,
+  location: BackupLocation,
+  options: MigrationOptions,
+): Promise<Migrated> {
+  const guard = replacementGuard(location, (await source.now()).clusterId, options);
+  let info: Omit<Migrated, "file" | "bytes" | "sha256"> | undefined;
   async function* backup(): AsyncGenerator<Uint8Array> {
     const { clusterId, store, longestBytes } = await imported(source, options);
     const copied = await copyUsers(source, store);
     const frozen = store.freeze(await leasesOf(source, store), { clusterId, wallTimeMs: Date.now() });
     yield* snapshotOf(frozen, clusterId, options);
     const { revision, keys, leases, bytes: databaseBytes } = store.stats;
-    facts = { clusterId, revision, keys, leases, databaseBytes, longestBytes, ...copied };
+    info = { clusterId, revision, keys, leases, databaseBytes, longestBytes, ...copied };
   }
   // The place is opened first: what was followed for hours must not end at one that cannot be written.
-  const stored = new Measured(packed(place, backup()));
-  await place.write(stored, guard);
-  if (facts === undefined) throw new ConcordError("CONCORD_INTERNAL", `"${place.name}" took a part for the whole`);
-  return { file: place.name, ...stored.measure(), ...facts };
+  const stored = new Measured(packed(location, backup()));
+  await location.write(stored, guard);
+  if (info === undefined) throw new ConcordError("CONCORD_INTERNAL", `"${location.name}" took a part for the whole`);
+  return { file: location.name, ...stored.measure(), ...info };
 }
 
 interface Imported {
@@ -96,7 +100,7 @@ async function importOnce(source: EtcdSource, options: MigrationOptions): Promis
   let count = 0;
   for await (const rows of source.pages(base)) {
     for (const row of rows) {
-      if (lengths.add(row) && !store.add(row)) throw unfit(row);
+      if (lengths.add(row) && !store.add(row)) throw mismatch(row);
     }
     count += rows.length;
     options.report(`${count} keys`);
@@ -120,7 +124,7 @@ async function follow(source: EtcdSource, store: ImportedStore, lengths: Lengths
   for await (const changes of source.changes(store.revision + 1)) {
     for (const { row } of changes) lengths.add(row);
     lengths.check();
-    if (!store.change(changes)) throw unfit(changes[0]?.row);
+    if (!store.change(changes)) throw mismatch(changes[0]?.row);
     if (store.revision >= revision) return;
   }
 }
@@ -179,7 +183,7 @@ class Lengths {
   }
 }
 
-function unfit(row: ImportedRow | undefined): ConcordError {
+function mismatch(row: ImportedRow | undefined): ConcordError {
   const at = row === undefined ? "" : ` at revision ${row.modRevision}, first of ${nameOf(row.key)}`;
   return new ConcordError("CONCORD_INVALID_ARGUMENT", `What the cluster says does not fit together${at}`);
 }

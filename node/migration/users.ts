@@ -1,6 +1,6 @@
 import { ConcordError } from "../contract/errors.ts";
 import { type Permission, ROOT } from "../machine/access/objects.ts";
-import { flawOfPermission } from "../machine/access/shape.ts";
+import { violationOfPermission } from "../machine/access/shape.ts";
 import type { ImportedStore } from "../machine/pages/imported-store.ts";
 import { newUser } from "../service/access/changes.ts";
 import type { EtcdSource } from "./etcd-source.ts";
@@ -20,9 +20,9 @@ export async function copyUsers(source: EtcdSource, store: ImportedStore): Promi
   const copied = { role: new Set<string>(), user: new Set<string>() };
   const leftOut: string[] = [];
   const add = (object: Parameters<ImportedStore["addAccess"]>[0]): void => {
-    const flaw = store.addAccess(object);
-    if (flaw === undefined) copied[object.kind].add(object.name);
-    else leftOut.push(`the ${object.kind} ${JSON.stringify(object.name)}: ${flaw}`);
+    const violation = store.addAccess(object);
+    if (violation === undefined) copied[object.kind].add(object.name);
+    else leftOut.push(`the ${object.kind} ${JSON.stringify(object.name)}: ${violation}`);
   };
   const exists = (role: string): boolean => role === ROOT || copied.role.has(role);
   try {
@@ -42,5 +42,5 @@ export async function copyUsers(source: EtcdSource, store: ImportedStore): Promi
 function effective(permissions: readonly Permission[]): readonly Permission[] {
   return permissions
     .map((each) => (each.key.length === 0 && each.rangeEnd.length > 0 ? { ...each, key: Uint8Array.of(0) } : each))
-    .filter((each) => flawOfPermission(each) === undefined);
+    .filter((each) => violationOfPermission(each) === undefined);
 }

@@ -23,7 +23,7 @@ export class Delays {
   readonly #end: () => void;
   #minute = { since: 0, syncMs: 0 };
   #before: LongestDelays = { slowestSyncMs: 0, longestPauseMs: 0 };
-  #toldAt = Number.NEGATIVE_INFINITY;
+  #reportedAt = Number.NEGATIVE_INFINITY;
 
   /** @param now - a monotonic clock in milliseconds */
   constructor(node: NodeHandle, logger: Logger, now: () => number = () => performance.now()) {
@@ -50,8 +50,8 @@ export class Delays {
   #synced(durationMs: number): void {
     this.#turnOver();
     this.#minute.syncMs = Math.max(this.#minute.syncMs, Math.round(durationMs));
-    if (durationMs < SLOW_SYNC_MS || this.#now() - this.#toldAt < MINUTE_MS) return;
-    this.#toldAt = this.#now();
+    if (durationMs < SLOW_SYNC_MS || this.#now() - this.#reportedAt < MINUTE_MS) return;
+    this.#reportedAt = this.#now();
     this.#logger.warn("The disk is slow: every write of the cluster waits for the disks of a majority", {
       code: "slowDisk",
       syncMs: Math.round(durationMs),

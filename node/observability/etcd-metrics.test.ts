@@ -45,11 +45,11 @@ const requestAt = (node: { name: string }, door: ApiRequest["door"], operation: 
 
 test("calls are counted as gRPC servers in Go do, those of the gateway too", async () => {
   const lines = await linesAfter((node) => {
-    for (const door of ["etcd", "gateway", "http"] as const) {
-      const request = requestAt(node, door, "Put");
-      const known = door === "http" ? { ...request, service: "" } : request;
+    for (const api of ["etcd", "gateway", "http"] as const) {
+      const request = requestAt(node, api, "Put");
+      const known = api === "http" ? { ...request, service: "" } : request;
       CHANNELS.started.publish(known);
-      CHANNELS.finished.publish({ node, request: known, status: door === "etcd" ? 14 : 0, durationMs: 4 });
+      CHANNELS.finished.publish({ node, request: known, status: api === "etcd" ? 14 : 0, durationMs: 4 });
     }
     CHANNELS.started.publish(requestAt(node, "etcd", "Watch"));
     // Another node in this process.
@@ -82,12 +82,12 @@ test("calls are counted as gRPC servers in Go do, those of the gateway too", asy
 
 test("leaders, failed writes, disk and network are counted from what the node says", async () => {
   const lines = await linesAfter((node) => {
-    const answered = { node, operation: "put", durationMs: 1, request: undefined };
+    const responded = { node, operation: "put", durationMs: 1, request: undefined };
     CHANNELS.leader.publish({ node, leaderId: "", previous: "b2", term: 2 });
     CHANNELS.leader.publish({ node, leaderId: "a1", previous: "", term: 3 });
-    CHANNELS.answered.publish({ ...answered, outcome: "ok", reason: "" });
-    CHANNELS.answered.publish({ ...answered, outcome: "failed", reason: "leaseNotFound" });
-    CHANNELS.answered.publish({ ...answered, outcome: "unknown", reason: "CONCORD_OUTCOME_UNKNOWN" });
+    CHANNELS.answered.publish({ ...responded, outcome: "ok", reason: "" });
+    CHANNELS.answered.publish({ ...responded, outcome: "failed", reason: "leaseNotFound" });
+    CHANNELS.answered.publish({ ...responded, outcome: "unknown", reason: "CONCORD_OUTCOME_UNKNOWN" });
     for (const durationMs of [0.5, 3, 9000]) CHANNELS.synced.publish({ node, bytes: 512, durationMs });
     const checkpoint = { node, index: 7, durationMs: 500 };
     CHANNELS.checkpoint.publish({ ...checkpoint, step: "written", commitMs: 5 });

@@ -102,7 +102,7 @@ const COUNTERS: readonly Row[] = [
 ];
 
 /** Info metrics, which have the value 1 and carry their data in labels. */
-const FACTS: readonly [
+const INFO: readonly [
   name: string,
   help: string,
   labels: readonly string[],
@@ -191,7 +191,7 @@ export function addEtcdMetrics(
   for (const [type, rows] of [["gauge", GAUGES] as const, ["counter", COUNTERS] as const])
     for (const [name, help, value] of rows)
       addSeries(registers, { name, help, type }, () => [{ value: value(snapshot()) }]);
-  for (const [name, help, labelNames, facts] of FACTS)
+  for (const [name, help, labelNames, facts] of INFO)
     addSeries(registers, { name, help, type: "gauge", labelNames }, () =>
       facts(snapshot()).map((labels) => ({ labels, value: 1 })),
     );

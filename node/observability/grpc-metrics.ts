@@ -87,10 +87,10 @@ export function addGrpcMetrics(
     },
     () =>
       traffic().flatMap((method) => {
-        const doors = ofMethod(method);
+        const server = ofMethod(method);
         return labelsOf(method).codes.map((sharedLabels, code) => ({
           sharedLabels,
-          value: sum(doors, ({ finished }) => finished.get(code) ?? 0),
+          value: sum(server, ({ finished }) => finished.get(code) ?? 0),
         }));
       }),
   );
@@ -105,10 +105,10 @@ export function addGrpcMetrics(
     },
     () =>
       traffic().flatMap((method) => {
-        const doors = ofMethod(method);
-        if (doors.length === 0) return [];
+        const server = ofMethod(method);
+        if (server.length === 0) return [];
         const tally = new Tally(DURATION_BUCKETS);
-        for (const { durations } of doors) tally.merge(durations);
+        for (const { durations } of server) tally.merge(durations);
         return [[labelsOf(method).method, tally] as const];
       }),
   );

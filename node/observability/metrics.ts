@@ -194,13 +194,13 @@ export class NodeMetrics {
     addAuthMetrics(registers, () => now().auth);
     addAuditMetrics(registers, () => now().audit);
     addQueryMetrics(registers, () => now().activity.queries);
-    const endRefusals = countRefusals(registers, node);
+    const endRejections = countRejections(registers, node);
     this.#loopDelay = monitorEventLoopDelay({ resolution: LOOP_DELAY_RESOLUTION_MS });
     this.#loopDelay.enable();
     this.#addLoopDelay(registers);
     addProcessMetrics(registers);
     addPeerMetrics(registers, peers);
-    this.#ends = [endRequests, endRefusals, addEtcdMetrics(registers, node, now, peers)];
+    this.#ends = [endRequests, endRejections, addEtcdMetrics(registers, node, now, peers)];
   }
 
   /** Describes all metrics in the order of `text`, for the reference documentation. */
@@ -262,14 +262,14 @@ export class NodeMetrics {
 }
 
 /** Counts unsuccessful writes by reason, which is a fixed set. @returns A function that stops counting. */
-function countRefusals(registers: Registry[], node: NodeHandle): () => void {
-  const refusals = new Counter({
+function countRejections(registers: Registry[], node: NodeHandle): () => void {
+  const rejections = new Counter({
     name: "concord_writes_not_done_total",
     help: "Writes at this member that were refused, failed or have an unknown outcome, by reason or error code",
     labelNames: ["reason"],
     registers,
   });
   return listen(CHANNELS.answered, node, ({ reason }) => {
-    if (reason !== "") refusals.inc({ reason });
+    if (reason !== "") rejections.inc({ reason });
   });
 }

@@ -4,7 +4,7 @@ import { listen } from "./listen.ts";
 import { type Logger, traceFields } from "./log.ts";
 
 /** These operations wait by design, for a lock or until this member is ready. */
-const PATIENT = new Set(["lock", "election", "probes", "Lock", "Campaign", "campaign"]);
+const WAITING_OPERATIONS = new Set(["lock", "election", "probes", "Lock", "Campaign", "campaign"]);
 
 /**
  * Warns about unary requests that took longer than `slowRequestMs`. Requests that waited for a leader are skipped,
@@ -29,7 +29,7 @@ export function logSlowRequests(
       if (durationMs < configuration.slowRequestMs || request.kind !== "unary") return;
       const { door, operation } = request;
       const waited = !hasLeader() || performance.now() - durationMs < ledSince;
-      if (waited || PATIENT.has(operation)) return;
+      if (waited || WAITING_OPERATIONS.has(operation)) return;
       logger.warn("A request took long", { door, operation, status, durationMs, ...traceFields(request) });
     }),
   ];

@@ -170,6 +170,6 @@ test.each<[boolean, string, Record<string, string>]>([
   [true, "", { OTEL_TRACES_EXPORTER: "console" }],
   [true, "", { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "http://localhost:4318/v1/traces" }],
   [false, "", { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "" }],
-])("traces are wanted: %s, for the endpoint '%s' and %o", (wanted, endpoint, env) => {
-  expect(wantsTraces(endpoint, env)).toBe(wanted);
+])("traces are wanted: %s, for the endpoint '%s' and %o", (expected, endpoint, env) => {
+  expect(wantsTraces(endpoint, env)).toBe(expected);
 });

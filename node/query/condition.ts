@@ -1,6 +1,6 @@
 import { type Encoded, type Interval, isWithin, textOf } from "./order.ts";
 import type { Pattern } from "./pattern.ts";
-import type { Place, Subject } from "./subject.ts";
+import type { Field, Subject } from "./subject.ts";
 
 /** Longest text that `contains` and `matches` search. */
 export const SEARCHED_BYTES_MAX = 4096;
@@ -13,19 +13,19 @@ const BYTES_PER_STEP = 8;
 const PATTERN_STEPS = 32;
 
 /** Undefined is unknown, and combines as NULL does in SQL. */
-export type Verdict = boolean | undefined;
+export type MatchResult = boolean | undefined;
 
 /** A `where`, parsed. */
 export type Condition =
   | { readonly type: "and" | "or"; readonly of: readonly Condition[] }
   | { readonly type: "not"; readonly of: Condition }
-  | { readonly type: "exists"; readonly place: Place }
+  | { readonly type: "exists"; readonly place: Field }
   | Comparison;
 
 /** True if a single value at `place` satisfies all of its operators. */
 export interface Comparison {
   readonly type: "comparison";
-  readonly place: Place;
+  readonly place: Field;
   /** Intersection of `eq`, `startsWith` and the bounds. */
   readonly interval: Interval;
   readonly among: ReadonlySet<Encoded> | undefined;
@@ -43,12 +43,12 @@ export class Evaluation {
     this.#subject = subject;
   }
 
-  of(condition: Condition): Verdict {
+  of(condition: Condition): MatchResult {
     switch (condition.type) {
       case "and":
       case "or": {
         const decisive = condition.type === "or";
-        let combined: Verdict = !decisive;
+        let combined: MatchResult = !decisive;
         for (const each of condition.of) {
           const verdict = this.of(each);
           if (verdict === decisive) return decisive;
@@ -67,7 +67,7 @@ export class Evaluation {
     }
   }
 
-  #compare(comparison: Comparison): Verdict {
+  #compare(comparison: Comparison): MatchResult {
     const { scalars, isIncomplete } = this.#subject.at(comparison.place);
     this.#subject.units += Math.floor(scalars.length / STEPS_PER_UNIT);
     let isUnknown = isIncomplete;
@@ -80,7 +80,7 @@ export class Evaluation {
     return isUnknown ? undefined : false;
   }
 
-  #search(scalar: Encoded, { contains, pattern }: Comparison): Verdict {
+  #search(scalar: Encoded, { contains, pattern }: Comparison): MatchResult {
     if (contains === undefined && pattern === undefined) return true;
     const text = textOf(scalar);
     if (text === undefined) return false;

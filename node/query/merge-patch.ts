@@ -37,9 +37,11 @@ export function parsePatch(bytes: Uint8Array): Patch {
  */
 export function applyPatch(value: Uint8Array | undefined, patch: Patch): Uint8Array {
   const document = JsonDocument.of(value ?? Buffer.from("null"));
-  if (document === "tooLarge") throw unfit(TOO_LARGE);
-  if (document === undefined) throw unfit("is not JSON");
-  const membersOf = memberReader(document, () => unfit(`has more than ${MEMBERS_MAX} members where the patch applies`));
+  if (document === "tooLarge") throw mismatch(TOO_LARGE);
+  if (document === undefined) throw mismatch("is not JSON");
+  const membersOf = memberReader(document, () =>
+    mismatch(`has more than ${MEMBERS_MAX} members where the patch applies`),
+  );
   const merge = (token: Token | undefined, change: Patch): string => {
     if (typeof change === "string") return change;
     const before = new Map(token !== undefined && document.kindOf(token) === "object" ? membersOf(token) : []);
@@ -68,7 +70,7 @@ function memberReader(document: JsonDocument, tooMany: () => Error): (object: To
   };
 }
 
-function unfit(problem: string): ConcordError {
+function mismatch(problem: string): ConcordError {
   return new ConcordError(
     "CONCORD_CONDITION_FAILED",
     `The value ${problem}, so it cannot be merged; replace it with put`,

@@ -18,8 +18,8 @@ export interface Found {
 }
 
 export const MISSING: Found = { exists: false, scalars: [], isIncomplete: false, visits: 0 };
-export const UNREAD: Found = { exists: undefined, scalars: [], isIncomplete: true, visits: 0 };
-const TOO_MANY: Found = { ...UNREAD, visits: VISITS_MAX };
+export const SKIPPED: Found = { exists: undefined, scalars: [], isIncomplete: true, visits: 0 };
+const TOO_MANY: Found = { ...SKIPPED, visits: VISITS_MAX };
 
 /**
  * Finds the values at a path. In an array, a numeric step selects that element; any other step, and the end of the
@@ -30,8 +30,8 @@ export function scanPath(document: JsonDocument, { steps }: Pointer): Found {
   let exists = false;
   let visits = 0;
   const pending = [{ token: ROOT, depth: 0 }];
-  for (let place = pending.pop(); place !== undefined; place = pending.pop()) {
-    const { token, depth } = place;
+  for (let field = pending.pop(); field !== undefined; field = pending.pop()) {
+    const { token, depth } = field;
     const step = steps.at(depth);
     const kind = document.kindOf(token);
     const end = document.next(token);

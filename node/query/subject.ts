@@ -1,14 +1,14 @@
 import type { KeyValue } from "../contract/operations.ts";
 import { bufferOf, JsonDocument, TOKENS_MAX } from "./json-document.ts";
 import { type Encoded, encodeScalar, encodeText } from "./order.ts";
-import { type Found, MISSING, scanPath, UNREAD } from "./path-scanner.ts";
+import { type Found, MISSING, scanPath, SKIPPED } from "./path-scanner.ts";
 import type { Pointer } from "./pointer.ts";
 
 export const TEXT_FIELDS = ["key", "value", "contentType"] as const;
 export const NUMBER_FIELDS = ["createRevision", "modRevision", "version"] as const;
 
 /** The target of a test: a field of the row, or a path in its JSON value. */
-export type Place = (typeof TEXT_FIELDS)[number] | (typeof NUMBER_FIELDS)[number] | Pointer;
+export type Field = (typeof TEXT_FIELDS)[number] | (typeof NUMBER_FIELDS)[number] | Pointer;
 
 /** Amounts of work that take about a microsecond, and so count as one `Budget` unit. */
 const BYTES_PER_UNIT = 256;
@@ -27,16 +27,16 @@ export class Subject {
     this.#row = row;
   }
 
-  at(place: Place): Found {
-    const name = typeof place === "string" ? place : place.text;
+  at(field: Field): Found {
+    const name = typeof field === "string" ? field : field.text;
     for (const known of this.#known) if (known.name === name) return known.found;
-    const found = typeof place === "string" ? this.#field(place) : this.#path(place);
+    const found = typeof field === "string" ? this.#field(field) : this.#path(field);
     this.#known.push({ name, found });
     return found;
   }
 
-  #field(field: Exclude<Place, Pointer>): Found {
-    if (field === "value" && this.#row.compressed) return UNREAD;
+  #field(field: Exclude<Field, Pointer>): Found {
+    if (field === "value" && this.#row.compressed) return SKIPPED;
     const value = this.#row[field];
     if (value === undefined) return MISSING;
     if (typeof value !== "object") return one(encodeScalar(value));
@@ -55,11 +55,11 @@ export class Subject {
   /** Returns the document or, if there is none, the result for every path. */
   #read(): JsonDocument | Found {
     const { value, compressed } = this.#row;
-    if (compressed) return UNREAD;
+    if (compressed) return SKIPPED;
     const document = JsonDocument.of(value);
     const tokens = document === "tooLarge" ? TOKENS_MAX : (document?.size ?? 0);
     this.units += Math.ceil(value.length / BYTES_PER_UNIT + tokens / TOKENS_PER_UNIT);
-    return document === "tooLarge" ? UNREAD : (document ?? MISSING);
+    return document === "tooLarge" ? SKIPPED : (document ?? MISSING);
   }
 }
 

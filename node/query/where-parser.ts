@@ -15,13 +15,13 @@ import {
 } from "./order.ts";
 import { compilePattern, type Pattern, PATTERN_SIZE_MAX, sizeOf } from "./pattern.ts";
 import { parsePointer } from "./pointer.ts";
-import { NUMBER_FIELDS, type Place, TEXT_FIELDS } from "./subject.ts";
+import { NUMBER_FIELDS, type Field, TEXT_FIELDS } from "./subject.ts";
 
 export const WHERE_BYTES_MAX = 4096;
 export const TESTS_MAX = 64;
 export const LEVELS_MAX = 8;
 export const IN_VALUES_MAX = 100;
-const SHOWN_MAX = 40;
+const DISPLAYED_MAX = 40;
 const FIELDS = [...TEXT_FIELDS, ...NUMBER_FIELDS];
 const BOUNDS = ["gt", "gte", "lt", "lte"];
 const OPERATORS = "eq, in, gt, gte, lt, lte, startsWith, contains, exists or matches";
@@ -59,29 +59,29 @@ class Parser {
       return { type: name, of: this.#elements(part, "a list of objects").map((each) => this.object(each, level + 1)) };
     this.#tests += 1;
     if (this.#tests > TESTS_MAX) throw invalid(part, `is one test too many, at most ${TESTS_MAX} are allowed`);
-    return this.#test(placeOf(name, part), part);
+    return this.#test(fieldOf(name, part), part);
   }
 
-  #test(place: Place, part: Part): Condition {
+  #test(field: Field, part: Part): Condition {
     const kind = this.#json.kindOf(part.token);
     if (kind === "array") throw this.#unexpected(part, 'a scalar or operators; for one of several use {"in": […]}');
     const operators = kind === "object" ? this.#members(part) : new Map([["eq", part]]);
     if (operators.size === 0) throw invalid(part, `has no operator, expected ${OPERATORS}`);
     const exists = operators.get("exists");
     operators.delete("exists");
-    const all: Condition[] = exists === undefined ? [] : [this.#exists(place, exists)];
-    if (operators.size > 0) all.push(this.#comparison(place, operators));
+    const all: Condition[] = exists === undefined ? [] : [this.#exists(field, exists)];
+    if (operators.size > 0) all.push(this.#comparison(field, operators));
     return allOf(all);
   }
 
-  #exists(place: Place, part: Part): Condition {
+  #exists(place: Field, part: Part): Condition {
     const source = this.#json.source(part.token);
     if (source !== "true" && source !== "false") throw this.#unexpected(part, "true or false");
     const exists = { type: "exists", place } as const;
     return source === "true" ? exists : { type: "not", of: exists };
   }
 
-  #comparison(place: Place, operators: ReadonlyMap<string, Part>): Comparison {
+  #comparison(place: Field, operators: ReadonlyMap<string, Part>): Comparison {
     let interval = EVERYTHING;
     let among, contains, pattern;
     for (const [operator, part] of operators) {
@@ -104,11 +104,11 @@ class Parser {
         throw this.#unexpected(part, `a ${type} like ${first[0]}: no value is both a number and a string`);
   }
 
-  #interval(place: Place, operator: string, part: Part): Interval {
-    if (operator === "eq") return only(this.#encoded(place, part));
-    if (operator === "startsWith") return beginningWith(encodeScalar(this.#text(place, part)));
+  #interval(field: Field, operator: string, part: Part): Interval {
+    if (operator === "eq") return only(this.#encoded(field, part));
+    if (operator === "startsWith") return beginningWith(encodeScalar(this.#text(field, part)));
     if (!BOUNDS.includes(operator)) throw invalid(part, `is no operator, expected ${OPERATORS}${hintFor(operator)}`);
-    const bound = this.#scalar(place, part);
+    const bound = this.#scalar(field, part);
     if (typeof bound !== "number" && typeof bound !== "string") throw this.#unexpected(part, "a number or a string");
     const itself = only(this.#json.encoded(part.token));
     const edge = operator === "gt" || operator === "lte" ? itself.high : itself.low;
@@ -116,11 +116,11 @@ class Parser {
     return operator.startsWith("g") ? { low: edge, high } : { low, high: edge };
   }
 
-  #among(place: Place, part: Part): Set<Encoded> {
+  #among(field: Field, part: Part): Set<Encoded> {
     const values = this.#elements(part, "a list of scalars");
     if (values.length > IN_VALUES_MAX)
       throw invalid(part, `has ${values.length} values, at most ${IN_VALUES_MAX} are allowed`);
-    return new Set(values.map((each) => this.#encoded(place, each)));
+    return new Set(values.map((each) => this.#encoded(field, each)));
   }
 
   #pattern(source: string, part: Part): Pattern {
@@ -135,23 +135,23 @@ class Parser {
     return pattern;
   }
 
-  #text(place: Place, part: Part): string {
-    if (typeOf(place) === "number") throw invalid(part, "tests a string, and this field is a number");
-    const text = this.#scalar(place, part);
+  #text(field: Field, part: Part): string {
+    if (typeOf(field) === "number") throw invalid(part, "tests a string, and this field is a number");
+    const text = this.#scalar(field, part);
     if (typeof text !== "string") throw this.#unexpected(part, "a string");
     return text;
   }
 
   /** Checks an operand and encodes it from its text, because the parsed value of a long number is rounded. */
-  #encoded(place: Place, part: Part): Encoded {
-    this.#scalar(place, part);
+  #encoded(field: Field, part: Part): Encoded {
+    this.#scalar(field, part);
     return this.#json.encoded(part.token);
   }
 
-  #scalar(place: Place, part: Part): Scalar {
+  #scalar(field: Field, part: Part): Scalar {
     if (this.#json.kindOf(part.token) !== "scalar") throw this.#unexpected(part, "a string, number, boolean or null");
     const scalar = this.#json.scalar(part.token);
-    const type = typeOf(place);
+    const type = typeOf(field);
     if (type !== undefined && typeof scalar !== type) throw this.#unexpected(part, `a ${type}`);
     return scalar;
   }
@@ -176,7 +176,7 @@ class Parser {
     const source = this.#json.source(part.token).replace(/\s+/g, " ");
     return invalid(
       part,
-      `is ${source.length > SHOWN_MAX ? `${source.slice(0, SHOWN_MAX)}…` : source}, expected ${expected}`,
+      `is ${source.length > DISPLAYED_MAX ? `${source.slice(0, DISPLAYED_MAX)}…` : source}, expected ${expected}`,
     );
   }
 }
@@ -185,7 +185,7 @@ function allOf(conditions: readonly Condition[]): Condition {
   return (conditions.length === 1 ? conditions[0] : undefined) ?? { type: "and", of: conditions };
 }
 
-function placeOf(name: string, part: Part): Place {
+function fieldOf(name: string, part: Part): Field {
   if (name === "" || name.startsWith("/")) return parsePointer(name, part.at);
   const field = FIELDS.find((each) => each === name);
   if (field !== undefined) return field;
@@ -197,7 +197,7 @@ function placeOf(name: string, part: Part): Place {
 }
 
 /** Returns undefined for a path, which can have any type. */
-function typeOf(place: Place): "string" | "number" | undefined {
+function typeOf(place: Field): "string" | "number" | undefined {
   if (typeof place !== "string") return undefined;
   return TEXT_FIELDS.some((field) => field === place) ? "string" : "number";
 }

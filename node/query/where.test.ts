@@ -8,7 +8,7 @@ import { parseWhere, Subject } from "./where.ts";
 const ROW = { key: Buffer.from("web-eu7"), createRevision: 2, modRevision: 5, version: 3, lease: 0n };
 const subjectOf = (value: string, more?: Partial<KeyValue>): Subject =>
   new Subject({ ...ROW, value: Buffer.from(value), ...more });
-const verdict = (where: object, value: string, more?: Partial<KeyValue>): boolean | undefined =>
+const decision = (where: object, value: string, more?: Partial<KeyValue>): boolean | undefined =>
   parseWhere(JSON.stringify(where)).test(subjectOf(value, more));
 const BIG = '{"id": 9007199254740993, "a": 1}';
 const LONG = JSON.stringify({ id: Array<number>(VISITS_MAX).fill(0), a: 1 });
@@ -43,7 +43,7 @@ test.each<[object, string, boolean | undefined]>([
   [{ not: { "/id": 1 } }, LONG, undefined],
   [{ "/id": 1, "/a": 2 }, LONG, false],
   [{ or: [{ "/id": 1 }, { "/a": 1 }] }, LONG, true],
-])("%j on value %# is as expected", (where, value, expected) => expect(verdict(where, value)).toBe(expected));
+])("%j on value %# is as expected", (where, value, expected) => expect(decision(where, value)).toBe(expected));
 
 test.each([
   ['{"/id": 9007199254740993}', true],
@@ -58,24 +58,24 @@ test.each([
 
 describe("is unknown", () => {
   test("for JSON beyond its limit, and for a value that could not be decompressed", () => {
-    expect(verdict({ "/a": 1 }, '{"a": 1}'.padEnd(JSON_BYTES_MAX))).toBe(true);
-    expect(verdict({ "/a": 1 }, '{"a": 1}'.padEnd(JSON_BYTES_MAX + 1))).toBeUndefined();
-    expect(verdict({ "/0": 1 }, JSON.stringify(Array(TOKENS_MAX - 1).fill(1)))).toBe(true);
-    expect(verdict({ "/0": 1 }, JSON.stringify(Array(TOKENS_MAX).fill(1)))).toBeUndefined();
-    expect(verdict({ "/a": { exists: false } }, "x", { compressed: true })).toBeUndefined();
-    expect(verdict({ value: "x" }, "x", { compressed: true })).toBeUndefined();
+    expect(decision({ "/a": 1 }, '{"a": 1}'.padEnd(JSON_BYTES_MAX))).toBe(true);
+    expect(decision({ "/a": 1 }, '{"a": 1}'.padEnd(JSON_BYTES_MAX + 1))).toBeUndefined();
+    expect(decision({ "/0": 1 }, JSON.stringify(Array(TOKENS_MAX - 1).fill(1)))).toBe(true);
+    expect(decision({ "/0": 1 }, JSON.stringify(Array(TOKENS_MAX).fill(1)))).toBeUndefined();
+    expect(decision({ "/a": { exists: false } }, "x", { compressed: true })).toBeUndefined();
+    expect(decision({ value: "x" }, "x", { compressed: true })).toBeUndefined();
   });
 
   test("for a path through too many values, however deep they are nested", () => {
     const nested = (levels: number): string => `${"[".repeat(levels)}1${"]".repeat(levels)}`;
-    expect(verdict({ "": 1 }, nested(VISITS_MAX))).toBe(true);
-    expect(verdict({ "": 1 }, nested(VISITS_MAX + 1))).toBeUndefined();
+    expect(decision({ "": 1 }, nested(VISITS_MAX))).toBe(true);
+    expect(decision({ "": 1 }, nested(VISITS_MAX + 1))).toBeUndefined();
   });
 
   test("for a search that would take too long; (a*)*b is decided on 4 KiB", () => {
-    expect(verdict({ value: { matches: "(a*)*b$" } }, `b${"a".repeat(4095)}`)).toBe(false);
-    expect(verdict({ value: { contains: "b" } }, "a".repeat(4097))).toBeUndefined();
-    expect(verdict({ value: { matches: "a[ab]{250}c" } }, "a".repeat(4096))).toBeUndefined();
+    expect(decision({ value: { matches: "(a*)*b$" } }, `b${"a".repeat(4095)}`)).toBe(false);
+    expect(decision({ value: { contains: "b" } }, "a".repeat(4097))).toBeUndefined();
+    expect(decision({ value: { matches: "a[ab]{250}c" } }, "a".repeat(4096))).toBeUndefined();
   });
 });
 
@@ -137,4 +137,4 @@ test.each([
   "^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\\.){1,8}[a-z]{2,63}$",
   "(?i)^[а-я\\pN]+$",
   "^(\\d{1,3}\\.){3}\\d{1,3}$",
-])("the everyday pattern %s is accepted", (pattern) => expect(verdict({ key: { matches: pattern } }, "")).toBe(false));
+])("the everyday pattern %s is accepted", (pattern) => expect(decision({ key: { matches: pattern } }, "")).toBe(false));

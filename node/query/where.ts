@@ -1,4 +1,4 @@
-import { type Condition, Evaluation, type Verdict } from "./condition.ts";
+import { type Condition, Evaluation, type MatchResult } from "./condition.ts";
 import { EVERYTHING, type Interval, isWithin, only } from "./order.ts";
 import type { Subject } from "./subject.ts";
 import { parseCondition } from "./where-parser.ts";
@@ -11,7 +11,7 @@ export interface Where {
   /** Constraints that an index may use. A path can have several, which different array elements may satisfy. */
   readonly bounds: readonly Bound[];
   /** Returns undefined if the row cannot be evaluated. It then counts as `unread`. */
-  test(subject: Subject): Verdict;
+  test(subject: Subject): MatchResult;
 }
 
 /** `test` is false for a row unless one of its scalars at the path is in an interval, or they are incomplete. */

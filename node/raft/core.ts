@@ -43,7 +43,7 @@ import {
   type Status,
   type Term,
 } from "./types.ts";
-import { answerVote } from "./voting.ts";
+import { respondToVote } from "./voting.ts";
 
 /** Maximum number of entries to apply per `ready()`, so that a backlog is applied in batches. */
 export const COMMITTED_ENTRIES_MAX = 1024;
@@ -310,11 +310,11 @@ export class RaftCore {
     const state = this.#state;
     if (from === state.id || !isWellFormed(message) || !this.#isHeard(from, message)) return;
     if (message.type === "voteRequest") {
-      answerVote(state, from, message);
+      respondToVote(state, from, message);
       return;
     }
     if (message.term < state.term) {
-      this.#answerOldTerm(from, message);
+      this.#respondToOldTerm(from, message);
       return;
     }
     // A granted pre-vote carries the term that a campaign would have. It changes nobody's term.
@@ -351,7 +351,7 @@ export class RaftCore {
 
   // A response in our term makes a stale leader step down. This also lets a member rejoin whose term ran ahead while it
   // was partitioned (etcd-io/raft, "free stuck candidate").
-  #answerOldTerm(from: MemberId, message: Message): void {
+  #respondToOldTerm(from: MemberId, message: Message): void {
     const state = this.#state;
     if (!isFromLeader(message)) return;
     state.reply(from, { type: "heartbeatResponse", term: state.term, round: 0, needSnapshot: state.machineMissing });

@@ -34,19 +34,19 @@ export function setLeader(state: CoreState, leader: MemberId): void {
 export function stepFollower(state: CoreState, from: MemberId, message: Message): void {
   switch (message.type) {
     case "appendRequest":
-      if (hearLeader(state, from)) handleAppend(state, from, message);
+      if (recordLeaderContact(state, from)) handleAppend(state, from, message);
       return;
     case "heartbeat":
-      if (hearLeader(state, from)) handleHeartbeat(state, from, message);
+      if (recordLeaderContact(state, from)) handleHeartbeat(state, from, message);
       return;
     case "snapshotChunk":
-      if (hearLeader(state, from)) handleChunk(state, from, message);
+      if (recordLeaderContact(state, from)) handleChunk(state, from, message);
       return;
     case "readIndexResponse":
       if (from === state.leader) handleReadIndexResponse(state, message);
       return;
     case "readIndexRequest":
-      refuseRead(state, from, message);
+      rejectRead(state, from, message);
       return;
     default:
       // Ignore responses to a past campaign or leadership.
@@ -55,7 +55,7 @@ export function stepFollower(state: CoreState, from: MemberId, message: Message)
 }
 
 /** Rejects a read index request that was sent to a member that is not the leader. */
-export function refuseRead(state: CoreState, from: MemberId, message: Of<"readIndexRequest">): void {
+export function rejectRead(state: CoreState, from: MemberId, message: Of<"readIndexRequest">): void {
   state.reply(from, { type: "readIndexResponse", term: state.term, context: message.context, index: 0 });
 }
 
@@ -73,7 +73,7 @@ export function forgetLeader(state: CoreState, member: MemberId, delayTicks: num
 export function handleChunkStored(state: CoreState, transfer: number, sequence: number): void {
   const receiving = state.receiving;
   if (receiving?.transfer !== transfer || !receiving.storedChunk(sequence)) return;
-  askForNext(state, receiving);
+  requestNext(state, receiving);
 }
 
 /** The shell verified the snapshot and switched to it: the log follows. This applies even if the leader has changed. */
@@ -86,7 +86,7 @@ export function handleSnapshotInstalled(state: CoreState, transfer: number, meta
   state.machineMissing = false;
   state.restartElectionTimer();
   if (state.leader === NONE) return;
-  if (receiving?.from === state.leader) answerChunk(state, state.leader, transfer, "installed", 0);
+  if (receiving?.from === state.leader) respondToChunk(state, state.leader, transfer, "installed", 0);
   acceptAppend(state, state.leader, meta.index, 0);
 }
 
@@ -95,11 +95,11 @@ export function handleSnapshotFailed(state: CoreState, transfer: number): void {
   const receiving = state.receiving;
   if (receiving?.transfer !== transfer) return;
   state.receiving = undefined;
-  if (receiving.from === state.leader) answerChunk(state, receiving.from, transfer, "refused", 0);
+  if (receiving.from === state.leader) respondToChunk(state, receiving.from, transfer, "refused", 0);
 }
 
 // Returns false if this term already has a different leader, in which case the message is invalid.
-function hearLeader(state: CoreState, from: MemberId): boolean {
+function recordLeaderContact(state: CoreState, from: MemberId): boolean {
   if (state.leader !== NONE && state.leader !== from) return false;
   setLeader(state, from);
   state.electionElapsed = 0;
@@ -167,27 +167,27 @@ function handleChunk(state: CoreState, from: MemberId, message: Of<"snapshotChun
   const meta = message.meta;
   if (state.receiving?.finishing === true) {
     // Keep the transfer alive while the shell verifies the snapshot.
-    if (state.receiving.isOf(from, message)) askForNext(state, state.receiving);
+    if (state.receiving.isOf(from, message)) requestNext(state, state.receiving);
     return;
   }
   if (!machineMissing && (meta.index <= log.commit || log.holds(meta))) {
     state.receiving = undefined;
     log.commitTo(meta.index);
-    answerChunk(state, from, message.transfer, "installed", 0, meta.index);
+    respondToChunk(state, from, message.transfer, "installed", 0, meta.index);
     acceptAppend(state, from, log.commit, log.commit);
     return;
   }
   if (machineMissing && !fitsLog(state, meta)) {
-    answerChunk(state, from, message.transfer, "refused", 0);
+    respondToChunk(state, from, message.transfer, "refused", 0);
     return;
   }
   const receiving = receiverOf(state, from, message);
-  const verdict = receiving?.accept(message);
-  if (verdict === "install") {
+  const decision = receiving?.accept(message);
+  if (decision === "install") {
     const { transfer, sequence, last, data } = message;
     state.install.push({ from, transfer, meta, sequence, last, data });
-  } else if (verdict === "repeat" && receiving !== undefined) {
-    askForNext(state, receiving);
+  } else if (decision === "repeat" && receiving !== undefined) {
+    requestNext(state, receiving);
   }
 }
 
@@ -205,11 +205,11 @@ function fitsLog(state: CoreState, meta: SnapshotMeta): boolean {
   return meta.index > state.log.commit || state.log.holds(meta);
 }
 
-function askForNext(state: CoreState, receiving: SnapshotReceiver): void {
-  answerChunk(state, receiving.from, receiving.transfer, "next", receiving.stored);
+function requestNext(state: CoreState, receiving: SnapshotReceiver): void {
+  respondToChunk(state, receiving.from, receiving.transfer, "next", receiving.stored);
 }
 
-function answerChunk(
+function respondToChunk(
   state: CoreState,
   to: MemberId,
   transfer: number,

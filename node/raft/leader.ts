@@ -100,7 +100,7 @@ export function flushLeader(state: CoreState, leadership: Leadership): void {
   if (leadership.reads.canStart() && hasCommittedInTerm(state)) {
     leadership.reads.start(state.log.commit);
     leadership.reads.acknowledge(leadership.reads.round, state.id);
-    if (!answerConfirmedReads(state, leadership)) sendHeartbeats(state, leadership);
+    if (!respondToConfirmedReads(state, leadership)) sendHeartbeats(state, leadership);
   }
 }
 
@@ -165,7 +165,7 @@ export function leadConfiguration(state: CoreState, leadership: Leadership, conf
   if (leadership.transferee !== NONE && !state.isVoter(leadership.transferee)) leadership.transferee = NONE;
   // The new quorum may be smaller and already satisfied.
   maybeCommit(state, leadership);
-  answerConfirmedReads(state, leadership);
+  respondToConfirmedReads(state, leadership);
   leadership.appendsDue = true;
 }
 
@@ -225,7 +225,7 @@ function handleHeartbeatResponse(
   leadership.appendsDue = true;
   if (message.round === 0) return;
   leadership.reads.acknowledge(message.round, from);
-  answerConfirmedReads(state, leadership);
+  respondToConfirmedReads(state, leadership);
 }
 
 function handleSnapshotResponse(
@@ -280,7 +280,7 @@ function sendHeartbeats(state: CoreState, leadership: Leadership): void {
   }
 }
 
-function answerConfirmedReads(state: CoreState, leadership: Leadership): boolean {
+function respondToConfirmedReads(state: CoreState, leadership: Leadership): boolean {
   const confirmed = leadership.reads.takeConfirmed(state.configuration.voters);
   if (confirmed === undefined) return false;
   const { index, requests } = confirmed;

@@ -75,8 +75,8 @@ test.each<[Term[], Index, Term, Index]>([
   [[1, 1, 1, 4, 4, 5], 2, 3, 2],
   [[2, 2], 2, 1, 0],
   [[], 5, 3, 0],
-])("in %j the last index up to %i with a term up to %i is %i", (terms, index, term, wanted) => {
-  expect(logOf(terms).lastIndexNotAbove(index, term)).toBe(wanted);
+])("in %j the last index up to %i with a term up to %i is %i", (terms, index, term, expected) => {
+  expect(logOf(terms).lastIndexNotAbove(index, term)).toBe(expected);
 });
 
 test.each<[Index, Term, boolean]>([
@@ -85,8 +85,8 @@ test.each<[Index, Term, boolean]>([
   [2, 2, false],
   [1, 3, true],
   [9, 1, false],
-])("a log that ends with %i of term %i is up to date: %s", (index, term, wanted) => {
-  expect(logOf([1, 2, 2]).isUpToDate(index, term)).toBe(wanted);
+])("a log that ends with %i of term %i is up to date: %s", (index, term, expected) => {
+  expect(logOf([1, 2, 2]).isUpToDate(index, term)).toBe(expected);
 });
 
 test("slices are bounded by bytes and count, and never empty", () => {

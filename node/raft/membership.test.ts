@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { applyChange, type PeerView, refusalOf } from "./membership.ts";
+import { applyChange, type PeerView, rejectionOf } from "./membership.ts";
 import type { Configuration, ConfigurationChange } from "./types.ts";
 
 /** `a b c / d` are three voters and a learner. */
@@ -61,7 +61,7 @@ describe("refusals", () => {
     ["a", "", "", "remove a", "lastVoter"],
     ["a / b", "", "", "remove a", "lastVoter"],
     ["a b / c", "bc", "", "remove c", undefined],
-  ])("%s, silent (%s), caught up (%s), %s: %s", (configuration, silent, caughtUp, what, refusal) => {
-    expect(refusalOf(parse(configuration), change(what), view(silent, caughtUp))).toBe(refusal);
+  ])("%s, silent (%s), caught up (%s), %s: %s", (configuration, silent, caughtUp, what, rejection) => {
+    expect(rejectionOf(parse(configuration), change(what), view(silent, caughtUp))).toBe(rejection);
   });
 });

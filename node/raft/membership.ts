@@ -1,4 +1,4 @@
-import type { Configuration, ConfigurationChange, MemberId, Refusal } from "./types.ts";
+import type { Configuration, ConfigurationChange, MemberId, Rejection } from "./types.ts";
 import { quorumOf } from "./quorum.ts";
 
 /**
@@ -44,11 +44,11 @@ export interface PeerView {
 }
 
 /** Returns the reason to reject `change`, or undefined if it is allowed. */
-export function refusalOf(
+export function rejectionOf(
   configuration: Configuration,
   change: ConfigurationChange,
   peers: PeerView,
-): Refusal | undefined {
+): Rejection | undefined {
   const member = change.member;
   // Adding an existing learner updates its details without changing the membership.
   if (change.type === "addLearner") return isVoter(configuration, member) ? "alreadyMember" : undefined;

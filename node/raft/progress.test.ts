@@ -37,13 +37,16 @@ describe("a refused append", () => {
     ["probe", 0, 2, 1, 0, 1],
     ["probe", 4, 10, 9, 1, 5],
     ["snapshot", 0, 10, 9, 2, undefined],
-  ] as const)("%s match %i next %i, refused %i with hint %i: next %s", (state, match, next, rejected, hint, wanted) => {
-    const progress = new Progress(next, LIMITS);
-    progress.match = match;
-    progress.state = state;
-    expect(progress.maybeDecrease(rejected, hint)).toBe(wanted !== undefined);
-    expect(progress.next).toBe(wanted ?? next);
-  });
+  ] as const)(
+    "%s match %i next %i, refused %i with hint %i: next %s",
+    (state, match, next, rejected, hint, expected) => {
+      const progress = new Progress(next, LIMITS);
+      progress.match = match;
+      progress.state = state;
+      expect(progress.maybeDecrease(rejected, hint)).toBe(expected !== undefined);
+      expect(progress.next).toBe(expected ?? next);
+    },
+  );
 });
 
 test("an old acceptance moves nothing back", () => {

@@ -1,9 +1,9 @@
 import { invariant } from "./assert.ts";
 import { ENTRY_OVERHEAD_BYTES } from "./log.ts";
-import { refusalOf } from "./membership.ts";
+import { rejectionOf } from "./membership.ts";
 import { hasCommittedInTerm, isActive } from "./replication.ts";
 import type { CoreState, Leadership } from "./state.ts";
-import { type ConfigurationChange, type MemberId, NONE, type ProposeResult, type Refusal } from "./types.ts";
+import { type ConfigurationChange, type MemberId, NONE, type ProposeResult, type Rejection } from "./types.ts";
 
 /** Appends normal entries at the leader, all or none. */
 export function proposeEntries(state: CoreState, data: readonly Uint8Array[]): ProposeResult {
@@ -25,7 +25,7 @@ export function proposeEntries(state: CoreState, data: readonly Uint8Array[]): P
 export function proposeConfiguration(state: CoreState, change: ConfigurationChange, data: Uint8Array): ProposeResult {
   const { leadership, log, term } = state;
   if (leadership === undefined) return { ok: false, reason: "notLeader" };
-  const reason = changeRefusal(state, leadership, change);
+  const reason = changeRejection(state, leadership, change);
   if (reason !== undefined) return { ok: false, reason };
   const index = log.lastIndex + 1;
   log.push({ type: "configuration", index, term, data, change });
@@ -34,15 +34,15 @@ export function proposeConfiguration(state: CoreState, change: ConfigurationChan
   return { ok: true, term, firstIndex: index, lastIndex: index };
 }
 
-function changeRefusal(state: CoreState, leadership: Leadership, change: ConfigurationChange): Refusal | undefined {
+function changeRejection(state: CoreState, leadership: Leadership, change: ConfigurationChange): Rejection | undefined {
   if (leadership.transferee !== NONE) return "transferring";
   if (!hasCommittedInTerm(state)) return "notCommittedInTerm";
   if (state.log.unappliedConfiguration !== undefined) return "configurationPending";
-  const refusal = refusalOf(state.configuration, change, {
+  const rejection = rejectionOf(state.configuration, change, {
     isActive: (member) => member === state.id || isPeerActive(state, leadership, member),
     isCaughtUp: (member) => isCaughtUp(state, leadership, member),
   });
-  if (refusal !== undefined) return refusal;
+  if (rejection !== undefined) return rejection;
   return isOverloaded(state, leadership, 1, ENTRY_OVERHEAD_BYTES) ? "tooManyUncommitted" : undefined;
 }
 

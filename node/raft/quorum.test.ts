@@ -10,8 +10,8 @@ test.each([
   [5, 3],
   [6, 4],
   [7, 4],
-])("a majority of %i voters is %i", (voters, wanted) => {
-  expect(quorumOf(voters)).toBe(wanted);
+])("a majority of %i voters is %i", (voters, expected) => {
+  expect(quorumOf(voters)).toBe(expected);
 });
 
 describe("the index that a majority has", () => {
@@ -39,13 +39,13 @@ describe("the index that a majority has", () => {
     [[1, 2, 3, 4, 5, 6], 3],
     [[1, 2, 3, 4, 5, 6, 7], 4],
     [[7, 6, 5, 4, 3, 2, 1], 4],
-  ])("%j is %i", (matches, wanted) => {
+  ])("%j is %i", (matches, expected) => {
     // Checked against the definition: the highest index that enough voters have reached.
     const reached = (index: number): boolean =>
       matches.filter((match) => match >= index).length >= quorumOf(matches.length);
     const byDefinition = Math.max(0, ...matches.filter(reached));
-    expect(majorityIndex([...matches])).toBe(wanted);
-    expect(byDefinition).toBe(wanted);
+    expect(majorityIndex([...matches])).toBe(expected);
+    expect(byDefinition).toBe(expected);
   });
 });
 
@@ -83,11 +83,11 @@ describe("the result of an election", () => {
     ["yyyy___", "won"],
     ["nnnn___", "lost"],
     ["yyynnn_", "pending"],
-  ])("%s is %s", (answers, wanted) => {
-    const voters = Array.from(answers, (_, i) => `${i}`);
+  ])("%s is %s", (responses, expected) => {
+    const voters = Array.from(responses, (_, i) => `${i}`);
     const votes = new Map<string, boolean>();
-    for (const [i, voter] of voters.entries()) if (answers[i] !== "_") votes.set(voter, answers[i] === "y");
-    expect(voteResult(voters, votes)).toBe(wanted);
+    for (const [i, voter] of voters.entries()) if (responses[i] !== "_") votes.set(voter, responses[i] === "y");
+    expect(voteResult(voters, votes)).toBe(expected);
   });
 
   test("answers of members that are no voters do not count", () => {

@@ -79,7 +79,7 @@ export class SnapshotTransfer {
 }
 
 /** The follower's decision about an incoming chunk. */
-export type ChunkVerdict = "install" | "ignore" | "repeat";
+export type ChunkDecision = "install" | "ignore" | "repeat";
 
 /** The follower's end of one transfer: takes chunks in order, each once. */
 export class SnapshotReceiver {
@@ -122,7 +122,7 @@ export class SnapshotReceiver {
   }
 
   /** @returns `repeat` if the chunk is a duplicate, in which case our response may have been lost */
-  accept(message: ChunkMessage): ChunkVerdict {
+  accept(message: ChunkMessage): ChunkDecision {
     if (message.sequence < this.#stored || (this.#finishing && message.sequence < this.#expected)) return "repeat";
     if (message.sequence !== this.#expected || this.#finishing) return "ignore";
     if (this.#expected - this.#stored >= SNAPSHOT_WINDOW_CHUNKS) return "ignore";

@@ -288,7 +288,7 @@ export interface PeerStatus {
 }
 
 /** Reason for rejecting a proposal. A rejected proposal has no effect. */
-export type Refusal =
+export type Rejection =
   | "notLeader"
   | "transferring"
   | "tooManyUncommitted"
@@ -305,4 +305,4 @@ export type Refusal =
 
 export type ProposeResult =
   | { readonly ok: true; readonly term: Term; readonly firstIndex: Index; readonly lastIndex: Index }
-  | { readonly ok: false; readonly reason: Refusal };
+  | { readonly ok: false; readonly reason: Rejection };

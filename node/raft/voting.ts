@@ -5,7 +5,7 @@ import { type KnownCommit, type MemberId, type Message, NONE } from "./types.ts"
 type VoteRequest = Extract<Message, { type: "voteRequest" }>;
 
 /** Handles a vote or pre-vote request in any role. See paper 5.2, 5.4.1 and section 6; Raft thesis 9.6. */
-export function answerVote(state: CoreState, from: MemberId, message: VoteRequest): void {
+export function respondToVote(state: CoreState, from: MemberId, message: VoteRequest): void {
   learnCommit(state, message.known);
   if (!isHeard(state, from, message)) return;
   if (message.term > state.term) {
@@ -14,7 +14,7 @@ export function answerVote(state: CoreState, from: MemberId, message: VoteReques
     if (!message.preVote) becomeFollower(state, message.term, NONE);
   } else if (message.term < state.term) {
     // A stale pre-candidate must learn our term or it would retry forever. A candidate learns it from the new leader.
-    if (message.preVote) answer(state, from, true, false);
+    if (message.preVote) respond(state, from, true, false);
     return;
   }
   const granted = mayVoteFor(state, from, message) && state.log.isUpToDate(message.lastIndex, message.lastTerm);
@@ -22,7 +22,7 @@ export function answerVote(state: CoreState, from: MemberId, message: VoteReques
     state.vote = from;
     state.restartElectionTimer();
   }
-  answer(state, from, message.preVote, granted, message.term);
+  respond(state, from, message.preVote, granted, message.term);
 }
 
 /**
@@ -46,9 +46,9 @@ function mayVoteFor(state: CoreState, from: MemberId, message: VoteRequest): boo
   return message.preVote && message.term > state.term;
 }
 
-function answer(state: CoreState, to: MemberId, preVote: boolean, granted: boolean, askedTerm = state.term): void {
+function respond(state: CoreState, to: MemberId, preVote: boolean, granted: boolean, requestedTerm = state.term): void {
   // A granted pre-vote carries the requested term, and a rejected one our current term.
-  const term = granted ? askedTerm : state.term;
+  const term = granted ? requestedTerm : state.term;
   state.reply(to, { type: "voteResponse", term, preVote, granted, known: knownCommit(state) });
 }
 

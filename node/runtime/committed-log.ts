@@ -22,7 +22,7 @@ export async function* committedLog(replica: Replica, after: Index): AsyncGenera
   const { environment } = replica;
   const hold = replica.logHolds.open(after);
   try {
-    refuseCompacted(replica, after);
+    rejectCompacted(replica, after);
     yield encodeLogHeader({ groupId: GROUP_ID, clusterId: replica.machine.clusterId, after });
     let sent = after;
     for (let knownMs = 0; ; knownMs = await confirmedNow(replica)) {
@@ -50,7 +50,7 @@ export async function* committedLog(replica: Replica, after: Index): AsyncGenera
  *
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` while there is a leader, which may still replace uncommitted entries
  */
-export async function* wholeLog({ core, environment, machine }: Replica, after: Index): AsyncGenerator<Uint8Array> {
+export async function* fullLog({ core, environment, machine }: Replica, after: Index): AsyncGenerator<Uint8Array> {
   const { leader, lastIndex } = core.status();
   if (leader !== NONE)
     throw new ConcordError("CONCORD_INVALID_ARGUMENT", "This member has a leader: its cluster is not lost");
@@ -66,7 +66,7 @@ export async function* wholeLog({ core, environment, machine }: Replica, after: 
 }
 
 /** Runs before the first byte is sent, so that the client gets an error response instead of a broken stream. */
-function refuseCompacted({ core, machine }: Replica, after: Index): void {
+function rejectCompacted({ core, machine }: Replica, after: Index): void {
   if (after < machine.appliedIndex && core.entries(after + 1, after + 1, 0) === undefined) throw compacted(after);
 }
 
@@ -76,12 +76,12 @@ function compacted(after: Index): ConcordError {
 
 /** Returns a time (unix ms) such that every write acknowledged before it has been applied here. */
 async function confirmedNow(replica: Replica): Promise<number> {
-  const askedAt = Math.floor(replica.environment.wallTime());
+  const requestedAt = Math.floor(replica.environment.wallTime());
   await new Promise<void>((resolve, reject) => {
     replica.barrier(CONFIRM_MS, (settled) => {
       if (settled.ok) resolve();
       else reject(settled.error);
     });
   });
-  return askedAt;
+  return requestedAt;
 }

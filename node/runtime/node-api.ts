@@ -68,7 +68,7 @@ export interface Freshness {
   readonly stalenessMs: number | undefined;
 }
 
-export type ReadAnswer = ReadResult & { readonly freshness: Freshness };
+export type ReadResponse = ReadResult & { readonly freshness: Freshness };
 
 export interface QueryOptions extends ReadOptions {
   /**
@@ -83,7 +83,7 @@ export interface FolderOptions extends ReadOptions {
   readonly readable: () => readonly KeyRange[];
 }
 
-export interface QueryAnswer<R> {
+export interface QueryResponse<R> {
   /** Revision of the store when the read began. */
   readonly revision: number;
   readonly reply: R;
@@ -242,14 +242,14 @@ export interface NodeApi {
   /** The locally known leases, ordered by ID. */
   leases(): readonly Lease[];
   /** A range, a read-only txn, or the history of a key. A short `eventual` read returns at once. */
-  read(operation: ReadOperation, level: ReadLevel, options?: ReadOptions): Eventually<ReadAnswer>;
+  read(operation: ReadOperation, level: ReadLevel, options?: ReadOptions): Eventually<ReadResponse>;
   /**
    * Validates the request but does not authorize it. A page ends after half of the timeout; a sort or count fails after
    * all of it.
    */
-  query(request: QueryRequest, level: ReadLevel, options?: QueryOptions): Promise<QueryAnswer<QueryReply>>;
-  diff(request: DiffRequest, level: ReadLevel, options?: ReadOptions): Promise<QueryAnswer<DiffReply>>;
-  folder(request: FolderRequest, level: ReadLevel, options: FolderOptions): Promise<QueryAnswer<FolderReply>>;
+  query(request: QueryRequest, level: ReadLevel, options?: QueryOptions): Promise<QueryResponse<QueryReply>>;
+  diff(request: DiffRequest, level: ReadLevel, options?: ReadOptions): Promise<QueryResponse<DiffReply>>;
+  folder(request: FolderRequest, level: ReadLevel, options: FolderOptions): Promise<QueryResponse<FolderReply>>;
   /** The state at this member of every index that was defined before the call. */
   indexes(options?: RequestOptions): Promise<readonly OwnedIndexStatus[]>;
   /**

@@ -8,25 +8,25 @@ import { currentRequest } from "../observability/channels.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import type { NodeActivity } from "./node-activity.ts";
 import { activityOf } from "./replica/activity.ts";
-import { committedLog, wholeLog } from "./committed-log.ts";
+import { committedLog, fullLog } from "./committed-log.ts";
 import { after, completion, type Eventually } from "./eventually.ts";
-import { FoundingGate } from "./member/founding-gate.ts";
+import { BootstrapGate } from "./member/founding-gate.ts";
 import { FreshnessTracker } from "./freshness.ts";
 import { Inspector } from "./inspection/inspector.ts";
 import { restoredMachine } from "./restored-machine.ts";
 import type { Member } from "./member/member.ts";
 import { isListed } from "./member/publisher.ts";
 import { headerOf, infoOf } from "./node-info.ts";
-import type { MembershipAnswer } from "./replica/membership-requests.ts";
+import type { MembershipResponse } from "./replica/membership-requests.ts";
 import type {
   AccessState,
   NodeApi,
   NodeHeader,
   NodeInfo,
   ProposeOptions,
-  QueryAnswer,
+  QueryResponse,
   QueryOptions,
-  ReadAnswer,
+  ReadResponse,
   ReadLevel,
   ReadOptions,
   RequestOptions,
@@ -55,12 +55,12 @@ const TRANSFER_TRY_MS = 1_000;
 export class ConcordNode implements NodeApi {
   readonly inspector = new Inspector(() => this.#member.replica, this.#queried.bind(this));
   readonly #freshness = new FreshnessTracker();
-  readonly #founding: FoundingGate;
+  readonly #bootstrap: BootstrapGate;
   readonly #member: Member;
   readonly #values: ValueCompression;
 
   constructor(member: Member, values: ValueCompression) {
-    this.#founding = new FoundingGate(member);
+    this.#bootstrap = new BootstrapGate(member);
     this.#member = member;
     this.#values = values;
   }
@@ -151,18 +151,18 @@ export class ConcordNode implements NodeApi {
     await this.#confirm(options, () => undefined);
   }
 
-  read(operation: ReadOperation, level: ReadLevel, options: ReadOptions = {}): Eventually<ReadAnswer> {
+  read(operation: ReadOperation, level: ReadLevel, options: ReadOptions = {}): Eventually<ReadResponse> {
     return this.#freshness.mustConfirm(this.#replica(), level, options)
       ? this.#confirm(options, () => this.#readHere(operation, true, options))
       : this.#readHere(operation, false, options);
   }
 
-  async query(request: QueryRequest, level: ReadLevel, options: QueryOptions = {}): Promise<QueryAnswer<QueryReply>> {
+  async query(request: QueryRequest, level: ReadLevel, options: QueryOptions = {}): Promise<QueryResponse<QueryReply>> {
     const query = parseQuery(request, this.#replica().machine);
     return this.#queried(level, options, (queries, left) => queries.query(query, left));
   }
 
-  async diff(request: DiffRequest, level: ReadLevel, options: ReadOptions = {}): Promise<QueryAnswer<DiffReply>> {
+  async diff(request: DiffRequest, level: ReadLevel, options: ReadOptions = {}): Promise<QueryResponse<DiffReply>> {
     const parsed = parseDiff(request, this.#replica().machine);
     return this.#queried(level, options, (queries, left) => queries.diff(parsed, left));
   }
@@ -193,22 +193,22 @@ export class ConcordNode implements NodeApi {
   }
 
   endWatches(): void {
-    this.#founding.stop();
+    this.#bootstrap.stop();
     this.#member.replica?.watches.stop();
   }
 
   async grant(request: Parameters<NodeApi["grant"]>[0]): Promise<void> {
-    await founded((done) => this.#member.found({ ...request, awaited: [] }, done));
+    await bootstrapped((done) => this.#member.found({ ...request, awaited: [] }, done));
   }
 
   async restore(
     request: Parameters<NodeApi["restore"]>[0],
     snapshot: Parameters<NodeApi["restore"]>[1],
   ): Promise<void> {
-    const { cannotFound, founder, options } = this.#member;
-    if (cannotFound !== undefined) throw cannotFound;
+    const { cannotBootstrap, founder, options } = this.#member;
+    if (cannotBootstrap !== undefined) throw cannotBootstrap;
     const machine = await restoredMachine(snapshot, options.machine, { ...request, members: [founder] });
-    await founded((done) => this.#member.foundWith(machine, done));
+    await bootstrapped((done) => this.#member.bootstrapWith(machine, done));
   }
 
   async addLearner(
@@ -270,7 +270,7 @@ export class ConcordNode implements NodeApi {
   }
 
   log(after: number, { uncommitted }: { readonly uncommitted: boolean }): AsyncIterable<Uint8Array> {
-    return uncommitted ? wholeLog(this.#replica(), after) : committedLog(this.#replica(), after);
+    return uncommitted ? fullLog(this.#replica(), after) : committedLog(this.#replica(), after);
   }
 
   /**
@@ -342,7 +342,7 @@ export class ConcordNode implements NodeApi {
     });
   }
 
-  #readHere(operation: ReadOperation, isConfirmed: boolean, options: ReadOptions): Eventually<ReadAnswer> {
+  #readHere(operation: ReadOperation, isConfirmed: boolean, options: ReadOptions): Eventually<ReadResponse> {
     const replica = this.#replica();
     const { machine } = replica;
     const freshness = this.#freshness.of(replica, isConfirmed);
@@ -350,7 +350,7 @@ export class ConcordNode implements NodeApi {
       const { revision, compactRevision } = machine;
       return { ok: false, revision, reason: "futureRevision", compactRevision, freshness };
     }
-    return after(readWithinMemory(replica, operation, options), (result): Eventually<ReadAnswer> => {
+    return after(readWithinMemory(replica, operation, options), (result): Eventually<ReadResponse> => {
       if (!result.ok) return { ...result, freshness };
       const { revision } = result;
       replica.events.activity.done(result.reply);
@@ -363,7 +363,7 @@ export class ConcordNode implements NodeApi {
     level: ReadLevel,
     options: QueryOptions,
     run: (queries: Queries, options: RunOptions) => Promise<Queried<R>>,
-  ): Promise<QueryAnswer<R>> {
+  ): Promise<QueryResponse<R>> {
     const { environment } = this.#member.options;
     const { timeoutMs = TIMEOUT_MS } = options;
     const deadline = environment.now() + timeoutMs;
@@ -383,12 +383,12 @@ export class ConcordNode implements NodeApi {
     options: RequestOptions,
     beganAt: number,
     begin: (replica: Replica, leftMs: number, done: Done<Outcome>) => void,
-    waits = this.#founding.isShut && isClientWrite(command),
+    waits = this.#bootstrap.isShut && isClientWrite(command),
   ): Promise<Outcome> {
     const { signal, timeoutMs = TIMEOUT_MS } = options;
     const leftMs = Math.max(1, beganAt + timeoutMs - this.#member.options.environment.now());
     if (waits)
-      return this.#founding
+      return this.#bootstrap
         .opened(leftMs, options)
         .then((pausedMs) => this.#write(command, options, beganAt + pausedMs, begin, false));
     return completion<Outcome>(signal, "CONCORD_OUTCOME_UNKNOWN", (done) => begin(this.#replica(), leftMs, done)).then(
@@ -400,7 +400,7 @@ export class ConcordNode implements NodeApi {
   #membership(
     request: Parameters<Replica["membership"]["request"]>[0],
     { signal, timeoutMs = TIMEOUT_MS }: RequestOptions,
-  ): Promise<MembershipAnswer> {
+  ): Promise<MembershipResponse> {
     const { membership } = this.#replica();
     return completion(signal, "CONCORD_OUTCOME_UNKNOWN", (done) => membership.request(request, timeoutMs, done));
   }
@@ -423,7 +423,7 @@ function originOf({ idempotency, actor }: ProposeOptions): Parameters<Replica["p
   return request === undefined ? { idempotency, actor } : { idempotency, actor, request, trace: request.trace };
 }
 
-function founded(found: (done: (error: Error | undefined) => void) => void): Promise<void> {
+function bootstrapped(found: (done: (error: Error | undefined) => void) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     found((error) => {
       if (error === undefined) resolve();

@@ -3,9 +3,9 @@ import type { Environment } from "./environment.ts";
 /** `Budget` units that a read may spend before it has to queue. Most reads need no more. */
 export const FIRST_UNITS = 100;
 /** Units shared by all queued reads in one event loop iteration. */
-const TURN_UNITS = 4_000;
+const ITERATION_UNITS = 4_000;
 /** Units are estimates, and one row can cost more than a whole slice, so an iteration also has a time limit. */
-const TURN_MS = 2;
+const ITERATION_MS = 2;
 const SLICE_UNITS = 500;
 /** Kept small because a write takes several iterations and waits for one such slice in each. */
 const BACKGROUND_UNITS = 200;
@@ -20,7 +20,7 @@ export type Work = (units: number) => boolean;
 export type Priority = "read" | "background";
 
 /** Shares a fixed part of each event loop iteration among long reads, so their number does not affect write latency. */
-export class ReadTurns {
+export class ReadScheduler {
   readonly #environment: Pick<Environment, "now" | "defer">;
   /** A `Set` would keep finished reads and their rows alive: see `InFlight`. */
   readonly #queues: Record<Priority, Work[]> = { read: [], background: [] };
@@ -65,13 +65,13 @@ export class ReadTurns {
   #turn(): void {
     const { read, background } = this.#queues;
     this.#isScheduled = false;
-    this.#serve(read, TURN_UNITS, SLICE_UNITS);
+    this.#serve(read, ITERATION_UNITS, SLICE_UNITS);
     this.#serve(background, BACKGROUND_UNITS, BACKGROUND_UNITS);
     if (read.length + background.length > 0) this.#schedule();
   }
 
   #serve(queue: Work[], units: number, slice: number): void {
-    const until = this.#environment.now() + TURN_MS;
+    const until = this.#environment.now() + ITERATION_MS;
     let left = units;
     for (let work = queue.shift(); work !== undefined; work = queue.shift()) {
       if (!work(slice)) queue.push(work);

@@ -6,7 +6,7 @@ import { ReplyMeter, ROW_BYTES } from "../machine/reply-meter.ts";
 import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import { needsEstimate, type WriteCost } from "../machine/write-cost.ts";
 import { after, type Eventually } from "./eventually.ts";
-import { FIRST_UNITS, type ReadTurns } from "./read-turns.ts";
+import { FIRST_UNITS, type ReadScheduler } from "./read-turns.ts";
 
 /** The memory that a member grants one request of a network client for its response. */
 export interface ResponseMemory {
@@ -32,7 +32,7 @@ interface MemoryOptions {
 
 interface Host {
   readonly machine: Machine;
-  readonly turns: ReadTurns;
+  readonly turns: ReadScheduler;
 }
 
 /** An interrupted read does not know its final size, so it requests this multiple of its size so far. */
@@ -129,7 +129,7 @@ export async function admitList(count: number, { memory }: MemoryOptions = {}): 
 
 /** Advances a task until `check` returns something, and closes it. Most tasks need no promise. */
 function finish<T, R>(
-  turns: ReadTurns,
+  turns: ReadScheduler,
   task: { advance(units: number): T | undefined; close(): void },
   { signal, memory }: MemoryOptions,
   check: (result: T | undefined) => R | undefined,

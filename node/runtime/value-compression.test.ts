@@ -11,8 +11,8 @@ const NOISE = Buffer.from(Array.from({ length: 3000 }, (_, at) => (at * at * 2_6
 let values: ValueCompression;
 beforeEach(() => (values = new ValueCompression({ compressValuesOver: 1000 })));
 
-const packed = async (command: Command, wanted?: boolean): Promise<PutOperation> =>
-  (await values.pack(command, wanted)) as PutOperation;
+const packed = async (command: Command, expected?: boolean): Promise<PutOperation> =>
+  (await values.pack(command, expected)) as PutOperation;
 const row = ({ key, value, compressed }: PutOperation): KeyValue => ({
   ...{ key, value, createRevision: 2, modRevision: 3, version: 1, lease: 0n },
   ...(compressed ? { compressed } : {}),
@@ -128,18 +128,18 @@ describe("an answer", () => {
     ["that is shorter than it says", (whole) => compressedValue(LONG.length + 1, frameOf(whole))],
   ])("with a value %s fails, and the next ones are right", async (_what, damage) => {
     const bad = { ...long, value: damage(long) };
-    const asked = [bad, long, bad, long, long].map(async (previous) => values.plain({ type: "put", previous }));
-    const answers = await Promise.allSettled(asked);
-    expect(answers.map(({ status }) => status)).toEqual([
+    const requested = [bad, long, bad, long, long].map(async (previous) => values.plain({ type: "put", previous }));
+    const responses = await Promise.allSettled(requested);
+    expect(responses.map(({ status }) => status)).toEqual([
       "rejected",
       "fulfilled",
       "rejected",
       "fulfilled",
       "fulfilled",
     ]);
-    for (const answer of answers)
-      if (answer.status === "rejected") expect(answer.reason).toMatchObject({ code: "CONCORD_STORAGE_DAMAGED" });
-      else expect(answer.value).toMatchObject({ previous: { value: LONG } });
+    for (const response of responses)
+      if (response.status === "rejected") expect(response.reason).toMatchObject({ code: "CONCORD_STORAGE_DAMAGED" });
+      else expect(response.value).toMatchObject({ previous: { value: LONG } });
   });
 });
 

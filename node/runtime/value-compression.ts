@@ -38,11 +38,11 @@ export class ValueCompression {
   /**
    * Returns the command as it will be proposed. Commands submitted in the same tick become ready in order.
    *
-   * @param wanted - whether the client requested compression; undefined decides by length
+   * @param requested - whether the client requested compression; undefined decides by length
    */
-  pack(command: Command, wanted: boolean | undefined): Command | Promise<Command> {
+  pack(command: Command, requested: boolean | undefined): Command | Promise<Command> {
     const over =
-      wanted === undefined ? this.#options.compressValuesOver || Infinity : wanted ? VALUE_BYTES_MIN : Infinity;
+      requested === undefined ? this.#options.compressValuesOver || Infinity : requested ? VALUE_BYTES_MIN : Infinity;
     const isLong = hasLonger(command, over);
     const before = this.#newest;
     if (!isLong && before === undefined) return command;

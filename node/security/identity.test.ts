@@ -1,12 +1,12 @@
 import { X509Certificate } from "node:crypto";
 import { describe, expect, it } from "vitest";
-import { createAuthority, issueCertificate } from "../certificates/pki.ts";
+import { createCa, issueCertificate } from "../certificates/pki.ts";
 import { roleUri, certificateIdentity, memberUri } from "./identity.ts";
 
-const authority = await createAuthority({ commonName: "ca", days: 1 });
+const ca = await createCa({ commonName: "ca", days: 1 });
 
 async function identityOf(...uris: string[]) {
-  const leaf = await issueCertificate(authority, {
+  const leaf = await issueCertificate(ca, {
     commonName: "x",
     days: 1,
     uris,

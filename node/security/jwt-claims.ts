@@ -22,11 +22,11 @@ export interface JwtClaims {
 }
 
 /** Why a token is rejected, and what to do about it. */
-export interface JwtFlaw {
+export interface JwtViolation {
   readonly flaw: string;
 }
 
-export function readClaims(issuer: IssuerRequest, header: JsonObject, claims: JsonObject): JwtClaims | JwtFlaw {
+export function readClaims(issuer: IssuerRequest, header: JsonObject, claims: JsonObject): JwtClaims | JwtViolation {
   const { subjectClaim = "sub", allowBoundTokens = false } = issuer;
   const { exp, nbf = 0, cnf } = claims;
   const flaw = checkType(header, claims) ?? checkAudience(issuer, claims) ?? checkEmail(subjectClaim, claims);

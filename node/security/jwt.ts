@@ -1,7 +1,7 @@
 /** Signed JSON Web Tokens (RFC 7519), by the rules of RFC 8725. Why no library does this: adr/0026. */
 import { isUtf8 } from "node:buffer";
 import { type IssuerRequest, JwtAlgorithm } from "../contract/issuers.ts";
-import { isObject, type JsonObject, type JwtClaims, type JwtFlaw, quoted, readClaims } from "./jwt-claims.ts";
+import { isObject, type JsonObject, type JwtClaims, type JwtViolation, quoted, readClaims } from "./jwt-claims.ts";
 import { hasSigned, type VerifyingKey, verifyingKeys } from "./jwt-keys.ts";
 
 const COMPACT = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
@@ -41,7 +41,7 @@ export class JwtVerifier {
   }
 
   /** Returns undefined unless this issuer has signed the token. The caller checks the times and the thumbprint. */
-  verify(jwt: Jwt): JwtClaims | JwtFlaw | undefined {
+  verify(jwt: Jwt): JwtClaims | JwtViolation | undefined {
     const { header, claims, signed, signature } = jwt;
     if (!this.isIssuerOf(jwt) || "crit" in header) return undefined;
     const isSigned = this.#keysFor(header).some((key) => hasSigned(key, header["alg"], signed, signature));

@@ -19,9 +19,9 @@ export async function hashPassword(password: string): Promise<string> {
 export async function verifyPassword(password: string, hash: string): Promise<boolean> {
   const parts = hash.startsWith(PREFIX) ? hash.slice(PREFIX.length).split("$") : [];
   const [salt, wanted] = parts.map((part) => Buffer.from(part, "base64"));
-  const isWhole = salt?.length === SALT_BYTES && wanted?.length === HASH_BYTES;
-  const derived = await derive(password, isWhole ? salt : Buffer.alloc(SALT_BYTES));
-  return isWhole && crypto.timingSafeEqual(derived, wanted);
+  const isComplete = salt?.length === SALT_BYTES && wanted?.length === HASH_BYTES;
+  const derived = await derive(password, isComplete ? salt : Buffer.alloc(SALT_BYTES));
+  return isComplete && crypto.timingSafeEqual(derived, wanted);
 }
 
 /** Keyboards compose "é" in two ways, so the text is normalized first (RFC 8265). */

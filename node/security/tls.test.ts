@@ -5,12 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { parseCertificate } from "../certificates/certificate.ts";
-import { createAuthority, issueCertificate, type KeyPair } from "../certificates/pki.ts";
+import { createCa, issueCertificate, type KeyPair } from "../certificates/pki.ts";
 import { roleUri, memberUri } from "./identity.ts";
 import { type TlsFiles, TlsSource } from "./tls.ts";
 
 const WAIT = { timeout: 60_000, interval: 5 };
-const authority = await createAuthority({ commonName: "ca", days: 10 });
+const authority = await createCa({ commonName: "ca", days: 10 });
 const usages = ["serverAuth", "clientAuth"] as const;
 const leaf = (uris: string[] = [memberUri("u", "m1")], days = 1, now = new Date()): Promise<KeyPair> =>
   issueCertificate(authority, { commonName: "m1", days, now, uris, usages, dnsNames: ["m1.example"] });
@@ -83,7 +83,7 @@ describe("content", () => {
   });
 
   it("that is doubtful is used, with a warning [C29]", async () => {
-    const stranger = await createAuthority({ commonName: "ca", days: 1 });
+    const stranger = await createCa({ commonName: "ca", days: 1 });
     write(await leaf([], 1, new Date(Date.now() - 2 * 86_400_000)), stranger.certificate);
     chmodSync(files.privateKeyFile, 0o644);
     start();
@@ -181,7 +181,7 @@ describe("judgement of peers", () => {
 
   it("between members goes by cluster and usage, and tells the name", async () => {
     const source = start();
-    expect(source.judgePeer(read(await leaf([memberUri("u", "m2")])), "server", "any")).toEqual({
+    expect(source.checkPeer(read(await leaf([memberUri("u", "m2")])), "server", "any")).toEqual({
       ok: true,
       memberName: "m2",
     });
@@ -191,21 +191,21 @@ describe("judgement of peers", () => {
       [[], "the certificate names no member"],
       [["concord://u/member/*"], 'the certificate names no member or role: "concord://u/member/*"'],
     ] as const)
-      expect(source.judgePeer(read(await leaf([...uris])), "client", "")).toEqual({ ok: false, reason });
+      expect(source.checkPeer(read(await leaf([...uris])), "client", "")).toEqual({ ok: false, reason });
   });
 
   it("between certificates without names goes by host", async () => {
     write(await leaf([]));
     const source = start();
     const plain = read(await leaf([]));
-    expect(source.judgePeer(plain, "server", "m1.example")).toEqual({ ok: true, memberName: undefined });
-    expect(source.judgePeer(plain, "server", "m2.example")).toEqual({
+    expect(source.checkPeer(plain, "server", "m1.example")).toEqual({ ok: true, memberName: undefined });
+    expect(source.checkPeer(plain, "server", "m2.example")).toEqual({
       ok: false,
       reason: 'the certificate is not for the host "m2.example"',
     });
-    expect(source.judgePeer(plain, "server", "127.0.0.1").ok).toBe(false);
-    expect(source.judgePeer(plain, "client", "")).toEqual({ ok: true, memberName: undefined });
-    expect(source.judgePeer(read(first), "client", "")).toEqual({
+    expect(source.checkPeer(plain, "server", "127.0.0.1").ok).toBe(false);
+    expect(source.checkPeer(plain, "client", "")).toEqual({ ok: true, memberName: undefined });
+    expect(source.checkPeer(read(first), "client", "")).toEqual({
       ok: false,
       reason: "the peer's certificate names its owner, the own one names no member",
     });

@@ -7,10 +7,10 @@ import type { TlsStatus } from "../contract/admin.ts";
 import { ConcordError, invalidConfiguration } from "../contract/errors.ts";
 import { looksLikePem } from "../certificates/pem.ts";
 import { WatchedFiles } from "../config/watched-files.ts";
-import type { CertificateVerdict, PeerCredentials } from "../transport/credentials.ts";
+import type { CertificateDecision, PeerCredentials } from "../transport/credentials.ts";
 import type { CertificateIdentity } from "./identity.ts";
 import { type Contents, digestOf, load, type Loaded, type TlsFiles, type TlsProtocol } from "./material.ts";
-import { type AllowedNames, judgeNames, judgePeer, revokedReason } from "./verdict.ts";
+import { type AllowedNames, checkNames, checkPeer, revokedReason } from "./verdict.ts";
 
 export type { TlsFiles } from "./material.ts";
 
@@ -155,9 +155,9 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
    * the handshake is compared instead. Otherwise (etcd-style peer certificates), the peer's must not name one either,
    * and a server's must match the dialled host.
    */
-  judgePeer(certificate: X509Certificate, role: "client" | "server", host: string): CertificateVerdict {
-    const reason = this.judgeClient(certificate);
-    return reason === undefined ? judgePeer(this.identity, certificate, role, host) : { ok: false, reason };
+  checkPeer(certificate: X509Certificate, role: "client" | "server", host: string): CertificateDecision {
+    const reason = this.checkClient(certificate);
+    return reason === undefined ? checkPeer(this.identity, certificate, role, host) : { ok: false, reason };
   }
 
   /**
@@ -165,9 +165,9 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
    *
    * @returns the reason for rejecting it, or undefined if it is accepted
    */
-  judgeClient(certificate: X509Certificate): string | undefined {
+  checkClient(certificate: X509Certificate): string | undefined {
     const { revocations } = this.#present();
-    return revokedReason(certificate, revocations) ?? judgeNames(certificate, this.#options.allowed);
+    return revokedReason(certificate, revocations) ?? checkNames(certificate, this.#options.allowed);
   }
 
   #present(): Loaded {

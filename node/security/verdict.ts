@@ -1,7 +1,7 @@
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { CERTIFICATE_USAGES, certificateInfo } from "../certificates/certificate.ts";
-import type { CertificateVerdict } from "../transport/credentials.ts";
+import type { CertificateDecision } from "../transport/credentials.ts";
 import { certificateIdentity, type CertificateIdentity } from "./identity.ts";
 import type { Revocations } from "./revocations.ts";
 
@@ -17,16 +17,16 @@ export interface AllowedNames {
 const CHAIN_MAX = 10;
 
 /** See `TlsSource.judgePeer`. */
-export function judgePeer(
+export function checkPeer(
   own: CertificateIdentity | undefined,
   certificate: X509Certificate,
   role: "client" | "server",
   host: string,
-): CertificateVerdict {
+): CertificateDecision {
   const found = certificateIdentity(certificate);
   if (!found.ok) return found;
   const theirs = found.identity;
-  if (own === undefined && theirs === undefined) return judgePlain(certificate, role, host);
+  if (own === undefined && theirs === undefined) return checkPlain(certificate, role, host);
   if (own?.type !== "member")
     return { ok: false, reason: "the peer's certificate names its owner, the own one names no member" };
   if (theirs?.type !== "member") return { ok: false, reason: "the certificate names no member" };
@@ -39,13 +39,13 @@ export function judgePeer(
   return { ok: true, memberName: theirs.name };
 }
 
-function judgePlain(certificate: X509Certificate, role: "client" | "server", host: string): CertificateVerdict {
+function checkPlain(certificate: X509Certificate, role: "client" | "server", host: string): CertificateDecision {
   if (role === "client" || isFor(certificate, host)) return { ok: true, memberName: undefined };
   return { ok: false, reason: `the certificate is not for the host "${host}"` };
 }
 
 /** @returns why the certificate's names are not allowed, or undefined if they are */
-export function judgeNames(certificate: X509Certificate, allowed: AllowedNames | undefined): string | undefined {
+export function checkNames(certificate: X509Certificate, allowed: AllowedNames | undefined): string | undefined {
   const { commonNames = [], hostnames = [] } = allowed ?? {};
   if (commonNames.length > 0) {
     const name = commonName(certificate);

@@ -4,10 +4,10 @@ import type { Access } from "../machine/access/accesses.ts";
 import { isUnclaimed, type Member } from "../machine/commands.ts";
 import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
 import { RECONNECT } from "./access/allowances.ts";
-import type { Authority } from "./access/authority.ts";
+import type { Authorizer } from "./access/authority.ts";
 import { authObjects } from "./access/certificates.ts";
 import type { Principal } from "./principal.ts";
-import { answerOf } from "./refusals.ts";
+import { responseOf } from "./refusals.ts";
 
 /** Limit on the peer URLs of one member. */
 const PEER_URLS_MAX = 8;
@@ -16,36 +16,36 @@ const OPERATE: readonly Access[] = [{ type: "operate" }];
 /** Membership, bootstrap and leadership. */
 export class ClusterService {
   readonly #node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
   readonly #ownName: string;
 
-  constructor(node: NodeApi, authority: Authority, ownName: string) {
+  constructor(node: NodeApi, authorizer: Authorizer, ownName: string) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
     this.#ownName = ownName;
   }
 
   /** Returns this member's local view, which needs no leader. */
   async info(principal: Principal): Promise<NodeInfo> {
-    await this.#authority.authorize(principal, [{ type: "status" }], { allowances: () => RECONNECT });
+    await this.#authorizer.authorize(principal, [{ type: "status" }], { allowances: () => RECONNECT });
     return this.#node.info();
   }
 
   /** Like `info`, for the admin API, whose response has more detail than clients need. */
   async details(principal: Principal): Promise<NodeInfo> {
-    await this.#authority.authorize(principal, [{ type: "monitor" }]);
+    await this.#authorizer.authorize(principal, [{ type: "monitor" }]);
     return this.#node.info();
   }
 
   /** Admits a request for the status of the cluster. @returns whether it may see the details too */
   async admitViewer(principal: Principal): Promise<boolean> {
-    await this.#authority.authorize(principal, [{ type: "status" }]);
-    return this.#authority.may(principal, { type: "monitor" });
+    await this.#authorizer.authorize(principal, [{ type: "status" }]);
+    return this.#authorizer.may(principal, { type: "monitor" });
   }
 
   /** @param linearizable - whether to confirm the list with a quorum instead of returning the local view. */
   async members(principal: Principal, linearizable: boolean, options?: RequestOptions): Promise<readonly Member[]> {
-    await this.#authority.reading(principal, [{ type: "status" }], async () => {
+    await this.#authorizer.reading(principal, [{ type: "status" }], async () => {
       if (linearizable) await this.#node.barrier(options);
     });
     return this.#node.info().members;
@@ -53,7 +53,7 @@ export class ClusterService {
 
   /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` when the grant is meant for another member than this one. */
   async grant(principal: Principal, request: GrantRequest): Promise<void> {
-    await this.#authority.authorize(principal, OPERATE);
+    await this.#authorizer.authorize(principal, OPERATE);
     if (request.memberName !== this.#ownName) {
       throw new ConcordError(
         "CONCORD_INVALID_ARGUMENT",
@@ -61,8 +61,8 @@ export class ClusterService {
       );
     }
     const { clusterId, clusterUid, size, auth } = request;
-    const grant = { clusterId, clusterUid, size, ...(auth && { access: authObjects(this.#authority.access, auth) }) };
-    await this.#authority.audit.admin(principal, "found", { cluster: clusterId }, () => this.#node.grant(grant));
+    const grant = { clusterId, clusterUid, size, ...(auth && { access: authObjects(this.#authorizer.access, auth) }) };
+    await this.#authorizer.audit.admin(principal, "found", { cluster: clusterId }, () => this.#node.grant(grant));
   }
 
   /**
@@ -71,7 +71,7 @@ export class ClusterService {
    * @throws ConcordError `CONCORD_ALREADY_FOUNDED`, `CONCORD_INVALID_ARGUMENT`
    */
   async restore(principal: Principal, request: RestoreRequest, snapshot: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.#authority.authorize(principal, OPERATE);
+    await this.#authorizer.authorize(principal, OPERATE);
     const { memberId } = this.#node.info();
     if (request.memberName !== this.#ownName || request.memberId !== memberId) {
       throw new ConcordError(
@@ -86,7 +86,7 @@ export class ClusterService {
         `With new credentials, root would get its token only when ${size} members vote, and could not add them without it. Found with the size 1, or with an administrator's certificate`,
       );
     }
-    await this.#authority.audit.admin(principal, "restore", { cluster, newCredentials }, () =>
+    await this.#authorizer.audit.admin(principal, "restore", { cluster, newCredentials }, () =>
       this.#node.restore(request, snapshot),
     );
   }
@@ -97,10 +97,10 @@ export class ClusterService {
     request: AddLearnerRequest,
     options?: RequestOptions,
   ): Promise<readonly Member[]> {
-    await this.#authority.authorizeNow(principal, OPERATE, options);
+    await this.#authorizer.authorizeNow(principal, OPERATE, options);
     requirePeerUrls(request.peerUrls);
     const target = { name: request.name, peerUrls: request.peerUrls, learner: true };
-    return this.#authority.audit.admin(principal, "addMember", target, () => this.#node.addLearner(request, options));
+    return this.#authorizer.audit.admin(principal, "addMember", target, () => this.#node.addLearner(request, options));
   }
 
   /**
@@ -113,10 +113,10 @@ export class ClusterService {
     request: { readonly learner: boolean; readonly peerUrls: readonly string[] },
     options?: RequestOptions,
   ): Promise<readonly Member[]> {
-    await this.#authority.authorizeNow(principal, OPERATE, options);
+    await this.#authorizer.authorizeNow(principal, OPERATE, options);
     requirePeerUrls(request.peerUrls);
     const target = { peerUrls: request.peerUrls, learner: request.learner };
-    return this.#authority.audit.admin(principal, "addMember", target, () => this.#node.addMember(request, options));
+    return this.#authorizer.audit.admin(principal, "addMember", target, () => this.#node.addMember(request, options));
   }
 
   /**
@@ -131,7 +131,7 @@ export class ClusterService {
     peerUrls: readonly string[],
     options?: RequestOptions,
   ): Promise<readonly Member[]> {
-    await this.#authority.reading(principal, OPERATE, () => this.#node.barrier(options));
+    await this.#authorizer.reading(principal, OPERATE, () => this.#node.barrier(options));
     requirePeerUrls(peerUrls);
     const { members } = this.#node.info();
     const known = members.find((member) => member.id === id);
@@ -141,42 +141,44 @@ export class ClusterService {
       throw new ConcordError("CONCORD_PEER_URL_EXISTS");
     }
     if (isUnclaimed(known))
-      return this.#authority.audit.admin(principal, "updateMember", { member: id, peerUrls }, () =>
+      return this.#authorizer.audit.admin(principal, "updateMember", { member: id, peerUrls }, () =>
         this.#node.expectAt(id, peerUrls, options),
       );
     if (!known.joined) throw new ConcordError("CONCORD_CHANGE_IN_PROGRESS", "the member is only just joining");
     const { name, clientUrls } = known;
     const command = { type: "publish", member: id, name, peerUrls, clientUrls } as const;
-    const outcome = await this.#authority.writing(principal, command, ({ actor }) =>
+    const outcome = await this.#authorizer.writing(principal, command, ({ actor }) =>
       this.#node.propose(command, { ...options, actor }),
     );
-    answerOf(outcome, "ok");
+    responseOf(outcome, "ok");
     return members.map((member) => (member.id === id ? { ...member, peerUrls } : member));
   }
 
   async promote(principal: Principal, id: string, options?: RequestOptions): Promise<readonly Member[]> {
-    await this.#authority.authorizeNow(principal, OPERATE, options);
-    return this.#authority.audit.admin(principal, "promoteMember", { member: id }, () =>
+    await this.#authorizer.authorizeNow(principal, OPERATE, options);
+    return this.#authorizer.audit.admin(principal, "promoteMember", { member: id }, () =>
       this.#node.promote(id, options),
     );
   }
 
   async remove(principal: Principal, id: string, options?: RequestOptions): Promise<readonly Member[]> {
-    await this.#authority.authorizeNow(principal, OPERATE, options);
-    return this.#authority.audit.admin(principal, "removeMember", { member: id }, () => this.#node.remove(id, options));
+    await this.#authorizer.authorizeNow(principal, OPERATE, options);
+    return this.#authorizer.audit.admin(principal, "removeMember", { member: id }, () =>
+      this.#node.remove(id, options),
+    );
   }
 
   async transfer(principal: Principal, to: string, options?: RequestOptions): Promise<string> {
-    await this.#authority.authorizeNow(principal, OPERATE, options);
-    return this.#authority.audit.admin(principal, "transfer", { member: to }, () => this.#node.transfer(to, options));
+    await this.#authorizer.authorizeNow(principal, OPERATE, options);
+    return this.#authorizer.audit.admin(principal, "transfer", { member: to }, () => this.#node.transfer(to, options));
   }
 
   /**
    * Raises and returns the machine version, which rules out downgrades. @throws ConcordError `CONCORD_MEMBERS_TOO_OLD`
    */
   async raiseVersion(principal: Principal, options?: RequestOptions): Promise<number> {
-    await this.#authority.authorizeNow(principal, OPERATE, options);
-    return this.#authority.audit.admin(principal, "raiseVersion", undefined, () => this.#node.raiseVersion(options));
+    await this.#authorizer.authorizeNow(principal, OPERATE, options);
+    return this.#authorizer.audit.admin(principal, "raiseVersion", undefined, () => this.#node.raiseVersion(options));
   }
 }
 

@@ -9,7 +9,7 @@ import { putOf, rangeOf } from "../machine/operations.ts";
 import type { Principal } from "./principal.ts";
 import type { WatchService } from "./watch.ts";
 
-export interface ContestRequest {
+export interface WaitRequest {
   readonly name: Uint8Array;
   /** An existing lease, which the caller renews, or the TTL of a lease to grant. */
   readonly lease: { readonly id: bigint } | { readonly ttlSeconds: number };
@@ -26,13 +26,13 @@ export interface ContestRequest {
 }
 
 /** The first entry in the queue. It is held while `key` exists with this create revision. */
-export interface Place {
+export interface QueueEntry {
   readonly key: Uint8Array;
   readonly leaseId: bigint;
   readonly createRevision: number;
 }
 
-export interface ContestServices {
+export interface WaitQueueServices {
   readonly kv: KvService;
   readonly lease: LeaseService;
   readonly watch: WatchService;
@@ -56,14 +56,14 @@ const EXEMPT_VALUE_BYTES_MAX = 4096;
  * each other: every contender puts `<name>/<lease id in hex>` on its lease, and the smallest create revision is first.
  * Each contender watches only its predecessor, so a release wakes one waiter instead of all.
  */
-export class Contest {
+export class WaitQueue {
   readonly #kv: KvService;
   readonly #lease: LeaseService;
   readonly #watch: WatchService;
-  readonly #services: ContestServices;
+  readonly #services: WaitQueueServices;
   readonly #kind: "lock" | "election";
 
-  constructor(services: ContestServices, kind: "lock" | "election") {
+  constructor(services: WaitQueueServices, kind: "lock" | "election") {
     this.#services = services;
     this.#kind = kind;
     this.#kv = services.kv;
@@ -78,7 +78,7 @@ export class Contest {
    * @throws ConcordError `CONCORD_LOCK_HELD` or `CONCORD_ELECTION_HELD` after the wait, `CONCORD_LEASE_NOT_FOUND`,
    * `CONCORD_CANCELLED`.
    */
-  async win(caller: Principal, request: ContestRequest, signal: AbortSignal): Promise<Place> {
+  async win(caller: Principal, request: WaitRequest, signal: AbortSignal): Promise<QueueEntry> {
     if ("id" in request.lease) return this.#contend(caller, request, request.lease.id, signal);
     const { reply } = await this.#lease.grant(caller, 0n, request.lease.ttlSeconds, { signal });
     const principal: Principal = { ...caller, isCounted: true };
@@ -87,10 +87,10 @@ export class Contest {
       this.#lease.renew(principal, reply.id).catch(() => undefined);
     }, renewalPeriodMs(reply.ttlSeconds));
     try {
-      const place = await this.#contend(principal, request, reply.id, signal);
+      const entry = await this.#contend(principal, request, reply.id, signal);
       // A caller that waited starts with the full TTL.
       if (request.waitMs > 0) await this.#lease.renew(principal, reply.id, { signal });
-      return place;
+      return entry;
     } catch (error) {
       // If this fails too, the lease expires by itself.
       await this.#lease.revoke(principal, reply.id).catch(() => undefined);
@@ -100,7 +100,7 @@ export class Contest {
     }
   }
 
-  async #contend(caller: Principal, request: ContestRequest, leaseId: bigint, signal: AbortSignal): Promise<Place> {
+  async #contend(caller: Principal, request: WaitRequest, leaseId: bigint, signal: AbortSignal): Promise<QueueEntry> {
     const key = contenderKey(request.name, leaseId);
     const entering = request.value.length <= EXEMPT_VALUE_BYTES_MAX ? { ...caller, queueKey: key } : caller;
     const { createRevision, firstRevision, isNew } = await this.#enter(entering, request, key, leaseId);
@@ -131,7 +131,7 @@ export class Contest {
    * Joins the queue, or resumes this lease's existing entry. The key is put in either case: if the client has moved
    * here from another member, the new mod revision stops its earlier request there from deleting the entry.
    */
-  async #enter(principal: Principal, request: ContestRequest, key: Uint8Array, lease: bigint): Promise<Entry> {
+  async #enter(principal: Principal, request: WaitRequest, key: Uint8Array, lease: bigint): Promise<Entry> {
     const { value, contentType } = request;
     const put = putOf({ key, value, lease, previous: true, ...(contentType === undefined ? {} : { contentType }) });
     const first = rangeOf({
@@ -162,7 +162,7 @@ export class Contest {
   /** @throws ConcordError `CONCORD_LOCK_HELD` on timeout, `CONCORD_CANCELLED` if the caller aborts. */
   async #wait(
     principal: Principal,
-    { name, waitMs }: ContestRequest,
+    { name, waitMs }: WaitRequest,
     createRevision: number,
     signal: AbortSignal,
   ): Promise<void> {
@@ -248,7 +248,7 @@ export function contenderKey(name: Uint8Array, leaseId: bigint): Uint8Array {
 }
 
 /** Rebuilds a lease's queue entry from the fields of an earlier response. */
-export function placeOf(name: Uint8Array, leaseId: bigint, createRevision: number): Place {
+export function queueEntryOf(name: Uint8Array, leaseId: bigint, createRevision: number): QueueEntry {
   return { key: contenderKey(name, leaseId), leaseId, createRevision };
 }
 

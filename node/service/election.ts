@@ -2,7 +2,7 @@ import { ConcordError } from "../contract/errors.ts";
 import type { KeyRange, KeyValue, Operation } from "../contract/operations.ts";
 import type { RequestOptions } from "../runtime/node-api.ts";
 import { contenders, leaders, type LeaderSeen } from "../client/store/leaders.ts";
-import { Contest, type ContestRequest, type ContestServices, type Place } from "./contest.ts";
+import { WaitQueue, type WaitRequest, type WaitQueueServices, type QueueEntry } from "./contest.ts";
 import type { WriteOptions } from "./idempotency.ts";
 import type { KvService } from "./kv.ts";
 import { putOf, rangeOf } from "../machine/operations.ts";
@@ -15,17 +15,17 @@ const NO_BYTES = new Uint8Array(0);
 export class ElectionService {
   readonly #kv: KvService;
   readonly #watch: WatchService;
-  readonly #contest: Contest;
+  readonly #queue: WaitQueue;
 
-  constructor(services: ContestServices) {
+  constructor(services: WaitQueueServices) {
     this.#kv = services.kv;
     this.#watch = services.watch;
-    this.#contest = new Contest(services, "election");
+    this.#queue = new WaitQueue(services, "election");
   }
 
-  /** Resolves when the caller leads. @throws ConcordError as `Contest.win` */
-  campaign(principal: Principal, request: ContestRequest, signal: AbortSignal): Promise<Place> {
-    return this.#contest.win(principal, request, signal);
+  /** Resolves when the caller leads. @throws ConcordError as `WaitQueue.win` */
+  campaign(principal: Principal, request: WaitRequest, signal: AbortSignal): Promise<QueueEntry> {
+    return this.#queue.win(principal, request, signal);
   }
 
   /**
@@ -33,9 +33,9 @@ export class ElectionService {
    *
    * @throws ConcordError `CONCORD_ELECTION_NOT_LEADER` if the queue entry no longer exists.
    */
-  async proclaim(principal: Principal, place: Place, value: Uint8Array, options?: WriteOptions): Promise<number> {
-    const put = putOf({ key: place.key, value, lease: place.leaseId });
-    const { revision, succeeded } = await this.#ifHeld(principal, place, put, options);
+  async proclaim(principal: Principal, entry: QueueEntry, value: Uint8Array, options?: WriteOptions): Promise<number> {
+    const put = putOf({ key: entry.key, value, lease: entry.leaseId });
+    const { revision, succeeded } = await this.#ifHeld(principal, entry, put, options);
     if (!succeeded) throw new ConcordError("CONCORD_ELECTION_NOT_LEADER");
     return revision;
   }
@@ -43,11 +43,11 @@ export class ElectionService {
   /** Deletes the queue entry, if it still exists. */
   async resign(
     principal: Principal,
-    place: Place,
+    entry: QueueEntry,
     options?: WriteOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
-    const remove = { type: "delete", key: place.key, rangeEnd: NO_BYTES, previous: false } as const;
-    const { revision, succeeded } = await this.#ifHeld(principal, place, remove, options);
+    const remove = { type: "delete", key: entry.key, rangeEnd: NO_BYTES, previous: false } as const;
+    const { revision, succeeded } = await this.#ifHeld(principal, entry, remove, options);
     return { revision, deleted: succeeded ? 1 : 0 };
   }
 
@@ -95,7 +95,7 @@ export class ElectionService {
 
   async #ifHeld(
     principal: Principal,
-    { key, createRevision }: Place,
+    { key, createRevision }: QueueEntry,
     operation: Operation,
     options?: WriteOptions,
   ): Promise<{ readonly revision: number; readonly succeeded: boolean }> {

@@ -14,8 +14,8 @@ import {
   reportTime,
   type TimeReport,
 } from "../runtime/inspection/reports.ts";
-import type { NodeApi, QueryAnswer, ReadLevel, ReadOptions } from "../runtime/node-api.ts";
-import type { Authority } from "./access/authority.ts";
+import type { NodeApi, QueryResponse, ReadLevel, ReadOptions } from "../runtime/node-api.ts";
+import type { Authorizer } from "./access/authority.ts";
 import type { Principal } from "./principal.ts";
 
 interface Mode {
@@ -26,24 +26,24 @@ interface Mode {
 /** Reports who changed a key, waits for a lock or renews a lease, to callers who may read the keys concerned. */
 export class InspectionService {
   readonly #node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
 
-  constructor(node: NodeApi, authority: Authority) {
+  constructor(node: NodeApi, authorizer: Authorizer) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
   }
 
   origins(
     principal: Principal,
     changes: Parameters<typeof reportOrigins>[1],
     mode: Mode,
-  ): Promise<QueryAnswer<OriginsReport>> {
+  ): Promise<QueryResponse<OriginsReport>> {
     const accesses = changes.map(({ key }) => ({ type: "read", range: { key, rangeEnd: EMPTY } }) as const);
     return this.#report(principal, "lookUpChanges", accesses, mode, (state) => reportOrigins(state, changes));
   }
 
   /** This reveals no more than polling the status would. */
-  revisionsAt(principal: Principal, timeMs: number, mode: Mode): Promise<QueryAnswer<TimeReport>> {
+  revisionsAt(principal: Principal, timeMs: number, mode: Mode): Promise<QueryResponse<TimeReport>> {
     return this.#report(principal, "lookUpTime", [{ type: "status" }], mode, (state) => reportTime(state, timeMs));
   }
 
@@ -51,7 +51,7 @@ export class InspectionService {
     principal: Principal,
     page: Parameters<typeof reportQueues>[1],
     mode: Mode,
-  ): Promise<QueryAnswer<QueuesReport>> {
+  ): Promise<QueryResponse<QueuesReport>> {
     const accesses = [{ type: "read", range: prefixRange(page.prefix) }] as const;
     return this.#report(principal, "listQueues", accesses, mode, (state) => reportQueues(state, page));
   }
@@ -62,19 +62,19 @@ export class InspectionService {
     after: bigint | undefined,
     limit: number,
     mode: Mode,
-  ): Promise<QueryAnswer<LeasesReport>> {
+  ): Promise<QueryResponse<LeasesReport>> {
     const accesses = [{ type: "read", range: ALL_KEYS }] as const;
     return this.#report(principal, "listLeases", accesses, mode, (state) => reportLeases(state, after, limit));
   }
 
-  lease(principal: Principal, id: bigint, mode: Mode): Promise<QueryAnswer<LeasesReport>> {
+  lease(principal: Principal, id: bigint, mode: Mode): Promise<QueryResponse<LeasesReport>> {
     const accesses = [{ type: "leaseKeys", verb: "read", id }] as const;
     return this.#report(principal, "listLeases", accesses, mode, (state) => reportOneLease(state, id));
   }
 
   /** Whether the caller may see the addresses of renewers. */
   showsAddresses(principal: Principal): boolean {
-    return this.#authority.may(principal, { type: "monitor" });
+    return this.#authorizer.may(principal, { type: "monitor" });
   }
 
   async #report<R>(
@@ -83,9 +83,9 @@ export class InspectionService {
     accesses: readonly Access[],
     { level, options }: Mode,
     make: (inspected: Inspected) => R,
-  ): Promise<QueryAnswer<R>> {
-    const answer = () =>
-      this.#authority.reading(principal, accesses, () => this.#node.inspector.report(level, options, make));
-    return this.#authority.audit.read(principal, operation, accesses, answer);
+  ): Promise<QueryResponse<R>> {
+    const respond = () =>
+      this.#authorizer.reading(principal, accesses, () => this.#node.inspector.report(level, options, make));
+    return this.#authorizer.audit.read(principal, operation, accesses, respond);
   }
 }

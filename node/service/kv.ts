@@ -15,16 +15,16 @@ import { after, type Eventually } from "../runtime/eventually.ts";
 import type {
   NodeApi,
   ProposeOptions,
-  ReadAnswer,
+  ReadResponse,
   ReadLevel,
   ReadOptions,
   RequestOptions,
 } from "../runtime/node-api.ts";
 import { isReadOnly } from "../machine/command-kind.ts";
-import type { Authority } from "./access/authority.ts";
+import type { Authorizer } from "./access/authority.ts";
 import { type IdempotencyKeys, keyDigest, type WriteOptions } from "./idempotency.ts";
 import type { Principal } from "./principal.ts";
-import { answerOf, type Answer } from "./refusals.ts";
+import { responseOf, type AppliedReply } from "./refusals.ts";
 
 /**
  * Keys and values. Every method has three outcomes: it resolves (done), rejects with a ConcordError whose `outcome` is
@@ -33,18 +33,18 @@ import { answerOf, type Answer } from "./refusals.ts";
  */
 export class KvService {
   readonly #node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
   readonly #keys: IdempotencyKeys;
   readonly #limits: { readonly maxRequestBytes: number };
 
   constructor(
     node: NodeApi,
-    authority: Authority,
+    authorizer: Authorizer,
     keys: IdempotencyKeys,
     limits: { readonly maxRequestBytes: number },
   ) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
     this.#keys = keys;
     this.#limits = limits;
   }
@@ -54,8 +54,8 @@ export class KvService {
     operation: RangeOperation,
     level: ReadLevel,
     options?: ReadOptions,
-  ): Eventually<Answer<"range">> {
-    return after(this.#read(principal, operation, level, options), (answer) => answerOf(answer, "range"));
+  ): Eventually<AppliedReply<"range">> {
+    return after(this.#read(principal, operation, level, options), (response) => responseOf(response, "range"));
   }
 
   /** Returns the versions of one key since the last compaction, newest first. */
@@ -64,25 +64,29 @@ export class KvService {
     operation: HistoryOperation,
     level: ReadLevel,
     options?: ReadOptions,
-  ): Promise<Answer<"history">> {
-    return answerOf(await this.#read(principal, operation, level, options), "history");
+  ): Promise<AppliedReply<"history">> {
+    return responseOf(await this.#read(principal, operation, level, options), "history");
   }
 
-  put(principal: Principal, operation: PutOperation, options?: WriteOptions): Promise<Answer<"put">> {
+  put(principal: Principal, operation: PutOperation, options?: WriteOptions): Promise<AppliedReply<"put">> {
     return this.#write(principal, operation, options).then((outcome) => this.#written(outcome, "put"));
   }
 
-  async add(principal: Principal, operation: AddOperation, options?: WriteOptions): Promise<Answer<"add">> {
-    return answerOf(await this.#write(principal, operation, options), "add");
+  async add(principal: Principal, operation: AddOperation, options?: WriteOptions): Promise<AppliedReply<"add">> {
+    return responseOf(await this.#write(principal, operation, options), "add");
   }
 
-  async delete(principal: Principal, operation: DeleteOperation, options?: WriteOptions): Promise<Answer<"delete">> {
-    return answerOf(await this.#write(principal, operation, options), "delete");
+  async delete(
+    principal: Principal,
+    operation: DeleteOperation,
+    options?: WriteOptions,
+  ): Promise<AppliedReply<"delete">> {
+    return responseOf(await this.#write(principal, operation, options), "delete");
   }
 
   /** Resets a row's time to live. Its revision is unchanged, and watches are not notified. */
-  async touch(principal: Principal, operation: TouchOperation, options?: WriteOptions): Promise<Answer<"touch">> {
-    return answerOf(await this.#write(principal, operation, options), "touch");
+  async touch(principal: Principal, operation: TouchOperation, options?: WriteOptions): Promise<AppliedReply<"touch">> {
+    return responseOf(await this.#write(principal, operation, options), "touch");
   }
 
   /** A txn that cannot write is a read at `level` and leaves no trace in the log. */
@@ -91,7 +95,7 @@ export class KvService {
     operation: TxnOperation,
     level: ReadLevel,
     options?: WriteOptions & ReadOptions,
-  ): Promise<Answer<"txn">> {
+  ): Promise<AppliedReply<"txn">> {
     if (!isReadOnly(operation)) {
       if (options?.valueBytesMax !== undefined)
         throw new ConcordError("CONCORD_INVALID_ARGUMENT", "valueBytesMax is for reads, and this txn can write");
@@ -99,12 +103,12 @@ export class KvService {
     }
     // Validate the idempotency key here too, so that behaviour does not depend on whether the txn can write.
     this.#keys.options(principal, { actor: undefined, user: undefined }, operation, options);
-    return answerOf(await this.#read(principal, operation, level, options), "txn");
+    return responseOf(await this.#read(principal, operation, level, options), "txn");
   }
 
-  async compact(principal: Principal, revision: number, options?: WriteOptions): Promise<Answer<"compact">> {
+  async compact(principal: Principal, revision: number, options?: WriteOptions): Promise<AppliedReply<"compact">> {
     const command = { type: "compact", revision } as const;
-    return answerOf(await this.#write(principal, command, options), "compact");
+    return responseOf(await this.#write(principal, command, options), "compact");
   }
 
   /**
@@ -113,7 +117,7 @@ export class KvService {
    */
   async writeRevision(principal: Principal, key: Uint8Array, options?: RequestOptions): Promise<number | undefined> {
     const digest = keyDigest(key);
-    await this.#authority.reading(principal, [{ type: "status" }], () => this.#node.barrier(options));
+    await this.#authorizer.reading(principal, [{ type: "status" }], () => this.#node.barrier(options));
     return this.#node.writeRevision(digest);
   }
 
@@ -122,15 +126,15 @@ export class KvService {
     operation: ReadOperation,
     level: ReadLevel,
     options?: ReadOptions,
-  ): Eventually<ReadAnswer> {
+  ): Eventually<ReadResponse> {
     const accesses = accessesOf(operation);
-    return this.#authority.audit.read(principal, operation.type, accesses, () =>
-      this.#authority.reading(principal, accesses, () => this.#node.read(operation, level, options)),
+    return this.#authorizer.audit.read(principal, operation.type, accesses, () =>
+      this.#authorizer.reading(principal, accesses, () => this.#node.read(operation, level, options)),
     );
   }
 
   #write(principal: Principal, command: Command, options?: WriteOptions): Promise<Outcome> {
-    return this.#authority.writing(principal, command, (identity) =>
+    return this.#authorizer.writing(principal, command, (identity) =>
       this.#propose(command, this.#keys.options(principal, identity, command, options)),
     );
   }
@@ -144,9 +148,9 @@ export class KvService {
   }
 
   /** Adds the size limit to the error for an oversized value. */
-  #written<T extends "put" | "txn">(outcome: Outcome, type: T): Answer<T> {
+  #written<T extends "put" | "txn">(outcome: Outcome, type: T): AppliedReply<T> {
     if (!outcome.ok && outcome.reason === "valueTooLong")
       throw requestTooLarge("A value", this.#limits.maxRequestBytes);
-    return answerOf(outcome, type);
+    return responseOf(outcome, type);
   }
 }

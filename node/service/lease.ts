@@ -1,19 +1,19 @@
 import type { NodeApi, RequestOptions } from "../runtime/node-api.ts";
 import { admitList } from "../runtime/response-memory.ts";
-import type { Authority } from "./access/authority.ts";
+import type { Authorizer } from "./access/authority.ts";
 import type { IdempotencyKeys, WriteOptions } from "./idempotency.ts";
 import type { Principal } from "./principal.ts";
-import { answerOf, type Answer } from "./refusals.ts";
+import { responseOf, type AppliedReply } from "./refusals.ts";
 
 /** Leases. Every user may grant one. Once it has keys, it belongs to those who may delete them all. */
 export class LeaseService {
   readonly #node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
   readonly #keys: IdempotencyKeys;
 
-  constructor(node: NodeApi, authority: Authority, keys: IdempotencyKeys) {
+  constructor(node: NodeApi, authorizer: Authorizer, keys: IdempotencyKeys) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
     this.#keys = keys;
   }
 
@@ -26,41 +26,41 @@ export class LeaseService {
     id: bigint,
     ttlSeconds: number,
     options?: WriteOptions,
-  ): Promise<Answer<"leaseGrant">> {
+  ): Promise<AppliedReply<"leaseGrant">> {
     // Idempotency covers the ID as requested, because a generated one differs between attempts.
-    const asked = { type: "leaseGrant", id, ttlSeconds } as const;
+    const requested = { type: "leaseGrant", id, ttlSeconds } as const;
     let user: string | undefined;
-    const outcome = await this.#authority.writing(principal, asked, (identity) => {
+    const outcome = await this.#authorizer.writing(principal, requested, (identity) => {
       user = identity.user?.name;
-      return this.#node.grantLease(id, ttlSeconds, this.#keys.options(principal, identity, asked, options));
+      return this.#node.grantLease(id, ttlSeconds, this.#keys.options(principal, identity, requested, options));
     });
-    const answer = answerOf(outcome, "leaseGrant");
+    const response = responseOf(outcome, "leaseGrant");
     // The lease of a replayed grant may be gone.
-    if (!("replayed" in outcome)) this.#node.inspector.renewed(answer.reply.id, user, principal.address);
-    return answer;
+    if (!("replayed" in outcome)) this.#node.inspector.renewed(response.reply.id, user, principal.address);
+    return response;
   }
 
   /** Also deletes the lease's keys. */
-  async revoke(principal: Principal, id: bigint, options?: WriteOptions): Promise<Answer<"leaseRevoke">> {
+  async revoke(principal: Principal, id: bigint, options?: WriteOptions): Promise<AppliedReply<"leaseRevoke">> {
     const command = { type: "leaseRevoke", id } as const;
-    const outcome = await this.#authority.writing(principal, command, (identity) =>
+    const outcome = await this.#authorizer.writing(principal, command, (identity) =>
       this.#node.propose(command, this.#keys.options(principal, identity, command, options)),
     );
-    return answerOf(outcome, "leaseRevoke");
+    return responseOf(outcome, "leaseRevoke");
   }
 
   /** A missing lease has a TTL of 0. */
-  async renew(principal: Principal, id: bigint, options?: RequestOptions): Promise<Answer<"leaseKeepAlive">> {
+  async renew(principal: Principal, id: bigint, options?: RequestOptions): Promise<AppliedReply<"leaseKeepAlive">> {
     // Renewals of many users share an entry, so `apply` cannot check them again.
     const command = { type: "leaseKeepAlive", ids: [id] } as const;
     let user: string | undefined;
-    const outcome = await this.#authority.writing(principal, command, (identity) => {
+    const outcome = await this.#authorizer.writing(principal, command, (identity) => {
       user = identity.user?.name;
       return this.#node.renewLease(id, options);
     });
-    const answer = answerOf(outcome, "leaseKeepAlive");
-    if (answer.reply.ttls[0] !== 0) this.#node.inspector.renewed(id, user, principal.address);
-    return answer;
+    const response = responseOf(outcome, "leaseKeepAlive");
+    if (response.reply.ttls[0] !== 0) this.#node.inspector.renewed(id, user, principal.address);
+    return response;
   }
 
   /** A missing lease has a TTL of −1. */
@@ -69,18 +69,18 @@ export class LeaseService {
     id: bigint,
     keys: boolean,
     options?: RequestOptions,
-  ): Promise<Answer<"leaseTimeToLive">> {
+  ): Promise<AppliedReply<"leaseTimeToLive">> {
     const command = { type: "leaseTimeToLive", id, keys } as const;
-    const outcome = await this.#authority.writing(principal, command, ({ actor }) =>
+    const outcome = await this.#authorizer.writing(principal, command, ({ actor }) =>
       this.#node.propose(command, { ...options, actor }),
     );
-    return answerOf(outcome, "leaseTimeToLive");
+    return responseOf(outcome, "leaseTimeToLive");
   }
 
   async list(principal: Principal, options?: RequestOptions): Promise<readonly bigint[]> {
     const accesses = [{ type: "leaseKeys", verb: "read", id: "all" }] as const;
-    await this.#authority.reading(principal, accesses, () => this.#node.barrier(options));
-    this.#authority.audit.looked(principal, "listLeases", accesses);
+    await this.#authorizer.reading(principal, accesses, () => this.#node.barrier(options));
+    this.#authorizer.audit.looked(principal, "listLeases", accesses);
     await admitList(this.#node.info().leases, options);
     return this.#node.leases().map(({ id }) => id);
   }

@@ -1,10 +1,10 @@
 import { ConcordError } from "../contract/errors.ts";
 import { HOLDER_BYTES_MAX, holderContentType } from "../contract/holder.ts";
-import { Contest, contenderKey, type ContestRequest, type ContestServices } from "./contest.ts";
+import { WaitQueue, contenderKey, type WaitRequest, type WaitQueueServices } from "./contest.ts";
 import type { KvService } from "./kv.ts";
 import type { Principal } from "./principal.ts";
 
-export interface LockRequest extends Pick<ContestRequest, "lease" | "waitMs" | "keepPlace"> {
+export interface LockRequest extends Pick<WaitRequest, "lease" | "waitMs" | "keepPlace"> {
   readonly name: string | Uint8Array;
   /** A label that other clients see while the caller holds the lock or waits for it. */
   readonly holder?: string | undefined;
@@ -22,11 +22,11 @@ const NO_BYTES = new Uint8Array(0);
 /** Locks compatible with `etcdctl lock`: the first contender in the name's queue holds the lock. */
 export class LockService {
   readonly #kv: KvService;
-  readonly #contest: Contest;
+  readonly #queue: WaitQueue;
 
-  constructor(services: ContestServices) {
+  constructor(services: WaitQueueServices) {
     this.#kv = services.kv;
-    this.#contest = new Contest(services, "lock");
+    this.#queue = new WaitQueue(services, "lock");
   }
 
   /**
@@ -44,8 +44,8 @@ export class LockService {
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
     }
     const contentType = holder === "" ? undefined : holderContentType(holder);
-    const contest = { ...request, name: bytesOf(name), value: NO_BYTES, contentType };
-    const { key, leaseId, createRevision } = await this.#contest.win(principal, contest, signal);
+    const queue = { ...request, name: bytesOf(name), value: NO_BYTES, contentType };
+    const { key, leaseId, createRevision } = await this.#queue.win(principal, queue, signal);
     return { key, leaseId, fencingToken: createRevision };
   }
 

@@ -4,21 +4,21 @@ import type { BackupReads } from "../contract/cluster/status.ts";
 import { ConcordError } from "../contract/errors.ts";
 import type { Access } from "../machine/access/accesses.ts";
 import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
-import type { Authority } from "./access/authority.ts";
+import type { Authorizer } from "./access/authority.ts";
 import type { Principal } from "./principal.ts";
-import { answerOf, type Answer } from "./refusals.ts";
+import { responseOf, type AppliedReply } from "./refusals.ts";
 
 const BACKUP: readonly Access[] = [{ type: "backup" }];
 
 /** State checks, alarms and snapshots. */
 export class MaintenanceService {
   readonly #node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
   #backups: BackupReads = {};
 
-  constructor(node: NodeApi, authority: Authority) {
+  constructor(node: NodeApi, authorizer: Authorizer) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
   }
 
   /** The latest backups read from this member. The cluster status decides who may see them. */
@@ -28,7 +28,7 @@ export class MaintenanceService {
 
   /** Returns the alarms of the cluster, or those that this member knows if it cannot reach a leader. */
   async alarms(principal: Principal, options?: RequestOptions): Promise<NodeInfo["alarms"]> {
-    await this.#authority.reading(principal, [{ type: "status" }], async () => {
+    await this.#authorizer.reading(principal, [{ type: "status" }], async () => {
       if (!this.#node.header().isCutOff) await Promise.allSettled([this.#node.barrier(options)]);
     });
     return this.#node.info().alarms;
@@ -40,17 +40,17 @@ export class MaintenanceService {
     action: "set" | "clear",
     member: string,
     options?: RequestOptions,
-  ): Promise<Answer<"ok">> {
+  ): Promise<AppliedReply<"ok">> {
     const command = { type: "alarm", action, alarm: "noSpace", member } as const;
-    const outcome = await this.#authority.writing(principal, command, ({ actor }) =>
+    const outcome = await this.#authorizer.writing(principal, command, ({ actor }) =>
       this.#node.propose(command, { ...options, actor }),
     );
-    return answerOf(outcome, "ok");
+    return responseOf(outcome, "ok");
   }
 
   /** @param revision - 0 = the newest that this member has. */
   async hash(principal: Principal, revision: number, options?: Parameters<NodeApi["hash"]>[1]): Promise<HashAnswer> {
-    return this.#authority.reading(principal, [{ type: "monitor" }], async () => {
+    return this.#authorizer.reading(principal, [{ type: "monitor" }], async () => {
       const { compactRevision } = this.#node.info();
       const hashed = await this.#node.hash(revision, options);
       return { ...hashed, compactRevision, hashedFrom: hashed.compactRevision };
@@ -59,7 +59,7 @@ export class MaintenanceService {
 
   /** Space is in memory and is reused automatically. This succeeds as a no-op, so that scripts keep working. */
   async defragment(principal: Principal): Promise<void> {
-    await this.#authority.authorize(principal, [{ type: "compact" }]);
+    await this.#authorizer.authorize(principal, [{ type: "compact" }]);
   }
 
   /** Streams a full backup. */
@@ -104,7 +104,7 @@ export class MaintenanceService {
   }
 
   #nameOf(principal: Principal): string {
-    const { access, credentials } = this.#authority;
+    const { access, credentials } = this.#authorizer;
     const actor = credentials.actorOf(principal, access, Date.now());
     const user = actor && access.userOf(actor, Date.now())?.name;
     return user ?? (principal.kind === "anonymous" ? (principal.address ?? "") : principal.name);
@@ -116,12 +116,12 @@ export class MaintenanceService {
     operation: string,
     open: () => AsyncIterable<Uint8Array>,
   ): AsyncIterable<Uint8Array> {
-    await this.#authority.authorize(principal, BACKUP);
+    await this.#authorizer.authorize(principal, BACKUP);
     let hasBegun = false;
     for await (const piece of open()) {
-      this.#authority.recheck(principal, BACKUP);
+      this.#authorizer.recheck(principal, BACKUP);
       // Audit at the start: a log stream never ends, and a partial snapshot contains data too.
-      if (!hasBegun) this.#authority.audit.handedOut(principal, operation);
+      if (!hasBegun) this.#authorizer.audit.handedOut(principal, operation);
       hasBegun = true;
       yield piece;
     }

@@ -1,16 +1,16 @@
 import type { CertificateIdentity } from "../security/identity.ts";
 
-/** The caller of a request. Its permissions change with the cluster's users, so `Authority` resolves them each time. */
+/** The caller of a request. Its permissions change with the cluster's users, so `Authorizer` resolves them each time. */
 export type Principal = Connected &
   Presented & {
     readonly address?: string | undefined;
-    readonly door?: ConnectionFacts["door"];
-    readonly place?: ConnectionFacts["place"];
+    readonly door?: ConnectionInfo["door"];
+    readonly place?: ConnectionInfo["place"];
     /** Set for the later steps of a request whose first step already counted against its user's rate limit. */
     readonly isCounted?: true;
     /** Set while the request enters the queue of a lock or election under this key. */
     readonly queueKey?: Uint8Array;
-    readonly thumbprint?: CertificateFacts["thumbprint"];
+    readonly thumbprint?: CertificateInfo["thumbprint"];
   };
 
 /** Data that a request presents in addition to its connection. */
@@ -38,7 +38,7 @@ type Connected =
   | { readonly kind: "anonymous"; readonly local: boolean; readonly secure: boolean; readonly clusterUid: string };
 
 /** Connection info that an API server provides. */
-export interface ConnectionFacts extends Pick<Presented, "userAgent"> {
+export interface ConnectionInfo extends Pick<Presented, "userAgent"> {
   /** The API's name in the metrics, for the audit log. */
   readonly door?: "etcd" | "gateway" | "session" | "http" | undefined;
   /** Remote address. A Unix socket has none. */
@@ -48,12 +48,12 @@ export interface ConnectionFacts extends Pick<Presented, "userAgent"> {
   /** Whether the connection uses TLS, and so passed that listener's checks. */
   readonly secure: boolean;
   /** The verified client certificate; undefined if none was presented or it failed verification. */
-  readonly certificate: CertificateFacts | undefined;
+  readonly certificate: CertificateInfo | undefined;
   /** Marked once a request authenticates. The connection is then never evicted for a new one. */
-  readonly place?: { isProven: boolean } | undefined;
+  readonly place?: { isVerified: boolean } | undefined;
 }
 
-export interface CertificateFacts {
+export interface CertificateInfo {
   readonly subject: string;
   /** The identity in its `concord:` URI, if it has one. */
   readonly identity: CertificateIdentity | undefined;
@@ -66,7 +66,7 @@ export interface CertificateFacts {
  * cluster is an ordinary client here, even if both clusters share a CA.
  */
 export function principalOf(
-  { certificate, local, secure, address, door, place, userAgent: ofConnection }: ConnectionFacts,
+  { certificate, local, secure, address, door, place, userAgent: ofConnection }: ConnectionInfo,
   clusterUid: string,
   { token, sinceMs = token === undefined ? undefined : Date.now(), userAgent = ofConnection }: Presented = {},
 ): Principal {

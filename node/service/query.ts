@@ -11,9 +11,9 @@ import type {
   QueryRequest,
 } from "../contract/wire/query-types.ts";
 import { rangeOfTenant } from "../machine/access/tenants.ts";
-import type { NodeApi, QueryAnswer, ReadLevel, ReadOptions, RequestOptions } from "../runtime/node-api.ts";
+import type { NodeApi, QueryResponse, ReadLevel, ReadOptions, RequestOptions } from "../runtime/node-api.ts";
 import { DEFINITIONS, definitionsOf, rangeOfPrefix } from "../runtime/queries/index-definitions.ts";
-import type { Authority } from "./access/authority.ts";
+import type { Authorizer } from "./access/authority.ts";
 import type { Principal } from "./principal.ts";
 
 /**
@@ -21,11 +21,11 @@ import type { Principal } from "./principal.ts";
  */
 export class QueryService {
   readonly #node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
 
-  constructor(node: NodeApi, authority: Authority) {
+  constructor(node: NodeApi, authorizer: Authorizer) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
   }
 
   query(
@@ -33,8 +33,8 @@ export class QueryService {
     request: QueryRequest,
     level: ReadLevel,
     options?: ReadOptions,
-  ): Promise<QueryAnswer<QueryReply>> {
-    const mayRead = (range: KeyRange): boolean => this.#authority.mayRead(principal, range);
+  ): Promise<QueryResponse<QueryReply>> {
+    const mayRead = (range: KeyRange): boolean => this.#authorizer.mayRead(principal, range);
     return this.#read(principal, "query", request, () => this.#node.query(request, level, { mayRead, ...options }));
   }
 
@@ -43,7 +43,7 @@ export class QueryService {
     request: DiffRequest,
     level: ReadLevel,
     options?: ReadOptions,
-  ): Promise<QueryAnswer<DiffReply>> {
+  ): Promise<QueryResponse<DiffReply>> {
     return this.#read(principal, "diff", request, () => this.#node.diff(request, level, options));
   }
 
@@ -53,9 +53,9 @@ export class QueryService {
     request: FolderRequest,
     level: ReadLevel,
     options?: ReadOptions,
-  ): Promise<QueryAnswer<FolderReply>> {
+  ): Promise<QueryResponse<FolderReply>> {
     const range = prefixRange(request.prefix);
-    const readable = (): readonly KeyRange[] => this.#authority.readable(principal, range);
+    const readable = (): readonly KeyRange[] => this.#authorizer.readable(principal, range);
     return this.#read(
       principal,
       "folder",
@@ -73,14 +73,14 @@ export class QueryService {
     principal: Principal,
     options?: RequestOptions,
   ): Promise<{ readonly revision: number; readonly reply: IndexesReply }> {
-    const authority = this.#authority;
-    const mayRead = (range: KeyRange): boolean => authority.mayRead(principal, range);
+    const authorizer = this.#authorizer;
+    const mayRead = (range: KeyRange): boolean => authorizer.mayRead(principal, range);
     // The permission to check depends on the caller's tenant, which this member may not know yet.
-    if (authority.mode === "on" && !mayRead(DEFINITIONS)) await authority.confirmations.confirm();
-    const [own] = mayRead(DEFINITIONS) ? [] : authority.tenantsOf(principal);
+    if (authorizer.mode === "on" && !mayRead(DEFINITIONS)) await authorizer.confirmations.confirm();
+    const [own] = mayRead(DEFINITIONS) ? [] : authorizer.tenantsOf(principal);
     const list = async (): Promise<{ readonly revision: number; readonly reply: IndexesReply }> => {
       const all = await this.#node.indexes(options);
-      const tenants = authority.tenantsOf(principal);
+      const tenants = authorizer.tenantsOf(principal);
       const folders = tenants.filter((each) => mayRead(definitionsOf(each))).map(({ prefix }) => prefix + INDEX_PREFIX);
       const seesCluster = mayRead(DEFINITIONS);
       const nameStart = !seesCluster && folders.length === 1 ? folders[0]?.length : 0;
@@ -113,8 +113,8 @@ export class QueryService {
     type: "read" | "browse" = "read",
   ): Promise<T> {
     const accesses = [{ type, range }];
-    return this.#authority.audit.read(principal, operation, accesses, () =>
-      this.#authority.reading(principal, accesses, read),
+    return this.#authorizer.audit.read(principal, operation, accesses, () =>
+      this.#authorizer.reading(principal, accesses, read),
     );
   }
 }

@@ -1,11 +1,11 @@
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 import { BULK_ITEMS_MAX } from "../contract/rest-limits.ts";
-import type { Outcome, ReadReply, RefusedReason } from "../machine/commands.ts";
+import type { Outcome, ReadReply, RejectionReason } from "../machine/commands.ts";
 import type { ReadResult } from "../machine/machine.ts";
-import type { Freshness, ReadAnswer } from "../runtime/node-api.ts";
+import type { Freshness, ReadResponse } from "../runtime/node-api.ts";
 
 /** Maps each rejection reason of the state machine to an API error code. */
-const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
+const CODE_OF_REASON: Readonly<Record<RejectionReason, ErrorCode>> = {
   keyEmpty: "CONCORD_KEY_EMPTY",
   keyTooLong: "CONCORD_REQUEST_TOO_LARGE",
   valueTooLong: "CONCORD_REQUEST_TOO_LARGE",
@@ -53,7 +53,7 @@ const CODE_OF_REASON: Readonly<Record<RefusedReason, ErrorCode>> = {
 };
 
 /** Messages for reasons whose error code alone would not explain the cause. */
-const MESSAGE_OF_REASON: Readonly<Partial<Record<RefusedReason, string>>> = {
+const MESSAGE_OF_REASON: Readonly<Partial<Record<RejectionReason, string>>> = {
   tooManyOperations:
     `The request has too many operations: the limit is ${BULK_ITEMS_MAX} in a transaction, including nested ones, ` +
     "unless --max-txn-ops is higher. Split it",
@@ -65,11 +65,11 @@ const MESSAGE_OF_REASON: Readonly<Partial<Record<RefusedReason, string>>> = {
     "The request needs a newer machine version than the cluster runs; upgrade all members, then run `concord raise-version`",
 };
 
-export function refusalOf(reason: RefusedReason, details: Record<string, unknown> = {}): ConcordError {
+export function refusalOf(reason: RejectionReason, details: Record<string, unknown> = {}): ConcordError {
   return new ConcordError(CODE_OF_REASON[reason], MESSAGE_OF_REASON[reason], { details });
 }
 
-export interface Answer<T extends ReadReply["type"]> {
+export interface AppliedReply<T extends ReadReply["type"]> {
   /** Revision of the store after the operation, or that a read was made at. */
   readonly revision: number;
   readonly reply: Extract<ReadReply, { readonly type: T }>;
@@ -84,7 +84,10 @@ export interface Answer<T extends ReadReply["type"]> {
  *
  * @throws ConcordError for a rejection, with `revision` and `compactRevision` in its details.
  */
-export function answerOf<T extends ReadReply["type"]>(result: Outcome | ReadResult | ReadAnswer, type: T): Answer<T> {
+export function responseOf<T extends ReadReply["type"]>(
+  result: Outcome | ReadResult | ReadResponse,
+  type: T,
+): AppliedReply<T> {
   if (!result.ok) {
     const { revision, compactRevision } = result;
     throw refusalOf(result.reason, { revision, compactRevision });

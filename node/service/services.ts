@@ -1,6 +1,6 @@
 import type { Lineage } from "../contract/wire/types.ts";
 import type { NodeApi } from "../runtime/node-api.ts";
-import { Authority } from "./access/authority.ts";
+import { Authorizer } from "./access/authority.ts";
 import { Guards } from "./access/guards.ts";
 import { LoginService } from "./access/login.ts";
 import { PasswordChecks } from "./access/password-checks.ts";
@@ -16,7 +16,7 @@ import { LeaseService } from "./lease.ts";
 import { Load } from "./load/load.ts";
 import { LockService } from "./lock.ts";
 import { MaintenanceService } from "./maintenance.ts";
-import { principalOf, type ConnectionFacts, type Presented, type Principal } from "./principal.ts";
+import { principalOf, type ConnectionInfo, type Presented, type Principal } from "./principal.ts";
 import { QueryService } from "./query.ts";
 import { WatchService } from "./watch.ts";
 
@@ -49,7 +49,7 @@ export class Services {
   readonly maintenance: MaintenanceService;
   readonly access: AccessService;
   readonly logins: LoginService;
-  readonly authority: Authority;
+  readonly authority: Authorizer;
   readonly guards: Guards;
   readonly load = new Load();
   readonly #node: NodeApi;
@@ -60,29 +60,29 @@ export class Services {
     const keys = new IdempotencyKeys(options);
     const requiresCertificates = options.clientCertAuth === true && options.clientCertOptional !== true;
     // Without an operator the flags decide alone, also for data that was restored from an operator's cluster.
-    const authority = new Authority(node, requiresCertificates && options.clusterUid !== "", audit);
+    const authorizer = new Authorizer(node, requiresCertificates && options.clusterUid !== "", audit);
     const passwords = new PasswordChecks();
-    this.authority = authority;
-    this.guards = new Guards(authority);
-    this.access = new AccessService(node, authority, passwords);
-    this.logins = new LoginService(node, authority, passwords);
-    this.kv = new KvService(node, authority, keys, options);
-    this.query = new QueryService(node, authority);
-    this.conditional = new ConditionalService(node, authority, keys, options);
-    this.watch = new WatchService(node, authority, this.guards);
-    this.lease = new LeaseService(node, authority, keys);
-    this.inspection = new InspectionService(node, authority);
+    this.authority = authorizer;
+    this.guards = new Guards(authorizer);
+    this.access = new AccessService(node, authorizer, passwords);
+    this.logins = new LoginService(node, authorizer, passwords);
+    this.kv = new KvService(node, authorizer, keys, options);
+    this.query = new QueryService(node, authorizer);
+    this.conditional = new ConditionalService(node, authorizer, keys, options);
+    this.watch = new WatchService(node, authorizer, this.guards);
+    this.lease = new LeaseService(node, authorizer, keys);
+    this.inspection = new InspectionService(node, authorizer);
     this.lock = new LockService(this);
     this.election = new ElectionService(this);
-    this.cluster = new ClusterService(node, authority, options.name);
-    this.maintenance = new MaintenanceService(node, authority);
+    this.cluster = new ClusterService(node, authorizer, options.name);
+    this.maintenance = new MaintenanceService(node, authorizer);
     this.#node = node;
     this.#clusterUid = options.clusterUid;
   }
 
-  principalOf(facts: ConnectionFacts, presented?: Presented): Principal {
+  principalOf(info: ConnectionInfo, presented?: Presented): Principal {
     const known = this.#node.accessState()?.clusterUid ?? "";
-    return principalOf(facts, known === "" ? this.#clusterUid : known, presented);
+    return principalOf(info, known === "" ? this.#clusterUid : known, presented);
   }
 
   /** Whether this member is shutting down. It keeps serving, but announces that it will stop soon. */

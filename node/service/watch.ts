@@ -1,5 +1,5 @@
 import type { NodeApi, Watch, WatchBatch, WatchRequest } from "../runtime/node-api.ts";
-import type { Authority } from "./access/authority.ts";
+import type { Authorizer } from "./access/authority.ts";
 import type { Guard, Guards } from "./access/guards.ts";
 import type { Principal } from "./principal.ts";
 
@@ -11,12 +11,12 @@ const RESUME_DELAY_MS_MAX = 10_000;
 
 export class WatchService {
   readonly #node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
   readonly #guards: Guards;
 
-  constructor(node: NodeApi, authority: Authority, guards: Guards) {
+  constructor(node: NodeApi, authorizer: Authorizer, guards: Guards) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
     this.#guards = guards;
   }
 
@@ -24,12 +24,12 @@ export class WatchService {
    * The APIs call this before `open`, which cannot wait and so might deny based on outdated permissions.
    *
    * @returns a promise only if this member has to catch up, or the rate limit delays the watch.
-   * @throws ConcordError as `Authority.authorize`
+   * @throws ConcordError as `Authorizer.authorize`
    */
   admit(principal: Principal, request: WatchRequest): Promise<unknown> | undefined {
     const isResumedByEtcdClient = principal.door === "etcd" && request.startRevision > 0;
     const rate = { delayMsMax: isResumedByEtcdClient ? RESUME_DELAY_MS_MAX : 0 };
-    const admitted = this.#authority.authorize(principal, [{ type: "read", range: request }], rate);
+    const admitted = this.#authorizer.authorize(principal, [{ type: "read", range: request }], rate);
     return admitted instanceof Promise ? admitted : undefined;
   }
 
@@ -45,7 +45,7 @@ export class WatchService {
       (wake) => this.#node.watch(request, wake),
       onWake,
     );
-    this.#authority.audit.looked(principal, "watch", accesses);
+    this.#authorizer.audit.looked(principal, "watch", accesses);
     return watch;
   }
 }

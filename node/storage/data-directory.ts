@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { ConcordError } from "../contract/errors.ts";
 import { NodeDisk } from "./node-disk.ts";
-import { ROOT_TOKEN_NAME, ROOT_TOKEN_WANTED_NAME, RootTokenFile } from "./root-token-file.ts";
+import { ROOT_TOKEN_NAME, ROOT_TOKEN_REQUESTED_NAME, RootTokenFile } from "./root-token-file.ts";
 
 /** A data directory that this instance alone uses until `close`. */
 export interface DataDirectory {
@@ -42,7 +42,7 @@ const OF_EVERY_DIRECTORY: ReadonlySet<string> = new Set([
   "lost+found",
   AUDIT_NAME,
   ROOT_TOKEN_NAME,
-  ROOT_TOKEN_WANTED_NAME,
+  ROOT_TOKEN_REQUESTED_NAME,
 ]);
 /** Owner-only access, because the directory contains keys and values. */
 const MODE = 0o700;
@@ -62,7 +62,7 @@ const SQLITE_BUSY = 5;
  * @throws ConcordError CONCORD_CONFIGURATION_INVALID when it contains etcd data
  */
 export async function openDataDirectory(path: string): Promise<DataDirectory> {
-  refuseDataOfEtcd(resolve(path));
+  rejectDataOfEtcd(resolve(path));
   const opened = await lockDirectory(resolve(path));
   if (!existsSync(join(opened.path, RESTORING_NAME))) return opened;
   opened.close();
@@ -71,7 +71,7 @@ export async function openDataDirectory(path: string): Promise<DataDirectory> {
 }
 
 /** Starting an empty store next to etcd's data would look like total data loss. */
-function refuseDataOfEtcd(directory: string): void {
+function rejectDataOfEtcd(directory: string): void {
   const isOfEtcd = ["wal", "snap"].some((name) => existsSync(join(directory, "member", name)));
   if (!isOfEtcd || existsSync(join(directory, LOG_NAME))) return;
   const message = `The data directory "${directory}" holds the data of etcd, which cannot be read here. Save it from the running etcd with "concord migrate save <file>", and restore that with "concord snapshot restore <file>" into an empty directory`;

@@ -56,7 +56,7 @@ export class NodeDisk implements Disk {
   writeFileDurably(path: string, bytes: Uint8Array): void {
     const descriptor = openSync(path, "w", 0o600);
     try {
-      writeWhole(descriptor, bytes, 0);
+      writeFully(descriptor, bytes, 0);
       fsyncSync(descriptor);
     } finally {
       closeSync(descriptor);
@@ -135,7 +135,7 @@ class NodeDiskFile implements DiskFile {
 
   writeSync(bytes: Uint8Array, position: number): void {
     this.#isDirty = true;
-    writeWhole(this.#descriptor, bytes, position);
+    writeFully(this.#descriptor, bytes, position);
   }
 
   syncSync(): void {
@@ -173,7 +173,7 @@ function writeAll(descriptor: number, chunks: readonly Uint8Array[], position: n
   });
 }
 
-function writeWhole(descriptor: number, bytes: Uint8Array, position: number): void {
+function writeFully(descriptor: number, bytes: Uint8Array, position: number): void {
   for (let at = 0; at < bytes.length;) {
     const written = writeSync(descriptor, bytes, at, bytes.length - at, position + at);
     if (written === 0) throw new Error(`Disk took no byte of ${bytes.length - at} at position ${position + at}`);

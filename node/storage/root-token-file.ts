@@ -4,7 +4,7 @@ import { NodeDisk } from "./node-disk.ts";
 
 export const ROOT_TOKEN_NAME = "root-token";
 /** Empty marker file. While it exists, the member generates a new token at each start. */
-export const ROOT_TOKEN_WANTED_NAME = "root-token-wanted";
+export const ROOT_TOKEN_REQUESTED_NAME = "root-token-wanted";
 
 /** The root token file in a data directory, and the request for a new token. Throws `CONCORD_STORAGE_FAILED`. */
 export class RootTokenFile {
@@ -17,7 +17,7 @@ export class RootTokenFile {
   constructor(dataDir: string) {
     this.#directory = resolve(dataDir);
     this.path = join(this.#directory, ROOT_TOKEN_NAME);
-    this.#request = join(this.#directory, ROOT_TOKEN_WANTED_NAME);
+    this.#request = join(this.#directory, ROOT_TOKEN_REQUESTED_NAME);
   }
 
   get isWanted(): boolean {

@@ -10,14 +10,14 @@ const CHECKPOINT_SHARE = 0.3;
 const CHECKPOINT_LOG_BYTES_MAX = 32 * MIB;
 
 /** Capacity of a file system. */
-export interface Room {
+export interface Capacity {
   readonly totalBytes: number;
   /** Space available to this process. */
   readonly freeBytes: number;
 }
 
 /** Sizes of a log that leaves the rest of its volume to the checkpoints. */
-export function logSizes({ totalBytes }: Room): Pick<WalOptions, "segmentBytes" | "bytesMax"> & {
+export function logSizes({ totalBytes }: Capacity): Pick<WalOptions, "segmentBytes" | "bytesMax"> & {
   /** Log growth after which a checkpoint is due. */
   readonly checkpointLogBytes: number;
 } {
@@ -36,7 +36,7 @@ export function checkpointSpanMax(totalBytes: number): number {
   return Math.floor(CHECKPOINT_SHARE * LOG_SHARE * totalBytes);
 }
 
-export function roomAt(path: string): Room {
+export function capacityAt(path: string): Capacity {
   const { blocks, bavail, bsize } = statfsSync(path);
   return { totalBytes: blocks * bsize, freeBytes: bavail * bsize };
 }

@@ -7,7 +7,7 @@ const BYTES_MAX = 3;
  * The beginning of a text in at most `bytesMax` bytes of UTF-8, and always whole characters; an ellipsis stands for the rest.
  * Kubernetes counts bytes where people see characters, and refuses what is longer.
  */
-export function cutText(text: string, bytesMax: number): string {
+export function truncateText(text: string, bytesMax: number): string {
   if (text.length * BYTES_MAX <= bytesMax) return text;
   let bytes = 0;
   let end = 0;

@@ -10,18 +10,18 @@ import { ConcordError, type ErrorCode } from "../contract/errors.ts";
  * @throws ConcordError with `code`: it names the encoding, or the line of the first byte that cannot be read.
  */
 export function decodeText(bytes: Uint8Array, name: string, code: ErrorCode = "CONCORD_FILE_FAILED"): string {
-  const refuse = (reason: string): ConcordError => new ConcordError(code, `${name} ${reason}; save it as UTF-8`);
+  const reject = (reason: string): ConcordError => new ConcordError(code, `${name} ${reason}; save it as UTF-8`);
   const encoding = encodingOf(bytes);
-  if (encoding === "utf-32") throw refuse("is UTF-32");
-  if (encoding !== "utf-8" && bytes.length % 2 === 1) throw refuse("is UTF-16 that ends within a character");
+  if (encoding === "utf-32") throw reject("is UTF-32");
+  if (encoding !== "utf-8" && bytes.length % 2 === 1) throw reject("is UTF-16 that ends within a character");
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
-    if (encoding !== "utf-8") throw refuse("is UTF-16 with characters that do not exist");
+    if (encoding !== "utf-8") throw reject("is UTF-16 with characters that do not exist");
     const at = firstWrongByte(bytes);
     const line = bytes.subarray(0, at).reduce((lines, byte) => (byte === LINE_FEED ? lines + 1 : lines), 1);
     const byte = (bytes[at] ?? 0).toString(16).padStart(2, "0");
-    throw refuse(`is not UTF-8 (byte 0x${byte} in line ${line})`);
+    throw reject(`is not UTF-8 (byte 0x${byte} in line ${line})`);
   }
 }
 

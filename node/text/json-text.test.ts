@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Prng } from "../../test/support/prng.ts";
 import { parseJson } from "./json-text.ts";
 
-const said = (text: string): string => {
+const reported = (text: string): string => {
   try {
     return `read ${JSON.stringify(parseJson(text, "It", "CONCORD_USAGE"))}`;
   } catch (error) {
@@ -24,7 +24,7 @@ test.each([
   ['{"a": "b\nc"}', "It is not JSON in line 1, column 9: a text may not have a line end in it"],
   ["{}\n{}", 'It is not JSON in line 2, column 1: "{}" was not expected'],
 ])("%j", (text, expected) => {
-  expect(said(text)).toBe(expected);
+  expect(reported(text)).toBe(expected);
 });
 
 test("a character that cannot stand anywhere is found where it was put", () => {
@@ -37,7 +37,7 @@ test("a character that cannot stand anywhere is found where it was put", () => {
   for (let count = 0; count < 500; count += 1) {
     const at = prng.below(text.length + 1);
     const before = text.slice(0, at).split("\n");
-    expect(said(`${text.slice(0, at)}\u0001${text.slice(at)}`)).toContain(
+    expect(reported(`${text.slice(0, at)}\u0001${text.slice(at)}`)).toContain(
       `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}: `,
     );
   }
@@ -46,5 +46,5 @@ test("a character that cannot stand anywhere is found where it was put", () => {
 test("every beginning of JSON is only too short", () => {
   const text = String.raw`{"a\u00e4\n": [-0.5e+3, 10E2, true, false, null, {}, [[]]], "": "\\"}`;
   for (let length = 1; length < text.length; length += 1)
-    expect(said(text.slice(0, length))).toContain(`column ${length + 1}: it ends there`);
+    expect(reported(text.slice(0, length))).toContain(`column ${length + 1}: it ends there`);
 });

@@ -1,6 +1,6 @@
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 
-const SHOWN_MAX = 30;
+const DISPLAYED_MAX = 30;
 /** Looking for the place in a longer text would keep a member from its work. */
 const SEARCHED_LENGTH_MAX = 256 * 1024;
 
@@ -28,11 +28,11 @@ function whatIsWrong(text: string, at: number): string {
   const rest = text.slice(at);
   if (rest === "") return "it ends there, and more was expected";
   if (/^[\r\n]/.test(rest)) return "a text may not have a line end in it";
-  const shown = JSON.stringify((rest.split(/[\r\n]/, 1)[0] ?? "").slice(0, SHOWN_MAX));
-  if (/^(\/\/|\/\*|#)/.test(rest)) return `${shown} is a comment, and JSON has none`;
-  if (/^[\]}]/.test(rest) && /,\s*$/.test(text.slice(0, at))) return `the comma before ${shown} is one too many`;
-  if (rest.startsWith("'")) return `${shown} has single quotes, and JSON has double ones`;
-  return `${shown} was not expected`;
+  const displayed = JSON.stringify((rest.split(/[\r\n]/, 1)[0] ?? "").slice(0, DISPLAYED_MAX));
+  if (/^(\/\/|\/\*|#)/.test(rest)) return `${displayed} is a comment, and JSON has none`;
+  if (/^[\]}]/.test(rest) && /,\s*$/.test(text.slice(0, at))) return `the comma before ${displayed} is one too many`;
+  if (rest.startsWith("'")) return `${displayed} has single quotes, and JSON has double ones`;
+  return `${displayed} was not expected`;
 }
 
 const SPACE = /[ \t\r\n]*/y;
@@ -50,9 +50,9 @@ function wrongAt(text: string): number {
     at += taken.length;
     return taken;
   };
-  const sign = (wanted: string): boolean => {
+  const sign = (requested: string): boolean => {
     take(SPACE);
-    if (text[at] !== wanted) return false;
+    if (text[at] !== requested) return false;
     at += 1;
     return true;
   };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { type Hello, type HelloAnswer, protocolOf } from "../codec/handshake.ts";
-import { answerHello, judgeAnswer, probeHello, sessionHello } from "./admission.ts";
+import { type Hello, type HelloResponse, protocolOf } from "../codec/handshake.ts";
+import { respondToHello, checkResponse, probeHello, sessionHello } from "./admission.ts";
 import type { TransportHandler } from "./transport.ts";
 
 const CLUSTER = { groupId: 0, clusterId: "00000000000000c1", token: "", initialCluster: "" };
@@ -10,7 +10,7 @@ const RAISED = { ...CLUSTER, memberId: A.id, memberName: A.name, minimumVersion:
 const BEHIND = { ...CLUSTER, memberId: B.id, memberName: B.name };
 const TOO_OLD = 'member "b" runs a release that is too old for this cluster: upgrade it';
 
-function answer(asked: Hello, removed = false): HelloAnswer {
+function respond(requested: Hello, removed = false): HelloResponse {
   const nothing = (): void => undefined;
   const handler: TransportHandler = {
     onFrame: nothing,
@@ -21,7 +21,7 @@ function answer(asked: Hello, removed = false): HelloAnswer {
     members: () => [],
     isRemoved: () => removed,
   };
-  return answerHello(RAISED, handler, asked, undefined);
+  return respondToHello(RAISED, handler, requested, undefined);
 }
 
 describe("a member at machine version 2", () => {
@@ -31,12 +31,12 @@ describe("a member at machine version 2", () => {
   });
 
   it("accepts a member that has not heard of the raise yet", () => {
-    expect(answer(sessionHello(BEHIND, A)).type).toBe("accepted");
+    expect(respond(sessionHello(BEHIND, A)).type).toBe("accepted");
   });
 
   it.each([1, 2])("refuses protocol %i, whoever dials", (protocolVersion) => {
-    expect(answer({ ...sessionHello(BEHIND, A), protocolVersion })).toEqual({ type: "refused", reason: TOO_OLD });
-    expect(answer({ ...probeHello(BEHIND), protocolVersion })).toMatchObject({ reply: { reason: TOO_OLD } });
+    expect(respond({ ...sessionHello(BEHIND, A), protocolVersion })).toEqual({ type: "refused", reason: TOO_OLD });
+    expect(respond({ ...probeHello(BEHIND), protocolVersion })).toMatchObject({ reply: { reason: TOO_OLD } });
     const accepted = {
       type: "accepted",
       protocolVersion,
@@ -44,10 +44,10 @@ describe("a member at machine version 2", () => {
       member: B,
       adopted: false,
     } as const;
-    expect(judgeAnswer(RAISED, B, accepted, undefined)).toEqual({ type: "refused", reason: TOO_OLD });
+    expect(checkResponse(RAISED, B, accepted, undefined)).toEqual({ type: "refused", reason: TOO_OLD });
   });
 
   it("still tells an old member that it was removed", () => {
-    expect(answer({ ...sessionHello(BEHIND, A), protocolVersion: 1 }, true).type).toBe("removed");
+    expect(respond({ ...sessionHello(BEHIND, A), protocolVersion: 1 }, true).type).toBe("removed");
   });
 });

@@ -1,12 +1,12 @@
 /**
- * Handshake decisions, independent of sockets. In every transport, the accepting side calls `answerHello` and the
- * dialling side calls `judgeAnswer`.
+ * Handshake decisions, independent of sockets. In every transport, the accepting side calls `respondToHello` and the
+ * dialling side calls `checkResponse`.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import {
   GIVEN_ID_VERSION,
   type Hello,
-  type HelloAnswer,
+  type HelloResponse,
   type MemberName,
   type ProbeReply,
   PROTOCOL_VERSION,
@@ -39,34 +39,35 @@ export function requireSameMember(identity: TransportIdentity, next: TransportId
  *
  * @param certificateName The member's name in the peer's certificate, where certificates name members.
  */
-export function answerHello(
+export function respondToHello(
   identity: TransportIdentity,
   handler: TransportHandler,
-  asked: Hello,
+  requested: Hello,
   certificateName: string | undefined,
-): HelloAnswer {
-  const stranger = refuseStranger(identity, asked, certificateName);
-  if (asked.kind === "probe") return { type: "probed", reply: replyToProbe(identity, handler, asked, stranger) };
-  const reason = stranger ?? refuseSession(identity, asked);
+): HelloResponse {
+  const stranger = rejectForeignMember(identity, requested, certificateName);
+  if (requested.kind === "probe")
+    return { type: "probed", reply: replyToProbe(identity, handler, requested, stranger) };
+  const reason = stranger ?? rejectSession(identity, requested);
   if (reason !== undefined) return { type: "refused", reason };
-  if (identity.clusterId !== "" && handler.isRemoved(asked.from.id))
-    return { type: "removed", clusterId: identity.clusterId, member: asked.from.id };
-  if (isTooOld(identity, asked)) return { type: "refused", reason: tooOld(asked.from.name) };
+  if (identity.clusterId !== "" && handler.isRemoved(requested.from.id))
+    return { type: "removed", clusterId: identity.clusterId, member: requested.from.id };
+  if (isTooOld(identity, requested)) return { type: "refused", reason: tooOld(requested.from.name) };
   const adopted = identity.clusterId === "";
-  const memberId = asked.givenId === "" ? identity.memberId : asked.givenId;
-  if (adopted && !handler.onAdopt(asked.clusterId, asked.from, memberId))
+  const memberId = requested.givenId === "" ? identity.memberId : requested.givenId;
+  if (adopted && !handler.onAdopt(requested.clusterId, requested.from, memberId))
     return { type: "refused", reason: "the waiting member does not want to be adopted by this cluster" };
   return {
     type: "accepted",
-    protocolVersion: Math.min(PROTOCOL_VERSION, asked.protocolVersion),
-    clusterId: asked.clusterId,
+    protocolVersion: Math.min(PROTOCOL_VERSION, requested.protocolVersion),
+    clusterId: requested.clusterId,
     member: { id: memberId, name: identity.memberName },
     adopted,
   };
 }
 
 /** The dialling side's decision on a handshake response. */
-export type Verdict =
+export type Decision =
   { readonly type: "accepted" } | { readonly type: "removed" } | { readonly type: "refused"; readonly reason: string };
 
 /**
@@ -74,69 +75,69 @@ export type Verdict =
  *
  * @param certificateName The member's name in the peer's certificate, where certificates name members.
  */
-export function judgeAnswer(
+export function checkResponse(
   identity: TransportIdentity,
   peer: MemberName,
-  answer: HelloAnswer,
+  response: HelloResponse,
   certificateName: string | undefined,
-): Verdict {
-  const refused = (reason: string): Verdict => ({ type: "refused", reason });
-  switch (answer.type) {
+): Decision {
+  const rejected = (reason: string): Decision => ({ type: "refused", reason });
+  switch (response.type) {
     case "accepted":
-      if (answer.clusterId !== identity.clusterId)
-        return refused(clusterMismatch(answer.clusterId, identity.clusterId));
-      if (answer.member.id !== peer.id) return refused(idMismatch(answer.member.id, peer.id));
-      if (peer.name !== "" && answer.member.name !== peer.name)
-        return refused(nameMismatch(answer.member.name, peer.name));
-      if (certificateName !== undefined && certificateName !== answer.member.name)
-        return refused(certificateMismatch(certificateName, answer.member.name));
+      if (response.clusterId !== identity.clusterId)
+        return rejected(clusterMismatch(response.clusterId, identity.clusterId));
+      if (response.member.id !== peer.id) return rejected(idMismatch(response.member.id, peer.id));
+      if (peer.name !== "" && response.member.name !== peer.name)
+        return rejected(nameMismatch(response.member.name, peer.name));
+      if (certificateName !== undefined && certificateName !== response.member.name)
+        return rejected(certificateMismatch(certificateName, response.member.name));
       // The version may have been raised while the hello was in flight.
-      return isTooOld(identity, answer) ? refused(tooOld(answer.member.name)) : { type: "accepted" };
+      return isTooOld(identity, response) ? rejected(tooOld(response.member.name)) : { type: "accepted" };
     case "removed":
       // A response about another cluster or member says nothing about this one.
-      return answer.clusterId === identity.clusterId && answer.member === identity.memberId
+      return response.clusterId === identity.clusterId && response.member === identity.memberId
         ? { type: "removed" }
-        : refused("the answer is about another member or another cluster");
+        : rejected("the answer is about another member or another cluster");
     case "refused":
-      return refused(answer.reason);
+      return rejected(response.reason);
     case "probed":
-      return refused("the peer answered a probe that was not sent");
+      return rejected("the peer answered a probe that was not sent");
   }
 }
 
-function refuseStranger(
+function rejectForeignMember(
   identity: TransportIdentity,
-  asked: Hello,
+  requested: Hello,
   certificateName: string | undefined,
 ): string | undefined {
-  if (asked.groupId !== identity.groupId)
-    return `group ID mismatch: peer has ${asked.groupId}, this member ${identity.groupId}`;
-  if (certificateName !== undefined && certificateName !== asked.from.name)
-    return certificateMismatch(certificateName, asked.from.name);
+  if (requested.groupId !== identity.groupId)
+    return `group ID mismatch: peer has ${requested.groupId}, this member ${identity.groupId}`;
+  if (certificateName !== undefined && certificateName !== requested.from.name)
+    return certificateMismatch(certificateName, requested.from.name);
   return undefined;
 }
 
-function refuseSession(identity: TransportIdentity, asked: Hello): string | undefined {
-  if (asked.clusterId === "") return "the peer belongs to no cluster yet";
-  if (identity.clusterId === "" && !hasToken(identity, asked)) return TOKEN_MISMATCH;
-  if (identity.clusterId !== "" && asked.clusterId !== identity.clusterId)
-    return clusterMismatch(asked.clusterId, identity.clusterId);
+function rejectSession(identity: TransportIdentity, requested: Hello): string | undefined {
+  if (requested.clusterId === "") return "the peer belongs to no cluster yet";
+  if (identity.clusterId === "" && !hasToken(identity, requested)) return TOKEN_MISMATCH;
+  if (identity.clusterId !== "" && requested.clusterId !== identity.clusterId)
+    return clusterMismatch(requested.clusterId, identity.clusterId);
   // Once a member has taken its assigned ID, it is no longer addressed by the one that it generated.
-  const wanted = asked.givenId === "" || identity.clusterId === "" ? asked.to.id : asked.givenId;
-  if (wanted !== identity.memberId) return idMismatch(identity.memberId, wanted);
-  if (asked.to.name !== "" && asked.to.name !== identity.memberName)
-    return nameMismatch(identity.memberName, asked.to.name);
-  if (asked.from.id === identity.memberId) return "the peer has the member ID of this member";
+  const expected = requested.givenId === "" || identity.clusterId === "" ? requested.to.id : requested.givenId;
+  if (expected !== identity.memberId) return idMismatch(identity.memberId, expected);
+  if (requested.to.name !== "" && requested.to.name !== identity.memberName)
+    return nameMismatch(identity.memberName, requested.to.name);
+  if (requested.from.id === identity.memberId) return "the peer has the member ID of this member";
   return undefined;
 }
 
 function replyToProbe(
   identity: TransportIdentity,
   handler: TransportHandler,
-  asked: Hello,
+  requested: Hello,
   stranger: string | undefined,
 ): ProbeReply {
-  const reason = stranger ?? refuseProbe(identity, asked);
+  const reason = stranger ?? rejectProbe(identity, requested);
   const { memberId, memberName, clusterId, formerId = "" } = identity;
   const self = { memberId, memberName, clusterId, formerId };
   if (reason !== undefined) return { ...self, state: "refused", members: [], reason };
@@ -148,19 +149,21 @@ function replyToProbe(
  * Cluster tokens must match, except for a joining member. Initial member lists are compared only if both sides have one
  * and neither is in a cluster yet: a running cluster has outgrown its list, and must be able to report that it exists.
  */
-function refuseProbe(identity: TransportIdentity, asked: Hello): string | undefined {
-  if (!hasToken(identity, asked)) return TOKEN_MISMATCH;
-  if (isTooOld(identity, asked)) return tooOld(asked.from.name);
-  const list = foundingListHash(identity);
-  const founded = identity.clusterId !== "" || asked.clusterId !== "";
-  if (founded || list.length === 0 || asked.foundingListHash.length === 0) return undefined;
-  return sameHash(asked.foundingListHash, list) ? undefined : "initial cluster mismatch: the founding lists differ";
+function rejectProbe(identity: TransportIdentity, requested: Hello): string | undefined {
+  if (!hasToken(identity, requested)) return TOKEN_MISMATCH;
+  if (isTooOld(identity, requested)) return tooOld(requested.from.name);
+  const list = bootstrapListHash(identity);
+  const bootstrapped = identity.clusterId !== "" || requested.clusterId !== "";
+  if (bootstrapped || list.length === 0 || requested.bootstrapListHash.length === 0) return undefined;
+  return sameHash(requested.bootstrapListHash, list)
+    ? undefined
+    : "initial cluster mismatch: the founding lists differ";
 }
 
 /** The token keeps bootstrapping clusters apart. A joining member needs none, since it was added by address. */
-function hasToken(identity: TransportIdentity, asked: Hello): boolean {
-  const joins = identity.clusterId === "" && identity.joins === true && asked.clusterId !== "";
-  return joins || sameHash(asked.tokenHash, hash(identity.token));
+function hasToken(identity: TransportIdentity, requested: Hello): boolean {
+  const joins = identity.clusterId === "" && identity.joins === true && requested.clusterId !== "";
+  return joins || sameHash(requested.tokenHash, hash(identity.token));
 }
 
 function isTooOld(identity: TransportIdentity, peer: Pick<Hello, "protocolVersion">): boolean {
@@ -171,8 +174,9 @@ const TOKEN_MISMATCH = "cluster token mismatch";
 
 const tooOld = (name: string) => `member "${name}" runs a release that is too old for this cluster: upgrade it`;
 const clusterMismatch = (peer: string, own: string) => `cluster ID mismatch: peer has ${peer}, this member ${own}`;
-const idMismatch = (found: string, wanted: string) => `member ID mismatch: found ${found}, wanted ${wanted}`;
-const nameMismatch = (found: string, wanted: string) => `member name mismatch: found "${found}", wanted "${wanted}"`;
+const idMismatch = (found: string, requested: string) => `member ID mismatch: found ${found}, wanted ${requested}`;
+const nameMismatch = (found: string, requested: string) =>
+  `member name mismatch: found "${found}", wanted "${requested}"`;
 const certificateMismatch = (certificate: string, handshake: string) =>
   `certificate mismatch: the certificate is of member "${certificate}", the handshake of "${handshake}"`;
 
@@ -187,11 +191,11 @@ function hello(identity: TransportIdentity, kind: Hello["kind"], to: MemberName,
     givenId: "",
     kind,
     tokenHash: hash(identity.token),
-    foundingListHash: foundingListHash(identity),
+    bootstrapListHash: bootstrapListHash(identity),
   };
 }
 
-function foundingListHash(identity: TransportIdentity): Uint8Array {
+function bootstrapListHash(identity: TransportIdentity): Uint8Array {
   return identity.initialCluster === "" ? new Uint8Array() : hash(identity.initialCluster);
 }
 

@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 
 /** Result of checking a peer certificate: accepted, possibly with a member name, or rejected with a reason. */
-export type CertificateVerdict =
+export type CertificateDecision =
   | {
       readonly ok: true;
       /** The member named in it; undefined where certificates name no members (plain etcd-style peer certificates). */
@@ -24,5 +24,5 @@ export interface PeerCredentials {
    * @param role The peer's role on this connection.
    * @param host The host that was dialled; only for a `server`.
    */
-  judgePeer(certificate: X509Certificate, role: "client" | "server", host: string): CertificateVerdict;
+  checkPeer(certificate: X509Certificate, role: "client" | "server", host: string): CertificateDecision;
 }

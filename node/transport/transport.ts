@@ -29,7 +29,7 @@ export interface TransportIdentity {
 }
 
 /** Response to a probe, which identifies the process at an address. */
-export interface ProbeAnswer {
+export interface ProbeResponse {
   /** `refused` means a token, member list or certificate mismatch; `reason` says which. */
   readonly state: "empty" | "member" | "refused";
   readonly memberId: MemberId;
@@ -59,7 +59,7 @@ export interface TransportHandler {
   /** Called when a peer reports that this member was removed from its cluster. */
   onRemoved(): void;
   /** Returns the member list for a probe response. */
-  members(): ProbeAnswer["members"];
+  members(): ProbeResponse["members"];
   /** Whether `id` was ever removed from this cluster, which the handshake then reports to it. */
   isRemoved(id: MemberId): boolean;
 }
@@ -83,7 +83,7 @@ export interface Transport {
    */
   probe(
     urls: readonly string[],
-    done: (error: Error | undefined, answer: ProbeAnswer | undefined) => void,
+    done: (error: Error | undefined, response: ProbeResponse | undefined) => void,
     minimumVersion?: number,
   ): void;
   close(done: () => void): void;

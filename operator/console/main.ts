@@ -26,7 +26,7 @@ async function serve(name: string, flags: ServerFlags & KubernetesFlags, io: Com
   try {
     const namespace = flags.namespace ?? connection.namespace ?? "default";
     const pods = await PodRoutes.open(connection, namespace, name, flags.secret);
-    if (flags.secret === undefined) io.stderr(rightsOf(pods));
+    if (flags.secret === undefined) io.stderr(permissionsOf(pods));
     const cluster = { name, kubernetes: { name, namespace } };
     await serveConsole({ routes: () => pods.list(), timeoutMs: REQUEST_TIMEOUT_MS, cluster }, flags, io);
   } finally {
@@ -34,7 +34,7 @@ async function serve(name: string, flags: ServerFlags & KubernetesFlags, io: Com
   }
 }
 
-function rightsOf({ cluster, secret }: PodRoutes): string {
+function permissionsOf({ cluster, secret }: PodRoutes): string {
   const [admin, client] = [adminSecretName(cluster), clientSecretName(cluster)];
   return secret === admin
     ? `Using the Secret ${admin}, which has all rights. For the rights of a client: --secret ${client}\n`

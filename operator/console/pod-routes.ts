@@ -101,17 +101,21 @@ async function readCertificate(client: RestClient, namespace: string, secret: st
 /** For `catch`: says what the API server's failure means for the user. */
 function explain(right: string): (cause: unknown) => never {
   return (cause) => {
-    const said = messageOf(cause);
+    const reported = messageOf(cause);
     if (isForbidden(cause))
-      throw new ConcordError("CONCORD_PERMISSION_DENIED", `You need the right to ${right}. Kubernetes says: ${said}`, {
-        cause,
-      });
+      throw new ConcordError(
+        "CONCORD_PERMISSION_DENIED",
+        `You need the right to ${right}. Kubernetes says: ${reported}`,
+        {
+          cause,
+        },
+      );
     if (cause instanceof ApiError && cause.status === 401)
       throw new ConcordError(
         "CONCORD_PERMISSION_DENIED",
         "Kubernetes does not accept the credentials of the kubeconfig",
         { cause },
       );
-    throw new ConcordError("CONCORD_UNREACHABLE", `The API server does not answer: ${said}`, { cause });
+    throw new ConcordError("CONCORD_UNREACHABLE", `The API server does not answer: ${reported}`, { cause });
   };
 }

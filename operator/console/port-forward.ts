@@ -3,7 +3,7 @@ import { Duplex } from "node:stream";
 import { WebSocket } from "ws";
 import { apiErrorFrom } from "../runtime/api-error.ts";
 import type { Connection } from "../runtime/connection.ts";
-import { readAnswer } from "../runtime/http-exchange.ts";
+import { readResponse } from "../runtime/http-exchange.ts";
 
 /** Every message begins with the number of its channel. A port has two, and each begins with the number of the port. */
 const PROTOCOL = "v4.channel.k8s.io";
@@ -31,15 +31,15 @@ export async function portForward(connection: Connection, target: PodPort, signa
     headers,
     perMessageDeflate: false,
   });
-  const refused = new Promise<never>((_, reject) => {
+  const rejected = new Promise<never>((_, reject) => {
     socket.once("unexpected-response", (_request, response) => {
-      readAnswer(response).then(({ status, body }) => reject(apiErrorFrom(status, body)), reject);
+      readResponse(response).then(({ status, body }) => reject(apiErrorFrom(status, body)), reject);
     });
   });
   // Before the socket opens: the first messages may arrive together with the handshake.
   const stream = streamOf(socket);
   try {
-    await Promise.race([once(socket, "open", { signal }), refused]);
+    await Promise.race([once(socket, "open", { signal }), rejected]);
     return stream;
   } catch (error) {
     stream.destroy();

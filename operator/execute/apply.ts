@@ -1,6 +1,6 @@
 import type { ApplyAction } from "../plan/actions.ts";
 import { FIELD_MANAGER, LABEL } from "../resources/labels.ts";
-import { isNotFound, isRefused } from "../runtime/api-error.ts";
+import { isNotFound, isRejected } from "../runtime/api-error.ts";
 import { StaleObservationError, TerminalError } from "../runtime/errors.ts";
 import {
   controllerOf,
@@ -33,14 +33,14 @@ export async function executeApply(context: ActionContext, action: ApplyAction):
     object = { ...action.object, metadata: { ...metadata, uid: action.uid } };
   }
   const by = context.lastApplied.isContested(type.kind, object) ? await lastWriter(context, object) : "";
-  const answer = await client.apply(object, { signal }).catch((error: unknown) => {
-    const reason = isRefused(error) ? error.message : isNotFound(error) ? whoIsMissing(type) : undefined;
+  const response = await client.apply(object, { signal }).catch((error: unknown) => {
+    const reason = isRejected(error) ? error.message : isNotFound(error) ? whoIsMissing(type) : undefined;
     if (reason === undefined) throw error;
     context.lastApplied.refuse(context.clusterKey, action, reason);
   });
-  if (answer === undefined) return;
-  context.lastApplied.remember(context.clusterKey, action, answer, by);
-  expectWrite(context, type.kind, answer);
+  if (response === undefined) return;
+  context.lastApplied.remember(context.clusterKey, action, response, by);
+  expectWrite(context, type.kind, response);
 }
 
 /** An apply makes what is not there, so that a kind of others cannot be found means that they are not installed. */

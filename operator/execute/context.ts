@@ -1,11 +1,11 @@
 import type { AdminClient } from "../../node/client/index.ts";
 import type { Caches, Cluster } from "../observe/caches.ts";
 import type { LastAppliedMemory } from "../observe/last-applied.ts";
-import type { MemberDoors } from "../observe/member-doors.ts";
+import type { MemberClients } from "../observe/member-doors.ts";
 import type { NamedCache } from "../observe/named-cache.ts";
 import type { PodObject, SecretObject } from "../observe/shapes.ts";
 import type { MemberTarget } from "../plan/actions.ts";
-import type { ClusterFacts } from "../plan/observed.ts";
+import type { ClusterInfo } from "../plan/observed.ts";
 import type { ClusterName } from "../resources/names.ts";
 import { StaleObservationError } from "../runtime/errors.ts";
 import type { Expectations } from "../runtime/expectations.ts";
@@ -22,7 +22,7 @@ export interface ExecutorParts {
   readonly client: RestClient;
   readonly caches: Caches;
   readonly secrets: NamedCache<SecretObject>;
-  readonly doors: MemberDoors;
+  readonly doors: MemberClients;
   readonly expectations: Expectations;
   readonly lastApplied: LastAppliedMemory;
   readonly failpoint: Failpoint;
@@ -34,11 +34,11 @@ export interface ActionContext extends ExecutorParts {
   /** Key of the cluster in queues and expectations. */
   readonly clusterKey: string;
   /** The cluster as the decision saw it. */
-  readonly facts: ClusterFacts;
+  readonly facts: ClusterInfo;
   readonly signal: AbortSignal;
 }
 
-export function contextFor(parts: ExecutorParts, facts: ClusterFacts, signal: AbortSignal): ActionContext {
+export function contextFor(parts: ExecutorParts, facts: ClusterInfo, signal: AbortSignal): ActionContext {
   const cluster = { name: facts.name, namespace: facts.namespace, uid: facts.uid };
   return { ...parts, cluster, clusterKey: objectKey(facts.namespace, facts.name), facts, signal };
 }

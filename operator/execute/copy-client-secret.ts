@@ -1,7 +1,7 @@
 import type { SecretObject } from "../observe/shapes.ts";
 import type { CopyClientSecretAction } from "../plan/actions.ts";
 import { clientSecretName } from "../resources/names.ts";
-import { isConflict, isNotFound, isRefused } from "../runtime/api-error.ts";
+import { isConflict, isNotFound, isRejected } from "../runtime/api-error.ts";
 import { StaleObservationError } from "../runtime/errors.ts";
 import { controllerOf, RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { ActionContext } from "./context.ts";
@@ -25,7 +25,7 @@ export async function executeCopyClientSecret(context: ActionContext, action: Co
     secrets.put(await client.patchMerge<SecretObject>(RESOURCES.secrets, namespace, name, patch, { signal }));
   } catch (error) {
     secrets.forget(namespace, name);
-    if (isRefused(error)) context.lastApplied.refuse(context.clusterKey, action, error.message);
+    if (isRejected(error)) context.lastApplied.refuse(context.clusterKey, action, error.message);
     else if (!isConflict(error) && !isNotFound(error)) throw error;
   }
 }

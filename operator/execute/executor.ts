@@ -8,8 +8,8 @@ import { executeCreateJob } from "./create-job.ts";
 import { executeDeleteObject } from "./delete-object.ts";
 import { executeDeletePod } from "./delete-pod.ts";
 import { executeDisarmAlarms } from "./disarm-alarms.ts";
-import { executeGrantFounding } from "./grant-founding.ts";
-import { executeIssueAuthority } from "./issue-authority.ts";
+import { executeGrantBootstrap } from "./grant-founding.ts";
+import { executeIssueCa } from "./issue-authority.ts";
 import { executeIssueLeaves } from "./issue-leaves.ts";
 import { executeLabelPod } from "./label-pod.ts";
 import { executePromote } from "./promote.ts";
@@ -40,7 +40,7 @@ function dispatch(context: ActionContext, action: Action): Promise<void> {
     case "apply":
       return executeApply(context, action);
     case "issueAuthority":
-      return executeIssueAuthority(context, action);
+      return executeIssueCa(context, action);
     case "issueLeaves":
       return executeIssueLeaves(context, action);
     case "copyClientSecret":
@@ -48,7 +48,7 @@ function dispatch(context: ActionContext, action: Action): Promise<void> {
     case "labelPod":
       return executeLabelPod(context, action);
     case "grantFounding":
-      return executeGrantFounding(context, action);
+      return executeGrantBootstrap(context, action);
     case "addLearner":
       return executeAddLearner(context, action);
     case "promote":

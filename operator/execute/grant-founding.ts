@@ -1,5 +1,5 @@
 import type { VolumeClaimObject } from "../observe/shapes.ts";
-import type { GrantFoundingAction } from "../plan/actions.ts";
+import type { GrantBootstrapAction } from "../plan/actions.ts";
 import { StaleObservationError } from "../runtime/errors.ts";
 import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import { type ActionContext, openTarget, readLive, readLiveCluster } from "./context.ts";
@@ -9,7 +9,7 @@ import { type ActionContext, openTarget, readLive, readLiveCluster } from "./con
  * is read again: the status that names cluster id and volume (written before), the volume, the pod that mounts it, and
  * the member, which must wait and be empty.
  */
-export async function executeGrantFounding(context: ActionContext, action: GrantFoundingAction): Promise<void> {
+export async function executeGrantBootstrap(context: ActionContext, action: GrantBootstrapAction): Promise<void> {
   const { target } = action;
   const live = await readLiveCluster(context);
   const { clusterID, founding, bootstrapTime } = live.status ?? {};

@@ -3,12 +3,12 @@ import type { IssueLeavesAction } from "../plan/actions.ts";
 import { StaleObservationError } from "../runtime/errors.ts";
 import { issueLeaves } from "../tls/leaves.ts";
 import type { ActionContext } from "./context.ts";
-import { readAuthority, writeSecret } from "./secret-write.ts";
+import { readCa, writeSecret } from "./secret-write.ts";
 
 export async function executeIssueLeaves(context: ActionContext, action: IssueLeavesAction): Promise<void> {
   const authorities = {
-    client: await readAuthority(context, "client"),
-    peer: await readAuthority(context, "peer"),
+    client: await readCa(context, "client"),
+    peer: await readCa(context, "peer"),
   };
   const givers = [...action.leaves.map(({ givenBy }) => givenBy), ...action.trust.map(({ alsoOf }) => alsoOf)];
   const given = new Map<string, ReadonlyMap<string, string>>();

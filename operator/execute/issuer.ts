@@ -32,19 +32,19 @@ export async function copyIssuer(
     return unreadable(error);
   }
   // In the form in which members store it, so that the two can be compared.
-  const wanted = { url: signing.url, audiences, keys: keysToStore(signing.keys) };
-  if (stored !== undefined && !isCopy(stored, wanted)) return ISSUER_TAKEN;
+  const desired = { url: signing.url, audiences, keys: keysToStore(signing.keys) };
+  if (stored !== undefined && !isCopy(stored, desired)) return ISSUER_TAKEN;
   const put = async (issuer: IssuerRequest): Promise<void> => {
     if (!isDeepStrictEqual(stored, { ...issuer, name: ISSUER_NAME, epoch: stored?.epoch }))
       await access.putIssuer(ISSUER_NAME, issuer, { signal, ifEpoch: stored?.epoch ?? 0 });
   };
   const otherUrls = formerUrls(stored, signing.url);
   try {
-    await put(otherUrls.length === 0 ? wanted : { ...wanted, otherUrls });
+    await put(otherUrls.length === 0 ? desired : { ...desired, otherUrls });
   } catch (error) {
     // Members of version 0.1.0 do not know `otherUrls`. They still need the new URL and keys.
     if (!ConcordError.is(error) || error.code !== "CONCORD_INVALID_ARGUMENT") throw error;
-    await put(wanted);
+    await put(desired);
   }
   return undefined;
 }
@@ -62,10 +62,10 @@ function formerUrls(stored: IssuerRequest | undefined, url: string): string[] {
  * Made for this cluster, or for the one in the same Kubernetes that it was restored from. The URL does not tell: most API servers
  * have the same.
  */
-function isCopy({ audiences, keys }: IssuerRequest, wanted: IssuerRequest): boolean {
-  if (isDeepStrictEqual(audiences, wanted.audiences)) return true;
+function isCopy({ audiences, keys }: IssuerRequest, desired: IssuerRequest): boolean {
+  if (isDeepStrictEqual(audiences, desired.audiences)) return true;
   const isForService = /^https:\/\/[a-z0-9.-]+\.svc:\d+$/.test(audiences.join());
-  return isForService && keys.some((key) => wanted.keys.some((each) => isDeepStrictEqual(each, key)));
+  return isForService && keys.some((key) => desired.keys.some((each) => isDeepStrictEqual(each, key)));
 }
 
 function unreadable(error: unknown): Outcome {

@@ -6,8 +6,8 @@ import { type ActionContext, expectWrite } from "./context.ts";
 export async function executeLabelPod(context: ActionContext, action: LabelPodAction): Promise<void> {
   const patch = { metadata: { uid: action.podUid, labels: action.labels } };
   const { namespace } = context.cluster;
-  const answer = await context.client.patchMerge(RESOURCES.pods, namespace, action.podName, patch, {
+  const response = await context.client.patchMerge(RESOURCES.pods, namespace, action.podName, patch, {
     signal: context.signal,
   });
-  expectWrite(context, RESOURCES.pods.kind, answer);
+  expectWrite(context, RESOURCES.pods.kind, response);
 }

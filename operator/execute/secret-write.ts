@@ -1,10 +1,10 @@
 import { secretData } from "../observe/facts.ts";
 import type { SecretObject } from "../observe/shapes.ts";
-import type { Authority } from "../plan/actions.ts";
-import { authoritySecretName } from "../resources/names.ts";
+import type { CaKind } from "../plan/actions.ts";
+import { caSecretName } from "../resources/names.ts";
 import { StaleObservationError, TerminalError } from "../runtime/errors.ts";
 import { controllerOf, type KubernetesObject } from "../runtime/kubernetes-object.ts";
-import type { AuthorityMaterial } from "../tls/leaves.ts";
+import type { CaMaterial } from "../tls/leaves.ts";
 import type { ActionContext } from "./context.ts";
 
 /**
@@ -49,8 +49,8 @@ export async function writeSecret(
  *
  * @throws StaleObservationError when it is absent or incomplete
  */
-export async function readAuthority(context: ActionContext, authority: Authority): Promise<AuthorityMaterial> {
-  const name = authoritySecretName(context.cluster, authority);
+export async function readCa(context: ActionContext, ca: CaKind): Promise<CaMaterial> {
+  const name = caSecretName(context.cluster, ca);
   const secret = await context.secrets.read(context.cluster.namespace, name, context.signal);
   const data = secret === undefined ? new Map<string, string>() : secretData(secret);
   const [certificate, privateKey] = [data.get("tls.crt"), data.get("tls.key")];

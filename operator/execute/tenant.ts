@@ -1,10 +1,10 @@
 import { ifFound, type OpenCluster } from "../observe/user.ts";
-import type { TenantAction, TenantFacts } from "../plan/tenant.ts";
+import type { TenantAction, TenantInfo } from "../plan/tenant.ts";
 import { tenantMarkName } from "../resources/names.ts";
 
 export function executeForTenant(
   { access, signal }: OpenCluster,
-  { name, spec }: TenantFacts,
+  { name, spec }: TenantInfo,
   action: TenantAction,
 ): Promise<unknown> {
   switch (action.type) {

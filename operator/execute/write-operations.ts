@@ -21,8 +21,8 @@ export async function writeOperations(context: ActionContext, planned: readonly 
     await context.failpoint("before:writeOperation");
     const metadata = { name, namespace, uid, resourceVersion };
     const object = { apiVersion: API_VERSION, kind: OPERATION_KIND, metadata, status };
-    const answer = await client.apply<KubernetesObject>(object, { subresource: "status", signal });
-    expectWrite(context, RESOURCES.concordOperations.kind, answer);
+    const response = await client.apply<KubernetesObject>(object, { subresource: "status", signal });
+    expectWrite(context, RESOURCES.concordOperations.kind, response);
     await context.failpoint("after:writeOperation");
   }
 }

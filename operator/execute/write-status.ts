@@ -25,18 +25,18 @@ export async function writeStatus(context: ActionContext, status: ConcordCluster
 }
 
 async function write(context: ActionContext, status: object): Promise<boolean> {
-  const wanted = compact(status);
-  if (isDeepStrictEqual(wanted, context.facts.status)) return false;
+  const desired = compact(status);
+  if (isDeepStrictEqual(desired, context.facts.status)) return false;
   await context.failpoint("before:writeStatus");
   const { name, namespace, resourceVersion, uid } = context.facts;
   const object = {
     apiVersion: API_VERSION,
     kind: KIND,
     metadata: { name, namespace, uid, resourceVersion },
-    status: wanted,
+    status: desired,
   };
-  const answer = await context.client.apply<Cluster>(object, { subresource: "status", signal: context.signal });
-  expectWrite(context, RESOURCES.concordClusters.kind, answer);
+  const response = await context.client.apply<Cluster>(object, { subresource: "status", signal: context.signal });
+  expectWrite(context, RESOURCES.concordClusters.kind, response);
   await context.failpoint("after:writeStatus");
   return true;
 }

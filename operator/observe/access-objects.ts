@@ -1,5 +1,5 @@
-import { listsNamespace, type TenantFacts } from "../plan/tenant.ts";
-import type { UserFacts } from "../plan/user.ts";
+import { listsNamespace, type TenantInfo } from "../plan/tenant.ts";
+import type { UserState } from "../plan/user.ts";
 import { originOfUser } from "../resources/names.ts";
 import { splitKey } from "../runtime/kubernetes-object.ts";
 import type { Caches } from "./caches.ts";
@@ -8,9 +8,9 @@ import { identityOf } from "./facts.ts";
 /** The ConcordUsers and ConcordTenants that name one cluster, at one moment. */
 export interface AccessObjects {
   /** Of all namespaces, admitted or not. */
-  readonly users: readonly UserFacts[];
+  readonly users: readonly UserState[];
   /** Undefined: they cannot be listed. */
-  readonly tenants: readonly TenantFacts[] | undefined;
+  readonly tenants: readonly TenantInfo[] | undefined;
   /** Whether a user of the cluster may belong to an object that cannot be listed. */
   readonly mayBeHidden: (username: string) => boolean;
 }
@@ -29,7 +29,7 @@ export function accessObjects(caches: Caches, key: string): AccessObjects {
   const areUsersUnlisted = caches.unlisted("users");
   const mayBeHidden = (username: string): boolean => {
     const { tenant, namespace: home = namespace } = originOfUser(username);
-    const isListed = (each: TenantFacts): boolean => each.name === tenant && listsNamespace(each, home);
+    const isListed = (each: TenantInfo): boolean => each.name === tenant && listsNamespace(each, home);
     return areUsersUnlisted(home) && (tenant === undefined || (tenants?.some(isListed) ?? true));
   };
   return { users, tenants, mayBeHidden };

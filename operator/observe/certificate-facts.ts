@@ -1,10 +1,10 @@
 import { createHash, X509Certificate } from "node:crypto";
 import { certificateInfo, issued, keyMatchesCertificate, splitBundle } from "../../node/certificates/certificate.ts";
 import { subjectKeyId } from "../../node/certificates/pki.ts";
-import type { CertificateFacts } from "../plan/observed.ts";
+import type { CertificateInfo } from "../plan/observed.ts";
 
 /** The certificate of an authority and the fingerprint of its key. */
-export interface AuthorityKey {
+export interface CaKey {
   readonly certificate: X509Certificate;
   readonly fingerprint: string;
 }
@@ -17,32 +17,32 @@ const CERTIFICATE_SUFFIX = ".crt";
  * @param data decoded values by key
  * @param authorities keys that may have signed them
  */
-export function certificateFactsOf(
+export function certificateInfoOf(
   data: ReadonlyMap<string, string>,
-  authorities: readonly AuthorityKey[],
-): Record<string, CertificateFacts> {
-  const facts: Record<string, CertificateFacts> = {};
+  authorities: readonly CaKey[],
+): Record<string, CertificateInfo> {
+  const info: Record<string, CertificateInfo> = {};
   for (const [key, value] of data) {
     if (!key.endsWith(CERTIFICATE_SUFFIX)) continue;
     const privateKey = data.get(`${key.slice(0, -CERTIFICATE_SUFFIX.length)}.key`);
-    const parsed = factsOf(value, privateKey, authorities);
-    if (parsed !== undefined) facts[key] = parsed;
+    const parsed = infoOf(value, privateKey, authorities);
+    if (parsed !== undefined) info[key] = parsed;
   }
-  return facts;
+  return info;
 }
 
 /** The key of the first certificate in a PEM text, or undefined. */
-export function authorityKeyOf(pem: string | undefined): AuthorityKey | undefined {
+export function caKeyOf(pem: string | undefined): CaKey | undefined {
   const certificate = parse(pem ?? "")?.[0];
   if (certificate === undefined) return undefined;
   return { certificate, fingerprint: publicKeyFingerprint(certificate) };
 }
 
-function factsOf(
+function infoOf(
   pem: string,
   privateKey: string | undefined,
-  authorities: readonly AuthorityKey[],
-): CertificateFacts | undefined {
+  authorities: readonly CaKey[],
+): CertificateInfo | undefined {
   const chain = parse(pem);
   const certificate = chain?.[0];
   if (chain === undefined || certificate === undefined) return undefined;
@@ -59,8 +59,7 @@ function factsOf(
     keyMatches: privateKey !== undefined && keyMatchesCertificate(certificate.toString(), privateKey),
     fingerprints: chain.map((each) => sha256(each.raw)),
     // Not the signature alone: a leaf with a wrong id of its issuer's key is accepted by nobody, and has to be renewed.
-    issuerPublicKeyFingerprint: authorities.find((authority) => issued(authority.certificate, certificate))
-      ?.fingerprint,
+    issuerPublicKeyFingerprint: authorities.find((ca) => issued(ca.certificate, certificate))?.fingerprint,
     subjectKeyId: certificate.ca ? subjectKeyId(certificate) : undefined,
   };
 }

@@ -1,7 +1,7 @@
 import { clientCopies } from "../plan/certificates/client-copies.ts";
-import type { ClientCopyFacts, ClusterFacts } from "../plan/observed.ts";
-import { isRefused } from "../runtime/api-error.ts";
-import { secretFacts } from "./facts.ts";
+import type { ClientCopyInfo, ClusterInfo } from "../plan/observed.ts";
+import { isRejected } from "../runtime/api-error.ts";
+import { secretInfo } from "./facts.ts";
 import type { NamedCache } from "./named-cache.ts";
 import type { SecretObject } from "./shapes.ts";
 
@@ -11,16 +11,16 @@ const AGE_MS_MAX = 4_000;
 /** Reads the Secrets of other namespaces that are to get the client's certificate. */
 export const observeClientCopies = (
   secrets: NamedCache<SecretObject>,
-  cluster: ClusterFacts,
+  cluster: ClusterInfo,
   signal: AbortSignal,
-): Promise<readonly ClientCopyFacts[]> =>
+): Promise<readonly ClientCopyInfo[]> =>
   Promise.all(
     clientCopies(cluster, cluster.spec).map(async (copy) => {
       try {
         const secret = await secrets.get(copy.namespace, copy.name, signal, AGE_MS_MAX);
-        return { ...copy, secret: secret && secretFacts(secret, [], undefined), unreadable: undefined };
+        return { ...copy, secret: secret && secretInfo(secret, [], undefined), unreadable: undefined };
       } catch (error) {
-        if (!isRefused(error)) throw error;
+        if (!isRejected(error)) throw error;
         return { ...copy, secret: undefined, unreadable: error.message };
       }
     }),

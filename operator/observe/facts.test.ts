@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { podFacts } from "./facts.ts";
+import { podInfo } from "./facts.ts";
 import type { PodObject } from "./shapes.ts";
 
 it("a pod is overdue when its grace period, and half a minute more, is over", () => {
@@ -10,7 +10,7 @@ it("a pod is overdue when its grace period, and half a minute more, is over", ()
     metadata: { name: "demo-m1-0", ...(deletionTimestamp === undefined ? {} : { deletionTimestamp }) },
   });
   const end = Date.parse(at);
-  expect(podFacts(pod(), end + 1e9)).toMatchObject({ deleting: false, overdue: false });
-  expect(podFacts(pod(at), end + 30_000)).toMatchObject({ deleting: true, overdue: false });
-  expect(podFacts(pod(at), end + 30_001)).toMatchObject({ deleting: true, overdue: true });
+  expect(podInfo(pod(), end + 1e9)).toMatchObject({ deleting: false, overdue: false });
+  expect(podInfo(pod(at), end + 30_000)).toMatchObject({ deleting: true, overdue: false });
+  expect(podInfo(pod(at), end + 30_001)).toMatchObject({ deleting: true, overdue: true });
 });

@@ -1,21 +1,21 @@
 import type {
-  ClusterFacts,
-  ObjectFacts,
+  ClusterInfo,
+  ObjectInfo,
   ObjectIdentity,
-  PodFacts,
-  SecretFacts,
-  StatefulSetFacts,
-  VolumeClaimFacts,
+  PodInfo,
+  SecretInfo,
+  StatefulSetInfo,
+  VolumeClaimInfo,
 } from "../plan/observed.ts";
 import { ANNOTATION } from "../resources/labels.ts";
 import { CONTAINER_NAME } from "../resources/names.ts";
 import { controllerOf, type KubernetesObject } from "../runtime/kubernetes-object.ts";
 import type { Cluster } from "./caches.ts";
-import { type AuthorityKey, certificateFactsOf } from "./certificate-facts.ts";
-import { podTrouble } from "./pod-trouble.ts";
+import { type CaKey, certificateInfoOf } from "./certificate-facts.ts";
+import { podProblem } from "./pod-trouble.ts";
 import type { ContainerStatus, PodObject, SecretObject, StatefulSetObject, VolumeClaimObject } from "./shapes.ts";
 
-export type LastApplied = ObjectFacts["lastApplied"];
+export type LastApplied = ObjectInfo["lastApplied"];
 
 export const identityOf = ({ metadata }: KubernetesObject): ObjectIdentity => ({
   name: metadata.name,
@@ -27,7 +27,7 @@ export const identityOf = ({ metadata }: KubernetesObject): ObjectIdentity => ({
   deleting: metadata.deletionTimestamp !== undefined,
 });
 
-export const clusterFacts = (cluster: Cluster): ClusterFacts => ({
+export const clusterInfo = (cluster: Cluster): ClusterInfo => ({
   ...identityOf(cluster),
   annotations: cluster.metadata.annotations ?? {},
   spec: cluster.spec ?? {},
@@ -38,7 +38,7 @@ export const clusterFacts = (cluster: Cluster): ClusterFacts => ({
 export const contentVersionOf = ({ metadata }: KubernetesObject): string =>
   metadata.generation === undefined ? (metadata.resourceVersion ?? "") : `generation ${metadata.generation}`;
 
-export function objectFacts(kind: string, object: KubernetesObject, lastApplied: LastApplied): ObjectFacts {
+export function objectInfo(kind: string, object: KubernetesObject, lastApplied: LastApplied): ObjectInfo {
   const { metadata } = object;
   return {
     kind,
@@ -54,10 +54,10 @@ export function objectFacts(kind: string, object: KubernetesObject, lastApplied:
   };
 }
 
-export function statefulSetFacts(object: StatefulSetObject, lastApplied: LastApplied): StatefulSetFacts {
+export function statefulSetInfo(object: StatefulSetObject, lastApplied: LastApplied): StatefulSetInfo {
   const template = object.spec?.template;
   return {
-    ...objectFacts("StatefulSet", object, lastApplied),
+    ...objectInfo("StatefulSet", object, lastApplied),
     templateHash: template?.metadata?.annotations?.[ANNOTATION.templateHash],
     image: template?.spec?.containers?.find(({ name }) => name === CONTAINER_NAME)?.image,
     replicas: object.spec?.replicas ?? 1,
@@ -70,13 +70,13 @@ export function statefulSetFacts(object: StatefulSetObject, lastApplied: LastApp
 const RESIZE_MS_MAX = 60_000;
 
 /** @param now Unix milliseconds */
-export function volumeClaimFacts(object: VolumeClaimObject, lastApplied: LastApplied, now: number): VolumeClaimFacts {
+export function volumeClaimInfo(object: VolumeClaimObject, lastApplied: LastApplied, now: number): VolumeClaimInfo {
   const resize = object.status?.conditions?.find(
     ({ type, status }) => type === "FileSystemResizePending" && status === "True",
   );
   const since = Date.parse(resize?.lastTransitionTime ?? "");
   return {
-    ...objectFacts("PersistentVolumeClaim", object, lastApplied),
+    ...objectInfo("PersistentVolumeClaim", object, lastApplied),
     phase: object.status?.phase ?? "",
     requestedSize: object.spec?.resources?.requests?.storage ?? "",
     storageClassName: object.spec?.storageClassName,
@@ -95,21 +95,17 @@ export function secretData(object: SecretObject): ReadonlyMap<string, string> {
 /** Reading certificates would be half the work of a reconcile. A Secret that has changed is another object. */
 const certificatesRead = new WeakMap<
   SecretObject,
-  { readonly issuers: string; readonly certificates: SecretFacts["certificates"] }
+  { readonly issuers: string; readonly certificates: SecretInfo["certificates"] }
 >();
 
-export function secretFacts(
-  object: SecretObject,
-  authorities: readonly AuthorityKey[],
-  lastApplied: LastApplied,
-): SecretFacts {
+export function secretInfo(object: SecretObject, authorities: readonly CaKey[], lastApplied: LastApplied): SecretInfo {
   const data = secretData(object);
   const issuers = authorities.map(({ certificate }) => certificate.fingerprint256).join();
   const read = certificatesRead.get(object);
-  const certificates = read?.issuers === issuers ? read.certificates : certificateFactsOf(data, authorities);
+  const certificates = read?.issuers === issuers ? read.certificates : certificateInfoOf(data, authorities);
   certificatesRead.set(object, { issuers, certificates });
   return {
-    ...objectFacts("Secret", object, lastApplied),
+    ...objectInfo("Secret", object, lastApplied),
     certificates,
     keys: [...data].filter(([, value]) => value !== "").map(([key]) => key),
   };
@@ -119,7 +115,7 @@ export function secretFacts(
 const POD_END_MS_MAX = 30_000;
 
 /** @param now Unix milliseconds */
-export function podFacts(pod: PodObject, now: number): PodFacts {
+export function podInfo(pod: PodObject, now: number): PodInfo {
   const { metadata, status } = pod;
   const container = status?.containerStatuses?.find(({ name }) => name === CONTAINER_NAME);
   const ready = status?.conditions?.find((condition) => condition.type === "Ready" && condition.status === "True");
@@ -141,7 +137,7 @@ export function podFacts(pod: PodObject, now: number): PodFacts {
     nodeName: pod.spec?.nodeName,
     restartCount: container?.restartCount ?? 0,
     lastTermination: lastTermination(container),
-    trouble: ready === undefined ? podTrouble(pod) : undefined,
+    trouble: ready === undefined ? podProblem(pod) : undefined,
     unscheduledMs:
       scheduled?.status === "False" ? Math.max(0, now - Date.parse(scheduled.lastTransitionTime ?? "")) || 0 : 0,
     waitingReason:
@@ -149,7 +145,7 @@ export function podFacts(pod: PodObject, now: number): PodFacts {
   };
 }
 
-function lastTermination(container: ContainerStatus | undefined): PodFacts["lastTermination"] {
+function lastTermination(container: ContainerStatus | undefined): PodInfo["lastTermination"] {
   const terminated = container?.state?.terminated ?? container?.lastState?.terminated;
   if (terminated === undefined) return undefined;
   const text = terminated.message ?? "";

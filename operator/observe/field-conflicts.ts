@@ -1,4 +1,4 @@
-import type { Refusal } from "../plan/observed.ts";
+import type { Rejection } from "../plan/observed.ts";
 
 interface Conflict {
   readonly clusterKey: string;
@@ -40,8 +40,8 @@ export class FieldConflicts {
     return conflict !== undefined && this.#recent(conflict).length > 0;
   }
 
-  refusals(clusterKey: string): readonly Refusal[] {
-    const refusals: Refusal[] = [];
+  refusals(clusterKey: string): readonly Rejection[] {
+    const rejections: Rejection[] = [];
     for (const [key, conflict] of this.#conflicts) {
       const recent = this.#recent(conflict);
       if (recent.length === 0) this.#conflicts.delete(key);
@@ -50,9 +50,9 @@ export class FieldConflicts {
       const who = by === "" ? "somebody" : by;
       const message = `${who} keeps changing what the operator sets. One of the two has to stop`;
       const retry = Date.now() - (recent.at(-1) ?? 0) >= this.#windowMs / (2 * TIMES);
-      refusals.push({ reason: "FieldConflict", kind, name, hash, message, retry });
+      rejections.push({ reason: "FieldConflict", kind, name, hash, message, retry });
     }
-    return refusals;
+    return rejections;
   }
 
   /** Drops everything that belongs to one cluster. */

@@ -26,9 +26,9 @@ test.each([
   for (const [at, event] of events.entries()) {
     const [second = "", type = "", reason = ""] = event.split(" ");
     const name = `event-${at}`;
-    const facts = { involvedObject: { uid: "u" }, lastTimestamp: `2026-01-01T00:00:0${second}Z`, type, reason };
+    const info = { involvedObject: { uid: "u" }, lastTimestamp: `2026-01-01T00:00:0${second}Z`, type, reason };
     const place = { resource: "/events", namespace: "default", name };
-    api.storage.create(place, { apiVersion: "v1", kind: "Event", metadata: { name }, ...facts }, "test");
+    api.storage.create(place, { apiVersion: "v1", kind: "Event", metadata: { name }, ...info }, "test");
   }
   const incidents = new Incidents(new RestClient(connection));
   expect(await incidents.textOf([POD], new AbortController().signal)).toBe(cause);

@@ -1,11 +1,11 @@
-import type { Incident, Trouble } from "../plan/observed.ts";
+import type { Incident, Problem } from "../plan/observed.ts";
 import { ApiError } from "../runtime/api-error.ts";
 import { type KubernetesObject, RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { RestClient } from "../runtime/rest-client.ts";
 import type { EventObject, PodObject, StatefulSetObject, VolumeClaimObject } from "./shapes.ts";
 
 /** Long enough for what simply takes its time. */
-const PATIENCE_MS = 2_000;
+const GRACE_PERIOD_MS = 2_000;
 const AGE_MS_MAX = 10_000;
 
 interface Entry {
@@ -77,7 +77,7 @@ function causeAmong(events: readonly EventObject[]): EventObject | undefined {
 const timeOf = ({ series, lastTimestamp, eventTime, metadata }: EventObject): number =>
   Date.parse(series?.lastObservedTime ?? lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? "") || 0;
 
-export const textOf = ({ reason, message }: Trouble): string => (message === "" ? reason : `${reason}: ${message}`);
+export const textOf = ({ reason, message }: Problem): string => (message === "" ? reason : `${reason}: ${message}`);
 
 /** Objects that should have come further by now, and do not say themselves why they have not. */
 export function stuckObjects(
@@ -90,7 +90,7 @@ export function stuckObjects(
   now: number,
 ): readonly KubernetesObject[] {
   const isOld = ({ metadata }: KubernetesObject): boolean =>
-    now - Date.parse(metadata.creationTimestamp ?? "") > PATIENCE_MS;
+    now - Date.parse(metadata.creationTimestamp ?? "") > GRACE_PERIOD_MS;
   const pods = new Set(objects.pods.map(({ metadata }) => metadata.name));
   const podless = [
     ...(objects.statefulSets ?? []).filter(

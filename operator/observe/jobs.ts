@@ -1,4 +1,4 @@
-import type { JobFacts } from "../plan/observed.ts";
+import type { JobInfo } from "../plan/observed.ts";
 import { ANNOTATION } from "../resources/labels.ts";
 import { controllerOf, type KubernetesObject, RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { RestClient } from "../runtime/rest-client.ts";
@@ -27,7 +27,7 @@ export async function observeJob(
   { client, incidents }: JobSources,
   { namespace, name, ownerUid }: { readonly namespace: string; readonly name: string; readonly ownerUid: string },
   signal: AbortSignal,
-): Promise<JobFacts | undefined> {
+): Promise<JobInfo | undefined> {
   const job = await client.get<JobObject>(RESOURCES.jobs, namespace, name, { signal });
   if (job === undefined) return undefined;
   const { uid = "", annotations = {}, deletionTimestamp } = job.metadata;
@@ -41,10 +41,10 @@ export async function observeJob(
   const holds = (type: string) => job.status?.conditions?.find((each) => each.type === type && each.status === "True");
   const failure = holds("Failed");
   const state = holds("Complete") !== undefined ? "succeeded" : failure === undefined ? "running" : "failed";
-  const said = pods.map((pod) => messageOf(pod, state === "succeeded")).find((message) => message !== "");
+  const reported = pods.map((pod) => messageOf(pod, state === "succeeded")).find((message) => message !== "");
   // What keeps a pod from being made, or its volumes from being mounted, is told in Events alone.
-  const stuck = said === undefined && state === "running" ? stuckObjects({ jobs: [job], pods }, Date.now()) : [];
-  const message = said ?? failure?.message ?? (await incidents.textOf(stuck, signal));
+  const stuck = reported === undefined && state === "running" ? stuckObjects({ jobs: [job], pods }, Date.now()) : [];
+  const message = reported ?? failure?.message ?? (await incidents.textOf(stuck, signal));
   return {
     ...{ name, uid, state, foreign: false, message },
     deleting: deletionTimestamp !== undefined,

@@ -2,7 +2,7 @@ import { KIND } from "../api/v1alpha1/cluster.ts";
 import { contentHash } from "../resources/hash.ts";
 import type { KubernetesObject } from "../runtime/kubernetes-object.ts";
 import type { ApplyAction } from "../plan/actions.ts";
-import type { AuthSettings, Refusal } from "../plan/observed.ts";
+import type { AuthSettings, Rejection } from "../plan/observed.ts";
 import { contentVersionOf, type LastApplied } from "./facts.ts";
 import { FieldConflicts } from "./field-conflicts.ts";
 
@@ -12,9 +12,9 @@ interface Remembered {
   readonly applied: NonNullable<LastApplied>;
 }
 
-interface Refused {
+interface Rejected {
   readonly clusterKey: string;
-  readonly refusal: Omit<Refusal, "retry">;
+  readonly refusal: Omit<Rejection, "retry">;
   /** Unix milliseconds. */
   readonly at: number;
 }
@@ -29,7 +29,7 @@ const RETRY_MS = 60_000;
  */
 export class LastAppliedMemory {
   readonly #entries = new Map<string, Remembered>();
-  readonly #refused = new Map<string, Refused>();
+  readonly #rejected = new Map<string, Rejected>();
   readonly #conflicts: FieldConflicts;
 
   /** @param conflictWindowMs - see `FieldConflicts` */
@@ -38,18 +38,18 @@ export class LastAppliedMemory {
   }
 
   /**
-   * @param answer - what the API server made of the manifest
+   * @param response - what the API server made of the manifest
    * @param by - who had changed the object, if that is known
    */
-  remember(clusterKey: string, { object, hash, seenVersion }: ApplyAction, answer: KubernetesObject, by = ""): void {
+  remember(clusterKey: string, { object, hash, seenVersion }: ApplyAction, response: KubernetesObject, by = ""): void {
     const { kind } = object;
-    const { name, uid, resourceVersion } = answer.metadata;
-    const key = keyFor(kind, answer);
-    this.#refused.delete(key);
+    const { name, uid, resourceVersion } = response.metadata;
+    const key = keyFor(kind, response);
+    this.#rejected.delete(key);
     if (uid === undefined || resourceVersion === undefined) return;
     const before = this.#entries.get(key);
     // The same was wanted and true, was not true any more, and is again.
-    if (before?.uid === uid && before.applied.hash === hash && contentVersionOf(answer) !== seenVersion)
+    if (before?.uid === uid && before.applied.hash === hash && contentVersionOf(response) !== seenVersion)
       this.#conflicts.setBack(key, { clusterKey, kind, name, hash, by });
     this.#entries.set(key, { clusterKey, uid, applied: { hash, resourceVersion } });
   }
@@ -68,22 +68,22 @@ export class LastAppliedMemory {
   refuse(clusterKey: string, { object, hash }: Pick<ApplyAction, "object" | "hash">, message: string): void {
     const { kind, metadata } = object;
     const refusal = { reason: "ObjectRefused", kind, name: metadata.name, hash, message } as const;
-    this.#refused.set(keyFor(kind, object), { clusterKey, refusal, at: Date.now() });
+    this.#rejected.set(keyFor(kind, object), { clusterKey, refusal, at: Date.now() });
   }
 
   /** The members did not take these settings. */
-  refuseAuth(clusterKey: string, auth: AuthSettings, message: string): void {
+  rejectAuth(clusterKey: string, auth: AuthSettings, message: string): void {
     const refusal = { reason: "AuthRefused", kind: KIND, name: clusterKey, hash: contentHash(auth), message } as const;
-    this.#refused.set(`${KIND}/${clusterKey}`, { clusterKey, refusal, at: Date.now() });
+    this.#rejected.set(`${KIND}/${clusterKey}`, { clusterKey, refusal, at: Date.now() });
   }
 
   /** It is gone: another one may be made as it is wanted. */
   drop(kind: string, object: KubernetesObject): void {
-    for (const memory of [this.#entries, this.#refused]) memory.delete(keyFor(kind, object));
+    for (const memory of [this.#entries, this.#rejected]) memory.delete(keyFor(kind, object));
   }
 
-  refusals(clusterKey: string): readonly Refusal[] {
-    const entries = [...this.#refused.values()].filter((entry) => entry.clusterKey === clusterKey);
+  refusals(clusterKey: string): readonly Rejection[] {
+    const entries = [...this.#rejected.values()].filter((entry) => entry.clusterKey === clusterKey);
     return [
       ...entries.map(({ refusal, at }) => ({ ...refusal, retry: Date.now() - at >= RETRY_MS })),
       ...this.#conflicts.refusals(clusterKey),
@@ -93,7 +93,7 @@ export class LastAppliedMemory {
   /** Drops everything that belongs to one cluster. */
   forget(clusterKey: string): void {
     this.#conflicts.forget(clusterKey);
-    for (const memory of [this.#entries, this.#refused])
+    for (const memory of [this.#entries, this.#rejected])
       for (const [key, entry] of memory) if (entry.clusterKey === clusterKey) memory.delete(key);
   }
 }

@@ -8,7 +8,7 @@ import { secretData } from "./facts.ts";
 import type { NamedCache } from "./named-cache.ts";
 import type { PodObject, SecretObject } from "./shapes.ts";
 
-export interface MemberDoorsOptions {
+export interface MemberClientsOptions {
   /** Port of the admin door. @default CLIENT_PORT */
   readonly port?: number;
   /** Milliseconds one status call may take. @default 2000 */
@@ -25,7 +25,7 @@ interface Identity {
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string };
 }
 
-interface Door {
+interface MemberClient {
   readonly client: AdminClient;
   /** Pod IP and version of the certificate it was opened with. */
   readonly reach: string;
@@ -39,16 +39,16 @@ interface Door {
  * DNS name: so neither the cluster's DNS nor a stale address can lead to another member, and an operator that runs
  * outside the cluster reaches members too.
  */
-export class MemberDoors {
+export class MemberClients {
   readonly #secrets: NamedCache<SecretObject>;
   readonly #log: Logger;
-  readonly #options: MemberDoorsOptions;
+  readonly #options: MemberClientsOptions;
   readonly #slots: Semaphore;
   /** By pod UID. */
-  readonly #doors = new Map<string, Door>();
+  readonly #server = new Map<string, MemberClient>();
   readonly #podsOf = new Map<string, ReadonlySet<string>>();
 
-  constructor(secrets: NamedCache<SecretObject>, log: Logger, options: MemberDoorsOptions = {}) {
+  constructor(secrets: NamedCache<SecretObject>, log: Logger, options: MemberClientsOptions = {}) {
     this.#secrets = secrets;
     this.#log = log;
     this.#options = options;
@@ -72,15 +72,15 @@ export class MemberDoors {
     signal: AbortSignal,
   ): Promise<readonly HashReport[]> {
     const reports = pods.map(async (pod): Promise<HashReport | undefined> => {
-      const door = this.#doors.get(pod.metadata.uid ?? "");
-      const memberId = door?.report?.value.id;
-      if (door?.hash?.revision === revision) return door.hash.report;
+      const api = this.#server.get(pod.metadata.uid ?? "");
+      const memberId = api?.report?.value.id;
+      if (api?.hash?.revision === revision) return api.hash.report;
       const admin = await this.open(cluster, pod, signal);
       if (admin === undefined || memberId === undefined) return undefined;
       try {
         const { compactRevision, hashedFrom = compactRevision, hash } = await admin.hash({ revision, signal });
         const report: HashReport = { type: "hash", memberId, hashedFrom, hash };
-        if (door !== undefined) door.hash = { revision, report };
+        if (api !== undefined) api.hash = { revision, report };
         return report;
       } catch (error) {
         this.#log.debug({ pod: pod.metadata.name, err: error }, "Member told no hash");
@@ -99,14 +99,14 @@ export class MemberDoors {
    */
   async open(cluster: ClusterName, pod: PodObject, signal: AbortSignal): Promise<AdminClient | undefined> {
     const identity = await this.#identity(cluster, signal);
-    return identity === undefined ? undefined : (await this.#door(cluster, pod, identity))?.client;
+    return identity === undefined ? undefined : (await this.#api(cluster, pod, identity))?.client;
   }
 
   /** Makes the next probe ask the members again, after an action has changed what the answers say. */
   expire(cluster: ClusterName): void {
     for (const uid of this.#podsOf.get(cluster.uid) ?? []) {
-      const door = this.#doors.get(uid);
-      if (door !== undefined) door.report = undefined;
+      const api = this.#server.get(uid);
+      if (api !== undefined) api.report = undefined;
     }
   }
 
@@ -119,7 +119,7 @@ export class MemberDoors {
 
   async close(): Promise<void> {
     this.#podsOf.clear();
-    await Promise.all([...this.#doors.keys()].map((uid) => this.#close(uid)));
+    await Promise.all([...this.#server.keys()].map((uid) => this.#close(uid)));
   }
 
   async #probeOne(
@@ -128,16 +128,16 @@ export class MemberDoors {
     identity: Identity,
     signal: AbortSignal,
   ): Promise<MemberReport | undefined> {
-    const door = await this.#door(cluster, pod, identity);
-    if (door === undefined) return undefined;
+    const api = await this.#api(cluster, pod, identity);
+    if (api === undefined) return undefined;
     const nowMs = performance.now();
-    if (door.report !== undefined && nowMs - door.report.atMs < (this.#options.freshMs ?? 1000)) {
-      return { ...door.report.value, ageMs: Math.round(nowMs - door.report.atMs) };
+    if (api.report !== undefined && nowMs - api.report.atMs < (this.#options.freshMs ?? 1000)) {
+      return { ...api.report.value, ageMs: Math.round(nowMs - api.report.atMs) };
     }
     return this.#slots.run(async () => {
       const startedMs = performance.now();
       try {
-        const status = await door.client.status({ signal, timeoutMs: this.#options.probeMs ?? 2000 });
+        const status = await api.client.status({ signal, timeoutMs: this.#options.probeMs ?? 2000 });
         const value: Omit<MemberReport, "ageMs"> = {
           podName: pod.metadata.name,
           podUid: pod.metadata.uid ?? "",
@@ -168,7 +168,7 @@ export class MemberDoors {
             caughtUp,
           })),
         };
-        door.report = { value, atMs: startedMs };
+        api.report = { value, atMs: startedMs };
         return { ...value, ageMs: Math.round(performance.now() - startedMs) };
       } catch (error) {
         this.#log.debug({ pod: pod.metadata.name, err: error }, "Member did not answer");
@@ -177,22 +177,22 @@ export class MemberDoors {
     });
   }
 
-  async #door(cluster: ClusterName, pod: PodObject, identity: Identity): Promise<Door | undefined> {
+  async #api(cluster: ClusterName, pod: PodObject, identity: Identity): Promise<MemberClient | undefined> {
     const uid = pod.metadata.uid ?? "";
     const address = pod.status?.podIP;
     const member = memberOfPod(pod.metadata.name);
     if (address === undefined || member === undefined) return undefined;
     const reach = `${address} ${identity.version}`;
-    const known = this.#doors.get(uid);
+    const known = this.#server.get(uid);
     if (known?.reach === reach) return known;
     await this.#close(uid);
     const host = isIPv6(address) ? `[${address}]` : address;
     const client = new AdminClient(`https://${host}:${this.#options.port ?? CLIENT_PORT}`, {
       tls: { ...identity.tls, serverName: memberHost(cluster, member) },
     });
-    const door: Door = { client, reach, report: undefined, hash: undefined };
-    this.#doors.set(uid, door);
-    return door;
+    const api: MemberClient = { client, reach, report: undefined, hash: undefined };
+    this.#server.set(uid, api);
+    return api;
   }
 
   async #identity(cluster: ClusterName, signal: AbortSignal): Promise<Identity | undefined> {
@@ -212,9 +212,9 @@ export class MemberDoors {
   }
 
   async #close(podUid: string): Promise<void> {
-    const door = this.#doors.get(podUid);
-    if (door === undefined) return;
-    this.#doors.delete(podUid);
-    await door.client.close();
+    const api = this.#server.get(podUid);
+    if (api === undefined) return;
+    this.#server.delete(podUid);
+    await api.client.close();
   }
 }

@@ -1,4 +1,4 @@
-import type { NodeFacts } from "../plan/observed.ts";
+import type { NodeInfo } from "../plan/observed.ts";
 import { ApiError } from "../runtime/api-error.ts";
 import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { RestClient } from "../runtime/rest-client.ts";
@@ -8,7 +8,7 @@ import type { NodeObject } from "./shapes.ts";
 const AGE_MS_MAX = 10_000;
 const ALL_AGE_MS_MAX = 60_000;
 
-type Known = Omit<NodeFacts, "silentMs"> & { readonly silentSince: number | undefined };
+type Known = Omit<NodeInfo, "silentMs"> & { readonly silentSince: number | undefined };
 
 interface Entry<T> {
   readonly value: T;
@@ -30,16 +30,16 @@ export class Nodes {
   }
 
   /** Those that may not be read are absent: the rights of an operator may be older than it is. */
-  async named(names: Iterable<string>, signal: AbortSignal): Promise<readonly NodeFacts[]> {
+  async named(names: Iterable<string>, signal: AbortSignal): Promise<readonly NodeInfo[]> {
     const found = await Promise.all([...new Set(names)].map((name) => this.#one(name, signal)));
     return found.filter((node) => node !== undefined).map(aged);
   }
 
-  async all(signal: AbortSignal): Promise<readonly NodeFacts[]> {
+  async all(signal: AbortSignal): Promise<readonly NodeInfo[]> {
     if (this.#all === undefined || performance.now() - this.#all.atMs > ALL_AGE_MS_MAX) {
       const value = await allowed(async () => {
         const { items } = await this.#client.list(RESOURCES.nodes, undefined, { signal, resourceVersion: "0" });
-        return items.map((node) => nodeFacts(node));
+        return items.map((node) => nodeInfo(node));
       });
       this.#all = { value: value ?? [], atMs: performance.now() };
     }
@@ -51,7 +51,7 @@ export class Nodes {
     if (entry !== undefined && performance.now() - entry.atMs <= AGE_MS_MAX) return entry.value;
     const value = await allowed(async () => {
       const node = await this.#client.get<NodeObject>(RESOURCES.nodes, undefined, name, { signal });
-      return node === undefined ? { name, gone: true, silentSince: 0, labels: {}, taints: [] } : nodeFacts(node);
+      return node === undefined ? { name, gone: true, silentSince: 0, labels: {}, taints: [] } : nodeInfo(node);
     });
     // Nodes come and go for ever where their number follows the load.
     for (const [key, { atMs }] of this.#named) if (performance.now() - atMs > ALL_AGE_MS_MAX) this.#named.delete(key);
@@ -69,12 +69,12 @@ async function allowed<T>(read: () => Promise<T>): Promise<T | undefined> {
   }
 }
 
-const aged = ({ silentSince, ...node }: Known): NodeFacts => ({
+const aged = ({ silentSince, ...node }: Known): NodeInfo => ({
   ...node,
   silentMs: silentSince === undefined ? 0 : Math.max(1, Date.now() - silentSince),
 });
 
-function nodeFacts({ metadata, spec, status }: NodeObject): Known {
+function nodeInfo({ metadata, spec, status }: NodeObject): Known {
   const ready = status?.conditions?.find(({ type }) => type === "Ready");
   return {
     name: metadata.name,

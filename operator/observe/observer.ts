@@ -1,15 +1,15 @@
 import { createHash, randomBytes } from "node:crypto";
 import { effectiveSpec } from "../api/v1alpha1/defaults.ts";
 import type {
-  ClusterFacts,
+  ClusterInfo,
   HashReport,
-  NodeFacts,
-  ObjectFacts,
+  NodeInfo,
+  ObjectInfo,
   Observed,
-  OperationFacts,
+  OperationInfo,
   OperatorSettings,
-  VolumeClaimFacts,
-  JobFacts,
+  VolumeClaimInfo,
+  JobInfo,
   Restoration,
 } from "../plan/observed.ts";
 import { identitySecretNames } from "../plan/access.ts";
@@ -19,8 +19,8 @@ import { configurationText } from "../resources/configuration.ts";
 import { LABEL } from "../resources/labels.ts";
 import {
   anyServiceName,
-  authoritySecretName,
-  issuedAuthorityName,
+  caSecretName,
+  issuedCaName,
   clientServiceName,
   type ClusterName,
   configMapName,
@@ -40,36 +40,28 @@ import { type KubernetesObject, objectKey, type ResourceType, RESOURCES } from "
 import type { RestClient } from "../runtime/rest-client.ts";
 import { BY_CLUSTER_UID, type Caches, type CacheSet, type Cluster } from "./caches.ts";
 import { observeClientCopies } from "./client-copies.ts";
-import { type AuthorityKey, authorityKeyOf } from "./certificate-facts.ts";
-import {
-  clusterFacts,
-  objectFacts,
-  podFacts,
-  secretData,
-  secretFacts,
-  statefulSetFacts,
-  volumeClaimFacts,
-} from "./facts.ts";
+import { type CaKey, caKeyOf } from "./certificate-facts.ts";
+import { clusterInfo, objectInfo, podInfo, secretData, secretInfo, statefulSetInfo, volumeClaimInfo } from "./facts.ts";
 import type { LastAppliedMemory } from "./last-applied.ts";
 import { maintenanceAt } from "./maintenance.ts";
-import type { MemberDoors } from "./member-doors.ts";
+import type { MemberClients } from "./member-doors.ts";
 import { type JobSources, observeJob } from "./jobs.ts";
 import { restoreSource } from "./restore-source.ts";
 import { Incidents, stuckObjects } from "./incidents.ts";
 import { NamedCache } from "./named-cache.ts";
 import { Nodes } from "./nodes.ts";
 import { operationsOf } from "./operations.ts";
-import { ShipperDoor } from "./shipper-door.ts";
+import { ShipperClient } from "./shipper-door.ts";
 import type { PodObject, SecretObject } from "./shapes.ts";
 
 /** What holds a name of ours without our label is looked up again this often. */
-const STRANGER_AGE_MS_MAX = 60_000;
+const FOREIGN_OBJECT_AGE_MS_MAX = 60_000;
 
 export interface ObserverParts {
   readonly client: RestClient;
   readonly caches: Caches;
   readonly secrets: NamedCache<SecretObject>;
-  readonly doors: MemberDoors;
+  readonly doors: MemberClients;
   readonly expectations: Expectations;
   readonly lastApplied: LastAppliedMemory;
   readonly settings: OperatorSettings;
@@ -81,13 +73,13 @@ export class Observer {
   readonly #strangers = new Map<string, NamedCache<KubernetesObject>>();
   readonly #nodes: Nodes;
   readonly #incidents: Incidents;
-  readonly #shipperDoor: ShipperDoor;
+  readonly #shipperClient: ShipperClient;
 
   constructor(parts: ObserverParts) {
     this.#parts = parts;
     this.#nodes = new Nodes(parts.client);
     this.#incidents = new Incidents(parts.client);
-    this.#shipperDoor = new ShipperDoor(parts.client, this.#incidents);
+    this.#shipperClient = new ShipperClient(parts.client, this.#incidents);
   }
 
   /** @throws ApiError when the API server does not answer the reads by name */
@@ -96,20 +88,20 @@ export class Observer {
     // Before anything else is read: caches that are read later are only newer. The other way round, an expectation could
     // be met between the two looks, and the decision would rest on the older one.
     const pending = expectations.pending(objectKey(cluster.metadata.namespace ?? "", cluster.metadata.name));
-    const facts = clusterFacts(cluster);
-    const name: ClusterName = { name: facts.name, namespace: facts.namespace, uid: facts.uid };
-    const set = caches.in(facts.namespace);
-    const pods = set.pods.byIndex(BY_CLUSTER_UID, facts.uid);
-    const sets = set.statefulSets.byIndex(BY_CLUSTER_UID, facts.uid);
-    const statefulSets = sets.map((object) => statefulSetFacts(object, lastApplied.get("StatefulSet", object)));
+    const info = clusterInfo(cluster);
+    const name: ClusterName = { name: info.name, namespace: info.namespace, uid: info.uid };
+    const set = caches.in(info.namespace);
+    const pods = set.pods.byIndex(BY_CLUSTER_UID, info.uid);
+    const sets = set.statefulSets.byIndex(BY_CLUSTER_UID, info.uid);
+    const statefulSets = sets.map((object) => statefulSetInfo(object, lastApplied.get("StatefulSet", object)));
     const now = Date.now();
-    const claims = set.volumeClaims.byIndex(BY_CLUSTER_UID, facts.uid);
+    const claims = set.volumeClaims.byIndex(BY_CLUSTER_UID, info.uid);
     const volumeClaims = claims.map((object) =>
-      volumeClaimFacts(object, lastApplied.get("PersistentVolumeClaim", object), now),
+      volumeClaimInfo(object, lastApplied.get("PersistentVolumeClaim", object), now),
     );
     const members = new Set([
       ...statefulSets.map((each) => each.name),
-      ...(facts.status.members ?? []).map((each) => each.name),
+      ...(info.status.members ?? []).map((each) => each.name),
       ...volumeClaims.flatMap((each) => {
         const serial = volumeClaimSerial(name, each.name);
         return serial === undefined ? [] : [memberName(name, serial)];
@@ -122,22 +114,22 @@ export class Observer {
     const stuck = stuckObjects({ statefulSets: memberSets, pods, volumeClaims: claims }, now);
     const [objects, secrets, givenSecrets, clientCopies, reports, restoration, nodes, incidents, shipper] =
       await Promise.all([
-        this.#objects(set, name, facts.spec, signal),
-        this.#secrets(facts, members, signal),
-        this.#givenSecrets(name, facts.spec, signal),
-        observeClientCopies(this.#parts.secrets, facts, signal),
+        this.#objects(set, name, info.spec, signal),
+        this.#secrets(info, members, signal),
+        this.#givenSecrets(name, info.spec, signal),
+        observeClientCopies(this.#parts.secrets, info, signal),
         doors.probe(name, pods, signal),
-        this.#restoration(set, facts, signal),
+        this.#restoration(set, info, signal),
         this.#nodesOf(pods, volumeClaims, signal),
         this.#incidents.of(stuck, signal),
-        shipperSet && this.#shipperDoor.observe(name, shipperSet, signal),
+        shipperSet && this.#shipperClient.observe(name, shipperSet, signal),
       ]);
     return {
-      cluster: facts,
+      cluster: info,
       settings,
       objects,
       statefulSets,
-      pods: pods.map((pod) => podFacts(pod, now)),
+      pods: pods.map((pod) => podInfo(pod, now)),
       nodes,
       incidents,
       volumeClaims,
@@ -145,24 +137,24 @@ export class Observer {
       givenSecrets,
       clientCopies,
       reports,
-      refusals: lastApplied.refusals(objectKey(facts.namespace, facts.name)),
+      refusals: lastApplied.refusals(objectKey(info.namespace, info.name)),
       pending,
-      configurationHash: createHash("sha256").update(configurationText(facts.spec)).digest("hex"),
-      maintenance: maintenanceAt(facts.spec.maintenanceWindows, now),
+      configurationHash: createHash("sha256").update(configurationText(info.spec)).digest("hex"),
+      maintenance: maintenanceAt(info.spec.maintenanceWindows, now),
       operations,
       hashes: await this.#hashes(name, pods, current, signal),
       restoration,
-      retainedClaims: facts.status.clusterID === undefined ? retainedClaims(set, name) : [],
+      retainedClaims: info.status.clusterID === undefined ? retainedClaims(set, name) : [],
       verification: current?.spec.restore && (await this.#verification(name, current, signal)),
       shipper,
-      restoreSource: current?.spec.restore && restoreSource(set, facts, current.spec.restore),
+      restoreSource: current?.spec.restore && restoreSource(set, info, current.spec.restore),
       proposedClusterId: randomBytes(8).toString("hex"),
     };
   }
 
   /** Drops what belonged to a cluster that is gone. */
   forget(clusterUid: string): void {
-    this.#shipperDoor.forget(clusterUid);
+    this.#shipperClient.forget(clusterUid);
   }
 
   get #jobSources(): JobSources {
@@ -171,9 +163,9 @@ export class Observer {
 
   #nodesOf(
     pods: readonly PodObject[],
-    claims: readonly VolumeClaimFacts[],
+    claims: readonly VolumeClaimInfo[],
     signal: AbortSignal,
-  ): Promise<readonly NodeFacts[]> {
+  ): Promise<readonly NodeInfo[]> {
     // Nodes belong to no namespace.
     if (!this.#parts.caches.watchesAll) return Promise.resolve([]);
     const taken = pods.flatMap(({ spec }) => spec?.nodeName ?? []);
@@ -185,17 +177,17 @@ export class Observer {
     );
   }
 
-  async #restoration(set: CacheSet, facts: ClusterFacts, signal: AbortSignal): Promise<Restoration | undefined> {
-    const { namespace, uid, spec, status } = facts;
+  async #restoration(set: CacheSet, info: ClusterInfo, signal: AbortSignal): Promise<Restoration | undefined> {
+    const { namespace, uid, spec, status } = info;
     const { renewal, founding, bootstrapTime } = status;
-    const wanted = spec.bootstrap?.restore;
-    if (bootstrapTime !== undefined || (renewal === undefined && wanted === undefined)) return undefined;
-    const names = renewal === undefined ? wanted?.volumeClaimNames : undefined;
+    const desired = spec.bootstrap?.restore;
+    if (bootstrapTime !== undefined || (renewal === undefined && desired === undefined)) return undefined;
+    const names = renewal === undefined ? desired?.volumeClaimNames : undefined;
     const isBackup = renewal === undefined && names === undefined;
-    const found = isBackup && wanted ? restoreSource(set, facts, wanted) : { source: renewal, fault: "" };
+    const found = isBackup && desired ? restoreSource(set, info, desired) : { source: renewal, fault: "" };
     if (founding === undefined) return { ...found, job: undefined };
     const look = (name: string) => observeJob(this.#jobSources, { namespace, name, ownerUid: uid }, signal);
-    const volume = async (claimName: string, at: number) => ({ claimName, job: await look(volumeJobName(facts, at)) });
+    const volume = async (claimName: string, at: number) => ({ claimName, job: await look(volumeJobName(info, at)) });
     return {
       ...found,
       job: await look(restoreJobName(founding.member)),
@@ -203,7 +195,7 @@ export class Observer {
     };
   }
 
-  #verification(cluster: ClusterName, operation: OperationFacts, signal: AbortSignal): Promise<JobFacts | undefined> {
+  #verification(cluster: ClusterName, operation: OperationInfo, signal: AbortSignal): Promise<JobInfo | undefined> {
     const job = { namespace: cluster.namespace, name: verifyJobName(cluster, operation.uid), ownerUid: cluster.uid };
     return observeJob(this.#jobSources, job, signal);
   }
@@ -212,7 +204,7 @@ export class Observer {
   async #hashes(
     cluster: ClusterName,
     pods: readonly PodObject[],
-    operation: OperationFacts | undefined,
+    operation: OperationInfo | undefined,
     signal: AbortSignal,
   ): Promise<readonly HashReport[] | undefined> {
     const { spec, status } = operation ?? {};
@@ -223,9 +215,9 @@ export class Observer {
   async #objects(
     set: CacheSet,
     cluster: ClusterName,
-    spec: ClusterFacts["spec"],
+    spec: ClusterInfo["spec"],
     signal: AbortSignal,
-  ): Promise<ObjectFacts[]> {
+  ): Promise<ObjectInfo[]> {
     const { namespace, uid } = cluster;
     const kinds = [
       { type: RESOURCES.configMaps, store: set.configMaps, names: [configMapName(cluster)] },
@@ -241,7 +233,7 @@ export class Observer {
         names: [podDisruptionBudgetName(cluster)],
       },
     ];
-    const facts: ObjectFacts[] = [];
+    const info: ObjectInfo[] = [];
     for (const { type, store, names } of kinds) {
       const found = new Map(store.byIndex(BY_CLUSTER_UID, uid).map((object) => [object.metadata.name, object]));
       for (const name of names) {
@@ -250,17 +242,17 @@ export class Observer {
         if (holder !== undefined) found.set(name, holder);
       }
       for (const object of found.values()) {
-        facts.push(objectFacts(type.kind, object, this.#parts.lastApplied.get(type.kind, object)));
+        info.push(objectInfo(type.kind, object, this.#parts.lastApplied.get(type.kind, object)));
       }
     }
     const { tls } = effectiveSpec(spec, "");
-    for (const authority of ["client", "peer"] as const) {
-      if (tls[authority].issuerRef === undefined) continue;
+    for (const ca of ["client", "peer"] as const) {
+      if (tls[ca].issuerRef === undefined) continue;
       const type = RESOURCES.certificates;
-      const found = await this.#parts.client.get(type, namespace, issuedAuthorityName(cluster, authority), { signal });
-      if (found !== undefined) facts.push(objectFacts(type.kind, found, this.#parts.lastApplied.get(type.kind, found)));
+      const found = await this.#parts.client.get(type, namespace, issuedCaName(cluster, ca), { signal });
+      if (found !== undefined) info.push(objectInfo(type.kind, found, this.#parts.lastApplied.get(type.kind, found)));
     }
-    return facts;
+    return info;
   }
 
   #stranger(
@@ -271,7 +263,7 @@ export class Observer {
   ): Promise<KubernetesObject | undefined> {
     let cache = this.#strangers.get(type.plural);
     if (cache === undefined) {
-      cache = new NamedCache<KubernetesObject>(this.#parts.client, type, { ageMsMax: STRANGER_AGE_MS_MAX });
+      cache = new NamedCache<KubernetesObject>(this.#parts.client, type, { ageMsMax: FOREIGN_OBJECT_AGE_MS_MAX });
       this.#strangers.set(type.plural, cache);
     }
     return cache.get(namespace, name, signal);
@@ -280,33 +272,33 @@ export class Observer {
   /** Those that are missing are looked for in every pass: somebody is about to make them. */
   async #givenSecrets(
     { namespace, ...cluster }: ClusterName,
-    spec: ClusterFacts["spec"],
+    spec: ClusterInfo["spec"],
     signal: AbortSignal,
   ): Promise<Observed["givenSecrets"]> {
     const { secrets } = this.#parts;
     const read = async (name: string) =>
       (await secrets.get(namespace, name, signal)) ?? (await secrets.read(namespace, name, signal));
     const found = await Promise.all(givenSecretNames({ namespace, ...cluster }, spec).map(read));
-    return found.filter((secret) => secret !== undefined).map((secret) => secretFacts(secret, [], undefined));
+    return found.filter((secret) => secret !== undefined).map((secret) => secretInfo(secret, [], undefined));
   }
 
   async #secrets(
-    cluster: ClusterFacts,
+    cluster: ClusterInfo,
     members: ReadonlySet<string>,
     signal: AbortSignal,
   ): Promise<Observed["secrets"]> {
-    const authorityNames = [authoritySecretName(cluster, "client"), authoritySecretName(cluster, "peer")];
+    const caNames = [caSecretName(cluster, "client"), caSecretName(cluster, "peer")];
     const leafNames = [...identitySecretNames(cluster), ...[...members].map(memberSecretName)];
     const read = (name: string) => this.#parts.secrets.get(cluster.namespace, name, signal);
-    const authorities = (await Promise.all(authorityNames.map(read))).filter((secret) => secret !== undefined);
+    const authorities = (await Promise.all(caNames.map(read))).filter((secret) => secret !== undefined);
     const leaves = (await Promise.all(leafNames.map(read))).filter((secret) => secret !== undefined);
-    const keys: AuthorityKey[] = [];
+    const keys: CaKey[] = [];
     for (const secret of authorities) {
-      const key = authorityKeyOf(secretData(secret).get("tls.crt"));
+      const key = caKeyOf(secretData(secret).get("tls.crt"));
       if (key !== undefined) keys.push(key);
     }
     return [...authorities, ...leaves].map((secret) =>
-      secretFacts(secret, keys, this.#parts.lastApplied.get("Secret", secret)),
+      secretInfo(secret, keys, this.#parts.lastApplied.get("Secret", secret)),
     );
   }
 }

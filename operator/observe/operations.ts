@@ -1,4 +1,4 @@
-import type { OperationFacts } from "../plan/observed.ts";
+import type { OperationInfo } from "../plan/observed.ts";
 import type { CacheSet } from "./caches.ts";
 import { identityOf } from "./facts.ts";
 
@@ -6,7 +6,7 @@ import { identityOf } from "./facts.ts";
 export const operationsOf = (
   { operations }: Pick<CacheSet, "operations">,
   cluster: { readonly namespace: string; readonly name: string },
-): readonly OperationFacts[] =>
+): readonly OperationInfo[] =>
   operations
     .values()
     .filter(({ metadata, spec }) => metadata.namespace === cluster.namespace && spec.clusterRef.name === cluster.name)

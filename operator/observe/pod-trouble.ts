@@ -1,5 +1,5 @@
-import { cutText } from "../../node/text/cut-text.ts";
-import type { Trouble } from "../plan/observed.ts";
+import { truncateText } from "../../node/text/cut-text.ts";
+import type { Problem } from "../plan/observed.ts";
 import type { ContainerStatus, PodObject } from "./shapes.ts";
 
 const TEXT_BYTES_MAX = 500;
@@ -11,37 +11,40 @@ const PULL_REASONS: ReadonlySet<string> = new Set(["ErrImagePull", "ImagePullBac
  * Why a pod that is not ready does not start, or does not stay. Equal while the cause is the same: numbers and times that only
  * count further are left out, since each change would be written into a status.
  */
-export function podTrouble({ status }: PodObject): Trouble | undefined {
+export function podProblem({ status }: PodObject): Problem | undefined {
   if (status === undefined) return undefined;
-  if (status.phase === "Failed") return trouble(status.reason ?? "Failed", status.message ?? "");
+  if (status.phase === "Failed") return problem(status.reason ?? "Failed", status.message ?? "");
   const scheduled = status.conditions?.find(({ type }) => type === "PodScheduled");
   if (scheduled?.status === "False")
-    return trouble(scheduled.reason ?? "Unschedulable", schedulerText(scheduled.message));
+    return problem(scheduled.reason ?? "Unschedulable", schedulerText(scheduled.message));
   const containers = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
-  return containers.map(containerTrouble).find((each) => each !== undefined);
+  return containers.map(containerProblem).find((each) => each !== undefined);
 }
 
-const trouble = (reason: string, message: string): Trouble => ({ reason, message: cutText(message, TEXT_BYTES_MAX) });
+const problem = (reason: string, message: string): Problem => ({
+  reason,
+  message: truncateText(message, TEXT_BYTES_MAX),
+});
 
 /** What the scheduler says of moving others away follows behind, and repeats the same. */
 const schedulerText = (message = ""): string =>
   (message.split(/\.?\s*(?:no new claims to deallocate,\s*)?preemption:/)[0] ?? "").replace(/\.$/, "");
 
-function containerTrouble(container: ContainerStatus): Trouble | undefined {
+function containerProblem(container: ContainerStatus): Problem | undefined {
   const { name, image = "", state, lastState, ready, restartCount = 0 } = container;
   const { reason = "", message = "" } = state?.waiting ?? {};
-  if (PULL_REASONS.has(reason)) return trouble("ImagePullBackOff", pullText(image, message));
+  if (PULL_REASONS.has(reason)) return problem("ImagePullBackOff", pullText(image, message));
   const ended = state?.terminated ?? lastState?.terminated;
   const crashes = reason === "CrashLoopBackOff" || (ready !== true && restartCount > 1);
   if (crashes && ended !== undefined && ended.exitCode !== 0) {
     const isOutOfMemory = ended.reason === "OOMKilled";
     const why = isOutOfMemory ? "it needs more memory than resources.limits.memory" : lastWords(ended.message);
     const text = `container ${name} ends with status ${ended.exitCode}${why === "" ? "" : `: ${why}`}`;
-    return trouble(isOutOfMemory ? "OOMKilled" : "CrashLoopBackOff", text);
+    return problem(isOutOfMemory ? "OOMKilled" : "CrashLoopBackOff", text);
   }
   return reason === "" || reason === "CrashLoopBackOff" || ON_ITS_WAY.has(reason)
     ? undefined
-    : trouble(reason, message);
+    : problem(reason, message);
 }
 
 /** Kubelets say in turn what went wrong, and that they wait before they try again. */

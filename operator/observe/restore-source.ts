@@ -1,5 +1,5 @@
 import type { BackupDestination, RestoreSource } from "../api/v1alpha1/backup.ts";
-import type { ClusterFacts, Restoration } from "../plan/observed.ts";
+import type { ClusterInfo, Restoration } from "../plan/observed.ts";
 import { hasSucceeded } from "../plan/backups/finite.ts";
 import { locationOf } from "../resources/destination.ts";
 import { continuousLocation } from "../resources/shipper.ts";
@@ -11,7 +11,7 @@ const missing = (fault: string) => ({ source: undefined, fault });
 /** Where the data lies that a cluster is to begin with. Without a source, it is its own continuous backup. */
 export function restoreSource(
   { backups }: Pick<CacheSet, "backups">,
-  cluster: ClusterFacts,
+  cluster: ClusterInfo,
   {
     backupRef,
     destination,

@@ -6,7 +6,7 @@ import { FakeApiServer } from "../../test/support/fake-apiserver/index.ts";
 import { Connection } from "../runtime/connection.ts";
 import { RestClient } from "../runtime/rest-client.ts";
 import { Incidents } from "./incidents.ts";
-import { ShipperDoor } from "./shipper-door.ts";
+import { ShipperClient } from "./shipper-door.ts";
 
 const CLUSTER = { name: "demo", namespace: "default", uid: "u" };
 const ADDRESS = { resource: "/pods", namespace: "default", name: "demo-shipper-0" };
@@ -40,8 +40,8 @@ const STATEFUL_SET = { metadata: { name: SET.name, uid: SET.uid, creationTimesta
 
 function observer() {
   const client = new RestClient(connection);
-  const door = new ShipperDoor(client, new Incidents(client), (shipper.address() as AddressInfo).port);
-  return () => door.observe(CLUSTER, STATEFUL_SET, new AbortController().signal);
+  const api = new ShipperClient(client, new Incidents(client), (shipper.address() as AddressInfo).port);
+  return () => api.observe(CLUSTER, STATEFUL_SET, new AbortController().signal);
 }
 
 /** As the API server shows it. */

@@ -1,19 +1,19 @@
-import type { ShipperFacts } from "../plan/observed.ts";
+import type { ShipperInfo } from "../plan/observed.ts";
 import { isIPv6 } from "node:net";
 import type { ShipperPod, ShipperReport } from "../plan/observed.ts";
 import { ANNOTATION } from "../resources/labels.ts";
 import { type ClusterName, METRICS_PORT, podName } from "../resources/names.ts";
 import { controllerOf, RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { RestClient } from "../runtime/rest-client.ts";
-import { podFacts } from "./facts.ts";
+import { podInfo } from "./facts.ts";
 import { type Incidents, stuckObjects, textOf } from "./incidents.ts";
-import { podTrouble } from "./pod-trouble.ts";
+import { podProblem } from "./pod-trouble.ts";
 import type { PodObject, StatefulSetObject } from "./shapes.ts";
 
-const ANSWER_MS_MAX = 2_000;
+const RESPONSE_MS_MAX = 2_000;
 
 /** The pod of a continuous backup, and what it says of itself: it has neither keys nor data, so the way there is plain HTTP. */
-export class ShipperDoor {
+export class ShipperClient {
   readonly #client: RestClient;
   readonly #incidents: Incidents;
   readonly #port: number;
@@ -26,18 +26,18 @@ export class ShipperDoor {
     this.#port = port;
   }
 
-  async observe(cluster: ClusterName, statefulSet: StatefulSetObject, signal: AbortSignal): Promise<ShipperFacts> {
+  async observe(cluster: ClusterName, statefulSet: StatefulSetObject, signal: AbortSignal): Promise<ShipperInfo> {
     const name = podName(statefulSet.metadata.name);
     const holder = await this.#client.get<PodObject>(RESOURCES.pods, cluster.namespace, name, { signal });
     // Somebody else may have made one of that name.
     const pod = holder !== undefined && controllerOf(holder)?.uid === statefulSet.metadata.uid ? holder : undefined;
-    const report = pod && (await this.#ask(pod, signal));
+    const report = pod && (await this.#request(pod, signal));
     if (report?.to !== undefined) this.#last.set(cluster.uid, report);
-    const trouble = pod && podTrouble(pod);
+    const problem = pod && podProblem(pod);
     const stuck = stuckObjects({ statefulSets: [statefulSet], pods: pod === undefined ? [] : [pod] }, Date.now());
     return {
       pod: pod && podOf(pod),
-      trouble: trouble === undefined ? await this.#incidents.textOf(stuck, signal) : textOf(trouble),
+      trouble: problem === undefined ? await this.#incidents.textOf(stuck, signal) : textOf(problem),
       report,
       lastReport: this.#last.get(cluster.uid),
     };
@@ -47,18 +47,18 @@ export class ShipperDoor {
     this.#last.delete(clusterUid);
   }
 
-  async #ask({ status }: PodObject, signal: AbortSignal): Promise<ShipperReport | undefined> {
+  async #request({ status }: PodObject, signal: AbortSignal): Promise<ShipperReport | undefined> {
     const address = status?.podIP;
     if (address === undefined) return undefined;
     const host = isIPv6(address) ? `[${address}]` : address;
     try {
-      const answer = await fetch(`http://${host}:${this.#port}/status`, {
+      const response = await fetch(`http://${host}:${this.#port}/status`, {
         // Whoever controls the pod must not choose what the operator calls.
         redirect: "error",
-        signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS_MAX)]),
+        signal: AbortSignal.any([signal, AbortSignal.timeout(RESPONSE_MS_MAX)]),
       });
       // One of an older image does not know the question.
-      return answer.ok ? ((await answer.json()) as ShipperReport) : undefined;
+      return response.ok ? ((await response.json()) as ShipperReport) : undefined;
     } catch {
       return undefined;
     }
@@ -66,7 +66,7 @@ export class ShipperDoor {
 }
 
 function podOf(pod: PodObject): ShipperPod {
-  const { name, uid, nodeName, deleting, overdue, annotations } = podFacts(pod, Date.now());
+  const { name, uid, nodeName, deleting, overdue, annotations } = podInfo(pod, Date.now());
   const holds = (type: string) => pod.status?.conditions?.find((each) => each.type === type)?.status === "True";
   return {
     ...{ name, uid, nodeName, deleting, overdue },

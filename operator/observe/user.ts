@@ -4,7 +4,7 @@ import { permittedKeys } from "../../node/client/permitted-keys.ts";
 import { prefixRange } from "../../node/client/store/prefix-range.ts";
 import type { UserPermission } from "../api/v1alpha1/user.ts";
 import type { AuthSettings } from "../plan/observed.ts";
-import type { ObservedUser, UserFacts, UserSecretFacts } from "../plan/user.ts";
+import type { ObservedUser, UserState, UserSecretInfo } from "../plan/user.ts";
 import { ANNOTATION, LABEL } from "../resources/labels.ts";
 import { type ClusterName, userName, userRoleName } from "../resources/names.ts";
 import { connectionData } from "../resources/user-secret.ts";
@@ -64,7 +64,7 @@ export async function observeUser(
 export const withSecret = (open: OpenCluster, seen: SeenUser, secretObject: SecretObject | undefined): SeenUser => ({
   ...seen,
   secretObject,
-  secret: secretObject && secretFacts(open, seen.user, secretObject),
+  secret: secretObject && secretInfo(open, seen.user, secretObject),
 });
 
 const NOT_FOUND = [
@@ -74,9 +74,9 @@ const NOT_FOUND = [
   "CONCORD_ISSUER_NOT_FOUND",
 ];
 
-export async function ifFound<T>(answer: Promise<T>): Promise<T | undefined> {
+export async function ifFound<T>(response: Promise<T>): Promise<T | undefined> {
   try {
-    return await answer;
+    return await response;
   } catch (error) {
     if (ConcordError.is(error) && NOT_FOUND.includes(error.code)) return undefined;
     throw error;
@@ -85,11 +85,11 @@ export async function ifFound<T>(answer: Promise<T>): Promise<T | undefined> {
 
 export const tokenId = (token = ""): string | undefined => /^cnc_([0-9a-f]{12})_[0-9a-f]{64}$/.exec(token)?.[1];
 
-function secretFacts({ cluster, authorities }: OpenCluster, user: UserFacts, secret: SecretObject): UserSecretFacts {
+function secretInfo({ cluster, authorities }: OpenCluster, user: UserState, secret: SecretObject): UserSecretInfo {
   const { labels = {}, annotations = {} } = secret.metadata;
   const data = secretData(secret);
   const owner = controllerOf(secret);
-  const wanted = { ...connectionData(cluster, userName(user), authorities), password: data.get("token") };
+  const desired = { ...connectionData(cluster, userName(user), authorities), password: data.get("token") };
   return {
     // Tools that back up Kubernetes objects bring them back without their owners.
     isForeign: owner === undefined ? labels[LABEL.user] !== user.name : owner.uid !== user.uid,
@@ -97,7 +97,7 @@ function secretFacts({ cluster, authorities }: OpenCluster, user: UserFacts, sec
     previous: tokenId(data.get(PREVIOUS_TOKEN)),
     clusterId: annotations[ANNOTATION.clusterId] ?? "",
     rotatedAt: Date.parse(annotations[ANNOTATION.rotatedAt] ?? "") || 0,
-    isCurrent: owner !== undefined && Object.entries(wanted).every(([key, value]) => data.get(key) === value),
+    isCurrent: owner !== undefined && Object.entries(desired).every(([key, value]) => data.get(key) === value),
   };
 }
 

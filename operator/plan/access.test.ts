@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { newCluster, NOW, runningCluster, waitingReport } from "../../test/support/operator-observed.ts";
 import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import { contentHash } from "../resources/hash.ts";
-import { foundingAuth } from "./access.ts";
+import { bootstrapAuth } from "./access.ts";
 import { isDecisive } from "./actions.ts";
 import type { MemberReport, Observed } from "./observed.ts";
 import { plan } from "./plan.ts";
-import { versionRefusal } from "./version.ts";
+import { versionRejection } from "./version.ts";
 
 const UPGRADED = { machineVersionMax: 2, auth: { mode: "off", certificates: { optional: false } } } as const;
 const withUsers = (mode: "off" | "on") =>
@@ -28,7 +28,7 @@ test.each([
   [{ ...OPTIONAL, ...ON }, UPGRADED, "on"],
   [ON, {}, undefined],
 ])("a new cluster with %j and the founder %j is granted auth %s", (spec, report, mode) => {
-  expect(foundingAuth(newCluster(spec).cluster, { ...waitingReport(1), ...report })?.mode).toBe(mode);
+  expect(bootstrapAuth(newCluster(spec).cluster, { ...waitingReport(1), ...report })?.mode).toBe(mode);
 });
 
 test.each([{}, UPGRADED, withUsers("off"), withUsers("on")])("an empty spec changes nothing about %j", (report) => {
@@ -53,22 +53,22 @@ test("auth stays on while older pods may let in everybody", () => {
 });
 
 test("a change of auth that the cluster refuses is reported, and lets a rollout pass until the next try", () => {
-  const refused = (retry: boolean, change: ConcordClusterSpec = {}): Observed => {
+  const rejected = (retry: boolean, change: ConcordClusterSpec = {}): Observed => {
     const { cluster, ...rest } = three(ON, UPGRADED);
-    const refusal = { kind: "", name: "", hash: contentHash(withUsers("on").auth), message: "no room", retry };
+    const rejection = { kind: "", name: "", hash: contentHash(withUsers("on").auth), message: "no room", retry };
     return {
       ...rest,
       cluster: { ...cluster, spec: { ...cluster.spec, ...change } },
-      refusals: [{ ...refusal, reason: "AuthRefused" }],
+      refusals: [{ ...rejection, reason: "AuthRefused" }],
     };
   };
   const update = { podTemplate: { metadata: { annotations: { edit: "1" } } } };
-  expect(plan(refused(false), NOW).blocked?.message).toContain("no room");
-  expect(plan(refused(false, update), NOW).status.conditions).toContainEqual(
+  expect(plan(rejected(false), NOW).blocked?.message).toContain("no room");
+  expect(plan(rejected(false, update), NOW).status.conditions).toContainEqual(
     expect.objectContaining({ type: "Progressing", reason: "RollingUpdate" }),
   );
-  expect(plan(refused(false, OPTIONAL), NOW).blocked?.message).toContain("no room");
-  expect(decision(refused(true, update))?.type).toBe("setAuth");
+  expect(plan(rejected(false, OPTIONAL), NOW).blocked?.message).toContain("no room");
+  expect(decision(rejected(true, update))?.type).toBe("setAuth");
 });
 
 test.each([
@@ -95,8 +95,8 @@ test("an operation raises the machine version once all members can run it", () =
 });
 
 test("members may go one minor version back until the machine version is raised", () => {
-  expect(versionRefusal(["c:0.3.1"], "c:0.2.0", true)).toBeUndefined();
-  expect(versionRefusal(["c:0.3.1"], "c:0.2.0", false)).toContain("older");
-  expect(versionRefusal(["c:0.3.1"], "c:0.1.0", true)).toContain("older");
-  expect(versionRefusal(["c:0.3.1", "c:0.2.0"], "c:0.1.0", true)).toContain("older");
+  expect(versionRejection(["c:0.3.1"], "c:0.2.0", true)).toBeUndefined();
+  expect(versionRejection(["c:0.3.1"], "c:0.2.0", false)).toContain("older");
+  expect(versionRejection(["c:0.3.1"], "c:0.1.0", true)).toContain("older");
+  expect(versionRejection(["c:0.3.1", "c:0.2.0"], "c:0.1.0", true)).toContain("older");
 });

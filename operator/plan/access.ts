@@ -2,9 +2,9 @@ import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import type { AccessStatus } from "../api/v1alpha1/access.ts";
 import { contentHash } from "../resources/hash.ts";
 import { adminSecretName, backupSecretName, clientSecretName, clientUserName } from "../resources/names.ts";
-import type { GrantFoundingAction } from "./actions.ts";
+import type { GrantBootstrapAction } from "./actions.ts";
 import { mayRaiseVersion } from "./invariants.ts";
-import type { AuthSettings, ClusterFacts, MemberReport } from "./observed.ts";
+import type { AuthSettings, ClusterInfo, MemberReport } from "./observed.ts";
 import { act, blocked, wait, type Step } from "./step.ts";
 import type { ConfirmedLeader, View } from "./view.ts";
 
@@ -22,18 +22,18 @@ export const accessStatus = ({ auth }: MemberReport): AccessStatus => ({ mode: O
  * Members of the first release close a connection whose certificate has the role `backup`. Until the machine version is
  * raised, such a member can come back at any time.
  */
-export const knowsBackupRole = ({ status }: ClusterFacts): boolean => (status.machineVersion ?? 0) >= ACCESS_VERSION;
+export const knowsBackupRole = ({ status }: ClusterInfo): boolean => (status.machineVersion ?? 0) >= ACCESS_VERSION;
 
-export const secretForBackups = (cluster: ClusterFacts): string =>
+export const secretForBackups = (cluster: ClusterInfo): string =>
   knowsBackupRole(cluster) ? backupSecretName(cluster) : adminSecretName(cluster);
 
 /** The Secrets with client certificates. */
-export const identitySecretNames = (cluster: ClusterFacts): readonly string[] => [
+export const identitySecretNames = (cluster: ClusterInfo): readonly string[] => [
   ...new Set([clientSecretName(cluster), adminSecretName(cluster), secretForBackups(cluster)]),
 ];
 
 /** What a new cluster begins with. Undefined: auth is off, as it has to be for a founder that knows no users. */
-export function foundingAuth(cluster: ClusterFacts, founder: MemberReport): GrantFoundingAction["auth"] {
+export function bootstrapAuth(cluster: ClusterInfo, founder: MemberReport): GrantBootstrapAction["auth"] {
   const { access, tls } = cluster.spec;
   const mode = OF_SPEC[access?.mode ?? (tls?.client?.clientAuthentication === "Optional" ? "Off" : "On")];
   if (mode === "off" || founder.auth === undefined) return undefined;
@@ -63,10 +63,10 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
     mode,
     certificates: { optional, ...(isFirstTime && { user: clientUserName(cluster) }) },
   };
-  const refusal = refusals.find(({ reason, hash }) => reason === "AuthRefused" && hash === contentHash(auth));
+  const rejection = refusals.find(({ reason, hash }) => reason === "AuthRefused" && hash === contentHash(auth));
   // Between two tries other steps get their turn: a rollout may be what mends it.
-  if (refusal?.retry === false) {
-    const why = `The cluster refuses the change of auth, which is tried again every minute: ${refusal.message}`;
+  if (rejection?.retry === false) {
+    const why = `The cluster refuses the change of auth, which is tried again every minute: ${rejection.message}`;
     return blocked(REASON, "AuthRefused", why, { terminal: true });
   }
   const message =

@@ -1,8 +1,8 @@
-import type { Authority } from "../resources/names.ts";
+import type { CaKind } from "../resources/names.ts";
 import type { KubernetesObject } from "../resources/object.ts";
-import type { AuthSettings, Refusal } from "./observed.ts";
+import type { AuthSettings, Rejection } from "./observed.ts";
 
-export type { Authority };
+export type { CaKind };
 
 /**
  * What the executor can do, as data. Every action names the state it was decided on (uid, resourceVersion, Raft id); the
@@ -12,11 +12,11 @@ export type Action = SupportingAction | DecisiveAction;
 
 /** May be several in one plan: they take nothing away from a running member. */
 export type SupportingAction =
-  ApplyAction | IssueAuthorityAction | IssueLeavesAction | CopyClientSecretAction | LabelPodAction;
+  ApplyAction | IssueCaAction | IssueLeavesAction | CopyClientSecretAction | LabelPodAction;
 
 /** At most one in a plan: they change who is a member, who leads, which pods run, or which volumes and history exist. */
 export type DecisiveAction =
-  | GrantFoundingAction
+  | GrantBootstrapAction
   | AddLearnerAction
   | PromoteAction
   | RemoveMemberAction
@@ -40,20 +40,20 @@ export interface ApplyAction {
   /** `contentVersion` of that object. */
   readonly seenVersion: string | undefined;
   /** Why it is not as wanted for long. */
-  readonly refusal: Refusal | undefined;
+  readonly refusal: Rejection | undefined;
 }
 
 /** What happens to an authority; the last three, in this order, give it another key. */
-export type AuthorityChange = "create" | "renew" | "introduce" | "promote" | "retire";
+export type CaChange = "create" | "renew" | "introduce" | "promote" | "retire";
 
 /**
  * Changes a certificate authority. Its Secret holds the signing pair in `tls.crt` and `tls.key`, what its holders trust in
  * `ca.crt`, the pair that will sign next in `next.crt` and `next.key`, and the authorities above it in `issuer.crt`.
  */
-export interface IssueAuthorityAction {
+export interface IssueCaAction {
   readonly type: "issueAuthority";
-  readonly authority: Authority;
-  readonly change: AuthorityChange;
+  readonly authority: CaKind;
+  readonly change: CaChange;
   /** The Secret without data. */
   readonly secret: KubernetesObject;
   /** Undefined: it does not exist, and must still not exist when it is written. */
@@ -89,7 +89,7 @@ export interface CopyClientSecretAction {
 /** Certificates of an authority under a key of the Secret. */
 export interface TrustRequest {
   readonly key: string;
-  readonly authority: Authority;
+  readonly authority: CaKind;
   /** With the authorities above it, for clients that want to see the end of a chain. */
   readonly withRoots: boolean;
   /** Secret whose `ca.crt` goes there too. */
@@ -97,7 +97,7 @@ export interface TrustRequest {
 }
 
 export interface LeafRequest {
-  readonly authority: Authority;
+  readonly authority: CaKind;
   readonly certificateKey: string;
   readonly privateKeyKey: string;
   readonly commonName: string;
@@ -127,7 +127,7 @@ export interface MemberTarget {
 }
 
 /** POST /admin/v1/grant. Only planned when `status` already holds the cluster id and the volume. */
-export interface GrantFoundingAction {
+export interface GrantBootstrapAction {
   readonly type: "grantFounding";
   readonly target: MemberTarget;
   readonly clusterId: string;

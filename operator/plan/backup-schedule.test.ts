@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { NOW } from "../../test/support/operator-observed.ts";
 import type { ConcordBackupScheduleSpec } from "../api/v1alpha1/backup.ts";
-import type { BackupFacts } from "./backup.ts";
+import type { BackupInfo } from "./backup.ts";
 import { type ObservedSchedule, planSchedule } from "./backup-schedule.ts";
 import { conditionOf } from "./status/status.ts";
 import { formatTime } from "./time.ts";
@@ -10,7 +10,7 @@ const HOUR = 3_600_000;
 const fields = { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } } };
 
 /** A backup of so many hours ago. */
-function backup(hours: number, outcome: "True" | "False" | "Unknown" = "True"): BackupFacts {
+function backup(hours: number, outcome: "True" | "False" | "Unknown" = "True"): BackupInfo {
   const at = NOW - hours * HOUR;
   const time = formatTime(at);
   const condition = { type: "Succeeded", status: outcome, lastTransitionTime: time, reason: "r", message: "" };
@@ -21,13 +21,13 @@ function backup(hours: number, outcome: "True" | "False" | "Unknown" = "True"): 
   };
 }
 
-const names = (backups: readonly BackupFacts[]): string[] => backups.map(({ name }) => name);
+const names = (backups: readonly BackupInfo[]): string[] => backups.map(({ name }) => name);
 
 function observed(parts: {
   readonly spec?: Partial<ConcordBackupScheduleSpec>;
   readonly last?: number;
   readonly before?: number;
-  readonly backups?: readonly BackupFacts[];
+  readonly backups?: readonly BackupInfo[];
   readonly fault?: string;
 }): ObservedSchedule {
   return {

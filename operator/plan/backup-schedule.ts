@@ -9,21 +9,21 @@ import type { ConditionValue } from "../api/v1alpha1/conditions.ts";
 import { canonicalJson } from "../resources/hash.ts";
 import { LABEL, MANAGED_BY } from "../resources/labels.ts";
 import { compact, type KubernetesObject } from "../resources/object.ts";
-import type { BackupFacts } from "./backup.ts";
+import type { BackupInfo } from "./backup.ts";
 import { hasSucceeded, isOver } from "./backups/finite.ts";
 import type { ObjectIdentity } from "./observed.ts";
 import { conditionOf, dateConditions } from "./status/status.ts";
 import { formatTime, parseTime } from "./time.ts";
 
-export interface ScheduleFacts extends ObjectIdentity {
+export interface ScheduleInfo extends ObjectIdentity {
   readonly spec: ConcordBackupScheduleSpec;
   readonly status: ConcordBackupScheduleStatus;
 }
 
 export interface ObservedSchedule {
-  readonly schedule: ScheduleFacts;
+  readonly schedule: ScheduleInfo;
   /** All of its namespace. */
-  readonly backups: readonly BackupFacts[];
+  readonly backups: readonly BackupInfo[];
   /** By the cron expression, Unix milliseconds. */
   readonly runs: {
     readonly last: number | undefined;
@@ -37,7 +37,7 @@ export interface SchedulePlan {
   readonly status: ConcordBackupScheduleStatus;
   readonly create: KubernetesObject | undefined;
   /** With their data. */
-  readonly remove: readonly BackupFacts[];
+  readonly remove: readonly BackupInfo[];
   readonly requeueAfterMs: number | undefined;
   readonly events: readonly PlannedEvent[];
 }
@@ -65,10 +65,10 @@ export function planSchedule(observed: ObservedSchedule, now: number): ScheduleP
   const backups = ownBackups(observed);
   const active = backups.find((backup) => !backup.deleting && !isOver(backup));
   const due = active === undefined ? dueRun(observed) : undefined;
-  const wanted = due === undefined ? undefined : backupOf(schedule, due);
-  const present = observed.backups.find(({ name }) => name === wanted?.metadata.name);
+  const desired = due === undefined ? undefined : backupOf(schedule, due);
+  const present = observed.backups.find(({ name }) => name === desired?.metadata.name);
   const isTaken = present !== undefined && !isSameBackup(present, schedule);
-  const begun = isTaken ? undefined : wanted?.metadata.name;
+  const begun = isTaken ? undefined : desired?.metadata.name;
   const remove = surplus(schedule, backups, now);
   const next = schedule.spec.suspend === true ? undefined : runs.next;
   const newest = bySuccess(backups)[0];
@@ -88,13 +88,13 @@ export function planSchedule(observed: ObservedSchedule, now: number): ScheduleP
     backups: [...keptNames(observed), ...(begun === undefined ? [] : [begun])],
   } as ConcordBackupScheduleStatus);
   const events = [
-    ...(wanted === undefined ? [] : [isTaken ? skipped(wanted.metadata.name) : makes(wanted.metadata.name)]),
+    ...(desired === undefined ? [] : [isTaken ? skipped(desired.metadata.name) : makes(desired.metadata.name)]),
     ...(begun === undefined ? [] : lostEncryption(schedule, backups, begun)),
     ...newFault(observed),
   ];
   // A change of a backup comes by itself. Time has to be waited for, and backups grow old meanwhile.
   const requeueAfterMs = Math.min(LOOK_MS_MAX, Math.max(LOOK_MS_MIN, (next ?? Infinity) - now));
-  return { status, create: present === undefined ? wanted : undefined, remove, requeueAfterMs, events };
+  return { status, create: present === undefined ? desired : undefined, remove, requeueAfterMs, events };
 }
 
 const makes = (name: string): PlannedEvent => ({
@@ -109,11 +109,7 @@ const skipped = (name: string): PlannedEvent => ({
   message: `This run is skipped: ConcordBackup ${name} exists already, for another cluster or destination`,
 });
 
-function lostEncryption(
-  { spec }: ScheduleFacts,
-  backups: readonly BackupFacts[],
-  name: string,
-): readonly PlannedEvent[] {
+function lostEncryption({ spec }: ScheduleInfo, backups: readonly BackupInfo[], name: string): readonly PlannedEvent[] {
   const encrypted = backups.find(({ labels }) => labels[LABEL.encrypted] === "true");
   if (encrypted === undefined || spec.destination.sealKeySecretRef !== undefined) return [];
   const message = `ConcordBackup ${name} is not encrypted, unlike ${encrypted.name}. If a rollback of the operator removed spec.destination.sealKeySecretRef, set it again`;
@@ -126,7 +122,7 @@ function newFault({ schedule: { status }, runs: { fault } }: ObservedSchedule): 
   return fault === undefined || fault === known ? [] : [{ type: "Warning", reason: "InvalidSchedule", message: fault }];
 }
 
-const ownBackups = ({ schedule, backups }: ObservedSchedule): readonly BackupFacts[] => {
+const ownBackups = ({ schedule, backups }: ObservedSchedule): readonly BackupInfo[] => {
   const names = new Set(schedule.status.backups);
   return backups.filter(({ name }) => names.has(name));
 };
@@ -140,7 +136,7 @@ function keptNames({ schedule, backups }: ObservedSchedule): readonly string[] {
 }
 
 /** One that was made before its name got into the status: an operator ended between the two. */
-const isSameBackup = ({ spec }: BackupFacts, schedule: ScheduleFacts): boolean =>
+const isSameBackup = ({ spec }: BackupInfo, schedule: ScheduleInfo): boolean =>
   spec.clusterRef.name === schedule.spec.clusterRef.name &&
   canonicalJson(spec.destination) === canonicalJson(schedule.spec.destination);
 
@@ -162,9 +158,9 @@ function dueRun({ schedule, runs }: ObservedSchedule): number | undefined {
 }
 
 /** It follows from the time of the run: a retry creates no second backup. */
-const backupName = ({ name }: ScheduleFacts, run: number): string => `${name}-${Math.floor(run / MINUTE_MS)}`;
+const backupName = ({ name }: ScheduleInfo, run: number): string => `${name}-${Math.floor(run / MINUTE_MS)}`;
 
-function backupOf(schedule: ScheduleFacts, run: number): KubernetesObject {
+function backupOf(schedule: ScheduleInfo, run: number): KubernetesObject {
   const { name, namespace, spec } = schedule;
   const { clusterRef, destination, verify, timeoutSeconds, backoffLimit } = spec;
   return compact({
@@ -185,19 +181,19 @@ function backupOf(schedule: ScheduleFacts, run: number): KubernetesObject {
 }
 
 /** The newest first. */
-const bySuccess = (backups: readonly BackupFacts[]): BackupFacts[] =>
+const bySuccess = (backups: readonly BackupInfo[]): BackupInfo[] =>
   backups.filter(hasSucceeded).sort((a, b) => completedAt(b) - completedAt(a));
 
-const completedAt = ({ status, createdAt }: BackupFacts): number => parseTime(status.completionTime ?? "") ?? createdAt;
+const completedAt = ({ status, createdAt }: BackupInfo): number => parseTime(status.completionTime ?? "") ?? createdAt;
 
 /** The last backup of each of the newest days, weeks and months that have one. @param backups - the newest first */
 function keptByCalendar(
   { keepDaily = 0, keepWeekly = 0, keepMonthly = 0 }: NonNullable<ConcordBackupScheduleSpec["retention"]>,
-  backups: readonly BackupFacts[],
-): ReadonlySet<BackupFacts> {
-  const day = (backup: BackupFacts) => Math.floor(completedAt(backup) / DAY_MS);
-  const lastOfEach = (count: number, period: (backup: BackupFacts) => number | string) => {
-    const last = new Map<number | string, BackupFacts>();
+  backups: readonly BackupInfo[],
+): ReadonlySet<BackupInfo> {
+  const day = (backup: BackupInfo) => Math.floor(completedAt(backup) / DAY_MS);
+  const lastOfEach = (count: number, period: (backup: BackupInfo) => number | string) => {
+    const last = new Map<number | string, BackupInfo>();
     for (const backup of backups) if (!last.has(period(backup))) last.set(period(backup), backup);
     return [...last.values()].slice(0, count);
   };
@@ -212,7 +208,7 @@ function keptByCalendar(
  * What retention takes away: never the newest that succeeded, and of those that failed all but the newest few. Each cluster
  * id counts for itself: a cluster that takes the name of a lost one does not push out what is left of that.
  */
-function surplus({ spec }: ScheduleFacts, backups: readonly BackupFacts[], now: number): readonly BackupFacts[] {
+function surplus({ spec }: ScheduleInfo, backups: readonly BackupInfo[], now: number): readonly BackupInfo[] {
   const { keepLast = KEEP_LAST, maxAgeSeconds = Infinity } = spec.retention ?? {};
   const present = backups.filter(({ deleting }) => !deleting);
   const all = bySuccess(present);

@@ -1,26 +1,26 @@
-import type { JobFacts } from "./observed.ts";
+import type { JobInfo } from "./observed.ts";
 import { describe, expect, it } from "vitest";
 import { CLUSTER, CLUSTER_ID, NOW } from "../../test/support/operator-observed.ts";
 import type { ConcordBackupSpec, ConcordBackupStatus } from "../api/v1alpha1/backup.ts";
-import { type BackupFacts, FINALIZER, type ObservedBackup, planBackup } from "./backup.ts";
+import { type BackupInfo, FINALIZER, type ObservedBackup, planBackup } from "./backup.ts";
 import { conditionOf } from "./status/status.ts";
 
 const S3 = { bucket: "backups", prefix: "prod", credentialsSecretRef: { name: "s3" } };
 const SPEC: ConcordBackupSpec = { clusterRef: { name: "demo" }, destination: { s3: S3 } };
 /** Of the first version: names alone. */
-const FORMER_PLACE = "s3://backups/prod/default/demo/b1.snap.zst";
+const FORMER_LOCATION = "s3://backups/prod/default/demo/b1.snap.zst";
 const RESULT = { file: "x", bytes: 400, sha256: "ab", clusterId: "00000000000000aa", revision: 7 };
 
 function observed(parts: {
   readonly spec?: Partial<ConcordBackupSpec>;
   readonly status?: ConcordBackupStatus;
-  readonly backup?: Partial<BackupFacts>;
-  readonly saving?: Partial<JobFacts>;
-  readonly deletion?: Partial<JobFacts>;
+  readonly backup?: Partial<BackupInfo>;
+  readonly saving?: Partial<JobInfo>;
+  readonly deletion?: Partial<JobInfo>;
   readonly cluster?: undefined;
 }): ObservedBackup {
-  const job = (facts: Partial<JobFacts> | undefined): JobFacts | undefined =>
-    facts && { name: "b1", uid: "job", state: "running", foreign: false, message: "", ...facts };
+  const job = (info: Partial<JobInfo> | undefined): JobInfo | undefined =>
+    info && { name: "b1", uid: "job", state: "running", foreign: false, message: "", ...info };
   return {
     backup: {
       ...{ name: "b1", namespace: "default", uid: "b-uid", generation: 1, resourceVersion: "1", createdAt: NOW },
@@ -81,7 +81,7 @@ describe("a backup", () => {
     const again = (location: string) => planBackup(observed({ status: { location } }), NOW).status.location;
     const own = "s3://backups/prod/default/demo/00000000000000bb/b1.b-uid.snap.zst";
     expect(again(own)).toBe(own);
-    for (const others of [FORMER_PLACE, own.replace("b-uid", "another")])
+    for (const others of [FORMER_LOCATION, own.replace("b-uid", "another")])
       expect(again(others)).toBe(own.replace("00000000000000bb", CLUSTER_ID));
   });
 
@@ -142,7 +142,7 @@ describe("the data of a backup", () => {
   });
 
   it("is deleted at a place that others may have only when it is of its cluster", () => {
-    const former = { ...began, location: FORMER_PLACE };
+    const former = { ...began, location: FORMER_LOCATION };
     const next = (status: ConcordBackupStatus) =>
       JSON.stringify(planBackup(observed({ spec, status, backup: deleting }), NOW).action);
     expect(next({ ...former, clusterID: CLUSTER_ID })).toContain(

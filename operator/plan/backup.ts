@@ -2,15 +2,15 @@ import type { PlannedEvent } from "./status/events.ts";
 import { readSavedBackup } from "../../node/contract/saved-backup.ts";
 import { API_VERSION } from "../api/v1alpha1/cluster.ts";
 import { BACKUP_KIND, type ConcordBackupSpec, type ConcordBackupStatus } from "../api/v1alpha1/backup.ts";
-import { newLocation, pathOf, withoutSeal } from "../resources/destination.ts";
+import { newLocation, pathOf, withoutEncryption } from "../resources/destination.ts";
 import { connectionFlags, buildSnapshotJob, REPORT_FLAG, type SnapshotJob } from "../resources/jobs.ts";
 import type { ClusterName } from "../resources/names.ts";
 import type { KubernetesObject } from "../resources/object.ts";
 import { finiteStatus, isOver, type Outcome } from "./backups/finite.ts";
-import type { ObjectIdentity, JobFacts } from "./observed.ts";
+import type { ObjectIdentity, JobInfo } from "./observed.ts";
 import { formatTime } from "./time.ts";
 
-export interface BackupFacts extends ObjectIdentity {
+export interface BackupInfo extends ObjectIdentity {
   readonly labels: Readonly<Record<string, string>>;
   readonly finalizers: readonly string[];
   readonly spec: ConcordBackupSpec;
@@ -19,15 +19,15 @@ export interface BackupFacts extends ObjectIdentity {
 
 /** Everything that is known of one backup. */
 export interface ObservedBackup {
-  readonly backup: BackupFacts;
+  readonly backup: BackupInfo;
   readonly cluster: BackedUpCluster | undefined;
   /** The operator's own, for what a member's may be too old for. */
   readonly defaultImage: string;
   /** The platform chooses the users of pods. */
   readonly assignsUserIds: boolean;
-  readonly saving: JobFacts | undefined;
+  readonly saving: JobInfo | undefined;
   /** Only looked for while the backup is being deleted. */
-  readonly deletion: JobFacts | undefined;
+  readonly deletion: JobInfo | undefined;
 }
 
 export interface BackedUpCluster extends ClusterName {
@@ -60,7 +60,7 @@ const RETRY_MS = 15_000;
 const DELETION_SECONDS = 600;
 
 /** Name of the Job that takes the data away. */
-export const deletionJobName = (backup: Pick<BackupFacts, "name">): string => `${backup.name}-delete`;
+export const deletionJobName = (backup: Pick<BackupInfo, "name">): string => `${backup.name}-delete`;
 
 /** Decides the next step for one backup. Pure. */
 export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
@@ -83,7 +83,7 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
     }
     if (cluster.members.length === 0) return pending("ClusterNotRunning", `${cluster.name} has no running members`);
     const outcome: Outcome = { succeeded: "Unknown", reason: "Running", message: "" };
-    const location = ownPlace(backup) ?? newLocation(backup.spec.destination, cluster, backup);
+    const location = ownLocation(backup) ?? newLocation(backup.spec.destination, cluster, backup);
     const begun = { startTime: backup.status.startTime ?? formatTime(now), location };
     return {
       status: finiteStatus(backup, outcome, begun, now),
@@ -99,24 +99,24 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
   return saving.state === "succeeded" ? succeeded(backup, saving, now) : failed(backup, saving.message, now);
 }
 
-function succeeded(backup: BackupFacts, { message }: JobFacts, now: number): BackupPlan {
+function succeeded(backup: BackupInfo, { message }: JobInfo, now: number): BackupPlan {
   const result = readSavedBackup(message);
   if (result === undefined) return failed(backup, `The Job ended without a result: ${message}`, now);
   const { bytes, sha256, clusterId, revision } = result;
   const location = backup.status.location ?? result.file;
   const path = pathOf(backup.spec.destination, location);
-  const facts = { completionTime: formatTime(now), path, sizeBytes: bytes, sha256, clusterID: clusterId, revision };
+  const info = { completionTime: formatTime(now), path, sizeBytes: bytes, sha256, clusterID: clusterId, revision };
   const text = `Revision ${revision} in ${bytes} bytes at ${location}`;
   const outcome: Outcome = { succeeded: "True", reason: "Saved", message: text };
   return {
-    status: finiteStatus(backup, outcome, facts, now),
+    status: finiteStatus(backup, outcome, info, now),
     action: undefined,
     requeueAfterMs: undefined,
     events: [{ type: "Normal", reason: "BackupSucceeded", message: text }],
   };
 }
 
-function failed(backup: BackupFacts, why: string, now: number): BackupPlan {
+function failed(backup: BackupInfo, why: string, now: number): BackupPlan {
   const message = why === "" ? "The Job failed" : why;
   return {
     status: finiteStatus(backup, { succeeded: "False", reason: "Failed", message }, {}, now),
@@ -133,7 +133,7 @@ function planDeletion({ backup, deletion, defaultImage, assignsUserIds }: Observ
   if (!backup.finalizers.includes(FINALIZER)) return rest;
   const release: BackupPlan = { ...rest, action: { type: "setFinalizer", present: false } };
   // What lies at a place that others may have, and is not known to be of this cluster, is not touched.
-  const isKnown = ownPlace(backup) !== undefined || clusterID !== undefined;
+  const isKnown = ownLocation(backup) !== undefined || clusterID !== undefined;
   if (location === undefined || !isKnown || deletion?.state === "succeeded") return release;
   if (deletion === undefined) {
     const job = deletionJob(backup, location, { image: defaultImage, assignsUserIds });
@@ -148,7 +148,7 @@ function planDeletion({ backup, deletion, defaultImage, assignsUserIds }: Observ
 type JobImage = Pick<SnapshotJob, "image" | "assignsUserIds">;
 
 function savingJob(
-  backup: BackupFacts,
+  backup: BackupInfo,
   cluster: BackedUpCluster,
   location: string,
   assignsUserIds: boolean,
@@ -173,16 +173,16 @@ function savingJob(
 }
 
 /** Backups of clusters with the same names once went to the same place: only what is of this cluster is taken away there. */
-const deletionJob = (backup: BackupFacts, location: string, image: JobImage): KubernetesObject =>
+const deletionJob = (backup: BackupInfo, location: string, image: JobImage): KubernetesObject =>
   buildSnapshotJob({
     ...jobOf(backup, deletionJobName(backup), image),
-    destination: withoutSeal(backup.spec.destination),
+    destination: withoutEncryption(backup.spec.destination),
     command: ["delete", location],
-    env: ownPlace(backup) === undefined ? { CONCORD_CLUSTER_ID: backup.status.clusterID } : {},
+    env: ownLocation(backup) === undefined ? { CONCORD_CLUSTER_ID: backup.status.clusterID } : {},
     timeoutSeconds: DELETION_SECONDS,
   });
 
-const jobOf = ({ namespace, name, uid }: BackupFacts, jobName: string, image: JobImage) => ({
+const jobOf = ({ namespace, name, uid }: BackupInfo, jobName: string, image: JobImage) => ({
   name: jobName,
   namespace,
   ...image,
@@ -190,5 +190,5 @@ const jobOf = ({ namespace, name, uid }: BackupFacts, jobName: string, image: Jo
 });
 
 /** Where it lies, when that is a place that no other backup ever has. */
-const ownPlace = ({ uid, status: { location } }: BackupFacts): string | undefined =>
+const ownLocation = ({ uid, status: { location } }: BackupInfo): string | undefined =>
   location?.includes(uid) === true ? location : undefined;

@@ -3,7 +3,7 @@ import { podDisruptionBudgetName, shipperName } from "../resources/names.ts";
 import type { KubernetesObject } from "../resources/object.ts";
 import { contentHash } from "../resources/hash.ts";
 import { buildConfigMap } from "../resources/configuration.ts";
-import { buildIssuedAuthority } from "../resources/issued-authority.ts";
+import { buildIssuedCa } from "../resources/issued-authority.ts";
 import { buildPodDisruptionBudget } from "../resources/pdb.ts";
 import { buildShipper } from "../resources/shipper.ts";
 import { secretForBackups } from "./access.ts";
@@ -12,7 +12,7 @@ import { buildAnyService, buildClientService, buildPeersService } from "../resou
 import type { ApplyAction, DeleteObjectAction, LabelPodAction } from "./actions.ts";
 import { uselessShipper } from "./backups/continuous-backup.ts";
 import { isStopped } from "./members/fencing.ts";
-import type { ObjectFacts } from "./observed.ts";
+import type { ObjectInfo } from "./observed.ts";
 import { mayHaveNewTemplate } from "./members/rollout.ts";
 import { memberManifest } from "./members/member-manifest.ts";
 import { claimOf, isReplaceable } from "./members/unused-claims.ts";
@@ -48,9 +48,9 @@ export function planChildren(view: View, options: ChildrenOptions): readonly (Ap
     buildClientService(cluster, cluster.spec),
     buildAnyService(cluster),
   ];
-  for (const authority of ["client", "peer"] as const) {
-    const { issuerRef, caDurationSeconds } = view.spec.tls[authority];
-    if (issuerRef !== undefined) shared.push(buildIssuedAuthority(cluster, authority, issuerRef, caDurationSeconds));
+  for (const ca of ["client", "peer"] as const) {
+    const { issuerRef, caDurationSeconds } = view.spec.tls[ca];
+    if (issuerRef !== undefined) shared.push(buildIssuedCa(cluster, ca, issuerRef, caDurationSeconds));
   }
   const shipper = shipperOf(view, kept);
   if (shipper !== undefined) shared.push(shipper);
@@ -174,17 +174,17 @@ function labelPod(member: MemberView, serving: boolean): LabelPodAction | undefi
 function applyIfNeeded(
   { observed }: View,
   object: KubernetesObject,
-  facts: ObjectFacts | undefined,
+  info: ObjectInfo | undefined,
 ): ApplyAction | undefined {
   const hash = contentHash(object);
-  if (facts?.deleting === true) return undefined;
-  const last = facts?.lastApplied;
-  if (facts !== undefined && last?.hash === hash && last.resourceVersion === facts.resourceVersion) return undefined;
+  if (info?.deleting === true) return undefined;
+  const last = info?.lastApplied;
+  if (info !== undefined && last?.hash === hash && last.resourceVersion === info.resourceVersion) return undefined;
   const refusal = observed.refusals.find(
     (each) => each.kind === object.kind && each.name === object.metadata.name && each.hash === hash,
   );
-  return { type: "apply", object, hash, uid: facts?.uid, seenVersion: facts?.contentVersion, refusal };
+  return { type: "apply", object, hash, uid: info?.uid, seenVersion: info?.contentVersion, refusal };
 }
 
-const find = (objects: readonly ObjectFacts[], wanted: KubernetesObject): ObjectFacts | undefined =>
-  objects.find((object) => object.kind === wanted.kind && object.name === wanted.metadata.name);
+const find = (objects: readonly ObjectInfo[], desired: KubernetesObject): ObjectInfo | undefined =>
+  objects.find((object) => object.kind === desired.kind && object.name === desired.metadata.name);

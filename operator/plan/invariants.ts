@@ -99,18 +99,18 @@ export function isIdle(view: View, member: MemberView): boolean {
  * ever: the Raft id was drawn when the directory was made, so an emptied or replaced disk shows another.
  */
 export function mayGrant(view: View, founder: MemberView): BlockedStep | undefined {
-  const founding = view.observed.cluster.status.founding;
+  const bootstrap = view.observed.cluster.status.founding;
   const claim = founder.claim;
   const why =
-    founding === undefined
+    bootstrap === undefined
       ? "no founding is recorded in status"
       : view.observed.cluster.status.clusterID !== view.clusterId
         ? "the cluster id is not recorded in status"
         : founder.recorded?.id !== undefined
           ? `${founder.name} was a member already`
-          : claim?.uid !== founding.volumeClaimUID
+          : claim?.uid !== bootstrap.volumeClaimUID
             ? `the volume of ${founder.name} is not the one that was chosen`
-            : founder.report?.id !== founding.memberID
+            : founder.report?.id !== bootstrap.memberID
               ? `the data directory of ${founder.name} is not the one that was chosen`
               : undefined;
   return why === undefined

@@ -2,47 +2,47 @@ import type { BackupDestination } from "../api/v1alpha1/backup.ts";
 import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
 import type { ConcordOperationSpec, ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
-import type { Authority } from "../resources/names.ts";
+import type { CaKind } from "../resources/names.ts";
 
 /**
  * Everything `plan` may know, as one value. Times are Unix milliseconds. Nothing in here is guessed: what could not be
  * observed is absent, and an absence never counts as "gone" unless the list it belongs to was complete.
  */
 export interface Observed {
-  readonly cluster: ClusterFacts;
+  readonly cluster: ClusterInfo;
   readonly settings: OperatorSettings;
   /** ServiceAccounts, Services and PodDisruptionBudgets under the names of `resources/names.ts`, of any owner. */
-  readonly objects: readonly ObjectFacts[];
-  readonly statefulSets: readonly StatefulSetFacts[];
-  readonly pods: readonly PodFacts[];
+  readonly objects: readonly ObjectInfo[];
+  readonly statefulSets: readonly StatefulSetInfo[];
+  readonly pods: readonly PodInfo[];
   /** Those that hold a member; all there are while members share one. One that may not be read is absent. */
-  readonly nodes: readonly NodeFacts[];
+  readonly nodes: readonly NodeInfo[];
   /** What Kubernetes tells in Events of objects that do not get further. */
   readonly incidents: readonly Incident[];
   /** Claims with the label `concord.io/cluster-uid` of this cluster, retained ones of removed members included. */
-  readonly volumeClaims: readonly VolumeClaimFacts[];
+  readonly volumeClaims: readonly VolumeClaimInfo[];
   /** Secrets under the names of `resources/names.ts`, read by name. */
-  readonly secrets: readonly SecretFacts[];
+  readonly secrets: readonly SecretInfo[];
   /** Secrets of other people that spec refers to. */
-  readonly givenSecrets: readonly SecretFacts[];
+  readonly givenSecrets: readonly SecretInfo[];
   /** Secrets of other namespaces that the spec wants to be filled for clients there. */
-  readonly clientCopies: readonly ClientCopyFacts[];
+  readonly clientCopies: readonly ClientCopyInfo[];
   /**
    * Answers of the admin door, at most one per pod; a pod that did not answer has none. All were asked for after the
    * previous decisive action of this process had ended.
    */
   readonly reports: readonly MemberReport[];
   /** The Job that looks whether a backup can be restored, before anything is given up for it. */
-  readonly verification: JobFacts | undefined;
+  readonly verification: JobInfo | undefined;
   /** Of objects of this cluster, as they were sent last. */
-  readonly refusals: readonly Refusal[];
+  readonly refusals: readonly Rejection[];
   /** Own writes that the caches do not show yet. While there are any, `plan` waits. */
   readonly pending: readonly PendingExpectation[];
   /** SHA-256 of the settings that members follow while they run, hex. */
   readonly configurationHash: string;
   readonly maintenance: Maintenance;
   /** Those of this cluster, in the order of their making. */
-  readonly operations: readonly OperationFacts[];
+  readonly operations: readonly OperationInfo[];
   /** Of the members that were asked, as an operation wants it; undefined: none does. */
   readonly hashes: readonly HashReport[] | undefined;
   /** Of the data that the cluster is to begin with, until it was founded. */
@@ -52,13 +52,13 @@ export interface Observed {
   /** What an operation wants to restore, looked up. */
   readonly restoreSource: Pick<Restoration, "source" | "fault"> | undefined;
   /** Undefined: there is no such pod, or none is wanted. */
-  readonly shipper: ShipperFacts | undefined;
+  readonly shipper: ShipperInfo | undefined;
   /** 16 hex digits from a cryptographic source, new for every observation; used only if a cluster id is needed. */
   readonly proposedClusterId: string;
 }
 
 /** The API server does not take an object as it is, or somebody else does not leave it so. */
-export interface Refusal {
+export interface Rejection {
   readonly reason: "ObjectRefused" | "FieldConflict" | "AuthRefused";
   readonly kind: string;
   readonly name: string;
@@ -69,7 +69,7 @@ export interface Refusal {
   readonly retry: boolean;
 }
 
-export interface OperationFacts extends ObjectIdentity {
+export interface OperationInfo extends ObjectIdentity {
   readonly spec: ConcordOperationSpec;
   readonly status: ConcordOperationStatus;
 }
@@ -101,7 +101,7 @@ export interface ObjectIdentity {
   readonly deleting: boolean;
 }
 
-export interface ClusterFacts extends ObjectIdentity {
+export interface ClusterInfo extends ObjectIdentity {
   readonly annotations: Readonly<Record<string, string>>;
   readonly spec: ConcordClusterSpec;
   readonly status: ConcordClusterStatus;
@@ -117,7 +117,7 @@ export interface OperatorSettings {
   readonly assignsUserIds: boolean;
 }
 
-export interface ObjectFacts {
+export interface ObjectInfo {
   readonly kind: string;
   readonly name: string;
   readonly uid: string;
@@ -133,7 +133,7 @@ export interface ObjectFacts {
   readonly lastApplied: { readonly hash: string; readonly resourceVersion: string } | undefined;
 }
 
-export interface StatefulSetFacts extends ObjectFacts {
+export interface StatefulSetInfo extends ObjectInfo {
   /** Annotation `concord.io/template-hash` of the pod template. */
   readonly templateHash: string | undefined;
   /** Image of the container `concord` in the template. */
@@ -145,7 +145,7 @@ export interface StatefulSetFacts extends ObjectFacts {
   readonly readyReplicas: number;
 }
 
-export interface NodeFacts {
+export interface NodeInfo {
   readonly name: string;
   /** Kubernetes knows it no more. */
   readonly gone: boolean;
@@ -156,17 +156,17 @@ export interface NodeFacts {
 }
 
 /** Why something does not start or stay: a word for machines, and the cause as Kubernetes or the member says it. */
-export interface Trouble {
+export interface Problem {
   readonly reason: string;
   readonly message: string;
 }
 
-export interface Incident extends Trouble {
+export interface Incident extends Problem {
   /** Of the object that does not get further. */
   readonly uid: string;
 }
 
-export interface PodFacts {
+export interface PodInfo {
   readonly name: string;
   readonly uid: string;
   readonly resourceVersion: string;
@@ -198,14 +198,14 @@ export interface PodFacts {
       }
     | undefined;
   /** Why it does not start or stay; undefined too while it is ready. */
-  readonly trouble: Trouble | undefined;
+  readonly trouble: Problem | undefined;
   /** For how long no node was found for it. */
   readonly unscheduledMs: number;
   /** Why it is not running: reason of the waiting state or of the condition PodScheduled, such as `ImagePullBackOff`. */
   readonly waitingReason: string | undefined;
 }
 
-export interface VolumeClaimFacts extends ObjectFacts {
+export interface VolumeClaimInfo extends ObjectInfo {
   readonly phase: string;
   /** `spec.resources.requests.storage`. */
   readonly requestedSize: string;
@@ -216,23 +216,23 @@ export interface VolumeClaimFacts extends ObjectFacts {
   readonly restartWantedSince: number | undefined;
 }
 
-export interface SecretFacts extends ObjectFacts {
+export interface SecretInfo extends ObjectInfo {
   /** Facts about the PEM certificates under the keys of the Secret; a key whose value does not parse is absent. */
-  readonly certificates: Readonly<Record<string, CertificateFacts>>;
+  readonly certificates: Readonly<Record<string, CertificateInfo>>;
   /** Keys that are present and not empty, certificates or not. */
   readonly keys: readonly string[];
 }
 
-export interface ClientCopyFacts {
+export interface ClientCopyInfo {
   readonly namespace: string;
   readonly name: string;
   /** Undefined: there is none, or it cannot be read. */
-  readonly secret: SecretFacts | undefined;
+  readonly secret: SecretInfo | undefined;
   /** Why the API server does not show it. */
   readonly unreadable: string | undefined;
 }
 
-export interface CertificateFacts {
+export interface CertificateInfo {
   readonly notBefore: number;
   readonly notAfter: number;
   readonly commonName: string;
@@ -279,7 +279,7 @@ export interface MemberReport {
   readonly configurationHash: string;
   /** Fingerprints of what it shows and trusts now. */
   readonly tls: Readonly<
-    Partial<Record<Authority, { readonly certificate: string; readonly trusted: readonly string[] }>>
+    Partial<Record<CaKind, { readonly certificate: string; readonly trusted: readonly string[] }>>
   >;
   /** Raft ids of the members for which the alarm NOSPACE is set. With one, the cluster refuses writes. */
   readonly alarms: readonly string[];
@@ -321,7 +321,7 @@ export interface PendingExpectation {
 }
 
 /** What a Job has come to. */
-export interface JobFacts {
+export interface JobInfo {
   readonly name: string;
   readonly uid: string;
   readonly state: "running" | "succeeded" | "failed";
@@ -355,7 +355,7 @@ export interface Restoration {
   readonly source: RestoredFrom | undefined;
   /** Why not. */
   readonly fault: string;
-  readonly job: JobFacts | undefined;
+  readonly job: JobInfo | undefined;
   /** One of them is the source, which is found out here. */
   readonly volumes?: readonly RetainedVolume[] | undefined;
 }
@@ -363,10 +363,10 @@ export interface Restoration {
 /** A volume that a member of a deleted cluster has left, and the Job that finds out how far its log goes. */
 export interface RetainedVolume {
   readonly claimName: string;
-  readonly job: JobFacts | undefined;
+  readonly job: JobInfo | undefined;
 }
 
-export interface ShipperFacts {
+export interface ShipperInfo {
   readonly pod: ShipperPod | undefined;
   /** Why there is no pod, or why it does not run; empty: nobody knows. */
   readonly trouble: string;

@@ -4,7 +4,7 @@ import { restoreSource } from "../observe/restore-source.ts";
 import { Store } from "../runtime/store.ts";
 import type { ConcordOperationSpec, ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
 import { type Action, isDecisive } from "./actions.ts";
-import type { HashReport, Observed, OperationFacts } from "./observed.ts";
+import type { HashReport, Observed, OperationInfo } from "./observed.ts";
 import { plan, type Plan } from "./plan.ts";
 import { conditionOf } from "./status/status.ts";
 
@@ -12,7 +12,7 @@ function operation(
   task: Omit<ConcordOperationSpec, "clusterRef">,
   status: ConcordOperationStatus = {},
   name = "operation",
-): OperationFacts {
+): OperationInfo {
   const identity = {
     name,
     namespace: "default",
@@ -25,7 +25,7 @@ function operation(
 }
 
 const three = runningCluster({ replicas: 3 }, [1, 2, 3]);
-const withOperations = (observed: Observed, ...operations: OperationFacts[]): Observed => ({ ...observed, operations });
+const withOperations = (observed: Observed, ...operations: OperationInfo[]): Observed => ({ ...observed, operations });
 
 const decisive = ({ actions }: Plan): Action | undefined => actions.find(isDecisive);
 const outcome = ({ operations }: Plan, at = 0) => {
@@ -177,17 +177,17 @@ describe("compact", () => {
 
 describe("checkConsistency", () => {
   const task = operation({ checkConsistency: {} }, { revision: 100 });
-  const answer = (serial: number, hash = "aa", hashedFrom = 0): HashReport => ({
+  const respond = (serial: number, hash = "aa", hashedFrom = 0): HashReport => ({
     ...{ type: "hash", memberId: raftId(serial) },
     ...{ hashedFrom, hash },
   });
   const check = (...hashes: HashReport[]) => plan({ ...withOperations(three, task), hashes }, NOW);
 
   it("compares what all members hold at one revision", () => {
-    expect(outcome(check(answer(1), answer(2)))).toBe("Unknown Running");
-    expect(outcome(check(answer(1), answer(2), answer(3)))).toBe("True Done");
-    expect(outcome(check(answer(1), answer(2, "aa", 5), answer(3)))).toBe("Unknown Running");
-    const different = check(answer(1), answer(2), answer(3, "bb"));
+    expect(outcome(check(respond(1), respond(2)))).toBe("Unknown Running");
+    expect(outcome(check(respond(1), respond(2), respond(3)))).toBe("True Done");
+    expect(outcome(check(respond(1), respond(2, "aa", 5), respond(3)))).toBe("Unknown Running");
+    const different = check(respond(1), respond(2), respond(3, "bb"));
     expect(outcome(different)).toBe("False Inconsistent");
     expect(message(different)).toContain("demo-m3 bb");
   });

@@ -1,7 +1,7 @@
 import type { PlannedEvent } from "./status/events.ts";
 import type { ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
 import { finiteStatus, isOver, type Outcome } from "./backups/finite.ts";
-import type { OperationFacts } from "./observed.ts";
+import type { OperationInfo } from "./observed.ts";
 import { planRenewal } from "./members/refounding.ts";
 import type { Step } from "./step.ts";
 import { planTask, taskOf, type TaskPlan } from "./tasks.ts";
@@ -10,27 +10,27 @@ import type { View } from "./view.ts";
 
 /** What becomes of one ConcordOperation in this pass. */
 export interface PlannedOperation {
-  readonly operation: OperationFacts;
+  readonly operation: OperationInfo;
   readonly status: ConcordOperationStatus;
   readonly events: readonly PlannedEvent[];
   /** Its time after its end is over: it is deleted. */
   readonly expired: boolean;
 }
 
-const isRenewal = ({ spec }: OperationFacts): boolean => (spec.restore ?? spec.recoverQuorum) !== undefined;
+const isRenewal = ({ spec }: OperationInfo): boolean => (spec.restore ?? spec.recoverQuorum) !== undefined;
 
-const openOperations = (operations: readonly OperationFacts[]): readonly OperationFacts[] =>
+const openOperations = (operations: readonly OperationInfo[]): readonly OperationInfo[] =>
   operations.filter((operation) => !operation.deleting && !isOver(operation));
 
 /** Keys that are being changed: that takes hours, and is in nobody's way. */
-export const currentRotation = (operations: readonly OperationFacts[]): OperationFacts | undefined =>
+export const currentRotation = (operations: readonly OperationInfo[]): OperationInfo | undefined =>
   openOperations(operations).find(({ status }) => status.authorities !== undefined);
 
 /**
  * The one whose turn it is: the oldest that has not ended. A cluster that is lost comes before what others have ordered, and
  * would wait for ever.
  */
-export function currentOperation(operations: readonly OperationFacts[]): OperationFacts | undefined {
+export function currentOperation(operations: readonly OperationInfo[]): OperationInfo | undefined {
   const waiting = openOperations(operations).filter((operation) => operation !== currentRotation(operations));
   return waiting.find(isRenewal) ?? waiting[0];
 }
@@ -51,7 +51,7 @@ export function currentTasks(view: View, now: number): ReadonlyMap<string, TaskP
  * @param pass - the step that is taken, for an operation or for the spec; and why the cluster takes no operations now, if so
  */
 export function planOperations(
-  operations: readonly OperationFacts[],
+  operations: readonly OperationInfo[],
   tasks: ReadonlyMap<string, TaskPlan>,
   pass: { readonly chosen: Step | undefined; readonly obstacle: string | undefined },
   now: number,
@@ -70,11 +70,11 @@ export function planOperations(
 }
 
 /** While nothing can be done. */
-export const pending = (operation: OperationFacts, why: string, now: number): ConcordOperationStatus =>
+export const pending = (operation: OperationInfo, why: string, now: number): ConcordOperationStatus =>
   finiteStatus(operation, unknown("Pending", why), { task: taskOf(operation.spec) }, now);
 
 function advance(
-  operation: OperationFacts,
+  operation: OperationInfo,
   task: TaskPlan,
   chosen: Step | undefined,
   now: number,
@@ -82,8 +82,8 @@ function advance(
   const { spec, status } = operation;
   const known = { task: taskOf(spec), startTime: status.startTime ?? formatTime(now) };
   if (task.type === "begin" || task.type === "renew") {
-    const facts = { ...known, ...(task.type === "begin" && task.facts) };
-    return { status: finiteStatus(operation, unknown("Running", ""), facts, now), events: [] };
+    const info = { ...known, ...(task.type === "begin" && task.facts) };
+    return { status: finiteStatus(operation, unknown("Running", ""), info, now), events: [] };
   }
   if (task.type === "step") {
     // Something more urgent may go first; that is no failure of the operation.
@@ -101,13 +101,13 @@ function advance(
   const event: PlannedEvent = succeeded
     ? { type: "Normal", reason: "OperationSucceeded", message }
     : { type: "Warning", reason: "OperationFailed", message };
-  const facts = { ...known, completionTime: formatTime(now) };
-  return { status: finiteStatus(operation, outcome, facts, now), events: [event] };
+  const state = { ...known, completionTime: formatTime(now) };
+  return { status: finiteStatus(operation, outcome, state, now), events: [event] };
 }
 
 const unknown = (reason: string, message: string): Outcome => ({ succeeded: "Unknown", reason, message });
 
-function hasExpired({ spec, status }: OperationFacts, now: number): boolean {
+function hasExpired({ spec, status }: OperationInfo, now: number): boolean {
   const endedAt = parseTime(status.completionTime ?? "");
   const { ttlSecondsAfterFinished: seconds } = spec;
   return seconds !== undefined && endedAt !== undefined && now >= endedAt + seconds * 1000;

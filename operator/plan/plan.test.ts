@@ -460,11 +460,11 @@ describe("a rollout", () => {
 
   it("restarts the leader last, after a transfer", () => {
     const observed = changed(runningCluster({ replicas: 3 }, [1, 2, 3]));
-    const wanted = changed(runningCluster({ replicas: 3, resources: { requests: { cpu: "2" } } }, [1, 2, 3]));
+    const expected = changed(runningCluster({ replicas: 3, resources: { requests: { cpu: "2" } } }, [1, 2, 3]));
     const half = {
       ...observed,
-      statefulSets: [observed.statefulSets[0]!, ...wanted.statefulSets.slice(1)],
-      pods: [observed.pods[0]!, ...wanted.pods.slice(1)],
+      statefulSets: [observed.statefulSets[0]!, ...expected.statefulSets.slice(1)],
+      pods: [observed.pods[0]!, ...expected.pods.slice(1)],
     };
     expect(decisive(plan(half, NOW))).toMatchObject({ type: "transferLeadership", toName: "demo-m2" });
   });
@@ -476,8 +476,8 @@ describe("a rollout", () => {
       pod: { ready: false, running: false, waitingReason: "ImagePullBackOff" },
     };
     const observed = changed(runningCluster({ replicas: 3 }, [1, 2, 3], { 2: stuck }));
-    const wanted = runningCluster({ replicas: 3, resources: { requests: { cpu: "2" } } }, [1, 2, 3]);
-    const updated = { ...observed, statefulSets: [...wanted.statefulSets] };
+    const expected = runningCluster({ replicas: 3, resources: { requests: { cpu: "2" } } }, [1, 2, 3]);
+    const updated = { ...observed, statefulSets: [...expected.statefulSets] };
     expect(decisive(plan(updated, NOW))).toMatchObject({ type: "deletePod", podName: "demo-m2-0" });
   });
 });

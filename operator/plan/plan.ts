@@ -10,11 +10,11 @@ import { planChildren, unwantedObject } from "./children.ts";
 import { shipperDueAt } from "./backups/continuous-backup.ts";
 import { planEvents, type PlannedEvent } from "./status/events.ts";
 import { fenceStep } from "./members/fencing.ts";
-import { foundingStep } from "./members/founding.ts";
+import { bootstrapStep } from "./members/founding.ts";
 import { foreignMember, foreignObject, quorumLost, supportedVersion } from "./invariants.ts";
 import { clearRemovedStep, discardedMembers, forgottenMembers, surplusStep } from "./members/discard.ts";
 import { hibernationStep } from "./members/hibernation.ts";
-import type { ClusterFacts, Observed, Refusal } from "./observed.ts";
+import type { ClusterInfo, Observed, Rejection } from "./observed.ts";
 import { currentOperation, currentRotation, currentTasks, planOperations, type PlannedOperation } from "./operation.ts";
 import { renewedStatus, retireFormerStep } from "./members/refounding.ts";
 import { spreadStep } from "./members/relocation.ts";
@@ -87,11 +87,11 @@ export function plan(observed: Observed, now: number): Plan {
   const tls = planTls(view, memberNames(view, created, discarded), rotation, now);
   const copies = planClientCopies(view, now);
   const certificates = [...tls.actions, ...copies.actions];
-  const wanted = frozen ? [] : planActions(view, step, { created, discarded, certificates });
-  const refused = wanted.flatMap((action) => refusalOf(action) ?? []);
+  const desired = frozen ? [] : planActions(view, step, { created, discarded, certificates });
+  const rejected = desired.flatMap((action) => rejectionOf(action) ?? []);
   // Between two changes by somebody else such an object is as wanted.
-  const refusals = [...refused, ...observed.refusals.filter(({ reason }) => reason === "FieldConflict")];
-  const actions = wanted.filter((action) => refusalOf(action)?.retry !== false);
+  const refusals = [...rejected, ...observed.refusals.filter(({ reason }) => reason === "FieldConflict")];
+  const actions = desired.filter((action) => rejectionOf(action)?.retry !== false);
   const status = planStatus(
     view,
     { step, paused, created, forgotten: forgottenMembers(view), faults: [...tls.faults, ...copies.faults], refusals },
@@ -112,28 +112,28 @@ export function plan(observed: Observed, now: number): Plan {
   };
 }
 
-export const isPaused = ({ spec, annotations }: ClusterFacts): boolean =>
+export const isPaused = ({ spec, annotations }: ClusterInfo): boolean =>
   spec.paused === true || annotations[ANNOTATION.paused] === "true";
 
-const refusalOf = (action: Action): Refusal | undefined => (action.type === "apply" ? action.refusal : undefined);
+const rejectionOf = (action: Action): Rejection | undefined => (action.type === "apply" ? action.refusal : undefined);
 
 /** Nothing at all is touched while one of these does not hold: it is not certain that it is ours. */
 const FREEZING: ReadonlySet<string> = new Set(["OneClusterId", "OwnObjectsOnly"]);
 
-/** @param asked - by an operation: it goes before everything that only has to be awaited */
-function nextStep(view: View, asked: Step | undefined): Step | undefined {
+/** @param requested - by an operation: it goes before everything that only has to be awaited */
+function nextStep(view: View, requested: Step | undefined): Step | undefined {
   const unsafe = foreignObject(view) ?? foreignMember(view) ?? retireFormerStep(view);
   if (unsafe !== undefined) return unsafe;
   if (view.hibernating) return hibernationStep(view);
   const urgent = urgentStep(view);
-  if (asked?.type === "act" && urgent?.type !== "act") return asked;
+  if (requested?.type === "act" && urgent?.type !== "act") return requested;
   const rollout = view.leader && rolloutStep(view, view.leader);
   // What new members wait for may be a rule of the old pods: one that keeps their nodes to themselves.
   if (urgent?.reason === "WaitingForPods" && rollout !== undefined && rollout.type !== "held") return rollout;
   const access = view.founded ? view.leader && accessStep(view, view.leader, rollout !== undefined) : undefined;
   if (access?.type === "act" && urgent?.type !== "act") return access;
-  if (holdsRollout(view, access)) return urgent ?? asked ?? access;
-  return urgent ?? asked ?? rollout ?? supportedVersion(view) ?? access ?? reloadStep(view) ?? spreadStep(view);
+  if (holdsRollout(view, access)) return urgent ?? requested ?? access;
+  return urgent ?? requested ?? rollout ?? supportedVersion(view) ?? access ?? reloadStep(view) ?? spreadStep(view);
 }
 
 /** What keeps a cluster whole and of the right size. */
@@ -146,7 +146,7 @@ function urgentStep(view: View): Step | undefined {
   if (leader === undefined) {
     return (
       withoutLeader ??
-      foundingStep(view) ??
+      bootstrapStep(view) ??
       quorumLost(view) ??
       wait("WaitingForLeader", "There is no leader that a majority of the voters follows")
     );

@@ -1,11 +1,11 @@
 import type { RenewalStatus } from "../api/v1alpha1/cluster-status.ts";
 import { OPERATION_TASKS, type ConcordOperationSpec, type ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
-import { authoritySecretName } from "../resources/names.ts";
-import { givenAuthorityName, secretOf } from "./certificates/authority.ts";
-import { fullMembers, MAKE_ROOM } from "./status/alarms.ts";
+import { caSecretName } from "../resources/names.ts";
+import { givenCaName, secretOf } from "./certificates/authority.ts";
+import { fullMembers, FREE_SPACE } from "./status/alarms.ts";
 import { mayRaiseVersion, mayRestart } from "./invariants.ts";
 import { heirsOf, removeStep, transferStep } from "./members/membership.ts";
-import type { OperationFacts } from "./observed.ts";
+import type { OperationInfo } from "./observed.ts";
 import { handOver, mayHandOver } from "./members/relocation.ts";
 import { restart, rolloutStep } from "./members/rollout.ts";
 import { act, wait, type Step } from "./step.ts";
@@ -27,7 +27,7 @@ type TaskName = (typeof OPERATION_TASKS)[number];
 type Task<Name extends TaskName> = (
   view: View,
   leader: ConfirmedLeader,
-  wanted: NonNullable<ConcordOperationSpec[Name]>,
+  desired: NonNullable<ConcordOperationSpec[Name]>,
   status: ConcordOperationStatus,
   now: number,
 ) => TaskPlan;
@@ -49,7 +49,7 @@ export const taskOf = (spec: ConcordOperationSpec): TaskName | "" =>
  * Decides on the next step of an operation that works on a cluster with a leader. Every task looks at the world for what it
  * has done so far; its status only holds what cannot be seen any more.
  */
-export function planTask(view: View, { spec, status }: OperationFacts, now: number): TaskPlan {
+export function planTask(view: View, { spec, status }: OperationInfo, now: number): TaskPlan {
   const { leader } = view;
   if (spec.rotateCA !== undefined) return rotateCA(view, status);
   if (leader === undefined) return waiting("There is no leader that a majority of the voters follows");
@@ -114,18 +114,18 @@ const rollingRestart: Task<"rollingRestart"> = (view, leader, { members }, { pod
 
 function restartStep(view: View, leader: ConfirmedLeader, member: MemberView, left: readonly MemberView[]): Step {
   if (member.pod?.deleting === true) return wait(REASON, `Waiting for ${member.name} to restart`);
-  const refusal = mayRestart(view, leader, member);
-  if (refusal !== undefined) return wait(REASON, refusal.message);
+  const rejection = mayRestart(view, leader, member);
+  if (rejection !== undefined) return wait(REASON, rejection.message);
   if (!isLeader(view, member) || leader.voters.length === 1) return restart(member, REQUESTED, REASON);
   const heirs = heirsOf(view);
   const heir = heirs.find((each) => !left.includes(each)) ?? heirs[0];
   return transferStep(leader, REASON, "it is about to restart", heir);
 }
 
-const compact: Task<"compact"> = (_view, leader, wanted, { revision }) => {
+const compact: Task<"compact"> = (_view, leader, desired, { revision }) => {
   const { revision: newest, compactRevision } = leader.report;
   if (revision === undefined) {
-    const { revision: asked = newest } = wanted;
+    const { revision: asked = newest } = desired;
     return asked > newest
       ? failed("FutureRevision", `Revision ${asked} does not exist yet: the newest is ${newest}`)
       : begin({ revision: asked });
@@ -138,17 +138,17 @@ const compact: Task<"compact"> = (_view, leader, wanted, { revision }) => {
 /** A member that is full sets its alarm again: it is lowered for so long, and then a person has to make room. */
 const DISARM_MS_MAX = 20_000;
 
-const disarmAlarms: Task<"disarmAlarms"> = (view, leader, _wanted, { startTime }, now) => {
+const disarmAlarms: Task<"disarmAlarms"> = (view, leader, _desired, { startTime }, now) => {
   const { alarms } = leader.report;
   if (startTime === undefined) return alarms.length === 0 ? done("No alarm was set") : begin({});
   if (alarms.length === 0) return done("All alarms are cleared: the cluster accepts writes");
   const full = fullMembers(view, alarms);
   if (now - (parseTime(startTime) ?? now) > DISARM_MS_MAX)
-    return failed("NoSpace", `${full} set the alarm again. ${MAKE_ROOM}`);
+    return failed("NoSpace", `${full} set the alarm again. ${FREE_SPACE}`);
   return step(act(REASON, `Clear the alarm of ${full}`, { type: "disarmAlarms", leader: leader.target }));
 };
 
-const raiseMachineVersion: Task<"raiseMachineVersion"> = (view, leader, _wanted, { startTime }) => {
+const raiseMachineVersion: Task<"raiseMachineVersion"> = (view, leader, _desired, { startTime }) => {
   if (startTime === undefined) return begin({});
   // An operation that waits holds up updates, and this one needs them to be finished.
   const update = rolloutStep(view, leader);
@@ -163,13 +163,11 @@ const raiseMachineVersion: Task<"raiseMachineVersion"> = (view, leader, _wanted,
 /** `authority.ts` does the work, and finishes it even if this operation is deleted in the middle. */
 function rotateCA(view: View, { authorities }: ConcordOperationStatus): TaskPlan {
   const { cluster } = view.observed;
-  const present = (["client", "peer"] as const).map((authority) =>
-    secretOf(view, authoritySecretName(cluster, authority)),
-  );
+  const present = (["client", "peer"] as const).map((ca) => secretOf(view, caSecretName(cluster, ca)));
   const keys = present.flatMap((secret) => secret?.certificates["tls.crt"]?.publicKeyFingerprint ?? []);
   if (keys.length < 2) return waiting("Waiting for the certificate authorities to be created");
   if (authorities === undefined) {
-    const given = (["client", "peer"] as const).map((authority) => givenAuthorityName(cluster, view.spec, authority));
+    const given = (["client", "peer"] as const).map((ca) => givenCaName(cluster, view.spec, ca));
     const giver = given.find((name) => name !== undefined);
     return giver === undefined
       ? begin({ authorities: keys })
@@ -181,23 +179,23 @@ function rotateCA(view: View, { authorities }: ConcordOperationStatus): TaskPlan
   return rotating ? waiting("Waiting until the old keys are no longer needed") : done("Both authorities have new keys");
 }
 
-const checkConsistency: Task<"checkConsistency"> = (view, leader, _wanted, { revision }) => {
+const checkConsistency: Task<"checkConsistency"> = (view, leader, _desired, { revision }) => {
   const { hashes } = view.observed;
   // Compacted meanwhile: the members are asked again, for a revision that they all have.
   if (revision === undefined || hashes?.some(({ type }) => type === "compacted") === true) {
     return begin({ revision: leader.report.revision });
   }
   const members = [...leader.voters, ...leader.learners];
-  const answers = members.map(({ id, name }) => ({ name, answer: hashes?.find(({ memberId }) => memberId === id) }));
-  const silent = answers.filter(({ answer }) => answer === undefined);
+  const responses = members.map(({ id, name }) => ({ name, answer: hashes?.find(({ memberId }) => memberId === id) }));
+  const silent = responses.filter(({ answer }) => answer === undefined);
   if (silent.length > 0) return waiting(`Waiting for ${names(silent)} to hash the data at revision ${revision}`);
-  const said = answers.flatMap(({ name, answer }) => (answer?.type === "hash" ? [{ name, ...answer }] : []));
+  const reported = responses.flatMap(({ name, answer }) => (answer?.type === "hash" ? [{ name, ...answer }] : []));
   // In older versions the hash covers the history too, and is only comparable where that begins at the same revision.
-  const begins = new Set(said.map(({ hashedFrom }) => hashedFrom));
+  const begins = new Set(reported.map(({ hashedFrom }) => hashedFrom));
   if (begins.size > 1) return waiting("Waiting for all members to compact the same history");
-  const different = new Set(said.map(({ hash }) => hash));
-  if (different.size === 1) return done(`${said.length} members hold the same data at revision ${revision}`);
-  const list = said.map(({ name, hash }) => `${name} ${hash}`).join(", ");
+  const different = new Set(reported.map(({ hash }) => hash));
+  if (different.size === 1) return done(`${reported.length} members hold the same data at revision ${revision}`);
+  const list = reported.map(({ name, hash }) => `${name} ${hash}`).join(", ");
   return failed("Inconsistent", `Members hold different data at revision ${revision}: ${list}`);
 };
 

@@ -4,9 +4,9 @@ import { bytesOf, type ConcordTenantSpec, type ConcordTenantStatus } from "../ap
 import { tenantMarkName } from "../resources/names.ts";
 import type { AuthSettings, ObjectIdentity } from "./observed.ts";
 import { authNotOn, type Outcome, outcome, statusAfter } from "./outcome.ts";
-import type { UserFacts } from "./user.ts";
+import type { UserState } from "./user.ts";
 
-export interface TenantFacts extends ObjectIdentity {
+export interface TenantInfo extends ObjectIdentity {
   readonly spec: ConcordTenantSpec;
   readonly status: ConcordTenantStatus;
 }
@@ -39,7 +39,7 @@ export interface TenantOutcome extends Outcome {
 }
 
 export function planTenant(
-  { name, spec }: TenantFacts,
+  { name, spec }: TenantInfo,
   { auth, tenants, roles }: ObservedTenants,
 ): TenantAction | TenantOutcome {
   const stored = tenants.find((each) => each.name === name);
@@ -65,16 +65,16 @@ export function planTenant(
 }
 
 /** Names of the operator's tenants whose object is gone. One with another prefix is another object. */
-export function formerTenants(wanted: readonly TenantFacts[], { tenants, roles }: ObservedTenants): string[] {
+export function formerTenants(desired: readonly TenantInfo[], { tenants, roles }: ObservedTenants): string[] {
   const mark = tenantMarkName("");
   const marked = roles.filter((role) => role.startsWith(mark)).map((role) => role.slice(mark.length));
   return marked.filter((name) => {
-    const prefix = wanted.find((each) => each.name === name)?.spec.prefix;
+    const prefix = desired.find((each) => each.name === name)?.spec.prefix;
     return prefix === undefined || tenants.some((each) => each.name === name && each.prefix !== prefix);
   });
 }
 
-export const listsNamespace = ({ namespace, spec }: TenantFacts, other: string): boolean =>
+export const listsNamespace = ({ namespace, spec }: TenantInfo, other: string): boolean =>
   other === namespace || spec.namespaces?.includes(other) === true;
 
 /**
@@ -83,7 +83,7 @@ export const listsNamespace = ({ namespace, spec }: TenantFacts, other: string):
  *
  * @param tenants - those of its cluster
  */
-export function exclusion({ namespace, spec }: UserFacts, tenants: readonly TenantFacts[]): Outcome | undefined {
+export function exclusion({ namespace, spec }: UserState, tenants: readonly TenantInfo[]): Outcome | undefined {
   const { name: cluster, namespace: home = namespace } = spec.clusterRef;
   if (spec.tenant === undefined) {
     const message =
@@ -95,7 +95,7 @@ export function exclusion({ namespace, spec }: UserFacts, tenants: readonly Tena
   return outcome("waiting", "NotAdmitted", message);
 }
 
-export function tenantStatus(tenant: TenantFacts, result: TenantOutcome, now: number): ConcordTenantStatus {
+export function tenantStatus(tenant: TenantInfo, result: TenantOutcome, now: number): ConcordTenantStatus {
   return {
     ...statusAfter(tenant, result, now, [["Full", fullness(result)]]),
     ...(result.stored && { usage: { keys: result.stored.usage.keys, bytes: result.stored.usage.bytes } }),

@@ -14,13 +14,13 @@ import type { AuthSettings, ObjectIdentity } from "./observed.ts";
 import { authNotOn, type Outcome, outcome, statusAfter } from "./outcome.ts";
 import { formatTime } from "./time.ts";
 
-export interface UserFacts extends ObjectIdentity {
+export interface UserState extends ObjectIdentity {
   readonly spec: ConcordUserSpec;
   readonly status: ConcordUserStatus;
 }
 
 export interface ObservedUser {
-  readonly user: UserFacts;
+  readonly user: UserState;
   readonly clusterId: string;
   readonly auth: AuthSettings;
   /** Why the cluster may not have the present keys of the API server. */
@@ -36,10 +36,10 @@ export interface ObservedUser {
   readonly tokens: readonly string[];
   /** The operator sets no expiry: a person has rotated these by hand. */
   readonly expiring: readonly string[];
-  readonly secret: UserSecretFacts | undefined;
+  readonly secret: UserSecretInfo | undefined;
 }
 
-export interface UserSecretFacts {
+export interface UserSecretInfo {
   readonly isForeign: boolean;
   readonly token: string | undefined;
   readonly previous: string | undefined;
@@ -77,7 +77,7 @@ export interface UserOutcome extends Outcome {
  * All that can take rights away. It does not look at the Secret, so nothing that is wrong with that can hold it up. The role comes
  * late for the same reason: a larger one may be refused.
  */
-export function planRights(observed: Omit<ObservedUser, "secret">): UserAction | Outcome | undefined {
+export function planPermissions(observed: Omit<ObservedUser, "secret">): UserAction | Outcome | undefined {
   const { user, stored, tokens, auth } = observed;
   const name = userName(user);
   const isReserved = ["root", clientUserName(user.spec.clusterRef), auth.certificates.user].includes(name);
@@ -99,7 +99,7 @@ export function planRights(observed: Omit<ObservedUser, "secret">): UserAction |
 
 export function planUser(observed: ObservedUser, now: number): UserAction | UserOutcome {
   const { user, stored, secret, issuerFault } = observed;
-  const first = planRights(observed);
+  const first = planPermissions(observed);
   if (first !== undefined) return first;
   if (secret?.isForeign === true) {
     const message = `Secret ${userSecretName(user.name)} exists and does not belong to this ConcordUser. Delete it, or choose another name`;
@@ -112,10 +112,10 @@ export function planUser(observed: ObservedUser, now: number): UserAction | User
   return next.type === "outcome" && isIncomplete ? { type: "putUser", subjects } : next;
 }
 
-const subjectsOf = ({ namespace, spec }: UserFacts): string[] =>
+const subjectsOf = ({ namespace, spec }: UserState): string[] =>
   (spec.serviceAccounts ?? []).map((name) => serviceAccountSubject(namespace, name));
-const hasToken = ({ spec }: UserFacts): boolean => spec.token?.enabled !== false;
-export const hasServiceAccounts = ({ spec }: UserFacts): boolean => (spec.serviceAccounts ?? []).length > 0;
+const hasToken = ({ spec }: UserState): boolean => spec.token?.enabled !== false;
+export const hasServiceAccounts = ({ spec }: UserState): boolean => (spec.serviceAccounts ?? []).length > 0;
 
 /** The Secret still has the address and the authorities, which a pod in another namespace finds nowhere else. */
 function planNoToken(observed: ObservedUser): UserAction | UserOutcome {
@@ -173,7 +173,7 @@ function usability({ user, stored, auth, outside, issuerFault }: ObservedUser): 
   return outcome("ready", "AsSpecified", `The ${content} is in Secret ${userSecretName(user.name)}${remark}`);
 }
 
-export function userStatus(user: UserFacts, result: UserOutcome, now: number): ConcordUserStatus {
+export function userStatus(user: UserState, result: UserOutcome, now: number): ConcordUserStatus {
   const status = statusAfter(user, result, now);
   if (result.secret === undefined) return status;
   const { token } = result.secret;

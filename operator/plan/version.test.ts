@@ -3,10 +3,10 @@ import { NOW, runningCluster } from "../../test/support/operator-observed.ts";
 import { isDecisive } from "./actions.ts";
 import { plan } from "./plan.ts";
 import { conditionOf } from "./status/status.ts";
-import { versionRefusal } from "./version.ts";
+import { versionRejection } from "./version.ts";
 
 describe("version-patch, version-minor, version-skip-minor-refused, downgrade-refused: from 1.4.2", () => {
-  const to = (tag: string) => versionRefusal(["registry:5000/concord:1.4.2"], `registry:5000/concord:${tag}`);
+  const to = (tag: string) => versionRejection(["registry:5000/concord:1.4.2"], `registry:5000/concord:${tag}`);
 
   it.each(["1.4.1", "1.4.9", "1.5.0", "v1.5.0-rc.1", "latest", "sha-1a2b3c"])("to %s", (tag) => {
     expect(to(tag)).toBeUndefined();
@@ -23,9 +23,9 @@ describe("version-patch, version-minor, version-skip-minor-refused, downgrade-re
 });
 
 it("an upgrade may be taken back until every member has it", () => {
-  expect(versionRefusal(["c:1.5.0", "c:1.4.2"], "c:1.4.2")).toBeUndefined();
-  expect(versionRefusal(["c:1.5.0", "c:1.4.2"], "c:1.6.0")).toContain("go through 1.5 first");
-  expect(versionRefusal(["c:1.5.0", "c:1.5.0"], "c:1.4.2")).toContain("older");
+  expect(versionRejection(["c:1.5.0", "c:1.4.2"], "c:1.4.2")).toBeUndefined();
+  expect(versionRejection(["c:1.5.0", "c:1.4.2"], "c:1.6.0")).toContain("go through 1.5 first");
+  expect(versionRejection(["c:1.5.0", "c:1.5.0"], "c:1.4.2")).toContain("older");
 });
 
 it("a version that is refused reaches no member, and everything else goes on [C119]", () => {

@@ -17,13 +17,13 @@ export function versionOf(image: string): Version | undefined {
  * @param isUnraised - the members still write the machine version of an earlier release, so they may go one minor version back
  * @returns undefined when they may, or when the tags are no versions
  */
-export function versionRefusal(running: readonly string[], wanted: string, isUnraised = false): string | undefined {
+export function versionRejection(running: readonly string[], desired: string, isUnraised = false): string | undefined {
   const versions = running
     .map(versionOf)
     .filter((version) => version !== undefined)
     .sort(compare);
   const [oldest] = versions;
-  const next = versionOf(wanted);
+  const next = versionOf(desired);
   if (oldest === undefined || next === undefined) return undefined;
   const [major, minor] = oldest;
   const names = { is: oldest.join("."), next: next.join(".") };

@@ -13,15 +13,8 @@ import {
 } from "../resources/names.ts";
 import { templateHash } from "../resources/statefulset.ts";
 import type { MemberTarget } from "./actions.ts";
-import { versionRefusal } from "./version.ts";
-import type {
-  MemberReport,
-  Observed,
-  PodFacts,
-  ReportedMember,
-  StatefulSetFacts,
-  VolumeClaimFacts,
-} from "./observed.ts";
+import { versionRejection } from "./version.ts";
+import type { MemberReport, Observed, PodInfo, ReportedMember, StatefulSetInfo, VolumeClaimInfo } from "./observed.ts";
 
 /** An answer of the admin door that is older than this decides nothing. */
 export const REPORT_AGE_MS_MAX = 10_000;
@@ -64,9 +57,9 @@ export interface View {
 export interface MemberView {
   readonly serial: number;
   readonly name: string;
-  readonly statefulSet: StatefulSetFacts | undefined;
-  readonly pod: PodFacts | undefined;
-  readonly claim: VolumeClaimFacts | undefined;
+  readonly statefulSet: StatefulSetInfo | undefined;
+  readonly pod: PodInfo | undefined;
+  readonly claim: VolumeClaimInfo | undefined;
   /** Fresh, and of the pod that is there now. */
   readonly report: MemberReport | undefined;
   readonly recorded: MemberStatusEntry | undefined;
@@ -91,16 +84,16 @@ export function buildView(observed: Observed): View {
   const reports = freshReports(observed).filter(({ podName: name }) => serialOfPod(observed, name) >= firstSerial);
   const clusterId = status.clusterID ?? clusterIdInTheField(observed, reports);
   const foundingSize =
-    status.founding?.size ?? (clusterId === undefined ? undefined : foundingSizeInTheField(observed));
+    status.founding?.size ?? (clusterId === undefined ? undefined : bootstrapSizeInTheField(observed));
   const leader = confirmedLeader(reports, cluster.uid, clusterId);
   const founded = status.bootstrapTime !== undefined || leader?.report.state === "running";
-  const wantedSpec = effectiveSpec(cluster.spec, image);
+  const desiredSpec = effectiveSpec(cluster.spec, image);
   const isUnraised = leader !== undefined && leader.report.machineVersion < leader.report.machineVersionMax;
   // A cluster without data may begin with any version.
   const refusedVersion = founded
-    ? versionRefusal(imagesOf(observed.statefulSets), wantedSpec.image, isUnraised)
+    ? versionRejection(imagesOf(observed.statefulSets), desiredSpec.image, isUnraised)
     : undefined;
-  const spec = refusedVersion === undefined ? wantedSpec : { ...wantedSpec, image };
+  const spec = refusedVersion === undefined ? desiredSpec : { ...desiredSpec, image };
   const serials = knownSerials(observed, leader);
   const hibernating = spec.replicas === 0;
   const leaving = leader?.report.members.find(({ name }) => name === status.relocation?.member)?.name;
@@ -149,7 +142,7 @@ const isLeft = ({ secrets }: Observed, { name, statefulSet, pod }: MemberView): 
 const serialOfPod = ({ cluster }: Observed, name: string): number =>
   memberSerial(cluster, memberOfPod(name) ?? "") ?? 0;
 
-function foundingSizeInTheField(observed: Observed): number | undefined {
+function bootstrapSizeInTheField(observed: Observed): number | undefined {
   const size = Number(peersAnnotation(observed, ANNOTATION.foundingSize));
   return Number.isInteger(size) && size > 0 ? size : undefined;
 }
@@ -241,7 +234,7 @@ function memberView(
   };
 }
 
-const imagesOf = (sets: readonly StatefulSetFacts[]): string[] => sets.flatMap(({ image }) => image ?? []);
+const imagesOf = (sets: readonly StatefulSetInfo[]): string[] => sets.flatMap(({ image }) => image ?? []);
 
 /**
  * What the members run when the spec names no image, or a part of one: an image that works, not the wrong one that somebody

@@ -158,10 +158,10 @@ class Collector {
 
   async #addPods(directory: string, pods: readonly KubernetesObject[]): Promise<void> {
     const parts = describePods(pods, this.#request.logLines);
-    await Promise.all(parts.map((part) => this.#add(`${directory}/${part.file}`, () => this.#ask(part))));
+    await Promise.all(parts.map((part) => this.#add(`${directory}/${part.file}`, () => this.#query(part))));
   }
 
-  async #ask({ path }: PodPart): Promise<string> {
+  async #query({ path }: PodPart): Promise<string> {
     try {
       return await this.#client.text(path);
     } catch (error) {

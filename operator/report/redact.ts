@@ -83,7 +83,7 @@ export interface SecretObject extends KubernetesObject {
 /** What may be told of a Secret: its name, type and keys, and of certificates what anybody sees who connects. */
 export function describeSecret({ metadata, type, data = {} }: SecretObject): object {
   const certificates = Object.entries(data).flatMap(([key, value]) =>
-    certificatesOf(Buffer.from(value, "base64").toString("latin1")).map((facts) => ({ key, ...facts })),
+    certificatesOf(Buffer.from(value, "base64").toString("latin1")).map((info) => ({ key, ...info })),
   );
   return {
     name: metadata.name,

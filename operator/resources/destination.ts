@@ -5,8 +5,8 @@ const VOLUME_PATH = "/backups";
 /** Where the authorities of a bucket's endpoint are. */
 const AUTHORITIES_PATH = "/bucket-ca";
 /** Where the Secret with the seal keys is, and its key. */
-const SEAL_PATH = "/seal";
-const SEAL_FILE = "seal.key";
+const ENCRYPTION_PATH = "/seal";
+const ENCRYPTION_FILE = "seal.key";
 
 /** The prefix without a leading `./` and a trailing slash, which are both optional. */
 export const prefixOf = ({ prefix }: NonNullable<BackupDestination["s3"]>): string | undefined =>
@@ -48,11 +48,11 @@ export interface Access {
 }
 
 /** A flag and no variable: an older image must fail, where it would otherwise write backups that are not sealed. */
-export const sealFlags = (destination: BackupDestination | undefined): readonly string[] =>
-  destination?.sealKeySecretRef === undefined ? [] : [`--seal-key-file=${SEAL_PATH}/${SEAL_FILE}`];
+export const encryptionFlags = (destination: BackupDestination | undefined): readonly string[] =>
+  destination?.sealKeySecretRef === undefined ? [] : [`--seal-key-file=${ENCRYPTION_PATH}/${ENCRYPTION_FILE}`];
 
 /** For work that reads no backup, and must go on when the key is gone. */
-export const withoutSeal = ({ s3, volume }: BackupDestination): BackupDestination => ({
+export const withoutEncryption = ({ s3, volume }: BackupDestination): BackupDestination => ({
   ...(s3 && { s3 }),
   ...(volume && { volume }),
 });
@@ -61,11 +61,14 @@ export function accessTo(destination: BackupDestination | undefined): Access {
   const access = storageAccess(destination);
   if (destination?.sealKeySecretRef === undefined) return access;
   // With the item named, the kubelet says so when the Secret lacks it.
-  const secret = { secretName: destination.sealKeySecretRef.name, items: [{ key: SEAL_FILE, path: SEAL_FILE }] };
+  const secret = {
+    secretName: destination.sealKeySecretRef.name,
+    items: [{ key: ENCRYPTION_FILE, path: ENCRYPTION_FILE }],
+  };
   return {
     ...access,
     volumes: [...access.volumes, { name: "seal-key", secret }],
-    volumeMounts: [...access.volumeMounts, { name: "seal-key", mountPath: SEAL_PATH, readOnly: true }],
+    volumeMounts: [...access.volumeMounts, { name: "seal-key", mountPath: ENCRYPTION_PATH, readOnly: true }],
   };
 }
 

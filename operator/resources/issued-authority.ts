@@ -1,17 +1,17 @@
 import type { IssuerRef } from "../api/v1alpha1/tls.ts";
 import { clusterLabels } from "./labels.ts";
-import { issuedAuthorityName, type Authority, type ClusterName } from "./names.ts";
+import { issuedCaName, type CaKind, type ClusterName } from "./names.ts";
 import type { KubernetesObject } from "./object.ts";
 import { ownerReference } from "./owner.ts";
 
 /** Asks cert-manager for a certificate authority; the answer is the Secret of the same name. */
-export function buildIssuedAuthority(
+export function buildIssuedCa(
   cluster: ClusterName,
-  authority: Authority,
+  ca: CaKind,
   { name, kind = "Issuer", group = "cert-manager.io" }: IssuerRef,
   durationSeconds: number,
 ): KubernetesObject {
-  const secretName = issuedAuthorityName(cluster, authority);
+  const secretName = issuedCaName(cluster, ca);
   return {
     apiVersion: "cert-manager.io/v1",
     kind: "Certificate",
@@ -24,7 +24,7 @@ export function buildIssuedAuthority(
     spec: {
       secretName,
       isCA: true,
-      commonName: `${cluster.name} ${authority} CA`,
+      commonName: `${cluster.name} ${ca} CA`,
       duration: `${durationSeconds}s`,
       privateKey: { algorithm: "ECDSA", size: 256 },
       issuerRef: { name, kind, group },

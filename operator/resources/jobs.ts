@@ -1,5 +1,5 @@
 import type { BackupDestination } from "../api/v1alpha1/backup.ts";
-import { accessTo, sealFlags } from "./destination.ts";
+import { accessTo, encryptionFlags } from "./destination.ts";
 import { LABEL, MANAGED_BY } from "./labels.ts";
 import { clientUrl, type ClusterName } from "./names.ts";
 import { compact, type KubernetesObject, type OwnerReference } from "./object.ts";
@@ -77,7 +77,7 @@ function podSpec({
       {
         name: "snapshot",
         image,
-        command: ["concord", "snapshot", ...command, ...sealFlags(destination)],
+        command: ["concord", "snapshot", ...command, ...encryptionFlags(destination)],
         env: [
           ...access.env,
           ...Object.entries(env).flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }])),

@@ -57,12 +57,10 @@ export const volumeJobName = (cluster: Pick<ClusterName, "name">, at: number): s
 export const restoreJobName = (member: string): string => `${member}-restore`;
 
 /** The two authorities of a cluster: one for its clients, one for its members among themselves. */
-export type Authority = "client" | "peer";
-export const authoritySecretName = (cluster: ClusterName, authority: Authority): string =>
-  `${cluster.name}-${authority}-ca`;
+export type CaKind = "client" | "peer";
+export const caSecretName = (cluster: ClusterName, ca: CaKind): string => `${cluster.name}-${ca}-ca`;
 /** Of the Certificate that asks cert-manager for an authority, and of the Secret that answers. */
-export const issuedAuthorityName = (cluster: ClusterName, authority: Authority): string =>
-  `${cluster.name}-${authority}-issued-ca`;
+export const issuedCaName = (cluster: ClusterName, ca: CaKind): string => `${cluster.name}-${ca}-issued-ca`;
 export const adminSecretName = (cluster: ClusterName): string => `${cluster.name}-admin-tls`;
 export const backupSecretName = (cluster: ClusterName): string => `${cluster.name}-backup-tls`;
 export const clientSecretName = (cluster: ClusterName): string => `${cluster.name}-client-tls`;

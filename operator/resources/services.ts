@@ -34,7 +34,7 @@ export function buildClientService(cluster: ClusterName, spec: ConcordClusterSpe
 /** DNS names of the members, also of those that are not ready: they must find each other to become ready. */
 export function buildPeersService(
   cluster: ClusterName,
-  founding: {
+  bootstrap: {
     readonly clusterId: string | undefined;
     readonly size: number | undefined;
     readonly firstSerial: number;
@@ -42,9 +42,9 @@ export function buildPeersService(
 ): KubernetesObject {
   return service(cluster, peersServiceName(cluster), {
     annotations: {
-      ...(founding.clusterId === undefined ? {} : { [ANNOTATION.clusterId]: founding.clusterId }),
-      ...(founding.size === undefined ? {} : { [ANNOTATION.foundingSize]: String(founding.size) }),
-      ...(founding.firstSerial === 1 ? {} : { [ANNOTATION.firstSerial]: String(founding.firstSerial) }),
+      ...(bootstrap.clusterId === undefined ? {} : { [ANNOTATION.clusterId]: bootstrap.clusterId }),
+      ...(bootstrap.size === undefined ? {} : { [ANNOTATION.foundingSize]: String(bootstrap.size) }),
+      ...(bootstrap.firstSerial === 1 ? {} : { [ANNOTATION.firstSerial]: String(bootstrap.firstSerial) }),
     },
     spec: {
       type: "ClusterIP",

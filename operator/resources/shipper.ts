@@ -1,5 +1,5 @@
 import type { BackupDestination } from "../api/v1alpha1/backup.ts";
-import { accessTo, locationOf, prefixOf, sealFlags } from "./destination.ts";
+import { accessTo, locationOf, prefixOf, encryptionFlags } from "./destination.ts";
 import { TLS_PATH, connectionFlags } from "./jobs.ts";
 import { contentHash } from "./hash.ts";
 import { ANNOTATION, clusterLabels, LABEL, SCRAPED } from "./labels.ts";
@@ -60,7 +60,7 @@ export function buildShipper(cluster: ClusterName, options: ShipperOptions): Kub
           `--whole-every=${options.wholePeriodSeconds}s`,
           ...(retentionSeconds === undefined ? [] : [`--keep=${retentionSeconds}s`]),
           `--metrics-address=:${METRICS_PORT}`,
-          ...sealFlags(destination),
+          ...encryptionFlags(destination),
         ],
         env: access.env,
         ports: [{ name: "metrics", containerPort: METRICS_PORT, protocol: "TCP" }],

@@ -1,4 +1,4 @@
-import { cutText } from "../../node/text/cut-text.ts";
+import { truncateText } from "../../node/text/cut-text.ts";
 
 /** The API server answered with a failure. Branch on `status` and `reason`, never on the message. */
 export class ApiError extends Error {
@@ -42,7 +42,7 @@ export function isGone(error: unknown): boolean {
 }
 
 /** The object is refused as it is, by its schema, a policy or a quota; the same request is likely to fail again. */
-export function isRefused(error: unknown): error is ApiError {
+export function isRejected(error: unknown): error is ApiError {
   if (!(error instanceof ApiError) || isNamespaceTerminating(error)) return false;
   return [400, 403, 422].includes(error.status) || isMisspelt(error);
 }
@@ -83,5 +83,5 @@ export function apiErrorFrom(httpStatus: number, body: string | object, retryAft
   const message = typeof status.message === "string" && status.message !== "" ? status.message : `HTTP ${code}`;
   const seconds = Number(retryAfterHeader ?? status.details?.retryAfterSeconds ?? 0);
   const retryAfterMs = Number.isFinite(seconds) && seconds > 0 ? seconds * 1000 : 0;
-  return new ApiError(code, reason, cutText(message, MESSAGE_BYTES_MAX), retryAfterMs);
+  return new ApiError(code, reason, truncateText(message, MESSAGE_BYTES_MAX), retryAfterMs);
 }

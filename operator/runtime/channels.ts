@@ -26,7 +26,7 @@ export const CHANNELS = {
 } as const;
 
 /** Does the work, and tells of it if anybody listens. */
-export function tellOf<Work extends object, Result>(
+export function traced<Work extends object, Result>(
   channel: WorkChannel<Work>,
   describe: () => Work,
   work: () => Promise<Result>,

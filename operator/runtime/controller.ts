@@ -1,4 +1,4 @@
-import { CHANNELS, tellOf } from "./channels.ts";
+import { CHANNELS, traced } from "./channels.ts";
 import { NotLeaderError, TerminalError } from "./errors.ts";
 import { splitKey } from "./kubernetes-object.ts";
 import type { Logger } from "./logger.ts";
@@ -84,7 +84,7 @@ export class Controller {
     const timeout = AbortSignal.timeout(this.#options.timeoutMs ?? 120_000);
     let result: "success" | "requeue_after" | "error" = "success";
     try {
-      const { requeueAfterMs } = await tellOf(
+      const { requeueAfterMs } = await traced(
         CHANNELS.reconcile,
         () => ({ controller, ...splitKey(key), generation: this.#options.generationOf(key) }),
         () => this.#reconcile(key, AbortSignal.any([timeout, this.#abort.signal])),

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { cutText } from "../../node/text/cut-text.ts";
+import { truncateText } from "../../node/text/cut-text.ts";
 import { isForbidden, isNotFound } from "./api-error.ts";
 import { type KubernetesObject, type ObjectMeta, RESOURCES } from "./kubernetes-object.ts";
 import type { Logger } from "./logger.ts";
@@ -106,9 +106,9 @@ export class EventRecorder {
   async #create(series: Series, { action, reason, type, note }: EventNote): Promise<void> {
     const { object, name, namespace, lastMs: nowMs } = series;
     const metadata: ObjectMeta = { name, namespace };
-    const reportingInstance = cutText(this.#instance, INSTANCE_BYTES_MAX);
+    const reportingInstance = truncateText(this.#instance, INSTANCE_BYTES_MAX);
     const shared = { kind: "Event", metadata, eventTime: microTime(nowMs), reportingInstance, action, reason, type };
-    const message = cutText(note, NOTE_BYTES_MAX);
+    const message = truncateText(note, NOTE_BYTES_MAX);
     const regarding = {
       apiVersion: object.apiVersion,
       kind: object.kind,
@@ -121,8 +121,8 @@ export class EventRecorder {
       await this.#client.create({
         ...shared,
         apiVersion: "v1",
-        firstTimestamp: wholeSeconds(nowMs),
-        lastTimestamp: wholeSeconds(nowMs),
+        firstTimestamp: roundedToSeconds(nowMs),
+        lastTimestamp: roundedToSeconds(nowMs),
         count: 1,
         reportingComponent: this.#controller,
         message,
@@ -142,7 +142,7 @@ export class EventRecorder {
     series.writtenMs = lastMs;
     try {
       const patch = series.isCore
-        ? { count, lastTimestamp: wholeSeconds(lastMs) }
+        ? { count, lastTimestamp: roundedToSeconds(lastMs) }
         : { series: { count, lastObservedTime: microTime(lastMs) } };
       await this.#client.patchMerge(series.isCore ? RESOURCES.events : RESOURCES.groupEvents, namespace, name, patch);
     } catch (error) {
@@ -184,4 +184,4 @@ export class EventRecorder {
 }
 
 /** The text of a Kubernetes Time, which has no fractions. */
-const wholeSeconds = (unixMs: number): string => new Date(unixMs).toISOString().replace(/\.\d+Z$/, "Z");
+const roundedToSeconds = (unixMs: number): string => new Date(unixMs).toISOString().replace(/\.\d+Z$/, "Z");

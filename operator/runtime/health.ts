@@ -49,8 +49,8 @@ export class HealthServer {
 
 function routes(app: Express, { unhealthy, unready, metrics }: HealthOptions): Express {
   app.disable("x-powered-by").enable("case sensitive routing").enable("strict routing");
-  app.all("/healthz", (_request, response) => answerCheck(response, unhealthy()));
-  app.all("/readyz", (_request, response) => answerCheck(response, unready()));
+  app.all("/healthz", (_request, response) => respondToCheck(response, unhealthy()));
+  app.all("/readyz", (_request, response) => respondToCheck(response, unready()));
   app.all("/metrics", async (_request, response) => {
     try {
       const { contentType, text } = await metrics();
@@ -65,7 +65,7 @@ function routes(app: Express, { unhealthy, unready, metrics }: HealthOptions): E
   return app;
 }
 
-function answerCheck(response: http.ServerResponse, problem: string): void {
+function respondToCheck(response: http.ServerResponse, problem: string): void {
   response.writeHead(problem === "" ? 200 : 503, { "content-type": "text/plain" });
   response.end(problem === "" ? "ok\n" : `${problem}\n`);
 }

@@ -12,14 +12,14 @@ export interface Exchange {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface Answer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: http.IncomingHttpHeaders;
   readonly body: string;
 }
 
 /** A list of 500 pods is a few MiB; an answer above this is refused instead of filling the memory. */
-const ANSWER_BYTES_MAX = 128 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;
 const TCP_KEEPALIVE_MS = 30_000;
 
 /** A connection of the pool was closed by the server just when the request was written to it: nothing was answered. */
@@ -62,14 +62,14 @@ export function openExchange(credentials: Credentials, exchange: Exchange): Prom
   return head.promise;
 }
 
-export async function readAnswer(response: http.IncomingMessage): Promise<Answer> {
+export async function readResponse(response: http.IncomingMessage): Promise<HttpResponse> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > ANSWER_BYTES_MAX) {
+    if (bytes > RESPONSE_BYTES_MAX) {
       response.destroy();
-      throw new RangeError(`Cannot read an answer of more than ${ANSWER_BYTES_MAX} bytes`);
+      throw new RangeError(`Cannot read an answer of more than ${RESPONSE_BYTES_MAX} bytes`);
     }
     chunks.push(chunk);
   }

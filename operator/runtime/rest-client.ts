@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ApiError, apiErrorFrom, isNotFound } from "./api-error.ts";
 import type { Connection } from "./connection.ts";
-import { type Answer, type Exchange, openExchange, readAnswer, StaleSocketError } from "./http-exchange.ts";
+import { type HttpResponse, type Exchange, openExchange, readResponse, StaleSocketError } from "./http-exchange.ts";
 import {
   apiVersionOf,
   type KubernetesList,
@@ -11,7 +11,7 @@ import {
 } from "./kubernetes-object.ts";
 import { FIELD_MANAGER, STATUS_FIELD_MANAGER } from "../resources/labels.ts";
 import { TokenBucket } from "./rate-limiter.ts";
-import { readWatchEvents, type WatchEvent, type WatchPatience } from "./watch-stream.ts";
+import { readWatchEvents, type WatchEvent, type WatchTimeouts } from "./watch-stream.ts";
 
 export interface RestClientOptions {
   /** Requests per second. @default 20 */
@@ -44,7 +44,7 @@ export interface WatchOptions extends CallOptions {
   readonly fieldSelector?: string | undefined;
   readonly resourceVersion: string;
   readonly timeoutSeconds: number;
-  readonly patience: WatchPatience;
+  readonly patience: WatchTimeouts;
 }
 
 export interface DeleteOptions extends CallOptions {
@@ -153,7 +153,7 @@ export class RestClient {
    * @param path with its query, from the root of the API
    */
   async text(path: string, options: CallOptions = {}): Promise<string> {
-    return (await this.#answer("GET", path, options, undefined, { accept: "*/*" })).body;
+    return (await this.#respond("GET", path, options, undefined, { accept: "*/*" })).body;
   }
 
   /** Opens a watch; the promise resolves when the server has accepted it. */
@@ -183,7 +183,7 @@ export class RestClient {
         signal: AbortSignal.any(signals),
       });
       this.#options.onRequest?.("WATCH", String(response.statusCode));
-      if (response.statusCode !== 200) throw this.#failure(response.statusCode ?? 0, await readAnswer(response));
+      if (response.statusCode !== 200) throw this.#failure(response.statusCode ?? 0, await readResponse(response));
       return readWatchEvents(response, options.patience);
     } finally {
       clearTimeout(timer);
@@ -278,26 +278,26 @@ export class RestClient {
   ): Promise<T> {
     const text = body === undefined ? undefined : JSON.stringify(body);
     const headers = { accept: "application/json", ...(text === undefined ? {} : { "content-type": contentType }) };
-    return JSON.parse((await this.#answer(method, path, options, text, headers)).body) as T;
+    return JSON.parse((await this.#respond(method, path, options, text, headers)).body) as T;
   }
 
   /** Only a success. @throws ApiError for every other answer */
-  async #answer(
+  async #respond(
     method: string,
     path: string,
     options: CallOptions,
     body: string | undefined,
     headers: Readonly<Record<string, string>>,
-  ): Promise<Answer> {
+  ): Promise<HttpResponse> {
     for (let attempt = 1; ; attempt += 1) {
       await this.#limiter.acquire(options.signal);
-      const answer = await this.#attempt({ method, path, headers, body }, options.signal);
-      if (answer === undefined) {
+      const response = await this.#attempt({ method, path, headers, body }, options.signal);
+      if (response === undefined) {
         if (attempt < ATTEMPTS_MAX) continue;
         throw new Error(`Cannot reach the API server for ${method} ${path}: every connection was closed`);
       }
-      if (answer.status >= 200 && answer.status < 300) return answer;
-      const error = this.#failure(answer.status, answer);
+      if (response.status >= 200 && response.status < 300) return response;
+      const error = this.#failure(response.status, response);
       const mayRetry = error.status === 429 || error.status >= 500;
       if (!mayRetry || error.retryAfterMs === 0 || attempt === ATTEMPTS_MAX) throw error;
       const waitMs = Math.min(error.retryAfterMs, RETRY_AFTER_MS_MAX);
@@ -306,16 +306,16 @@ export class RestClient {
   }
 
   /** @returns undefined when an idle connection turned out to be closed, and the request may be repeated */
-  async #attempt(exchange: Exchange, outer: AbortSignal | undefined): Promise<Answer | undefined> {
+  async #attempt(exchange: Exchange, outer: AbortSignal | undefined): Promise<HttpResponse | undefined> {
     const { method, path } = exchange;
     const timeout = AbortSignal.timeout(this.#timeoutMs);
     const signal = outer === undefined ? timeout : AbortSignal.any([timeout, outer]);
     const credentials = await this.#connection.credentials();
     if (method !== "GET") this.#options.fence?.();
     try {
-      const answer = await readAnswer(await openExchange(credentials, { ...exchange, signal }));
-      this.#options.onRequest?.(method, String(answer.status));
-      return answer;
+      const response = await readResponse(await openExchange(credentials, { ...exchange, signal }));
+      this.#options.onRequest?.(method, String(response.status));
+      return response;
     } catch (error) {
       this.#options.onRequest?.(method, "<error>");
       // A create may have happened before the connection closed; all else gives the same result twice.
@@ -327,9 +327,9 @@ export class RestClient {
     }
   }
 
-  #failure(status: number, answer: Answer): ApiError {
+  #failure(status: number, response: HttpResponse): ApiError {
     if (status === 401) this.#connection.invalidate();
-    return apiErrorFrom(status, answer.body, answer.headers["retry-after"]);
+    return apiErrorFrom(status, response.body, response.headers["retry-after"]);
   }
 }
 

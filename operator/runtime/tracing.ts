@@ -47,8 +47,8 @@ export class Tracing {
       ),
       this.#followWork(CHANNELS.action, ({ action, ...of }) => this.#begin(action, SpanKind.INTERNAL, prefixed(of))),
       hear("http.client.request.start", (event) => this.#requested(event)),
-      hear("http.client.response.finish", (event) => this.#answered(event)),
-      hear("http.client.request.error", (event) => this.#answered(event)),
+      hear("http.client.response.finish", (event) => this.#responded(event)),
+      hear("http.client.request.error", (event) => this.#responded(event)),
     ];
   }
 
@@ -91,7 +91,7 @@ export class Tracing {
     this.#requests.set(request, this.#begin(`${to} ${method}`, SpanKind.CLIENT, attributes));
   }
 
-  #answered({ request, response, error }: RequestEvent): void {
+  #responded({ request, response, error }: RequestEvent): void {
     const span = this.#requests.get(request);
     if (span === undefined) return;
     this.#requests.delete(request);

@@ -12,7 +12,7 @@ export interface WatchEvent {
 const LINE_CHARACTERS_MAX = 32 * 1024 * 1024;
 
 /** How long a watch may be silent before its connection counts as dead; a half-open one never ends by itself. */
-export interface WatchPatience {
+export interface WatchTimeouts {
   /** Milliseconds, while the server has not shown that it sends bookmarks. */
   readonly idleMs: number;
   /** Milliseconds after the first bookmark: the API server sends one about every minute. */
@@ -26,11 +26,11 @@ export interface WatchPatience {
  */
 export async function* readWatchEvents(
   response: IncomingMessage,
-  patience: WatchPatience,
+  gracePeriod: WatchTimeouts,
 ): AsyncGenerator<WatchEvent, void, undefined> {
   const decoder = new StringDecoder("utf8");
   let pending = "";
-  let silenceMs = patience.idleMs;
+  let silenceMs = gracePeriod.idleMs;
   const onSilence = () => response.destroy(new Error(`Watch was silent for ${silenceMs} ms`));
   let watchdog = setTimeout(onSilence, silenceMs);
   try {
@@ -43,8 +43,8 @@ export async function* readWatchEvents(
         pending = pending.slice(newline + 1);
         if (line.trim() !== "") {
           const event = parseEvent(line);
-          if (event.type === "BOOKMARK" && silenceMs > patience.bookmarkMs) {
-            silenceMs = patience.bookmarkMs;
+          if (event.type === "BOOKMARK" && silenceMs > gracePeriod.bookmarkMs) {
+            silenceMs = gracePeriod.bookmarkMs;
             clearTimeout(watchdog);
             watchdog = setTimeout(onSilence, silenceMs);
           }

@@ -1,18 +1,18 @@
 import { createPublicKey, randomBytes, webcrypto, type X509Certificate } from "node:crypto";
 import { keyMatchesCertificate, parseCertificate, readPair, splitBundle } from "../../node/certificates/certificate.ts";
-import { BACKDATE_MS, createAuthority, type KeyPair, signer, wholeSecond } from "../../node/certificates/pki.ts";
+import { BACKDATE_MS, createCa, type KeyPair, signer, roundedToSecond } from "../../node/certificates/pki.ts";
 import { x509Library } from "../../node/certificates/x509-library.ts";
-import type { AuthorityChange } from "../plan/actions.ts";
+import type { CaChange } from "../plan/actions.ts";
 import { TerminalError } from "../runtime/errors.ts";
 
 const DAY_SECONDS = 86_400;
 const SERIAL_BYTES = 16;
 
-/** Values of the Secret of an authority, as `IssueAuthorityAction` describes them. */
-export type AuthorityData = Readonly<Record<string, string>>;
+/** Values of the Secret of an authority, as `IssueCaAction` describes them. */
+export type CaData = Readonly<Record<string, string>>;
 
 /** An authority in a Secret of somebody else, with those above it in `ca.crt`. */
-export interface GivenPair extends AuthorityData {
+export interface GivenPair extends CaData {
   readonly "tls.crt": string;
   readonly "tls.key": string;
 }
@@ -23,11 +23,11 @@ export interface GivenPair extends AuthorityData {
  * @param present - what its Secret holds; empty for a new one
  * @param given - undefined: the pair is made here
  */
-export async function changeAuthority(
-  request: AuthorityRequest & { readonly change: AuthorityChange },
-  present: AuthorityData,
+export async function changeCa(
+  request: CaRequest & { readonly change: CaChange },
+  present: CaData,
   given: GivenPair | undefined,
-): Promise<AuthorityData> {
+): Promise<CaData> {
   const {
     "tls.crt": certificate = "",
     "tls.key": privateKey = "",
@@ -36,8 +36,8 @@ export async function changeAuthority(
   } = present;
   const givenRoots = given === undefined ? "" : bundle(...splitBundle(given["ca.crt"] ?? ""));
   const make = async (): Promise<KeyPair> =>
-    given === undefined ? issueAuthority(request) : { certificate: given["tls.crt"], privateKey: given["tls.key"] };
-  const whole = async (pair: KeyPair): Promise<AuthorityData> => ({
+    given === undefined ? issueCa(request) : { certificate: given["tls.crt"], privateKey: given["tls.key"] };
+  const whole = async (pair: KeyPair): Promise<CaData> => ({
     ...{ "ca.crt": await anchorOf(pair, request), "tls.crt": pair.certificate, "tls.key": pair.privateKey },
     ...issuer(givenRoots),
   });
@@ -45,7 +45,7 @@ export async function changeAuthority(
     case "create":
       return whole(await make());
     case "renew":
-      return whole(given === undefined ? await renewAuthority({ certificate, privateKey }, request) : await make());
+      return whole(given === undefined ? await renewCa({ certificate, privateKey }, request) : await make());
     case "introduce": {
       const next = await make();
       return {
@@ -69,11 +69,11 @@ export async function changeAuthority(
  * What members trust. An authority below another one is trusted by itself, as a root with its key and name: else all that the
  * other one ever signed would be let in.
  */
-async function anchorOf(pair: KeyPair, request: AuthorityRequest): Promise<string> {
-  return isRoot(pair.certificate) ? pair.certificate : (await renewAuthority(pair, request)).certificate;
+async function anchorOf(pair: KeyPair, request: CaRequest): Promise<string> {
+  return isRoot(pair.certificate) ? pair.certificate : (await renewCa(pair, request)).certificate;
 }
 
-const issuer = (roots: string): AuthorityData => (roots === "" ? {} : { "issuer.crt": roots });
+const issuer = (roots: string): CaData => (roots === "" ? {} : { "issuer.crt": roots });
 
 export function isRoot(pem: string): boolean {
   const { subject, issuer: signedBy } = parseCertificate(pem);
@@ -83,7 +83,7 @@ export function isRoot(pem: string): boolean {
 /** Each certificate once. */
 export const bundle = (...certificates: readonly string[]): string => [...new Set(certificates)].join("");
 
-export interface AuthorityRequest {
+export interface CaRequest {
   readonly commonName: string;
   readonly durationSeconds: number;
   /** Unix milliseconds. @default the present */
@@ -91,8 +91,8 @@ export interface AuthorityRequest {
 }
 
 /** A new certificate authority with a new key. */
-export function issueAuthority(request: AuthorityRequest): Promise<KeyPair> {
-  return createAuthority({
+export function issueCa(request: CaRequest): Promise<KeyPair> {
+  return createCa({
     commonName: request.commonName,
     days: request.durationSeconds / DAY_SECONDS,
     now: new Date(request.nowMs ?? Date.now()),
@@ -105,7 +105,7 @@ export function issueAuthority(request: AuthorityRequest): Promise<KeyPair> {
  *
  * @throws TerminalError when the pair does not belong together
  */
-export async function renewAuthority(previous: KeyPair, request: AuthorityRequest): Promise<KeyPair> {
+export async function renewCa(previous: KeyPair, request: CaRequest): Promise<KeyPair> {
   if (!keyMatchesCertificate(previous.certificate, previous.privateKey)) {
     throw new TerminalError("Cannot renew the certificate authority: its key does not belong to its certificate");
   }
@@ -128,8 +128,8 @@ export async function renewAuthority(previous: KeyPair, request: AuthorityReques
       serialNumber: randomSerial(),
       // The name is part of what leaves were signed under, so it stays even when the request says otherwise.
       name: old.subjectName,
-      notBefore: wholeSecond(nowMs - BACKDATE_MS),
-      notAfter: wholeSecond(nowMs + request.durationSeconds * 1000),
+      notBefore: roundedToSecond(nowMs - BACKDATE_MS),
+      notAfter: roundedToSecond(nowMs + request.durationSeconds * 1000),
       signingAlgorithm,
       keys: { privateKey, publicKey },
       extensions: [

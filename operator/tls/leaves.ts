@@ -1,13 +1,13 @@
 import { X509Certificate } from "node:crypto";
 import { splitBundle } from "../../node/certificates/certificate.ts";
 import { issueCertificate, type KeyPair, subjectKeyId } from "../../node/certificates/pki.ts";
-import type { Authority, IssueLeavesAction } from "../plan/actions.ts";
+import type { CaKind, IssueLeavesAction } from "../plan/actions.ts";
 import { bundle, isRoot } from "./authority.ts";
 
 const DAY_SECONDS = 86_400;
 
 /** An authority as its Secret holds it. */
-export interface AuthorityMaterial {
+export interface CaMaterial {
   readonly pair: KeyPair;
   /** Everything its holders have to trust. */
   readonly trust: string;
@@ -26,7 +26,7 @@ export type GivenSecrets = ReadonlyMap<string, ReadonlyMap<string, string>>;
  */
 export async function issueLeaves(
   action: Pick<IssueLeavesAction, "leaves" | "trust">,
-  authorities: Readonly<Record<Authority, AuthorityMaterial>>,
+  authorities: Readonly<Record<CaKind, CaMaterial>>,
   given: GivenSecrets = new Map(),
   nowMs: number = Date.now(),
 ): Promise<Readonly<Record<string, string>>> {
@@ -67,8 +67,8 @@ export async function issueLeaves(
  * Whether the certificates of one authority call its key by one id. Those that older operators made of an authority below
  * another one do not; until nobody trusts them any more, a leaf names no id, which fits all of them.
  */
-function agreeOnKeyId(authority: string, trust: string): boolean {
-  const certificates = [authority, ...splitBundle(trust)].map((pem) => new X509Certificate(pem));
+function agreeOnKeyId(ca: string, trust: string): boolean {
+  const certificates = [ca, ...splitBundle(trust)].map((pem) => new X509Certificate(pem));
   const [signing] = certificates;
   const isOfSameKey = ({ publicKey }: X509Certificate): boolean => signing?.publicKey.equals(publicKey) === true;
   return new Set(certificates.filter(isOfSameKey).map(subjectKeyId)).size === 1;

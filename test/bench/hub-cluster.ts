@@ -89,11 +89,11 @@ export async function hubs(directory: string, sizes: ClusterSizes): Promise<Tabl
 }
 
 /** Follows people who have a key. With several hubs, each has as many connections, mostly for the others' people. */
-export async function clusterFollowers(directory: string, hubCount: number, wanted: number): Promise<Figures> {
+export async function clusterFollowers(directory: string, hubCount: number, expected: number): Promise<Figures> {
   await using deployment = await Deployment.start({ directory, hubs: 1, kafka: { brokers: 1 } });
   await using crowds = new AsyncDisposableStack();
   const { hubs } = deployment;
-  const count = possibleFollowers(wanted);
+  const count = possibleFollowers(expected);
   await addHubs(deployment, hubCount - 1);
   await addKeys(deployment, count * hubCount);
   const processorSeconds = (): number => sum(hubs.map(({ pid }) => cpuSecondsOf(pid)));

@@ -22,9 +22,9 @@ export interface Crowd {
 /** The hub and this process also need some descriptors for their files. */
 const SPARE_DESCRIPTORS = 500;
 
-export function possibleFollowers(wanted: number): number {
+export function possibleFollowers(expected: number): number {
   const descriptors = Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))?.[1]);
-  return Math.min(wanted, descriptors - SPARE_DESCRIPTORS);
+  return Math.min(expected, descriptors - SPARE_DESCRIPTORS);
 }
 
 export async function follow({ port, authorization, protocol, first, count }: Crowd): Promise<Socket[]> {

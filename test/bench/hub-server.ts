@@ -67,8 +67,8 @@ export function post(dataDir: string, calls: number, seconds: number): Promise<F
   });
 }
 
-export function followers(dataDir: string, wanted: number, protocol: Protocol): Promise<Figures> {
-  const count = possibleFollowers(wanted);
+export function followers(dataDir: string, expected: number, protocol: Protocol): Promise<Figures> {
+  const count = possibleFollowers(expected);
   return withHub(dataDir, async (hub) => {
     await append(hub, "ann", 0);
     const before = residentBytesOf(hub.pid);

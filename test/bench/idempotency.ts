@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { type Idempotency, Machine } from "../../node/machine/machine.ts";
 import { Prng } from "../support/prng.ts";
-import { FOUND, OPTIONS, put } from "../model/machine-fixture.ts";
+import { BOOTSTRAP, OPTIONS, put } from "../model/machine-fixture.ts";
 
 // How much memory idempotency takes: writes at a steady rate for as long as keys are remembered, and an hour more, in
 // simulated time. Exit status 1 when a write is refused for want of room.
@@ -24,7 +24,7 @@ const HOUR_MS = 3_600_000;
 const COMPACT_EVERY = 100_000;
 
 const machine = new Machine(OPTIONS);
-machine.apply({ index: 1, clusterTimeMs: 0, wallTimeMs: 0 }, FOUND);
+machine.apply({ index: 1, clusterTimeMs: 0, wallTimeMs: 0 }, BOOTSTRAP);
 const random = new Prng(1);
 const commands = Array.from({ length: KEYS }, (_, number) => put(`key-${number}`, "x".repeat(64)));
 const ttlMs = Number(values.hours) * HOUR_MS;
@@ -34,7 +34,7 @@ const writes = ((ttlMs + HOUR_MS) / 1000) * Number(values.rate);
 const words = new Uint32Array(6);
 const digests = new Uint8Array(words.buffer);
 let index = 1;
-let refused = 0;
+let rejected = 0;
 let longestMs = 0;
 
 const startedAt = process.cpuUsage();
@@ -49,7 +49,7 @@ for (let number = 0; number < writes; number += 1) {
     commands[number % KEYS]!,
   );
   longestMs = Math.max(longestMs, performance.now() - before);
-  if (!outcome.ok) refused += 1;
+  if (!outcome.ok) rejected += 1;
   if (number % COMPACT_EVERY === COMPACT_EVERY - 1) {
     machine.apply(
       { index: ++index, clusterTimeMs, wallTimeMs: clusterTimeMs },
@@ -66,10 +66,10 @@ const cpuUs = (cpu.user + cpu.system) / writes;
 const { records, sessions: known, recordBytes } = machine.stats();
 const mebibytes = (bytes: number): string => `${(bytes / 1024 ** 2).toFixed(1)} MiB`;
 process.stdout.write(
-  `${writes} writes: ${refused} refused; ${records} keys, ${known} sessions, ${mebibytes(recordBytes)} of ${mebibytes(Number(values.budget))}; ` +
+  `${writes} writes: ${rejected} refused; ${records} keys, ${known} sessions, ${mebibytes(recordBytes)} of ${mebibytes(Number(values.budget))}; ` +
     `RSS ${mebibytes(process.memoryUsage.rss())}; ${cpuUs.toFixed(2)} us of CPU a write, longest ${longestMs.toFixed(1)} ms\n`,
 );
-process.exitCode = refused === 0 ? 0 : 1;
+process.exitCode = rejected === 0 ? 0 : 1;
 
 function numbered(write: number): Pick<Idempotency, "key" | "inSession"> {
   const sequence = Math.floor(write / sessions) + 1;

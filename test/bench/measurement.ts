@@ -48,7 +48,7 @@ export async function measure(
       foreign += sign * (machineCpuSeconds() - ours);
     },
   );
-  requireWhole(result);
+  requireComplete(result);
   return {
     perSecond: result.operations / result.seconds,
     seconds: result.seconds,
@@ -127,7 +127,7 @@ export function median(rounds: readonly Measurement[]): Median {
   };
 }
 
-function requireWhole({ operations, failed }: LoadResult): void {
+function requireComplete({ operations, failed }: LoadResult): void {
   if (failed > 0) throw new Error(`${failed} answers were not what was asked for, beside ${operations} good ones`);
   if (operations === 0) throw new Error("Not one answer came");
 }

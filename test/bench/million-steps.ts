@@ -128,6 +128,6 @@ function resident({ pids }: Subject): number {
   return pids.reduce((sum, pid) => sum + residentBytesOf(pid), 0);
 }
 
-function expectCount(what: string, found: number, wanted: number): void {
-  if (found !== wanted) throw new Error(`${found} ${what}, expected ${wanted}`);
+function expectCount(what: string, found: number, expected: number): void {
+  if (found !== expected) throw new Error(`${found} ${what}, expected ${expected}`);
 }

@@ -34,7 +34,7 @@ export async function startSecured(size: number, name: Protection): Promise<Subj
   );
   try {
     const { clientUrl } = await leaderOf(members, { ca });
-    const token = has("auth") ? await ask(clientUrl, { ca }, enableAuth) : undefined;
+    const token = has("auth") ? await request(clientUrl, { ca }, enableAuth) : undefined;
     const credentials = { ca, token };
     const leader = async (): Promise<string> => new URL((await leaderOf(members, credentials)).clientUrl).host;
     return Object.assign(processes, { name, credentials, leader });
@@ -110,7 +110,7 @@ function startWith(member: LocalMember, all: readonly LocalMember[], settings: N
 /** Waits until all others follow it as voters: a smaller majority would be faster. */
 async function leaderOf(members: readonly LocalMember[], credentials: Credentials): Promise<LocalMember> {
   const roleOf = ({ clientUrl }: LocalMember): Promise<string> =>
-    ask(clientUrl, credentials, async (admin) => (await admin.storeStatus()).role).catch(() => "");
+    request(clientUrl, credentials, async (admin) => (await admin.storeStatus()).role).catch(() => "");
   let roles: string[] = [];
   await until(async () => {
     roles = await Promise.all(members.map(roleOf));
@@ -119,7 +119,11 @@ async function leaderOf(members: readonly LocalMember[], credentials: Credential
   return members[roles.indexOf("leader")] as LocalMember;
 }
 
-async function ask<T>(url: string, { ca, token }: Credentials, call: (admin: AdminClient) => Promise<T>): Promise<T> {
+async function request<T>(
+  url: string,
+  { ca, token }: Credentials,
+  call: (admin: AdminClient) => Promise<T>,
+): Promise<T> {
   const admin = new AdminClient(url, { tls: { ca }, ...(token === undefined ? {} : { credentials: { token } }) });
   return call(admin).finally(() => admin.close());
 }

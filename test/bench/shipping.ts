@@ -66,7 +66,7 @@ try {
 
 async function metric(name: string): Promise<number> {
   const text = await fetch(`http://${address}/metrics`).then(
-    (answer) => answer.text(),
+    (response) => response.text(),
     () => "",
   );
   const value = new RegExp(`^concord_ship_${name} (.*)$`, "m").exec(text)?.[1];

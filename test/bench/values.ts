@@ -103,8 +103,8 @@ try {
     const message = Buffer.concat([Buffer.of(0x0a, from.length), from, Buffer.of(0x12, to.length), to]);
     const [began, cpu] = [performance.now(), cpuSecondsOf(leaderPid)];
     for (let count = 0; count < LISTS; count += 1) {
-      const answer = await new Promise<{ readonly bytes: number }>((done) => grpc.call(message, done));
-      if (answer.bytes < bytesMin) throw new Error(`A list has ${answer.bytes} bytes, its values ${bytesMin}`);
+      const response = await new Promise<{ readonly bytes: number }>((done) => grpc.call(message, done));
+      if (response.bytes < bytesMin) throw new Error(`A list has ${response.bytes} bytes, its values ${bytesMin}`);
     }
     const cpuMs = ((cpuSecondsOf(leaderPid) - cpu) * 1000) / LISTS;
     return { ms: (performance.now() - began) / LISTS, cpuMs };

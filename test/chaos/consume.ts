@@ -111,17 +111,17 @@ function report(): boolean {
   /** Undefined: a consumer has just started, and may go back. */
   let last: number | undefined;
   for (const line of lines()) {
-    const place = places.get(line);
+    const position = places.get(line);
     if (line === "start") last = undefined;
     else if (line === "resync") faults.resyncs += Number(done > 0);
     else if (line.startsWith("done ")) done = Number(line.slice("done ".length));
-    else if (place === undefined) faults["never written"] += 1;
+    else if (position === undefined) faults["never written"] += 1;
     else {
-      faults["out of order"] += Number(last === undefined ? place > seen.size : place !== last + 1);
+      faults["out of order"] += Number(last === undefined ? position > seen.size : position !== last + 1);
       faults["repeated after done()"] += Number(parseInt(line) <= done);
       delivered += 1;
-      seen.add(place);
-      last = place;
+      seen.add(position);
+      last = position;
     }
   }
   faults.missing = expected.length - seen.size;

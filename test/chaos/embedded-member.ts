@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { freePort } from "../support/free-port.ts";
 import type { ProcessCluster } from "./cluster.ts";
 import { EtcdClient } from "./etcd-client.ts";
-import type { WatchDoor, WatchMessage } from "./watch-doors.ts";
+import type { WatchApi, WatchMessage } from "./watch-doors.ts";
 
 const REQUEST_TIMEOUT_MS = 5_000;
 const JOIN_TIMEOUT_MS = 180_000;
@@ -31,7 +31,7 @@ export interface EmbeddedReport {
  * A program that embeds a member of the cluster, a learner, and watches in process. It is a process of its own, so that
  * it can be killed as the others are; what it sees comes here message by message, as fast as they are taken.
  */
-export class EmbeddedMember implements WatchDoor {
+export class EmbeddedMember implements WatchApi {
   readonly name = "in process";
   readonly #arguments: readonly string[];
   readonly #reports = new EventEmitter();

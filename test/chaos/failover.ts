@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { ProcessCluster } from "./cluster.ts";
 import { etcdctlPut } from "./request-loop.ts";
-import type { KeyedVerdict } from "./keyed-load.ts";
+import type { KeyedResult } from "./keyed-load.ts";
 import { blackouts, type FaultRound, keyedWrites, killLeaders, terminateLeaders, type TermRound } from "./rounds.ts";
 
 // Ends real members of a real cluster in every way there is, while clients write, and says what the clients saw.
@@ -32,7 +32,7 @@ const count = (name: "kills" | "terms" | "blackouts" | "keyed" | "clients"): num
 
 let missed = 0;
 
-function say(what: string, figure: string, good: boolean): void {
+function report(what: string, figure: string, good: boolean): void {
   if (!good) missed += 1;
   process.stdout.write(`${good ? "ok    " : "MISSED"}  ${what}: ${figure}\n`);
 }
@@ -43,29 +43,33 @@ function reportFaults(what: string, round: FaultRound, gapAimMs: number): void {
   const p50 = Math.round(sorted[Math.floor((sorted.length - 1) / 2)] ?? 0);
   const max = Math.round(sorted.at(-1) ?? 0);
   const { acknowledged, failed, unknown, unknownPresent, lost, resurrected } = verdict;
-  say(
+  report(
     `${what}, acknowledged writes lost`,
     `${lost.length} of ${acknowledged} ${lost.slice(0, 5).join(" ")}`,
     lost.length === 0,
   );
-  say(
+  report(
     `${what}, failed writes that happened`,
     `${resurrected.length} of ${failed} ${resurrected.slice(0, 5).join(" ")}`,
     resurrected.length === 0,
   );
-  say(`${what}, write gap`, `p50 ${p50} ms, max ${max} ms`, max <= gapAimMs);
+  report(`${what}, write gap`, `p50 ${p50} ms, max ${max} ms`, max <= gapAimMs);
   process.stdout.write(`        unknown writes: ${unknown}, of which ${unknownPresent} happened\n`);
   for (const [text, times] of round.errors) process.stdout.write(`        ${times} x ${text}\n`);
 }
 
-function reportKeyed({ writes, retries, wrong, differing }: KeyedVerdict): void {
+function reportKeyed({ writes, retries, wrong, differing }: KeyedResult): void {
   const what = "kill -9 of the leader, keyed and numbered writes";
-  say(
+  report(
     `${what} not applied exactly once`,
     `${wrong.length} of ${writes} ${wrong.slice(0, 5).join(" ")}`,
     wrong.length === 0,
   );
-  say(`${what} answered differently`, `${differing.length} ${differing.slice(0, 5).join(" ")}`, differing.length === 0);
+  report(
+    `${what} answered differently`,
+    `${differing.length} ${differing.slice(0, 5).join(" ")}`,
+    differing.length === 0,
+  );
   process.stdout.write(`        attempts beyond the first: ${retries}\n`);
 }
 
@@ -73,9 +77,9 @@ function reportTerms(round: TermRound): void {
   const { ends, failures, requests, slowestMs } = round;
   const longest = Math.round(Math.max(0, ...ends.map(({ afterMs }) => afterMs)));
   const bad = ends.filter(({ status }) => status !== 0).map(({ status, signal }) => status ?? signal);
-  say("SIGTERM of the leader, failed requests", `${failures.length} of ${requests}`, failures.length === 0);
-  say("SIGTERM of the leader, time to exit", `max ${longest} ms`, longest < EXIT_AIM_MS);
-  say("SIGTERM of the leader, exit status", bad.length === 0 ? "0" : bad.join(", "), bad.length === 0);
+  report("SIGTERM of the leader, failed requests", `${failures.length} of ${requests}`, failures.length === 0);
+  report("SIGTERM of the leader, time to exit", `max ${longest} ms`, longest < EXIT_AIM_MS);
+  report("SIGTERM of the leader, exit status", bad.length === 0 ? "0" : bad.join(", "), bad.length === 0);
   process.stdout.write(`        slowest request: ${Math.round(slowestMs)} ms\n`);
   for (const failure of failures.slice(0, 10)) process.stdout.write(`        ${failure}\n`);
 }

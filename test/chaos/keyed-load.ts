@@ -7,7 +7,7 @@ const READ_TIMEOUT_MS = 60_000;
 /** One write of so many is sent again although it was answered. */
 const SENT_AGAIN = 20;
 
-export interface KeyedVerdict {
+export interface KeyedResult {
   readonly writes: number;
   /** Attempts beyond the first of each write. */
   readonly retries: number;
@@ -52,7 +52,7 @@ export class KeyedLoad {
   }
 
   /** Reads everything back, linearizably. A key that was written twice has version 2. Call it after `stop`. */
-  async verify(endpoint: string): Promise<KeyedVerdict> {
+  async verify(endpoint: string): Promise<KeyedResult> {
     const client = new EtcdClient(endpoint);
     try {
       const rows = new Map((await client.list(this.#prefix, READ_TIMEOUT_MS)).map((row) => [row.key, row]));
@@ -82,9 +82,10 @@ export class KeyedLoad {
       for (let left = sequence % SENT_AGAIN === 0 ? 2 : 1, attempt = 0; left > 0; attempt += 1) {
         if (attempt > 0) this.#retries += 1;
         try {
-          const answered = await client.attempt(this.#endpoints[endpoint] ?? "", key, value);
-          if (revision !== undefined && answered !== revision) this.#differing.push(`${key}: ${revision}, ${answered}`);
-          revision = answered;
+          const responded = await client.attempt(this.#endpoints[endpoint] ?? "", key, value);
+          if (revision !== undefined && responded !== revision)
+            this.#differing.push(`${key}: ${revision}, ${responded}`);
+          revision = responded;
           left -= 1;
         } catch {
           client.leave();

@@ -67,7 +67,7 @@ export class GrpcKeeper implements LeaseKeeper {
     const byId = new Map(leases.map((lease) => [String(lease.id), lease]));
     /** Answers come in the order of the requests. */
     const sentMs: number[] = [];
-    let answered = true;
+    let responded = true;
     const failed = new Promise<never>((_, reject) => {
       stream.on("error", reject);
       stream.on("end", () => reject(new Error("The stream ended")));
@@ -76,7 +76,7 @@ export class GrpcKeeper implements LeaseKeeper {
       const lease = byId.get(ID);
       const sent = sentMs.shift();
       if (lease === undefined || sent === undefined) return;
-      answered = true;
+      responded = true;
       this.renewals += 1;
       if (Number(TTL) === 0) ledger.ended(lease.key, performance.now());
       else ledger.renewed(lease, sent, Number(TTL));
@@ -84,8 +84,8 @@ export class GrpcKeeper implements LeaseKeeper {
     try {
       while (!this.#stopping) {
         // A member that says nothing for a whole period is left.
-        if (!answered) throw new Error("No renewal was answered");
-        answered = false;
+        if (!responded) throw new Error("No renewal was answered");
+        responded = false;
         for (const { id } of leases) {
           sentMs.push(performance.now());
           stream.write({ ID: String(id) });

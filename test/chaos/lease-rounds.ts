@@ -5,7 +5,7 @@ import { EtcdClient } from "./etcd-client.ts";
 import { GrpcKeeper, type LeaseKeeper, RestKeeper } from "./lease-keepers.ts";
 import { earlyMs, LeaseLedger, type LedgerLease } from "./lease-ledger.ts";
 import { WriteLoad } from "./load.ts";
-import { GrpcDoor } from "./watch-doors.ts";
+import { GrpcApi } from "./watch-doors.ts";
 
 const PREFIX = "leased/";
 const KEPT_TTL_SECONDS = 10;
@@ -185,10 +185,10 @@ async function watchEnds(
   ledger: LeaseLedger,
   signal: AbortSignal,
 ): Promise<void> {
-  const door = new GrpcDoor(endpoints, PREFIX);
+  const api = new GrpcApi(endpoints, PREFIX);
   for (let from = 1; !signal.aborted;) {
     try {
-      for await (const message of door.open(from, attempt)) {
+      for await (const message of api.open(from, attempt)) {
         const atMs = performance.now();
         if (message.type !== "changes") continue;
         for (const { key, value } of message.events) if (value === undefined) ledger.ended(key, atMs);

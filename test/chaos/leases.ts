@@ -25,7 +25,7 @@ const count = (name: "leases" | "kills"): number => {
 
 let missed = 0;
 
-function say(what: string, figure: string, good: boolean): void {
+function print(what: string, figure: string, good: boolean): void {
   if (!good) missed += 1;
   process.stdout.write(`${good ? "ok    " : "MISSED"}  ${what}: ${figure}\n`);
 }
@@ -39,9 +39,9 @@ function quantiles(figures: readonly number[]): { readonly text: string; readonl
 
 function report({ kept, keptEnded, early, left, endless, gaps }: LeaseRound): void {
   const of = kept.map(({ door, leases, renewals }) => `${leases} over ${door} with ${renewals} renewals`).join(", ");
-  say("leases that ended before their time", `${early.length} ${early.slice(0, 5).join("; ")}`, early.length === 0);
-  say("kept leases that ended", `${keptEnded.length} of ${of}`, keptEnded.length === 0);
-  say(
+  print("leases that ended before their time", `${early.length} ${early.slice(0, 5).join("; ")}`, early.length === 0);
+  print("kept leases that ended", `${keptEnded.length} of ${of}`, keptEnded.length === 0);
+  print(
     "leases left alone that never ended",
     `${endless.length} of ${left.length + endless.length}`,
     endless.length === 0,
@@ -50,7 +50,7 @@ function report({ kept, keptEnded, early, left, endless, gaps }: LeaseRound): vo
   const beyond = quantiles(left.map(({ beyondLeaderlessMs }) => beyondLeaderlessMs));
   process.stdout.write(`        time without a leader: ${quantiles(gaps).text}\n`);
   process.stdout.write(`        ends of leases left alone, late by: ${lateness.text}\n`);
-  say("the same, beyond the time without a leader", beyond.text, beyond.p99 <= BEYOND_LEADERLESS_AIM_MS);
+  print("the same, beyond the time without a leader", beyond.text, beyond.p99 <= BEYOND_LEADERLESS_AIM_MS);
 }
 
 const cluster = await ProcessCluster.start();

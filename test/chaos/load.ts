@@ -9,7 +9,7 @@ const PAUSE_FAILED_MS = 25;
 const READ_TIMEOUT_MS = 30_000;
 
 /** What the clients saw, and what is really there. */
-export interface Verdict {
+export interface Result {
   readonly acknowledged: number;
   readonly failed: number;
   readonly unknown: number;
@@ -78,7 +78,7 @@ export class WriteLoad {
   }
 
   /** Reads everything back, linearizably, and compares. Call it after `stop`. */
-  async verify(endpoint: string): Promise<Verdict> {
+  async verify(endpoint: string): Promise<Result> {
     const client = new EtcdClient(endpoint);
     try {
       const there = new Map((await client.list(this.#prefix, READ_TIMEOUT_MS)).map(({ key, value }) => [key, value]));

@@ -53,9 +53,9 @@ export class NumberedClient implements RepeatingClient {
       sessionWrite,
       timeoutMs: ATTEMPT_TIMEOUT_MS,
     }));
-    const answer = await outcome;
-    if (answer?.type === "answer") return String(answer.revision);
-    throw answer === undefined ? new Error("The connection ended") : errorOf(answer);
+    const response = await outcome;
+    if (response?.type === "answer") return String(response.revision);
+    throw response === undefined ? new Error("The connection ended") : errorOf(response);
   }
 
   end(): void {

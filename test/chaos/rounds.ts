@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Ended, ProcessCluster } from "./cluster.ts";
-import { KeyedLoad, type KeyedVerdict } from "./keyed-load.ts";
-import { type Verdict, WriteLoad } from "./load.ts";
+import { KeyedLoad, type KeyedResult } from "./keyed-load.ts";
+import { type Result, WriteLoad } from "./load.ts";
 import { type Request, RequestLoop } from "./request-loop.ts";
 
 /** A cluster that does not write again within this after a fault is broken. */
@@ -13,7 +13,7 @@ const REQUESTS_BETWEEN = 3;
 const WATCH_MS = 1_000;
 
 export interface FaultRound {
-  readonly verdict: Verdict;
+  readonly verdict: Result;
   /** Per fault: the longest time without an acknowledged write, ms. */
   readonly gaps: readonly number[];
   readonly errors: ReadonlyMap<string, number>;
@@ -46,7 +46,7 @@ export async function killLeaders(cluster: ProcessCluster, times: number, client
 }
 
 /** Kills the leader, again and again, while clients send every write until it is answered: by keys, and by numbers. */
-export async function keyedWrites(cluster: ProcessCluster, times: number, clients: number): Promise<KeyedVerdict> {
+export async function keyedWrites(cluster: ProcessCluster, times: number, clients: number): Promise<KeyedResult> {
   await cluster.healthy();
   const load = new KeyedLoad(cluster.endpoints, clients, "keyed/");
   try {

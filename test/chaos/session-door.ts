@@ -4,7 +4,7 @@ import { decodeServerMessages } from "../../node/contract/wire/answers.ts";
 import { encodeClientMessages, SESSION_PATH, SUBPROTOCOL } from "../../node/contract/wire/requests.ts";
 import type { ServerMessage } from "../../node/contract/wire/types.ts";
 import { prefixEnd } from "./etcd-client.ts";
-import type { WatchDoor, WatchMessage } from "./watch-doors.ts";
+import type { WatchApi, WatchMessage } from "./watch-doors.ts";
 import { WATCHED_PREFIX } from "./watch-history.ts";
 
 const WATCH = 1;
@@ -12,7 +12,7 @@ const WATCH = 1;
 const PROGRESS_EVERY = 200;
 
 /** A watch in a session over WebSocket. Asks for progress on the way, which must never promise too much. */
-export class SessionDoor implements WatchDoor {
+export class SessionApi implements WatchApi {
   readonly name = "WebSocket session";
   readonly #endpoints: readonly string[];
 
@@ -41,8 +41,8 @@ export class SessionDoor implements WatchDoor {
         for (const message of decodeServerMessages(frame)) {
           messages += 1;
           if (messages % PROGRESS_EVERY === 0) socket.send(encodeClientMessages([{ type: "progress", id: WATCH }]));
-          const told = messageOf(message);
-          if (told !== undefined) yield told;
+          const reported = messageOf(message);
+          if (reported !== undefined) yield reported;
         }
     } finally {
       socket.terminate();

@@ -12,7 +12,7 @@ export type WatchMessage =
   | { readonly type: "compacted" };
 
 /** One way to watch everything under a prefix. */
-export interface WatchDoor {
+export interface WatchApi {
   readonly name: string;
   /**
    * Watches from a revision on, at one member of those there are; `attempt` chooses which. Throws when it is cut off.
@@ -22,7 +22,7 @@ export interface WatchDoor {
 }
 
 /** etcd's Watch over gRPC. Asks for progress on the way, which must never promise too much. */
-export class GrpcDoor implements WatchDoor {
+export class GrpcApi implements WatchApi {
   readonly name = "etcd gRPC";
   readonly #endpoints: readonly string[];
   readonly #prefix: string;
@@ -55,7 +55,7 @@ export class GrpcDoor implements WatchDoor {
 }
 
 /** etcd's JSON gateway: one line a response. */
-export class GatewayDoor implements WatchDoor {
+export class GatewayApi implements WatchApi {
   readonly name = "JSON gateway";
   readonly #endpoints: readonly string[];
   readonly #further: readonly object[];
@@ -80,7 +80,7 @@ export class GatewayDoor implements WatchDoor {
 }
 
 /** Server-Sent Events of the REST door. */
-export class RestDoor implements WatchDoor {
+export class RestApi implements WatchApi {
   readonly name = "REST events";
   readonly #endpoints: readonly string[];
 

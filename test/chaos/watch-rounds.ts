@@ -2,11 +2,11 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { ProcessCluster } from "./cluster.ts";
 import { EmbeddedMember } from "./embedded-member.ts";
 import { EtcdClient } from "./etcd-client.ts";
-import { SessionDoor } from "./session-door.ts";
-import { GatewayDoor, GrpcDoor, RestDoor, type WatchDoor } from "./watch-doors.ts";
+import { SessionApi } from "./session-door.ts";
+import { GatewayApi, GrpcApi, RestApi, type WatchApi } from "./watch-doors.ts";
 import { WatchHistory } from "./watch-history.ts";
 import { WatchWriters } from "./watch-writers.ts";
-import { Watcher, type WatchVerdict } from "./watcher.ts";
+import { Watcher, type WatchResult } from "./watcher.ts";
 
 const WRITERS = 8;
 /** A cluster that does not write that many changes within this after a fault is broken. */
@@ -25,7 +25,7 @@ export interface WatchRound {
   /** Changes that were made, and the revisions that made them. */
   readonly events: number;
   readonly revisions: number;
-  readonly readers: readonly { readonly door: string; readonly slow: boolean; readonly verdict: WatchVerdict }[];
+  readonly readers: readonly { readonly door: string; readonly slow: boolean; readonly verdict: WatchResult }[];
 }
 
 /**
@@ -36,19 +36,19 @@ export async function watchThroughFaults(cluster: ProcessCluster, events: number
   await cluster.healthy();
   const embedded = await EmbeddedMember.join(cluster);
   const { endpoints } = cluster;
-  const doors: WatchDoor[] = [
-    new GrpcDoor(endpoints),
-    new GatewayDoor(endpoints),
-    new RestDoor(endpoints),
-    new SessionDoor(endpoints),
+  const server: WatchApi[] = [
+    new GrpcApi(endpoints),
+    new GatewayApi(endpoints),
+    new RestApi(endpoints),
+    new SessionApi(endpoints),
     embedded,
   ];
   const history = new WatchHistory(WRITERS);
   const newest = (): number => history.newest;
-  const readers = doors.flatMap((door, attempt) =>
+  const readers = server.flatMap((api, attempt) =>
     [false, true].map((slow) => {
       const options = slow ? { attempt, newest } : { attempt };
-      return { door: door.name, slow, watcher: new Watcher(door, endpoints, options) };
+      return { door: api.name, slow, watcher: new Watcher(api, endpoints, options) };
     }),
   );
   const quick = readers.filter(({ slow }) => !slow).map(({ watcher }) => watcher);

@@ -17,7 +17,7 @@ export class WatchWriters {
   readonly #history: WatchHistory;
   readonly #position: () => number;
   readonly #writers: readonly Promise<void>[];
-  #eventsWanted = 0;
+  #eventsExpected = 0;
   #stopping = false;
 
   /** @param position - how far those are that the writers must not leave behind, a revision */
@@ -30,7 +30,7 @@ export class WatchWriters {
 
   /** They write until there are so many changes in all. */
   allow(events: number): void {
-    this.#eventsWanted = events;
+    this.#eventsExpected = events;
   }
 
   /** Resolves when so many changes are made. */
@@ -51,7 +51,7 @@ export class WatchWriters {
     let client = new EtcdClient(this.#endpoints[at % this.#endpoints.length] ?? "");
     for (let sequence = 0; !this.#stopping;) {
       const { events, newest } = this.#history;
-      if (events >= this.#eventsWanted || newest - this.#position() > LEAD_MAX_REVISIONS) {
+      if (events >= this.#eventsExpected || newest - this.#position() > LEAD_MAX_REVISIONS) {
         await delay(PAUSE_WAITING_MS);
         continue;
       }

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient, type Listing } from "./etcd-client.ts";
-import type { WatchDoor, WatchMessage } from "./watch-doors.ts";
+import type { WatchApi, WatchMessage } from "./watch-doors.ts";
 import { txnOf, WATCHED_PREFIX, type WatchedEvent, type WatchHistory } from "./watch-history.ts";
 
 const LIST_TIMEOUT_MS = 10_000;
@@ -28,7 +28,7 @@ export interface WatchFaults {
   wrongLists: number;
 }
 
-export interface WatchVerdict extends WatchFaults {
+export interface WatchResult extends WatchFaults {
   readonly events: number;
   readonly revisions: number;
   /** Times that the watch went on after it was cut off. */
@@ -48,7 +48,7 @@ interface Delivered {
 
 /** One reader of a door, for as long as the writers write; goes on behind what it has, whatever happens to the members. */
 export class Watcher {
-  readonly #door: WatchDoor;
+  readonly #api: WatchApi;
   readonly #endpoints: readonly string[];
   readonly #newest: (() => number) | undefined;
   readonly #delivered: Delivered[] = [];
@@ -71,11 +71,11 @@ export class Watcher {
    * @param options.newest - of a slow reader: the newest revision
    */
   constructor(
-    door: WatchDoor,
+    api: WatchApi,
     endpoints: readonly string[],
     options: { readonly attempt: number; readonly newest?: (() => number) | undefined },
   ) {
-    this.#door = door;
+    this.#api = api;
     this.#endpoints = endpoints;
     this.#newest = options.newest;
     this.#attempt = options.attempt;
@@ -103,7 +103,7 @@ export class Watcher {
   }
 
   /** Compares with what happened. Call it when nothing more comes. */
-  verdict(history: WatchHistory): WatchVerdict {
+  verdict(history: WatchHistory): WatchResult {
     const faults = { ...this.#faults };
     for (const { revision, writer, sequence } of this.#delivered) {
       if (history.revisionOf(writer, sequence) === revision) continue;
@@ -146,7 +146,7 @@ export class Watcher {
   async #watch(): Promise<void> {
     let messages = 0;
     this.#lastRevision = 0;
-    for await (const message of this.#door.open(this.#position + 1, this.#attempt)) {
+    for await (const message of this.#api.open(this.#position + 1, this.#attempt)) {
       if (this.#stopping) return;
       if (message.type === "compacted") {
         await this.#list();

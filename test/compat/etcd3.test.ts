@@ -113,9 +113,9 @@ describe("keys", () => {
   });
 
   test("compares decide which branch is taken", async () => {
-    const write = async (wanted: string) =>
+    const write = async (expected: string) =>
       etcd
-        .if("if/a", "Value", "==", wanted)
+        .if("if/a", "Value", "==", expected)
         .and("if/none", "Create", "==", 0)
         .then(etcd.put("if/a").value("new"))
         .else(etcd.get("if/a"))
@@ -148,11 +148,11 @@ describe("while leaders are killed", () => {
     const seen: { key: string; revision: number }[] = [];
     const note = (row: IKeyValue): number => seen.push({ key: row.key.toString(), revision: Number(row.mod_revision) });
     watcher.on("put", note).on("delete", note);
-    const told: typeof seen = [];
+    const reported: typeof seen = [];
     const write = async (at: number): Promise<void> => {
       const key = `watch/${at % 7}`;
       const { header } = at % 5 === 4 ? await etcd.delete().key(key) : await etcd.put(key).value(at);
-      if (at % 5 !== 4) told.push({ key, revision: Number(header.revision) });
+      if (at % 5 !== 4) reported.push({ key, revision: Number(header.revision) });
     };
     let killing: Promise<void> | undefined;
     for (let at = 0; at < 500; at += 1) {
@@ -166,7 +166,7 @@ describe("while leaders are killed", () => {
     const revisions = seen.map(({ revision }) => revision);
     expect(revisions).toEqual([...new Set(revisions)].sort((a, b) => a - b));
     const at = new Map(seen.map((each) => [each.revision, each.key]));
-    expect(told.filter(({ key, revision }) => at.get(revision) !== key)).toEqual([]);
+    expect(reported.filter(({ key, revision }) => at.get(revision) !== key)).toEqual([]);
   });
 
   test("a lock has one holder at a time", async () => {

@@ -82,9 +82,9 @@ test("etcdctl saves a snapshot of either, and etcdutl refuses the one that is no
         /^Snapshot saved at .*\nServer version 3\.[67]\.0\n$/,
       );
     expect((await status(etcd)).status).toBe(0);
-    const refused = await status(concord);
-    expect(refused.status).toBe(1);
-    expect(refused.stderr).toContain("invalid database");
+    const rejected = await status(concord);
+    expect(rejected.status).toBe(1);
+    expect(rejected.stderr).toContain("invalid database");
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

@@ -84,7 +84,7 @@ export const newHost = async (name: string): Promise<Host> => new Host(name, awa
 export const listOf = (...all: Host[]): string =>
   `--initial-cluster=${all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()}`;
 
-export async function found(
+export async function bootstrap(
   founder: ReleasedProgram,
   second: ReleasedProgram,
   third: ReleasedProgram,

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { createAuthority, issueCertificate } from "../../node/certificates/pki.ts";
+import { createCa, issueCertificate } from "../../node/certificates/pki.ts";
 import { startEtcd, type Subject } from "../bench/subjects.ts";
 import { ProcessCluster } from "../chaos/cluster.ts";
 import { runCommand } from "../support/command.ts";
@@ -185,13 +185,13 @@ test("an empty etcd becomes an empty Concord", async () => {
 });
 
 test("TLS with a client certificate, and a user with a password", async () => {
-  const authority = await createAuthority({ commonName: "etcd", days: 1 });
+  const ca = await createCa({ commonName: "etcd", days: 1 });
   const names = { commonName: "etcd", days: 1, ipAddresses: ["127.0.0.1"] };
-  const { certificate, privateKey } = await issueCertificate(authority, {
+  const { certificate, privateKey } = await issueCertificate(ca, {
     ...names,
     usages: ["serverAuth", "clientAuth"],
   });
-  const files = { cacert: authority.certificate, cert: certificate, key: privateKey };
+  const files = { cacert: ca.certificate, cert: certificate, key: privateKey };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   const [url, peer] = [`https://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
   const child = spawn(

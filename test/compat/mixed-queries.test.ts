@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Client, connect } from "../../node/client/connect.ts";
 import { op, when } from "../../node/client/store/index.ts";
-import { directory, found, type Host, hosts, PATIENT, today } from "./hosts.ts";
+import { directory, bootstrap, type Host, hosts, PATIENT, today } from "./hosts.ts";
 import { checkOut } from "./released/checkout.ts";
 import { ReleasedProgram, until } from "./released/program.ts";
 import { Release } from "./released/release.ts";
@@ -11,7 +11,7 @@ import { Release } from "./released/release.ts";
 // One cluster goes from the real 0.1.0 to today's program. On the way, each filter is honoured or refused, never ignored.
 
 const TRANSPORTS = ["session", "rest"] as const;
-const REFUSED = { code: "CONCORD_UNIMPLEMENTED", outcome: "failed" };
+const REJECTED = { code: "CONCORD_UNIMPLEMENTED", outcome: "failed" };
 const [READY, DONE] = ['{"state":"ready"}', '{"state":"done"}'];
 const where = { "/state": "done" };
 let a: Host, b: Host, c: Host;
@@ -39,15 +39,15 @@ async function firstMatch(store: Client, prefix: string): Promise<string | undef
 }
 
 async function expectNoCounters(store: Client): Promise<void> {
-  await expect(store.add("refused", 1)).rejects.toMatchObject(REFUSED);
+  await expect(store.add("refused", 1)).rejects.toMatchObject(REJECTED);
   const limited = { if: [when.count({ prefix: "refused" }, "less", 1)], then: [op.put("refused", "")] };
-  await expect(store.txn(limited)).rejects.toMatchObject(REFUSED);
+  await expect(store.txn(limited)).rejects.toMatchObject(REJECTED);
   await expectEverywhere("refused", []);
 }
 
 beforeAll(async () => {
   const old = new ReleasedProgram(checkOut(new Release("0.1.0"), join(directory, "release")));
-  [a, b, c] = await found(old, old, old);
+  [a, b, c] = await bootstrap(old, old, old);
   await using store = await storeAt(a);
   oldRevision = await fill(store, "old/");
   await store.put("old/1", JSON.stringify({ state: "done", log: "line ".repeat(1000) }), { compress: true });
@@ -102,7 +102,7 @@ describe.each([
       () => store.revert({ prefix }, 1, { where }),
       () => store.indexes(),
     ];
-    for (const request of requests) await expect.soft(request(), String(request)).rejects.toMatchObject(REFUSED);
+    for (const request of requests) await expect.soft(request(), String(request)).rejects.toMatchObject(REJECTED);
     await expectNoCounters(store);
     expect(await store.put(key, READY)).toMatchObject({ revision: revision + 1 });
   });
@@ -116,9 +116,9 @@ describe.each([
     expect(await store.count({ prefix }, { where })).toBe(1);
     expect(await firstMatch(store, prefix)).toBe(`enter ${done}`);
 
-    const unfit = { code: "CONCORD_CONDITION_FAILED" };
-    await expect(store.put(ready, "{}", { where })).rejects.toMatchObject(unfit);
-    await expect(store.merge(ready, { n: 1 }, { where })).rejects.toMatchObject(unfit);
+    const mismatch = { code: "CONCORD_CONDITION_FAILED" };
+    await expect(store.put(ready, "{}", { where })).rejects.toMatchObject(mismatch);
+    await expect(store.merge(ready, { n: 1 }, { where })).rejects.toMatchObject(mismatch);
     const once = { where, idempotencyKey: prefix };
     const { revision: written } = await store.put(done, '{"n":1}', once);
     expect(await store.put(done, '{"n":1}', once)).toMatchObject({ revision: written });
@@ -140,7 +140,7 @@ test.each(TRANSPORTS)("at machine version 1, update keeps a time to live and mer
     await using store = await storeAt(host, transport);
     await store.put("expiring", READY, { ttlMs: 3_600_000 });
     await store.update("expiring", () => DONE);
-    await expect(store.merge("expiring", { n: 1 })).rejects.toMatchObject(REFUSED);
+    await expect(store.merge("expiring", { n: 1 })).rejects.toMatchObject(REJECTED);
     expect((await store.get("expiring"))?.ttlMs).toBeGreaterThan(0);
     await expectEverywhere("expiring", [DONE]);
   }

@@ -6,7 +6,7 @@ import { memberId } from "../../node/cli/commands/cluster.ts";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { sum } from "../support/quantile.ts";
-import { directory, found, type Host, hosts, listOf, newHost, PATIENT, today } from "./hosts.ts";
+import { directory, bootstrap, type Host, hosts, listOf, newHost, PATIENT, today } from "./hosts.ts";
 import { checkOut } from "./released/checkout.ts";
 import { ReleasedProgram, until } from "./released/program.ts";
 import { Release } from "./released/release.ts";
@@ -138,7 +138,7 @@ async function expectNoDamage(release: string, token: string, writers: Writers):
 }
 
 /** A client of the old release cannot send a token, so it must at least learn why it is refused. */
-async function expectOldClientsRefused({ url }: Host): Promise<void> {
+async function expectOldClientsRejected({ url }: Host): Promise<void> {
   const put = async (transport: (typeof TRANSPORTS)[number]): Promise<void> => {
     await using store = await oldClient.connect({ endpoints: [url], transport });
     await store.put("anonymous", "");
@@ -148,7 +148,7 @@ async function expectOldClientsRefused({ url }: Host): Promise<void> {
 }
 
 test("no write fails or is lost on the way from 088451d to auth", { timeout: TIMEOUT_MS }, async () => {
-  const all = await found(old, old, old);
+  const all = await bootstrap(old, old, old);
   const [a] = all;
   const wouldDeny = async (): Promise<number> =>
     sum(await Promise.all(all.map((host) => host.metric("concord_auth_would_deny_total"))));
@@ -171,7 +171,7 @@ test("no write fails or is lost on the way from 088451d to auth", { timeout: TIM
   expect(await wouldDeny()).toBe(observed);
 
   await a.succeeds("auth enable --yes");
-  await expectOldClientsRefused(a);
+  await expectOldClientsRejected(a);
   await install(today, all, writers);
   await withToken.disposeAsync();
   await writers.endPhase("auth on, members restarted");
@@ -179,7 +179,7 @@ test("no write fails or is lost on the way from 088451d to auth", { timeout: TIM
 });
 
 test("no write fails or is lost in an upgrade from fb79ad9 with auth on", { timeout: TIMEOUT_MS }, async () => {
-  const all = await found(previous, previous, previous);
+  const all = await bootstrap(previous, previous, previous);
   const [a, b, c] = all;
   const { root, token } = await createUsers(a);
   await a.succeeds("auth enable --yes");
@@ -206,7 +206,7 @@ test(
   "members of fb79ad9 agree with a leader that limits the history of a tenant",
   { timeout: TIMEOUT_MS },
   async () => {
-    const [a, b, c] = await found(previous, previous, previous);
+    const [a, b, c] = await bootstrap(previous, previous, previous);
     await c.succeeds("tenant add shop shop/");
     await a.run(today);
     await using admin = new AdminClient(a.url, PATIENT);
@@ -267,7 +267,7 @@ async function catchUp(host: Host, program: ReleasedProgram): Promise<void> {
 
 test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeout: TIMEOUT_MS }, async (commit) => {
   const release = commit === "088451d" ? old : previous;
-  const [a, b, c] = await found(release, release, release);
+  const [a, b, c] = await bootstrap(release, release, release);
   await using store = await connect({ endpoints: [a.url, b.url], ...PATIENT });
   /** Writes more log than a leader retains, so that a stopped member needs a snapshot. @returns the revision before */
   const outrun = async (): Promise<number> => {
@@ -313,7 +313,7 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
 });
 
 test("a founding with members of both releases begins at version 1", { timeout: TIMEOUT_MS }, async () => {
-  for (const all of [await found(today, old, today), await found(old, today, today)])
+  for (const all of [await bootstrap(today, old, today), await bootstrap(old, today, today)])
     for (const host of all) expect(await host.version()).toBe(1);
 });
 
@@ -321,7 +321,7 @@ test(
   "the old release neither joins a new cluster nor opens its data or what is restored from it",
   { timeout: TIMEOUT_MS },
   async () => {
-    const [a, b, c] = await found(today, today, today);
+    const [a, b, c] = await bootstrap(today, today, today);
     const d = await newHost("d");
     d.argv.push(listOf(a, b, c, d), "--initial-cluster-state=existing");
     await d.run(old, "/livez");

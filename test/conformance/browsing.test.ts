@@ -12,15 +12,15 @@ const names = ({ entries }: Folder): string[] =>
   entries.map((each) => (each.type === "key" ? each.row.key : each.prefix));
 const cut = (row: Row | undefined): unknown => row && [row.text(), row.valueBytes];
 
-describe.each(["embedded", "session", "rest"] as const)("browsing: %s", (door) => {
+describe.each(["embedded", "session", "rest"] as const)("browsing: %s", (api) => {
   let store: KeyValueStore;
   let server: Awaited<ReturnType<typeof openServer>> | undefined;
 
   beforeAll(async () => {
-    if (door === "embedded") store = await Concord.open({ memory: true, autoCompaction: { mode: "off" } });
+    if (api === "embedded") store = await Concord.open({ memory: true, autoCompaction: { mode: "off" } });
     else {
       server = await openServer();
-      store = await connect({ endpoints: [server.url], transport: door, timeoutMs: 60_000 });
+      store = await connect({ endpoints: [server.url], transport: api, timeoutMs: 60_000 });
     }
     const keys = ["f/", "f//x", "f/a", "f/a/1", "f/a/b/2", "f/b+ c", "f/gone/1"];
     await store.txn({ then: keys.map((key) => op.put(key, "123")) });
@@ -83,22 +83,22 @@ describe.each(["embedded", "session", "rest"] as const)("browsing: %s", (door) =
     const { revision } = await store.put(key, value, { compress });
     await store.put(key, value, { compress });
     for (const valueBytesMax of [0, 5, 200_000]) {
-      const wanted = [value.slice(0, valueBytesMax), value.length];
+      const expected = [value.slice(0, valueBytesMax), value.length];
       // The filter sees the whole value.
       const where = { value: { gt: value.slice(0, Math.min(value.length - 1, 20)) } };
-      expect(cut(await store.read(key, { valueBytesMax }))).toEqual(wanted);
+      expect(cut(await store.read(key, { valueBytesMax }))).toEqual(expected);
       for (const options of [{}, { where }, { where, sortBy: "mod" } as const])
-        expect((await store.list({ key }, { ...options, valueBytesMax })).map(cut)).toEqual([wanted]);
+        expect((await store.list({ key }, { ...options, valueBytesMax })).map(cut)).toEqual([expected]);
       expect((await store.history(key, { valueBytesMax })).changes.map((each) => cut(each.value))).toEqual([
-        wanted,
-        wanted,
+        expected,
+        expected,
       ]);
       for (const filter of [{}, { where }])
         for await (const change of store.watch(
           { key },
           { ...filter, fromRevision: revision + 1, previous: true, valueBytesMax },
         )) {
-          expect([cut(change.value), cut(change.previous)]).toEqual([wanted, wanted]);
+          expect([cut(change.value), cut(change.previous)]).toEqual([expected, expected]);
           break;
         }
     }

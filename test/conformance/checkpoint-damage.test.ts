@@ -119,7 +119,7 @@ describe("checkpoint files that something damaged", () => {
       files.map((file, i) => trial(round * files.length + i, file, random)),
     ).flat();
     let pending = trials;
-    const verdicts = { intact: 0, damaged: 0, aborted: 0 };
+    const results = { intact: 0, damaged: 0, aborted: 0 };
     // What aborts is opened again and again, as a supervisor would, until the guard has seen enough.
     for (let start = 0; pending.length > 0; start += 1) {
       expect(start, `seed ${SEED}: still aborting: ${pending.map(({ what }) => what).join(", ")}`).toBeLessThan(
@@ -129,18 +129,18 @@ describe("checkpoint files that something damaged", () => {
       pending = pending.filter(({ what }, i) => {
         const outcome = outcomes[i]!;
         if (outcome === "aborted") {
-          verdicts.aborted += 1;
+          results.aborted += 1;
           return true;
         }
         const honest = outcome.type === "damaged" ? outcome.reason !== "" : isIntact(outcome);
         expect(honest, `seed ${SEED}: ${what}: ${JSON.stringify(outcome)}`).toBe(true);
-        verdicts[outcome.type === "damaged" ? "damaged" : "intact"] += 1;
+        results[outcome.type === "damaged" ? "damaged" : "intact"] += 1;
         return false;
       });
     }
     // The sample is worth something: it has damage that counts and damage that does not.
-    expect(verdicts.damaged).toBeGreaterThan(trials.length / 3);
-    expect(verdicts.intact).toBeGreaterThan(0);
+    expect(results.damaged).toBeGreaterThan(trials.length / 3);
+    expect(results.intact).toBeGreaterThan(0);
   });
 
   it("notices LevelDB files of an earlier commit, and none at all", () => {

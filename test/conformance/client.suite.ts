@@ -209,9 +209,14 @@ const COMPRESSION = rules([
       const { previous } = (await t.put("k", `${LONG}2`, { previous: true }, COMPRESS)).reply;
       expect(text(previous?.value)).toBe(`${LONG}1`);
       const inner = { type: "txn", compares: [], success: [t.rangeOf(t.one("k"))], failure: [] } as const;
-      const answer = await t.txn([], [t.putOf("other", `${LONG}3`), inner, t.deleteOf(t.one("k"), true)], [], COMPRESS);
-      const [read] = replyAt(answer, 1).replies;
-      expect([text(read?.rows[0]?.value), text(replyAt(answer, 2).previous[0]?.value)]).toEqual([
+      const response = await t.txn(
+        [],
+        [t.putOf("other", `${LONG}3`), inner, t.deleteOf(t.one("k"), true)],
+        [],
+        COMPRESS,
+      );
+      const [read] = replyAt(response, 1).replies;
+      expect([text(read?.rows[0]?.value), text(replyAt(response, 2).previous[0]?.value)]).toEqual([
         `${LONG}2`,
         `${LONG}2`,
       ]);
@@ -572,8 +577,8 @@ const TXN = rules([
     "a txn does all of one branch, at one revision",
     async (t) => {
       const before = await t.revision();
-      const answer = await t.txn([], [t.putOf("a", "1"), t.putOf("b", "2")], [t.putOf("c", "3")]);
-      expect([answer.reply.succeeded, answer.revision]).toEqual([true, before + 1]);
+      const response = await t.txn([], [t.putOf("a", "1"), t.putOf("b", "2")], [t.putOf("c", "3")]);
+      expect([response.reply.succeeded, response.revision]).toEqual([true, before + 1]);
       const { rows } = (await t.range(t.all)).reply;
       expect(rows.map(({ modRevision }) => modRevision)).toEqual([before + 1, before + 1]);
     },
@@ -584,9 +589,9 @@ const TXN = rules([
     async (t) => {
       await t.put("a", "1");
       const absent = { ...t.one("a"), target: "create", result: "equal", operand: 0 } as const;
-      const answer = await t.txn([absent], [t.putOf("b", "1")], [t.rangeOf(t.one("a"))]);
-      expect(answer.reply.succeeded).toBe(false);
-      expect(replyAt(answer, 0).rows).toHaveLength(1);
+      const response = await t.txn([absent], [t.putOf("b", "1")], [t.rangeOf(t.one("a"))]);
+      expect(response.reply.succeeded).toBe(false);
+      expect(replyAt(response, 0).rows).toHaveLength(1);
       expect(await t.get("b")).toBeUndefined();
     },
   ],
@@ -607,8 +612,8 @@ const TXN = rules([
     "compares see the store before the txn, reads what its writes did so far",
     async (t) => {
       const absent = { ...t.one("a"), target: "version", result: "equal", operand: 0 } as const;
-      const answer = await t.txn([absent], [t.putOf("a", "1"), t.rangeOf(t.one("a")), t.putOf("b", "2")]);
-      expect(text(replyAt(answer, 1).rows[0]?.value)).toBe("1");
+      const response = await t.txn([absent], [t.putOf("a", "1"), t.rangeOf(t.one("a")), t.putOf("b", "2")]);
+      expect(text(replyAt(response, 1).rows[0]?.value)).toBe("1");
     },
   ],
   [
@@ -621,8 +626,8 @@ const TXN = rules([
         success: [t.putOf("inner", "before")],
         failure: [t.putOf("inner", "after")],
       } as const;
-      const answer = await t.txn([], [t.putOf("a", "1"), inner]);
-      expect(replyAt(answer, 1).succeeded).toBe(true);
+      const response = await t.txn([], [t.putOf("a", "1"), inner]);
+      expect(replyAt(response, 1).succeeded).toBe(true);
       expect(text((await t.get("inner"))?.value)).toBe("before");
     },
   ],
@@ -659,8 +664,8 @@ const TXN = rules([
     "TXN9",
     "the branch that is not taken may hold what could not be done",
     async (t) => {
-      const answer = await t.txn([], [t.putOf("a", "1")], [t.putOf("b", "2", { lease: 99n })]);
-      expect(answer.reply.succeeded).toBe(true);
+      const response = await t.txn([], [t.putOf("a", "1")], [t.putOf("b", "2", { lease: 99n })]);
+      expect(response.reply.succeeded).toBe(true);
     },
   ],
   [
@@ -692,9 +697,9 @@ const TXN = rules([
     "a delete inside a txn counts and returns as one outside does",
     async (t) => {
       await t.put("a", "1");
-      const answer = await t.txn([], [t.deleteOf(t.one("a"), true), t.putOf("b", "2", { previous: true })]);
-      expect(replyAt(answer, 0).deleted).toBe(1);
-      expect(text(replyAt(answer, 0).previous[0]?.value)).toBe("1");
+      const response = await t.txn([], [t.deleteOf(t.one("a"), true), t.putOf("b", "2", { previous: true })]);
+      expect(replyAt(response, 0).deleted).toBe(1);
+      expect(text(replyAt(response, 0).previous[0]?.value)).toBe("1");
     },
   ],
   [

@@ -3,38 +3,38 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import type { KeyValue } from "../../node/contract/operations.ts";
 import type { SessionReply } from "../../node/contract/wire/types.ts";
 import { RULES as CLIENT, type Rule } from "./client.suite.ts";
-import { CONTEST } from "./contest.suite.ts";
-import type { Door } from "./doors/door.ts";
-import { etcdDoor } from "./doors/etcd-door.ts";
-import { restDoor } from "./doors/rest-door.ts";
-import { sessionDoor } from "./doors/session-door.ts";
-import { clientDoor, embeddedDoor } from "./doors/store-door.ts";
+import { ACQUIRE } from "./contest.suite.ts";
+import type { Api } from "./doors/door.ts";
+import { etcdApi } from "./doors/etcd-door.ts";
+import { restApi } from "./doors/rest-door.ts";
+import { sessionApi } from "./doors/session-door.ts";
+import { clientApi, embeddedApi } from "./doors/store-door.ts";
 import { Trial } from "./trial.ts";
 
 // The same rules at every door. What a door does not have is said by the door, with its reason.
 
-const DOORS: readonly (readonly [name: string, open: () => Promise<Door>])[] = [
-  ["embedded", embeddedDoor],
-  ["client", () => clientDoor("client", "session")],
-  ["client over REST", () => clientDoor("client over REST", "rest")],
-  ["session", sessionDoor],
-  ["REST", restDoor],
-  ["etcd", etcdDoor],
+const APIS: readonly (readonly [name: string, open: () => Promise<Api>])[] = [
+  ["embedded", embeddedApi],
+  ["client", () => clientApi("client", "session")],
+  ["client over REST", () => clientApi("client over REST", "rest")],
+  ["session", sessionApi],
+  ["REST", restApi],
+  ["etcd", etcdApi],
 ];
-const RULES: readonly Rule[] = [...CLIENT, ...CONTEST];
+const RULES: readonly Rule[] = [...CLIENT, ...ACQUIRE];
 const RULE_TIMEOUT_MS = 60_000;
 
 /** `kept`, `broken`, or why it was not asked. */
 const results = new Map<string, string>();
 const reasons = new Set<string>();
-const at = (door: string, rule: Rule): string => `${door} ${rule.id}`;
+const at = (api: string, rule: Rule): string => `${api} ${rule.id}`;
 
 afterAll(() => {
-  const mark = (door: string, rule: Rule): string => {
-    const result = results.get(at(door, rule)) ?? "";
-    return (result === "kept" ? "✓" : result === "broken" ? "✗" : "–").padEnd(door.length);
+  const mark = (api: string, rule: Rule): string => {
+    const result = results.get(at(api, rule)) ?? "";
+    return (result === "kept" ? "✓" : result === "broken" ? "✗" : "–").padEnd(api.length);
   };
-  const names = DOORS.map(([name]) => name);
+  const names = APIS.map(([name]) => name);
   const lines = RULES.map(
     (rule) => `${rule.id.padEnd(6)} ${names.map((name) => mark(name, rule)).join("  ")}  ${rule.rule}`,
   );
@@ -48,43 +48,43 @@ test("rules have ids of their own", () => {
 });
 
 /** Doors that do not keep to a rule, and the rule that finds it. */
-const LIES: readonly (readonly [lie: string, ruleId: string, change: (door: Door) => Partial<Door>])[] = [
+const LIES: readonly (readonly [lie: string, ruleId: string, change: (api: Api) => Partial<Api>])[] = [
   [
     "counts a row too many",
     "DEL1",
-    (door) => answering(door, "delete", (reply) => ({ ...reply, deleted: reply.deleted + 1 })),
+    (api) => responding(api, "delete", (reply) => ({ ...reply, deleted: reply.deleted + 1 })),
   ],
-  ["forgets the row before", "PUT5", (door) => answering(door, "put", (reply) => ({ ...reply, previous: undefined }))],
-  ["gives rows in another order", "RNG2", (door) => answeringGet(door, (rows) => rows.toReversed())],
-  ["leaves a row out", "RNG6", (door) => answeringGet(door, (rows) => rows.filter(({ key }) => key.at(-1) !== 0x62))],
+  ["forgets the row before", "PUT5", (api) => responding(api, "put", (reply) => ({ ...reply, previous: undefined }))],
+  ["gives rows in another order", "RNG2", (api) => respondingGet(api, (rows) => rows.toReversed())],
+  ["leaves a row out", "RNG6", (api) => respondingGet(api, (rows) => rows.filter(({ key }) => key.at(-1) !== 0x62))],
   [
     "takes the other branch",
     "TXN2",
-    (door) => answering(door, "txn", (reply) => ({ ...reply, succeeded: !reply.succeeded })),
+    (api) => responding(api, "txn", (reply) => ({ ...reply, succeeded: !reply.succeeded })),
   ],
   [
     "does a write again that comes again",
     "IDE1",
-    (door) => ({
-      carryOut: (request, settings) => door.carryOut(request, { ...settings, idempotencyKey: undefined }),
+    (api) => ({
+      carryOut: (request, settings) => api.carryOut(request, { ...settings, idempotencyKey: undefined }),
     }),
   ],
   [
     "takes a write although its lease is not there",
     "PUT11",
-    (door) => ({
+    (api) => ({
       carryOut: (request, settings) =>
-        door.carryOut(request.type === "put" ? { ...request, lease: 0n } : request, settings),
+        api.carryOut(request.type === "put" ? { ...request, lease: 0n } : request, settings),
     }),
   ],
-  ["leaves every seventh change out", "WAT11", (door) => watching(door, (at) => (at % 7 === 6 ? 0 : 1))],
-  ["tells of a change twice", "WAT11", (door) => watching(door, (at) => (at === 100 ? 2 : 1))],
+  ["leaves every seventh change out", "WAT11", (api) => watching(api, (at) => (at % 7 === 6 ? 0 : 1))],
+  ["tells of a change twice", "WAT11", (api) => watching(api, (at) => (at === 100 ? 2 : 1))],
   [
     "lets everybody lead",
     "ELE2",
-    (door) => ({
+    (api) => ({
       carryOut: (request, settings) =>
-        door.carryOut(
+        api.carryOut(
           request.type === "campaign" ? { ...request, name: `${request.name}${request.lease}` } : request,
           settings,
         ),
@@ -93,33 +93,33 @@ const LIES: readonly (readonly [lie: string, ruleId: string, change: (door: Door
   [
     "tells a watch from the past of the present alone",
     "WAT2",
-    (door) => ({ watch: (request) => door.watch({ ...request, startRevision: 0 }) }),
+    (api) => ({ watch: (request) => api.watch({ ...request, startRevision: 0 }) }),
   ],
 ];
 
-function answering<T extends SessionReply["type"]>(
-  door: Door,
+function responding<T extends SessionReply["type"]>(
+  api: Api,
   type: T,
   change: (reply: Extract<SessionReply, { readonly type: T }>) => SessionReply,
-): Partial<Door> {
+): Partial<Api> {
   return {
     async carryOut(request, settings) {
-      const answer = await door.carryOut(request, settings);
-      if (answer.reply.type !== type) return answer;
-      return { ...answer, reply: change(answer.reply as Extract<SessionReply, { readonly type: T }>) };
+      const response = await api.carryOut(request, settings);
+      if (response.reply.type !== type) return response;
+      return { ...response, reply: change(response.reply as Extract<SessionReply, { readonly type: T }>) };
     },
   };
 }
 
-function answeringGet(door: Door, change: (rows: readonly KeyValue[]) => readonly KeyValue[]): Partial<Door> {
-  return answering(door, "range", (reply) => ({ ...reply, rows: change(reply.rows) }));
+function respondingGet(api: Api, change: (rows: readonly KeyValue[]) => readonly KeyValue[]): Partial<Api> {
+  return responding(api, "range", (reply) => ({ ...reply, rows: change(reply.rows) }));
 }
 
 /** @param times - that the change at this place is told. */
-function watching(door: Door, times: (at: number) => number): Partial<Door> {
+function watching(api: Api, times: (at: number) => number): Partial<Api> {
   return {
     async watch(request) {
-      const watch = await door.watch(request);
+      const watch = await api.watch(request);
       let at = 0;
       return {
         cancel: () => watch.cancel(),
@@ -130,17 +130,17 @@ function watching(door: Door, times: (at: number) => number): Partial<Door> {
 }
 
 describe("a door that does not keep to a rule is found", () => {
-  let door: Door;
+  let api: Api;
   // A rule that was given up may still write: it must not disturb the next one.
   beforeEach(async () => {
-    door = await sessionDoor();
+    api = await sessionApi();
   }, RULE_TIMEOUT_MS);
-  afterEach(async () => door.close());
+  afterEach(async () => api.close());
 
   test.each(LIES)("it %s: [%s]", async (lie, ruleId, change) => {
     const { run } = RULES.find(({ id }) => id === ruleId)!;
-    await run(new Trial(door, `true ${lie}`));
-    await expect(withinOneSecond(run(new Trial({ ...door, ...change(door) }, `false ${lie}`)))).rejects.toThrow();
+    await run(new Trial(api, `true ${lie}`));
+    await expect(withinOneSecond(run(new Trial({ ...api, ...change(api) }, `false ${lie}`)))).rejects.toThrow();
   });
 });
 
@@ -149,24 +149,24 @@ async function withinOneSecond(work: Promise<void>): Promise<void> {
   await Promise.race([work, pause(1000).then(() => Promise.reject(new Error("The rule waits")))]);
 }
 
-describe.each(DOORS)("%s", (name, open) => {
-  let door: Door;
+describe.each(APIS)("%s", (name, open) => {
+  let api: Api;
   beforeAll(async () => {
-    door = await open();
+    api = await open();
   }, RULE_TIMEOUT_MS);
-  afterAll(async () => door.close());
+  afterAll(async () => api.close());
 
   test.each(RULES.map((rule) => [`[${rule.id}] ${rule.rule}`, rule] as const))(
     "%s",
     async (_title, rule) => {
-      const missing = (rule.needs ?? []).find((feature) => door.lacks[feature] !== undefined);
+      const missing = (rule.needs ?? []).find((feature) => api.lacks[feature] !== undefined);
       if (missing !== undefined) {
         results.set(at(name, rule), missing);
-        reasons.add(`– ${name} has no ${missing}: ${door.lacks[missing] ?? ""}`);
+        reasons.add(`– ${name} has no ${missing}: ${api.lacks[missing] ?? ""}`);
         return;
       }
       results.set(at(name, rule), "broken");
-      await rule.run(new Trial(door, rule.id));
+      await rule.run(new Trial(api, rule.id));
       results.set(at(name, rule), "kept");
     },
     RULE_TIMEOUT_MS,

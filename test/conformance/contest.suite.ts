@@ -45,7 +45,7 @@ async function queued(t: Trial, count: number): Promise<void> {
   await expect.poll(async () => (await t.range(below)).reply.count, { timeout: LONG_MS }).toBe(count);
 }
 
-export const CONTEST: readonly Rule[] = [
+export const ACQUIRE: readonly Rule[] = [
   {
     id: "LOC1",
     rule: "a lock has one holder; who waits gets it when it is released, with a greater fencing token",

@@ -78,8 +78,8 @@ function isFound(from: Image, what: () => string): boolean {
     return true;
   }
   if (result.type === "empty") throw new Error(`Empty: ${what()}`);
-  const place = from.history.place(result.log);
-  if (place < from.least) throw new Error(`Found ${place}, wanted at least ${from.least}: ${what()}`);
+  const position = from.history.place(result.log);
+  if (position < from.least) throw new Error(`Found ${position}, wanted at least ${from.least}: ${what()}`);
   return false;
 }
 

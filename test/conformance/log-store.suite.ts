@@ -9,10 +9,10 @@ import { fingerprint, IDENTITY, LogModel } from "../support/log-history.ts";
 export interface LogStoreCase {
   readonly name: string;
   /** Begins with an empty place and gives what a test needs there. */
-  setUp(): LogStorePlace;
+  setUp(): LogStoreLocation;
 }
 
-export interface LogStorePlace {
+export interface LogStoreLocation {
   create(): LogStore;
   /** Opens what the closed store has left. Undefined for a store that keeps nothing. */
   readonly open?: () => OpenedLog;
@@ -49,14 +49,14 @@ const TERM_ONE = { hardState: { term: 1, vote: IDENTITY.memberId, commit: 0 } };
 
 export function describeLogStore(implementation: LogStoreCase): void {
   describe(`log store: ${implementation.name}`, () => {
-    let place: LogStorePlace;
+    let location: LogStoreLocation;
     let store: LogStore;
 
     beforeEach(() => {
-      place = implementation.setUp();
-      store = place.create();
+      location = implementation.setUp();
+      store = location.create();
     });
-    afterEach(() => place.tearDown());
+    afterEach(() => location.tearDown());
 
     it("completes in order, and never inside the call", async () => {
       const completed: number[] = [];
@@ -135,7 +135,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
     });
 
     it("gives back what it was given", async ({ skip }) => {
-      const { open } = place;
+      const { open } = location;
       if (open === undefined) skip("keeps nothing");
       const model = new LogModel();
       const give = async (group: LogGroup): Promise<void> => {
@@ -165,7 +165,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
     });
 
     it("begins behind the checkpoint of a reset", async ({ skip }) => {
-      const { open } = place;
+      const { open } = location;
       if (open === undefined) skip("keeps nothing");
       await append(store, { ...TERM_ONE, entries: [normal(1, 1), normal(2, 1)] });
       await append(store, { checkpoint: pointer(100, 1), resetLog: true, entries: [normal(101, 1)] });
@@ -178,7 +178,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
     });
 
     it("is empty before its first group: identity, no term, no checkpoint", async ({ skip }) => {
-      const { open } = place;
+      const { open } = location;
       if (open === undefined) skip("keeps nothing");
       await close(store);
       const opened = open!();
@@ -193,7 +193,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
     });
 
     it("takes no more room after many starts, and keeps what is behind the checkpoint", async ({ skip }) => {
-      const { open } = place;
+      const { open } = location;
       if (open === undefined) skip("keeps nothing");
       await append(store, TERM_ONE);
       await append(store, { entries: [normal(1, 1), normal(2, 1)] });
@@ -216,7 +216,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
     });
 
     it("gives space back once entries are in a checkpoint and released", async ({ skip }) => {
-      const { open } = place;
+      const { open } = location;
       if (open === undefined) skip("keeps nothing");
       const grow = async (from: number): Promise<void> => {
         for (let at = from; at < from + 60; at += 1)

@@ -18,7 +18,7 @@ const SERVICES = {
 };
 const where = { "/env": "prod" };
 
-describe.each(["embedded", "session", "rest"] as const)("queries: %s", (door) => {
+describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => {
   let store: KeyValueStore;
   let server: Awaited<ReturnType<typeof openServer>> | undefined;
   let tests = 0;
@@ -38,10 +38,10 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (door) =>
   };
 
   beforeAll(async () => {
-    if (door === "embedded") store = await Concord.open({ memory: true, autoCompaction: { mode: "off" } });
+    if (api === "embedded") store = await Concord.open({ memory: true, autoCompaction: { mode: "off" } });
     else {
       server = await openServer();
-      store = await connect({ endpoints: [server.url], transport: door, timeoutMs: LONG_MS });
+      store = await connect({ endpoints: [server.url], transport: api, timeoutMs: LONG_MS });
     }
   });
   beforeEach(async () => {

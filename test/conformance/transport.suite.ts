@@ -1,6 +1,6 @@
 /** The contract of a transport, run by every implementation of it. */
 import { afterEach, describe, expect, it, vi } from "vitest";
-import type { ProbeAnswer, Transport, TransportHandler, TransportIdentity } from "../../node/transport/transport.ts";
+import type { ProbeResponse, Transport, TransportHandler, TransportIdentity } from "../../node/transport/transport.ts";
 
 /** Makes transports of one kind. */
 export interface TransportKind {
@@ -32,7 +32,7 @@ export class Recorder implements TransportHandler {
   readonly removedMembers = new Set<string>();
   removedTimes = 0;
   adopt: (clusterId: string) => boolean = () => false;
-  answers: ProbeAnswer["members"] = [];
+  answers: ProbeResponse["members"] = [];
 
   onFrame(from: string, payload: Uint8Array): void {
     this.frames.push(`${from}:${Buffer.from(payload).toString()}`);
@@ -50,7 +50,7 @@ export class Recorder implements TransportHandler {
   onRemoved(): void {
     this.removedTimes += 1;
   }
-  members(): ProbeAnswer["members"] {
+  members(): ProbeResponse["members"] {
     return this.answers;
   }
   isRemoved(id: string): boolean {
@@ -70,11 +70,11 @@ export const text = (value: string): Uint8Array[] => [Buffer.from(value)];
 
 export const peerOf = (member: Member) => ({ id: member.id, name: member.name, urls: member.urls });
 
-export const probe = (from: Transport, urls: readonly string[]): Promise<ProbeAnswer> =>
+export const probe = (from: Transport, urls: readonly string[]): Promise<ProbeResponse> =>
   new Promise((resolve, reject) => {
-    from.probe(urls, (error, answer) => {
-      if (answer === undefined) reject(error ?? new Error("neither error nor answer"));
-      else resolve(answer);
+    from.probe(urls, (error, response) => {
+      if (response === undefined) reject(error ?? new Error("neither error nor answer"));
+      else resolve(response);
     });
   });
 
@@ -128,13 +128,13 @@ export function transportSuite(title: string, kind: TransportKind): void {
         await connected(a, b);
         await connected(b, a);
         a.recorder.frames.length = b.recorder.frames.length = 0;
-        const wanted = Array.from({ length: 500 }, (_, index) => `frame ${index}`);
-        for (const frame of wanted) expect(a.transport.send(b.id, text(frame))).toBe(true);
+        const expected = Array.from({ length: 500 }, (_, index) => `frame ${index}`);
+        for (const frame of expected) expect(a.transport.send(b.id, text(frame))).toBe(true);
         expect(b.transport.send(a.id, [Buffer.from("two "), new Uint8Array(), Buffer.from("chunks")])).toBe(true);
         expect(b.transport.send(a.id, [])).toBe(true);
         await vi.waitFor(() => expect(b.recorder.frames).toHaveLength(500), WAIT);
         await vi.waitFor(() => expect(a.recorder.frames).toEqual([`${b.id}:two chunks`, `${b.id}:`]), WAIT);
-        expect(b.recorder.frames).toEqual(wanted.map((frame) => `${a.id}:${frame}`));
+        expect(b.recorder.frames).toEqual(expected.map((frame) => `${a.id}:${frame}`));
       });
 
       it("of several megabytes arrive whole", async () => {

@@ -9,7 +9,7 @@ import type {
   SessionRequest,
   WatchRequest,
 } from "../../node/contract/wire/types.ts";
-import type { Door, Observer } from "./doors/door.ts";
+import type { Api, Observer } from "./doors/door.ts";
 
 const encoder = new TextEncoder();
 export const utf8 = (text: string): Uint8Array => encoder.encode(text);
@@ -19,17 +19,17 @@ const NO_BYTES = new Uint8Array(0);
 
 type PutFlags = Partial<Omit<Extract<Operation, { readonly type: "put" }>, "type" | "key">>;
 type RangeFlags = Partial<Omit<RangeOperation, "type" | keyof KeyRange>>;
-export type Answer<T extends SessionReply["type"]> = Awaited<ReturnType<Door["carryOut"]>> & {
+export type Reply<T extends SessionReply["type"]> = Awaited<ReturnType<Api["carryOut"]>> & {
   readonly reply: Extract<SessionReply, { readonly type: T }>;
 };
 
 /** One rule at one door: requests on keys that no other rule has. */
 export class Trial {
-  readonly #door: Door;
+  readonly #api: Api;
   readonly #prefix: string;
 
-  constructor(door: Door, ruleId: string) {
-    this.#door = door;
+  constructor(api: Api, ruleId: string) {
+    this.#api = api;
     this.#prefix = `${ruleId}/`;
   }
 
@@ -60,10 +60,10 @@ export class Trial {
     type: T,
     request: SessionRequest,
     settings?: RequestSettings,
-  ): Promise<Answer<T>> {
-    const answer = await this.#door.carryOut(request, settings);
-    expect(answer.reply.type).toBe(type);
-    return answer as Answer<T>;
+  ): Promise<Reply<T>> {
+    const response = await this.#api.carryOut(request, settings);
+    expect(response.reply.type).toBe(type);
+    return response as Reply<T>;
   }
 
   putOf(name: string, value: string | Uint8Array, flags: PutFlags = {}): Extract<Operation, { readonly type: "put" }> {
@@ -87,11 +87,11 @@ export class Trial {
     return { type: "delete", ...range, previous };
   }
 
-  put(name: string, value: string | Uint8Array, flags?: PutFlags, settings?: RequestSettings): Promise<Answer<"put">> {
+  put(name: string, value: string | Uint8Array, flags?: PutFlags, settings?: RequestSettings): Promise<Reply<"put">> {
     return this.ask("put", this.putOf(name, value, flags), settings);
   }
 
-  range(range: KeyRange, flags?: RangeFlags, settings?: RequestSettings): Promise<Answer<"range">> {
+  range(range: KeyRange, flags?: RangeFlags, settings?: RequestSettings): Promise<Reply<"range">> {
     return this.ask("range", this.rangeOf(range, flags), settings);
   }
 
@@ -99,7 +99,7 @@ export class Trial {
     return (await this.range(this.one(name), flags)).reply.rows[0];
   }
 
-  delete(range: KeyRange, previous = false, settings?: RequestSettings): Promise<Answer<"delete">> {
+  delete(range: KeyRange, previous = false, settings?: RequestSettings): Promise<Reply<"delete">> {
     return this.ask("delete", this.deleteOf(range, previous), settings);
   }
 
@@ -108,7 +108,7 @@ export class Trial {
     success: readonly Operation[],
     failure: readonly Operation[] = [],
     settings?: RequestSettings,
-  ): Promise<Answer<"txn">> {
+  ): Promise<Reply<"txn">> {
     return this.ask("txn", { type: "txn", compares, success, failure }, settings);
   }
 
@@ -128,11 +128,11 @@ export class Trial {
 
   async watch(range: KeyRange, flags: Partial<Omit<WatchRequest, keyof KeyRange>> = {}): Promise<WatchTrial> {
     const request = { ...range, startRevision: 0, previous: false, filterPut: false, filterDelete: false, ...flags };
-    return new WatchTrial(await this.#door.watch(request), this);
+    return new WatchTrial(await this.#api.watch(request), this);
   }
 
   observe(name: string): Observer {
-    const observer = this.#door.observe?.(name);
+    const observer = this.#api.observe?.(name);
     if (observer === undefined) throw new Error("The door has no observers");
     return observer;
   }
@@ -149,11 +149,11 @@ export class Trial {
 
 /** A watch, change by change. */
 export class WatchTrial {
-  readonly #watch: Awaited<ReturnType<Door["watch"]>>;
+  readonly #watch: Awaited<ReturnType<Api["watch"]>>;
   readonly #trial: Trial;
   #waiting: Change[] = [];
 
-  constructor(watch: Awaited<ReturnType<Door["watch"]>>, trial: Trial) {
+  constructor(watch: Awaited<ReturnType<Api["watch"]>>, trial: Trial) {
     this.#watch = watch;
     this.#trial = trial;
   }
@@ -185,8 +185,8 @@ export class WatchTrial {
 }
 
 /** The reply to an operation of a txn, as one of that type. */
-export function replyAt(answer: Answer<"txn">, at: number): AnyReply {
-  return answer.reply.replies[at] as Partial<AnyReply> as AnyReply;
+export function replyAt(response: Reply<"txn">, at: number): AnyReply {
+  return response.reply.replies[at] as Partial<AnyReply> as AnyReply;
 }
 
 /** The fields of every reply; a reply has those of its own type. */

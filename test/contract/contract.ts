@@ -44,9 +44,9 @@ async function main(): Promise<number> {
 
 /** The versions of requirements.txt, in an environment of their own. */
 function install(): void {
-  const wanted = readFileSync(join(HERE, "requirements.txt"), "utf8");
+  const expected = readFileSync(join(HERE, "requirements.txt"), "utf8");
   const mark = join(VENV, "requirements.txt");
-  if (existsSync(mark) && readFileSync(mark, "utf8") === wanted) return;
+  if (existsSync(mark) && readFileSync(mark, "utf8") === expected) return;
   run("python3", ["-m", "venv", "--clear", VENV]);
   run(join(VENV, "bin/pip"), [
     "install",
@@ -55,7 +55,7 @@ function install(): void {
     "-r",
     join(HERE, "requirements.txt"),
   ]);
-  writeFileSync(mark, wanted);
+  writeFileSync(mark, expected);
 }
 
 function run(command: string, parameters: readonly string[]): void {
@@ -82,8 +82,8 @@ async function ready(url: string, member: ChildProcess): Promise<void> {
   const startedAt = Date.now();
   while (Date.now() - startedAt < START_TIMEOUT_MS) {
     if (member.exitCode !== null) throw new Error(`The member ended with ${member.exitCode}`);
-    const answer = await fetch(`${url}/readyz`).catch(() => undefined);
-    if (answer?.status === 200) return;
+    const response = await fetch(`${url}/readyz`).catch(() => undefined);
+    if (response?.status === 200) return;
     await sleep(100);
   }
   throw new Error("The member is not ready");

@@ -156,9 +156,9 @@ scenario(
       ...{ apiVersion: "v1", kind: "Secret", metadata: { name, namespace: NAMESPACE } },
       stringData: { "seal.key": `${lines.join("\n")}\n` },
     });
-    const sealed = (name: string) => ({ ...s3("s3"), sealKeySecretRef: { name } });
+    const encrypted = (name: string) => ({ ...s3("s3"), sealKeySecretRef: { name } });
     const source = stage.cluster("sealed");
-    await source.create({ replicas: 1, continuousBackup: { destination: sealed("seal") } });
+    await source.create({ replicas: 1, continuousBackup: { destination: encrypted("seal") } });
     await source.waitReady();
     const pod = await CommandPod.start(NAMESPACE, source.name, stage.image);
     await pod.run("put", "secret", "sealed");
@@ -166,7 +166,7 @@ scenario(
     await apply(
       object("ConcordBackup", "sealed", {
         clusterRef: { name: source.name },
-        destination: sealed("seal"),
+        destination: encrypted("seal"),
         verify: true,
       }),
     );
@@ -191,7 +191,7 @@ scenario(
     await kubectl("-n", NAMESPACE, "delete", "concordcluster", locked.name, source.name);
     expect(await restored("opened", { backupRef }, "secret")).toBe("sealed");
     const path = `e2e/${NAMESPACE}/${source.name}/continuous/`;
-    expect(await restored("rotated", { destination: sealed("seal-both"), path }, "secret")).toBe("sealed");
+    expect(await restored("rotated", { destination: encrypted("seal-both"), path }, "secret")).toBe("sealed");
     return { told };
   },
 );

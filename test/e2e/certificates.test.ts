@@ -82,29 +82,25 @@ scenario("user-secret-replaced: an authority of somebody else", { level: "full" 
   const other = stage.cluster("other");
   await other.create({ replicas: 1 });
   await other.waitReady();
-  const authority = await dataOf("other-client-ca");
+  const ca = await dataOf("other-client-ca");
   await apply({
     ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "company", namespace: stage.namespace } },
-    data: authority,
+    data: ca,
   });
   await cluster.patch({ tls: { client: { caSecretRef: { name: "company" } } } });
-  await until(
-    "it to be trusted",
-    60_000,
-    async () => (await dataOf("demo-client-ca"))["next.crt"] === authority["tls.crt"],
-  );
+  await until("it to be trusted", 60_000, async () => (await dataOf("demo-client-ca"))["next.crt"] === ca["tls.crt"]);
   await cluster.waitReady();
   return undefined;
 });
 
 /** The same certificate as it would be a day after its end. */
-async function ended(certificate: string, authority: KeyPair): Promise<KeyPair> {
+async function ended(certificate: string, ca: KeyPair): Promise<KeyPair> {
   const { subject, subjectAltName = "" } = new X509Certificate(certificate);
   const names = subjectAltName.split(", ").map((name) => name.split(/:(.*)/s));
   const of = (kind: string) => names.filter(([type]) => type === kind).map(([, name = ""]) => name);
   const long = new Date(Date.now() - 3 * 86_400_000);
   const fields = { commonName: subject.replace(/^.*CN=/s, ""), dnsNames: of("DNS"), uris: of("URI") };
-  return issueCertificate(authority, { ...fields, days: 2, now: long, usages: ["serverAuth", "clientAuth"] });
+  return issueCertificate(ca, { ...fields, days: 2, now: long, usages: ["serverAuth", "clientAuth"] });
 }
 
 scenario("expired-certs-recover: an operator that was away for too long", { level: "full" }, async () => {
@@ -114,12 +110,12 @@ scenario("expired-certs-recover: an operator that was away for too long", { leve
   await stage.operator().uninstall();
   const text = async (secret: string, key: string) =>
     Buffer.from((await dataOf(secret))[key] ?? "", "base64").toString();
-  const authorityOf = async (side: string): Promise<KeyPair> => {
+  const caOf = async (side: string): Promise<KeyPair> => {
     const secret = `demo-${side}-ca`;
     const [certificate, privateKey] = await Promise.all([text(secret, "tls.crt"), text(secret, "tls.key")]);
     return { certificate, privateKey };
   };
-  const authorities = { server: await authorityOf("client"), peer: await authorityOf("peer") };
+  const authorities = { server: await caOf("client"), peer: await caOf("peer") };
   const members = (await cluster.status()).members ?? [];
   for (const { name } of members) {
     const stringData: Record<string, string> = {};

@@ -91,14 +91,14 @@ scenario("create-missing-secret-then-supply", {}, async () => {
   const missing = await cluster.conditionBecomes("CertificatesReady", "False", "UnusableSecret");
   expect(missing.message).toContain("There is no Secret company-ca");
   // Any authority will do: that of another cluster.
-  const authority = await get<{ data: object } & NonNullable<Awaited<ReturnType<typeof get>>>>(
+  const ca = await get<{ data: object } & NonNullable<Awaited<ReturnType<typeof get>>>>(
     stage.namespace,
     "secret",
     "demo-client-ca",
   );
   await apply({
     ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "company-ca", namespace: stage.namespace } },
-    data: authority?.data,
+    data: ca?.data,
   });
   await cluster.waitReady();
   return undefined;
@@ -124,7 +124,7 @@ scenario("create-no-default-storageclass", { level: "full" }, async () => {
 
 scenario("create-invalid-spec-rejected, shrink-refused", {}, async () => {
   const cluster = stage.cluster();
-  const refusals: readonly (readonly [spec: object, sentence: string])[] = [
+  const rejections: readonly (readonly [spec: object, sentence: string])[] = [
     [{ replicas: 9 }, "spec.replicas"],
     [{ storage: { size: "1Mi" } }, "storage.size cannot shrink"],
     [{ storage: { size: "1Gi", storageClassName: "other" } }, "storage.storageClassName cannot change once"],
@@ -135,7 +135,7 @@ scenario("create-invalid-spec-rejected, shrink-refused", {}, async () => {
     [{ tls: { peer: { caSecretRef: { name: "a" }, issuerRef: { name: "b" } } } }, "not from both"],
     [{ bootstrap: { restore: { backupRef: { name: "b" } } } }, "create a ConcordOperation with restore"],
   ];
-  for (const [spec, sentence] of refusals) await expect(cluster.patch(spec), sentence).rejects.toThrow(sentence);
+  for (const [spec, sentence] of rejections) await expect(cluster.patch(spec), sentence).rejects.toThrow(sentence);
   await expect(stage.cluster("a".repeat(41)).create()).rejects.toThrow("at most 40 characters");
   await expect(stage.cluster("tiny").create({ storage: { size: "0" } })).rejects.toThrow("a size such as 10Gi");
   await expect(cluster.order("two", { compact: {}, checkConsistency: {} })).rejects.toThrow("exactly one of");

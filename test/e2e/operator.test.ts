@@ -139,11 +139,11 @@ scenario("retention-delete-vs-retain, delete-cluster-delete-policy", { level: "f
 });
 
 /** File systems too: only then does a claim tell the new capacity. */
-const haveGrown = ({ name }: TestCluster, wanted: string): Promise<unknown> =>
+const haveGrown = ({ name }: TestCluster, expected: string): Promise<unknown> =>
   until(`the three volumes of ${name} to have grown`, 600_000, async () => {
     const claims = await list(stage.namespace, "persistentvolumeclaims", `concord.io/cluster=${name}`);
     const sizes = claims.map(({ status }) => (status?.["capacity"] as { storage?: string } | undefined)?.storage);
-    return sizes.length === 3 && sizes.every((size) => size === wanted);
+    return sizes.length === 3 && sizes.every((size) => size === expected);
   });
 
 scenario("pvc-expand-online", { level: "full" }, () =>

@@ -8,10 +8,10 @@ import { type Figures, scenario, Stage } from "./support/scenario.ts";
 
 /** What the status says when something is wrong, and how soon. */
 const stage = new Stage("concord-e2e-told");
-const TOLD_MS_MAX = 30_000;
+const REPORTED_MS_MAX = 30_000;
 
 /** Waits until `kubectl get` gives the cause. */
-async function told(cluster: TestCluster, cause: RegExp, sinceMs: number, timeoutMs = 90_000): Promise<Figures> {
+async function reported(cluster: TestCluster, cause: RegExp, sinceMs: number, timeoutMs = 90_000): Promise<Figures> {
   let last = "";
   const message = await until(`the status to say ${String(cause)}`, timeoutMs, async () => {
     const ready = await cluster.condition("Ready");
@@ -54,8 +54,8 @@ for (const [at, [name, spec, cause]] of MISTAKES.entries()) {
     const cluster = stage.cluster(`mistake-${at}`);
     const sinceMs = Date.now();
     await cluster.create({ replicas: 1, ...spec });
-    const figures = await told(cluster, cause, sinceMs);
-    expect(figures.toldAfterMs).toBeLessThan(TOLD_MS_MAX);
+    const figures = await reported(cluster, cause, sinceMs);
+    expect(figures.toldAfterMs).toBeLessThan(REPORTED_MS_MAX);
     expect(figures.told, "the next step names a field").toMatch(/ spec\.\w+/);
     await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
     return figures;
@@ -68,7 +68,7 @@ scenario("told: a quota that forbids the pods", {}, async () => {
   const cluster = stage.cluster("quota");
   const sinceMs = Date.now();
   await cluster.create({ replicas: 1 });
-  const figures = await told(cluster, /m1: FailedCreate: .*exceeded quota/, sinceMs);
+  const figures = await reported(cluster, /m1: FailedCreate: .*exceeded quota/, sinceMs);
   await kubectl("-n", stage.namespace, "delete", "resourcequota", "none");
   await cluster.waitReady();
   await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
@@ -82,7 +82,7 @@ scenario("told: a full store, which opens again once it may be larger", {}, asyn
   const commands = await CommandPod.start(stage.namespace, cluster.name, stage.image);
   const fill = `for i in $(seq 30); do head -c 1000000 /dev/urandom >/tmp/v; concord put v/$i --file /tmp/v || exit 1; done`;
   await expect(commands.shell(fill)).rejects.toThrow("CONCORD_NO_SPACE");
-  const figures = await told(cluster, /NoSpace: Writes are refused: .*quotaBackendBytes/, Date.now());
+  const figures = await reported(cluster, /NoSpace: Writes are refused: .*quotaBackendBytes/, Date.now());
   await cluster.patch({ config: { quotaBackendBytes: 67_108_864 } });
   await cluster.waitReady();
   await until("writes again", 30_000, async () => (await commands.run("put", "a", "b")) !== "");
@@ -96,7 +96,7 @@ scenario("required-affinity-corrected: five members for three nodes", {}, async 
   await cluster.waitReady();
   const sinceMs = Date.now();
   await cluster.patch({ replicas: 5 });
-  const figures = await told(cluster, /Unschedulable: .*m[45]: /, sinceMs);
+  const figures = await reported(cluster, /Unschedulable: .*m[45]: /, sinceMs);
   await cluster.patch({ scheduling: { antiAffinity: "Preferred" } });
   await cluster.waitReady(300_000);
   expect((await cluster.status()).members).toHaveLength(5);
@@ -145,7 +145,7 @@ scenario("told: the node of the operator dies, and a member with it", { level: "
   const sinceMs = Date.now();
   await lab("node", "crash", numberOf(node));
   try {
-    return await told(cluster, /NodeNotReady: .*does not answer/, sinceMs, 180_000);
+    return await reported(cluster, /NodeNotReady: .*does not answer/, sinceMs, 180_000);
   } finally {
     await lab("node", "start", numberOf(node));
     await cluster.waitReady(300_000);
@@ -170,7 +170,7 @@ scenario(
       const load = await stage.underLoad(cluster, async (writes) => {
         const sinceMs = Date.now();
         await lab("node", "crash", numberOf(node));
-        figures = await told(cluster, new RegExp(`NodeNotReady: .*node ${node} does not answer`), sinceMs);
+        figures = await reported(cluster, new RegExp(`NodeNotReady: .*node ${node} does not answer`), sinceMs);
         await cluster.waitReady(300_000);
         const shared = await cluster.condition("Degraded");
         expect(shared).toMatchObject({ status: "True", reason: "SharedNode" });
@@ -211,7 +211,7 @@ scenario(
 scenario("storage-class-corrected: before anything was founded", {}, async () => {
   const cluster = stage.cluster("typo");
   await cluster.create({ replicas: 1, storage: { storageClassName: "fats" } });
-  await told(cluster, /"fats" not found/, Date.now());
+  await reported(cluster, /"fats" not found/, Date.now());
   const [right] = await list("default", "storageclasses");
   await cluster.patch({ storage: { storageClassName: right?.metadata.name } });
   await cluster.waitReady();
@@ -229,7 +229,7 @@ scenario("namespace-admin: sees clusters and changes them, in their own namespac
   });
   const can = async (verb: string, namespace: string): Promise<string> =>
     kubectl("-n", namespace, "auth", "can-i", verb, "concordclusters.concord.io", "--as=ada").then(
-      (answer) => answer.trim(),
+      (response) => response.trim(),
       (error: unknown) => (String(error).includes("no\n") ? "no" : String(error)),
     );
   await until("the roles to be taken up", 30_000, async () => (await can("get", stage.namespace)) === "yes");

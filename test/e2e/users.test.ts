@@ -41,7 +41,7 @@ scenario("users: auth is on, and a token is rotated under load", { level: "full"
     "CONCORD_CREDENTIALS_MISSING",
   );
   /** What a client with only this token is told. */
-  const answer = (token: string, key: string): Promise<string> =>
+  const respond = (token: string, key: string): Promise<string> =>
     commands.shell(
       `unset CONCORD_CERT CONCORD_KEY; echo ${token} >/tmp/token; concord get ${key} --count --token-file /tmp/token 2>&1 || true`,
     );
@@ -49,17 +49,17 @@ scenario("users: auth is on, and a token is rotated under load", { level: "full"
     until(
       "the token to be refused",
       90_000,
-      async () => (await answer(token, "load/")).includes("CONCORD_TOKEN_INVALID"),
+      async () => (await respond(token, "load/")).includes("CONCORD_TOKEN_INVALID"),
       2000,
     );
   const first = await currentToken();
-  expect(await answer(first, "private")).toContain("CONCORD_PERMISSION_DENIED");
+  expect(await respond(first, "private")).toContain("CONCORD_PERMISSION_DENIED");
 
   const rotate = async (): Promise<void> => {
     await applyUser({ token: { rotationPeriodSeconds: 60 } });
     await until("another token", 90_000, async () => (await currentToken()) !== first);
     await applyUser({ token: { overlapSeconds: 30 } });
-    expect((await answer(first, "load/")).trim()).toBe("0");
+    expect((await respond(first, "load/")).trim()).toBe("0");
     // The kubelet refreshes the Secrets of a pod that changes, and otherwise only after a minute or two.
     await here("annotate", "pods", "-l", "app.kubernetes.io/name=concord-e2e", "example.com/refresh=1");
     await ends(first);

@@ -4,7 +4,7 @@ import { decodeAddition, encodeAddition } from "../../node/codec/command.ts";
 import { decodeCommand, encodeCommand } from "../support/command-bytes.ts";
 import { decodeEntry, encodeEntry } from "../../node/codec/entry-data.ts";
 import { readEntry, writeEntry } from "../../node/codec/entry.ts";
-import { decodeHello, decodeHelloAnswer, encodeHello, encodeHelloAnswer } from "../../node/codec/handshake.ts";
+import { decodeHello, decodeHelloResponse, encodeHello, encodeHelloResponse } from "../../node/codec/handshake.ts";
 import { encodeLogEntries, encodeLogHeader, encodeLogMark, LogStreamDecoder } from "../../node/codec/log-stream.ts";
 import { decodeMessage, encodeMessage, type PeerMessage } from "../../node/codec/message.ts";
 import { decodeOutcome, encodeOutcome } from "../../node/codec/outcome.ts";
@@ -22,8 +22,8 @@ import {
   bytes,
   count,
   Fixture,
-  FOUND,
-  FOUND_NEWEST,
+  BOOTSTRAP,
+  BOOTSTRAP_NEWEST,
   memberOf,
   OPTIONS,
   put,
@@ -31,7 +31,7 @@ import {
   remove,
   txn,
 } from "../model/machine-fixture.ts";
-import { type FuzzTarget, refusing } from "./target.ts";
+import { type FuzzTarget, rejecting } from "./target.ts";
 
 // What members say to each other, and what their logs hold.
 
@@ -100,7 +100,7 @@ export const ACCESS_COMMANDS: readonly Command[] = [
   { type: "access", epoch: 1, puts: USERS.slice(AUTH_ON.length), deletes: [] },
   { type: "access", epoch: 1, puts: [], deletes: [role("app"), user("ann")] },
   { type: "tokensUsed", ids: ["t"] },
-  { ...FOUND, initial: { version: 2, access: USERS } },
+  { ...BOOTSTRAP, initial: { version: 2, access: USERS } },
 ];
 
 const MESSAGES: readonly PeerMessage[] = [
@@ -138,7 +138,7 @@ const MESSAGES: readonly PeerMessage[] = [
 ];
 
 function outcomes(): [ReturnType<Fixture["apply"]>, ...ReturnType<Fixture["apply"]>[]] {
-  const fixture = new Fixture(OPTIONS, FOUND_NEWEST);
+  const fixture = new Fixture(OPTIONS, BOOTSTRAP_NEWEST);
   const [first = put("a", ""), ...others] = COMMANDS;
   return [fixture.apply(first), ...others.slice(0, -1).map((command) => fixture.apply(command))];
 }
@@ -172,14 +172,14 @@ const frames: FuzzTarget = {
   name: "frames and messages of members",
   seeds: MESSAGES.map((message) => Buffer.concat(encodeMessage(0, message))),
   run: (input) => {
-    refusing(() => decodeMessage(input));
+    rejecting(() => decodeMessage(input));
     const payloads: Uint8Array[] = [];
     const decoder = new FrameDecoder(0, FRAME_BYTES_MAX, (_, payload) => payloads.push(payload));
-    refusing(() => decoder.push(input));
+    rejecting(() => decoder.push(input));
     // Whole frames, so that checksums hold nothing up.
     const whole = new FrameDecoder(0, FRAME_BYTES_MAX, (_, payload) => payloads.push(payload));
     whole.push(Buffer.concat([frameHeader("message", 0, [input]), input]));
-    for (const payload of payloads) refusing(() => decodeMessage(payload));
+    for (const payload of payloads) rejecting(() => decodeMessage(payload));
   },
 };
 
@@ -196,10 +196,10 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
     name: "commands and what they do",
     seeds: COMMANDS.map(encodeCommand),
     run: (input) => {
-      const command = refusing(() => decodeCommand(input));
+      const command = rejecting(() => decodeCommand(input));
       if (command === undefined) return;
       again(command);
-      const fixture = new Fixture(OPTIONS, FOUND_NEWEST);
+      const fixture = new Fixture(OPTIONS, BOOTSTRAP_NEWEST);
       for (const before of COMMANDS.slice(0, 2)) fixture.apply(before);
       if (fixture.machine.check(command) !== undefined) return;
       fixture.apply(command);
@@ -210,7 +210,7 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
     name: "commands of users",
     seeds: [...ACCESS_COMMANDS, ...COMMANDS].map(encodeCommand),
     run: (input) => {
-      const command = refusing(() => decodeCommand(input));
+      const command = rejecting(() => decodeCommand(input));
       if (command === undefined) return;
       const fixture = new AccessFixture(USERS);
       if (fixture.machine.check(command) !== undefined) return;
@@ -237,17 +237,17 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
       ...entrySeeds,
     ],
     run: (input) => {
-      refusing(() => decodeProposal(input));
-      refusing(() => decodeEntry(input));
-      refusing(() => readEntry(new ByteReader(input)));
+      rejecting(() => decodeProposal(input));
+      rejecting(() => decodeEntry(input));
+      rejecting(() => readEntry(new ByteReader(input)));
     },
   },
   {
     name: "outcomes and members",
     seeds: [...outcomes().map(encodeOutcome), encodeAddition(memberOf(1))],
     run: (input) => {
-      refusing(() => decodeOutcome(input));
-      refusing(() => decodeAddition(input, A));
+      rejecting(() => decodeOutcome(input));
+      rejecting(() => decodeAddition(input, A));
     },
   },
   {
@@ -263,17 +263,17 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
         givenId: "",
         kind: "session",
         tokenHash: HASH,
-        foundingListHash: HASH,
+        bootstrapListHash: HASH,
       }),
-      encodeHelloAnswer({
+      encodeHelloResponse({
         type: "accepted",
         protocolVersion: 1,
         clusterId: A,
         member: { id: A, name: "m1" },
         adopted: true,
       }),
-      encodeHelloAnswer({ type: "refused", reason: "no" }),
-      encodeHelloAnswer({
+      encodeHelloResponse({ type: "refused", reason: "no" }),
+      encodeHelloResponse({
         type: "probed",
         reply: {
           state: "member",
@@ -287,8 +287,8 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
       }),
     ],
     run: (input) => {
-      refusing(() => decodeHello(input));
-      refusing(() => decodeHelloAnswer(input));
+      rejecting(() => decodeHello(input));
+      rejecting(() => decodeHelloResponse(input));
     },
   },
   {
@@ -307,8 +307,8 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
     run: (input) => {
       const decoder = new SnapshotDecoder();
       const middle = Math.floor(input.length / 2);
-      refusing(() => [...decoder.push(input.subarray(0, middle)), ...decoder.push(input.subarray(middle))]);
-      refusing(() => decoder.finish());
+      rejecting(() => [...decoder.push(input.subarray(0, middle)), ...decoder.push(input.subarray(middle))]);
+      rejecting(() => decoder.finish());
     },
   },
   {
@@ -317,8 +317,8 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
     run: (input) => {
       const decoder = new LogStreamDecoder();
       const middle = Math.floor(input.length / 2);
-      refusing(() => [...decoder.push(input.subarray(0, middle)), ...decoder.push(input.subarray(middle))]);
-      refusing(() => decoder.finish());
+      rejecting(() => [...decoder.push(input.subarray(0, middle)), ...decoder.push(input.subarray(middle))]);
+      rejecting(() => decoder.finish());
     },
   },
 ];

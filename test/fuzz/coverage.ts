@@ -14,7 +14,7 @@ export class Coverage implements Disposable {
     this.#included = included;
     this.#session.connect();
     this.#post("Profiler.enable");
-    this.#session.post("Profiler.startPreciseCoverage", { callCount: true, detailed: true }, refuse);
+    this.#session.post("Profiler.startPreciseCoverage", { callCount: true, detailed: true }, reject);
     this.take({ remember: true });
   }
 
@@ -22,7 +22,7 @@ export class Coverage implements Disposable {
   take(options: { readonly remember: boolean }): number {
     let found = 0;
     this.#session.post("Profiler.takePreciseCoverage", (error, { result }) => {
-      refuse(error);
+      reject(error);
       for (const script of result) if (this.#included(script.url)) found += this.#count(script, options.remember);
     });
     return found;
@@ -55,10 +55,10 @@ export class Coverage implements Disposable {
   }
 
   #post(method: "Profiler.enable" | "Profiler.stopPreciseCoverage"): void {
-    this.#session.post(method, refuse);
+    this.#session.post(method, reject);
   }
 }
 
-function refuse(error: Error | null): void {
+function reject(error: Error | null): void {
   if (error !== null) throw error;
 }

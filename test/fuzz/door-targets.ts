@@ -32,8 +32,8 @@ import { decodeClientMessages, encodeClientMessages } from "../../node/contract/
 import { decodeCommand, encodeCommand } from "../support/command-bytes.ts";
 import { isReadOnly } from "../../node/machine/command-kind.ts";
 import type { Command, ReadOperation } from "../../node/machine/commands.ts";
-import { Fixture, FOUND_NEWEST, OPTIONS, put, range, remove, txn } from "../model/machine-fixture.ts";
-import { type FuzzTarget, refusing } from "./target.ts";
+import { Fixture, BOOTSTRAP_NEWEST, OPTIONS, put, range, remove, txn } from "../model/machine-fixture.ts";
+import { type FuzzTarget, rejecting } from "./target.ts";
 
 // What clients send.
 
@@ -80,7 +80,7 @@ function operationOf(name: string, request: object): Command {
 
 /** A request as a member carries it out: through the log, or as a read. */
 function carryOut(command: Command): void {
-  const fixture = new Fixture(OPTIONS, FOUND_NEWEST);
+  const fixture = new Fixture(OPTIONS, BOOTSTRAP_NEWEST);
   fixture.apply(put("a", "1"));
   if (fixture.machine.check(command) !== undefined) return;
   if (isReadOnly(command)) fixture.read(command as ReadOperation);
@@ -115,7 +115,7 @@ const HTTP2_FRAMES = [
   http2Frame(FRAME.reset, FLAG.none, 3, 0, 0, 0, 8),
 ];
 
-export const DOOR_TARGETS: readonly FuzzTarget[] = [
+export const API_TARGETS: readonly FuzzTarget[] = [
   {
     name: "etcd's KV requests and what they do",
     seeds: NAMES.flatMap((name, at) =>
@@ -128,7 +128,7 @@ export const DOOR_TARGETS: readonly FuzzTarget[] = [
       const { decode } = codecOf(KV[name] as MethodDefinition);
       const request = decoded(() => decode(Buffer.from(input.subarray(1))));
       if (request === undefined) return;
-      const command = refusing(() => operationOf(name, request));
+      const command = rejecting(() => operationOf(name, request));
       if (command !== undefined) carryOut(command);
     },
   },
@@ -213,11 +213,11 @@ export const DOOR_TARGETS: readonly FuzzTarget[] = [
     run: (input) => {
       const [, route] = chosen(routes, input);
       const splitter = new JsonSplitter(MESSAGE_BYTES_MAX);
-      const texts = refusing(() => [...splitter.push(Buffer.from(input.subarray(1)))]);
-      const whole = refusing(() => utf8Text(Buffer.from(input.subarray(1))));
+      const texts = rejecting(() => [...splitter.push(Buffer.from(input.subarray(1)))]);
+      const whole = rejecting(() => utf8Text(Buffer.from(input.subarray(1))));
       for (const text of [...(texts ?? []), ...(whole === undefined ? [] : [whole])]) {
-        const json = refusing(() => parseJson(text));
-        const message = json === undefined ? undefined : refusing(() => decodeMessage(route.request, json));
+        const json = rejecting(() => parseJson(text));
+        const message = json === undefined ? undefined : rejecting(() => decodeMessage(route.request, json));
         if (message === undefined) continue;
         // What was read is written for the same door that takes it from gRPC.
         const bytes = route.serialize(message);
@@ -248,8 +248,8 @@ export const DOOR_TARGETS: readonly FuzzTarget[] = [
       ]),
     ],
     run: (input) => {
-      refusing(() => decodeServerMessages(input));
-      for (const message of refusing(() => decodeClientMessages(input)) ?? []) {
+      rejecting(() => decodeServerMessages(input));
+      for (const message of rejecting(() => decodeClientMessages(input)) ?? []) {
         if (message.type !== "request") continue;
         const { request } = message;
         if (["put", "range", "delete", "touch", "txn"].includes(request.type)) carryOut(request as Operation);

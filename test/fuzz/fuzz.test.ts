@@ -55,24 +55,24 @@ describe("a port that both HTTP/1.1 and HTTP/2 come to", () => {
   );
   const SETTINGS = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0", "latin1");
 
-  const doors = serverForAll();
+  const server = serverForAll();
 
   test("answers or hangs up whatever the bytes, and serves the next", async () => {
     const corpus = [GET, POST, SETTINGS, Buffer.concat([SETTINGS, Buffer.alloc(40, 1)]), Buffer.from("PRI")];
     const mutator = { random: new Prng(SEED), corpus, words: [GET, SETTINGS], bytesMax: 2048 };
     for (let left = CONNECTIONS; left > 0; left -= 1) {
-      const socket = connect(doors.port, "127.0.0.1");
+      const socket = connect(server.port, "127.0.0.1");
       socket.on("error", () => undefined);
       const closed = once(socket, "close");
       socket.end(mutate(mutator));
       socket.resume();
       // One side ended: an answer that is still expected would wait for the limit of a slow request.
-      const answered = once(socket, "data").catch(() => undefined);
-      await Promise.race([closed, answered]);
+      const responded = once(socket, "data").catch(() => undefined);
+      await Promise.race([closed, responded]);
       socket.destroy();
       await closed;
     }
-    const rest = new RestTester(doors.url);
+    const rest = new RestTester(server.url);
     expect((await rest.connection.call({ method: "GET", path: "/health" })).body.length).toBeGreaterThan(0);
     await rest.close();
   });

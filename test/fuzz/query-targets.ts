@@ -4,7 +4,7 @@ import { encodeScalar, isWithin, type Scalar, textOf } from "../../node/query/or
 import { compilePattern, PATTERN_SIZE_MAX, sizeOf } from "../../node/query/pattern.ts";
 import { parsePointer } from "../../node/query/pointer.ts";
 import { parseWhere, Subject } from "../../node/query/where.ts";
-import { type FuzzTarget, refusing } from "./target.ts";
+import { type FuzzTarget, rejecting } from "./target.ts";
 
 // Filters, patterns and patches of clients, and the values that they meet.
 
@@ -126,7 +126,7 @@ export const QUERY_TARGETS: readonly FuzzTarget[] = [
 
 function checkWhere(bytes: Uint8Array): void {
   const text = Buffer.from(bytes).toString();
-  const where = refusing(() => parseWhere(text));
+  const where = rejecting(() => parseWhere(text));
   if (where === undefined || text === "") return;
   assert.ok(isObject(parsed(bytesOf(text))), "A where is accepted that is no JSON object");
   for (const subject of VALUES.map(subjectOf)) {
@@ -147,7 +147,7 @@ function checkPattern(bytes: Uint8Array): void {
   if (typeof pattern === "string") return;
   const { instructions } = pattern;
   assert.ok(instructions <= INSTRUCTIONS_PER_SIZE * (size + 1), `Size ${size} makes ${instructions} instructions`);
-  const where = refusing(() => parseWhere(JSON.stringify({ value: { matches: source } })));
+  const where = rejecting(() => parseWhere(JSON.stringify({ value: { matches: source } })));
   for (const value of [bytes, LONG_TEXT]) where?.test(subjectOf(value));
 }
 
@@ -156,7 +156,7 @@ function checkPaths(bytes: Uint8Array): void {
   const subject = subjectOf(bytes);
   for (const names of [["a"], ["a", "0"], ["a", "b"], ...pathsIn(json)]) {
     const path = names.map((name) => `/${name.replaceAll("~", "~0").replaceAll("/", "~1")}`).join("");
-    const pointer = refusing(() => parsePointer(path, "path"));
+    const pointer = rejecting(() => parsePointer(path, "path"));
     if (pointer === undefined) continue;
     const values = valuesAt(json, names);
     const all = values.flatMap(scalarsIn);
@@ -201,7 +201,7 @@ function scalarsIn(json: Json): Scalar[] {
 }
 
 function checkMerges(patchBytes: Uint8Array, values: readonly (Uint8Array | undefined)[]): void {
-  const patch = refusing(() => parsePatch(patchBytes));
+  const patch = rejecting(() => parsePatch(patchBytes));
   if (patch === undefined) return;
   const change = parsed(patchBytes);
   assert.ok(change !== undefined, "A patch is accepted that is not JSON");

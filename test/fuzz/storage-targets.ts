@@ -7,7 +7,7 @@ import { type LogRecord, readRecords, writeRecord } from "../../node/storage/wal
 import { scanSegment } from "../../node/storage/wal/scan.ts";
 import { Fixture, load, named, pagesOf, remove } from "../model/machine-fixture.ts";
 import { ACCESS_COMMANDS, COMMANDS } from "./codec-targets.ts";
-import { type FuzzTarget, refusing } from "./target.ts";
+import { type FuzzTarget, rejecting } from "./target.ts";
 
 // What stands on a disk that may have changed it.
 
@@ -75,7 +75,7 @@ export const STORAGE_TARGETS: readonly FuzzTarget[] = [
       }),
     ],
     run: (input) => {
-      refusing(() => readRecords(new ByteReader(input)));
+      rejecting(() => readRecords(new ByteReader(input)));
       scanSegment(segmentName(GENERATION), GENERATION, input, { groupId: 0 });
       // A payload that its checksums do not keep from being read.
       const place = { groupId: 0, generation: GENERATION, offset: 0 };
@@ -98,10 +98,10 @@ export const STORAGE_TARGETS: readonly FuzzTarget[] = [
     run: (input) => {
       const [which = 0] = input;
       const bytes = input.subarray(1);
-      if (which >= pages.length) refusing(() => load(pages, bytes));
+      if (which >= pages.length) rejecting(() => load(pages, bytes));
       else {
         const others = pages.map((page, at) => (at === which ? { ...page, bytes } : page));
-        refusing(() => load(others, meta));
+        rejecting(() => load(others, meta));
       }
     },
   },
@@ -119,8 +119,8 @@ export const STORAGE_TARGETS: readonly FuzzTarget[] = [
     ],
     run: (input) => {
       const keyBytes = pageKey(1, 1).length;
-      refusing(() => readPageRow(0, input.subarray(0, keyBytes), input.subarray(keyBytes)));
-      refusing(() => readMetaRow(0, input));
+      rejecting(() => readPageRow(0, input.subarray(0, keyBytes), input.subarray(keyBytes)));
+      rejecting(() => readMetaRow(0, input));
     },
   },
 ];

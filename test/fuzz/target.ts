@@ -15,11 +15,11 @@ export interface FuzzTarget {
 }
 
 /** Runs a decoder. That the bytes are at fault is a good answer; anything else that is thrown is a defect. */
-export function refusing<T>(decode: () => T): T | undefined {
+export function rejecting<T>(decode: () => T): T | undefined {
   try {
     return decode();
   } catch (error) {
-    const atFault = [CodecError, CorruptPageError, WireError].some((refusal) => error instanceof refusal);
+    const atFault = [CodecError, CorruptPageError, WireError].some((rejection) => error instanceof rejection);
     if (atFault || ConcordError.is(error)) return undefined;
     throw error;
   }

@@ -1,6 +1,6 @@
 import { BACKUP_TARGETS } from "./backup-targets.ts";
 import { CODEC_TARGETS } from "./codec-targets.ts";
-import { DOOR_TARGETS } from "./door-targets.ts";
+import { API_TARGETS } from "./door-targets.ts";
 import { QUERY_TARGETS } from "./query-targets.ts";
 import { STORAGE_TARGETS } from "./storage-targets.ts";
 import type { FuzzTarget } from "./target.ts";
@@ -9,7 +9,7 @@ import type { FuzzTarget } from "./target.ts";
 export const TARGETS: readonly FuzzTarget[] = [
   ...CODEC_TARGETS,
   ...STORAGE_TARGETS,
-  ...DOOR_TARGETS,
+  ...API_TARGETS,
   ...BACKUP_TARGETS,
   ...QUERY_TARGETS,
 ];

@@ -165,7 +165,7 @@ describe("OpenAI's Agents SDK", () => {
 describe("Vercel's AI SDK", () => {
   type Part =
     Awaited<ReturnType<MockLanguageModelV4["doStream"]>>["stream"] extends ReadableStream<infer P> ? P : never;
-  const answer = async (...args: unknown[]) =>
+  const respond = async (...args: unknown[]) =>
     (await example<{ answer: (...args: unknown[]) => Promise<Message> }>("streamText")).answer(...args);
   const tools = { weather: vercelTool({ inputSchema: CITY, execute: forecast }) };
   const finish = (unified: "stop" | "tool-calls"): Part => ({
@@ -191,8 +191,8 @@ describe("Vercel's AI SDK", () => {
       [START, delta("It "), delta("snows."), ...END],
       [START, delta("Oslo."), ...END],
     );
-    expect(await answer(history, model, tools, "ann", "Weather?")).toMatchObject({ status: "complete" });
-    await answer(history, model, tools, "ann", "Where?");
+    expect(await respond(history, model, tools, "ann", "Weather?")).toMatchObject({ status: "complete" });
+    await respond(history, model, tools, "ann", "Where?");
 
     expect(await transcript()).toEqual(["user: Weather?", "assistant: It snows.", "user: Where?", "assistant: Oslo."]);
     expect(model.doStreamCalls.at(-1)?.prompt).toMatchObject([
@@ -222,14 +222,14 @@ describe("Vercel's AI SDK", () => {
     }
 
     const before = openPage();
-    const answering = answer(history, modelOf(parts()), {}, "ann", "Where?");
+    const responding = respond(history, modelOf(parts()), {}, "ann", "Where?");
     await expect.poll(() => before.frames.at(-1)).toBe("Where? (complete),Tromsø is  (open)");
     await before.close();
 
     const after = openPage();
     await expect.poll(() => after.frames[0]).toBe("Where? (complete),Tromsø is  (open)");
     resume();
-    await answering;
+    await responding;
     await expect.poll(() => after.frames.at(-1)).toBe("Where? (complete),Tromsø is far north. (complete)");
     await after.close();
     for (const frame of after.frames) expect(frame).toMatch(/,Tromsø is (far (north\.)?)? \(\w+\)$/);
@@ -239,7 +239,7 @@ describe("Vercel's AI SDK", () => {
     const logged = vi.spyOn(console, "error").mockImplementation(() => undefined);
     onTestFinished(() => logged.mockRestore());
     const model = modelOf([START, delta("It "), { type: "error", error: new Error("overloaded") }]);
-    await expect(answer(history, model, {}, "ann", "Weather?")).rejects.toThrow("overloaded");
+    await expect(respond(history, model, {}, "ann", "Weather?")).rejects.toThrow("overloaded");
     expect((await history.list("ann")).items[0]).toMatchObject({ text: "It ", status: "interrupted" });
   });
 });

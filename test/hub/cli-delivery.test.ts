@@ -45,8 +45,8 @@ test("tail without a person prints everybody's messages, each on one line and as
   let out = "";
   const tailing = call(["tail"], { interrupted: stop.signal, onOut: (text) => (out += text) });
   await expect.poll(async () => (await call(["say", "first", "Anybody there?"]), out)).toContain("sandbox:first");
-  const said = await call(["say", "ann\u202e", "a\u001b[2J\nb", "--choice=yes"]);
-  expect(said).toEqual({ status: 0, out: "Received from sandbox:ann\\u202e\n", err: "" });
+  const reported = await call(["say", "ann\u202e", "a\u001b[2J\nb", "--choice=yes"]);
+  expect(reported).toEqual({ status: 0, out: "Received from sandbox:ann\\u202e\n", err: "" });
   await call(["send", "sandbox", "bob", "Ready?", "--choice=yes=Yes, 1=1", "--choice", "No"]);
   await expect.poll(() => out).toContain(" sandbox:bob [sandbox] sandbox: Ready? (choices Yes, 1=1 | No) (read)\n");
   expect(out).toContain(" sandbox:ann\\u202e [sandbox] ann\\u202e: a\\u001b[2J\\nb (choice yes)\n");

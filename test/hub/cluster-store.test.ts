@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Users } from "../../hub/api/access/users.ts";
 import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
-import { createAuthority, issueCertificate } from "../../node/certificates/pki.ts";
+import { createCa, issueCertificate } from "../../node/certificates/pki.ts";
 import { Concord } from "../../node/index.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { runCommand } from "../support/command.ts";
@@ -86,10 +86,10 @@ test("tokens are checked at the next member if one is silent, and no member at a
 test.runIf(IS_DEEP)("a hub signs in with a certificate, and follows a change of the CA without a restart", async () => {
   const file = (name: string) => join(directory, name);
   async function issue() {
-    const authority = await createAuthority({ commonName: "ca", days: 1 });
+    const ca = await createCa({ commonName: "ca", days: 1 });
     const usages = ["serverAuth", "clientAuth"] as const;
-    const pair = await issueCertificate(authority, { commonName: "root", days: 1, ipAddresses: ["127.0.0.1"], usages });
-    writeFileSync(file("ca.crt"), authority.certificate);
+    const pair = await issueCertificate(ca, { commonName: "root", days: 1, ipAddresses: ["127.0.0.1"], usages });
+    writeFileSync(file("ca.crt"), ca.certificate);
     writeFileSync(file("tls.crt"), pair.certificate);
     writeFileSync(file("tls.key"), pair.privateKey, { mode: 0o600 });
   }

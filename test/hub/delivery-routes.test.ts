@@ -138,10 +138,10 @@ test("an endpoint returns its secret once, and its failed events can be retried"
   expect((await call("PUT /v1/endpoints/app", { ...endpoint, secret: app.secret })).body).not.toHaveProperty("secret");
   const isPoison = ({ body }: { body: Buffer }) => body.includes("poison");
   const repair = app.fault("fail", { times: Infinity, when: isPoison });
-  const say = (from: string, text: string) => call("POST /v1/hooks/sandbox", { messages: [{ from, text }] });
-  await say("e1", "poison");
+  const report = (from: string, text: string) => call("POST /v1/hooks/sandbox", { messages: [{ from, text }] });
+  await report("e1", "poison");
   const failed = async () => (await call("GET /v1/endpoints/app/failed")).items;
-  await expect.poll(() => say("e2", "fine").then(failed)).toMatchObject([{ data: { text: "poison" } }]);
+  await expect.poll(() => report("e2", "fine").then(failed)).toMatchObject([{ data: { text: "poison" } }]);
   expect((await call("GET /v1/status")).body).toMatchObject({ failedEvents: 1 });
   const reader = await userWith("read", "hub/admin");
   const hidden = await call("GET /v1/endpoints/app/failed", undefined, {

@@ -14,7 +14,7 @@ let hub: TestHub;
 beforeAll(async () => void (hub = await startTestHub({ api: { allowOrigins: ["https://app.example.org"] } })));
 afterAll(() => hub[Symbol.asyncDispose]());
 
-const say = (person: string, text: string) => hub.engine.append(person, [{ text }]);
+const report = (person: string, text: string) => hub.engine.append(person, [{ text }]);
 const finished = (requestId: string) =>
   vi.waitUntil(() => hub.log.find((line) => line["requestId"] === requestId), { timeout: 60_000, interval: 5 });
 
@@ -47,7 +47,7 @@ async function webSocket(url: string, options: ClientOptions = {}) {
 
 // EventSource waits three seconds before it reconnects.
 test.runIf(IS_DEEP)("Node's EventSource misses nothing when it is disconnected before its first event", async () => {
-  await say("browser", "before");
+  await report("browser", "before");
   const proxy = await FaultProxy.open(() => hub.port);
   onTestFinished(() => proxy.close());
   const script = `
@@ -62,14 +62,14 @@ test.runIf(IS_DEEP)("Node's EventSource misses nothing when it is disconnected b
   createInterface(child.stdout).on("line", (line) => lines.push(line));
   await expect.poll(() => lines).toEqual(["open"]);
   proxy.cut();
-  await say("browser", "missed");
+  await report("browser", "missed");
   await expect.poll(() => lines).toContain("2 missed");
-  await say("browser", "live");
+  await report("browser", "live");
   await expect.poll(() => lines.filter((line) => line !== "open")).toEqual(["2 missed", "3 live"]);
 });
 
 test("Last-Event-ID overrides after, and a quiet stream has heartbeats", async () => {
-  for (const text of ["a", "b\nc"]) await say("resumed", text);
+  for (const text of ["a", "b\nc"]) await report("resumed", text);
   const { url } = await hub.serve({ testing: { tickMs: 1 } });
   const stream = await eventStream(`${url}/v1/people/resumed/events?after=0`, { "last-event-id": "1" });
   expect(stream.response.headers["content-type"]).toBe("text/event-stream");
@@ -80,7 +80,7 @@ test("Last-Event-ID overrides after, and a quiet stream has heartbeats", async (
 });
 
 test("a WebSocket catches up, goes on live, and is closed when it sends data", async () => {
-  await say("socket", "a");
+  await report("socket", "a");
   const url = `${hub.url}/v1/people/socket/events?after=0&token=${await tokenOf("socket")}`;
   const { socket, next, closed } = await webSocket(url, {
     headers: { "x-request-id": "socket" },

@@ -196,7 +196,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "attachments are not encrypted",
     file: "hub/history/attachments.ts",
-    find: "yield* sealer.push(chunk);",
+    find: "yield* encryptor.push(chunk);",
     replace: "yield chunk;",
     foundBy: rule("in the store, the journal, the files"),
   },

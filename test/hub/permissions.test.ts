@@ -140,12 +140,12 @@ describe("sending", () => {
   });
 
   test("a hook changes no message of another account", async () => {
-    const say = (account: string, fields: object) =>
+    const report = (account: string, fields: object) =>
       hub.call(hub.root, `POST /v1/hooks/${account}`, { messages: [{ from: "shared", channelId: "1", ...fields }] });
     await hub.call(hub.root, "PUT /v1/accounts/third", { type: "sandbox" });
-    await say("third", { text: "kept" });
-    await say("sandbox", { text: "changed", edited: true });
-    await say("sandbox", { deleted: true });
+    await report("third", { text: "kept" });
+    await report("sandbox", { text: "changed", edited: true });
+    await report("sandbox", { deleted: true });
     const { json } = await hub.call(hub.root, "GET /v1/people/sandbox:shared/messages?conversation=third");
     expect(json["items"]).toMatchObject([{ text: "kept" }]);
   });

@@ -13,7 +13,7 @@ import { ignore, injected, Rig } from "./model/rig.ts";
 
 const CONFLICT = { code: "CONCORD_IDEMPOTENCY_CONFLICT" };
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => at + 1);
-const say = async (engine: Engine, person: string, id: string, copyTo?: string[]) =>
+const report = async (engine: Engine, person: string, id: string, copyTo?: string[]) =>
   (await engine.append(person, [{ id, text: id, ...(copyTo && { copyTo }) }])).messages[0]!;
 const texts = async (engine: Engine, person: string) =>
   (await engine.list(person, { limit: 1000 })).items.reverse().map(({ text }) => text);
@@ -102,7 +102,7 @@ describe("rule 2: a repeated request makes one message", () => {
     const batch = numbers(4).map(() => ({ text: "x".repeat(250_000) }));
     // Both batches wait behind the first entry, so the writer could combine them.
     const held = rig.hold(/journal.append/);
-    const first = say(rig.engine, "ann", "first");
+    const first = report(rig.engine, "ann", "first");
     await held.reached;
     const batches = Promise.allSettled([rig.engine.append("ann", batch), rig.engine.append("ann", batch)]);
     await otherWork(rig);
@@ -139,7 +139,7 @@ describe("rule 2: a repeated request makes one message", () => {
     await using rig = await Rig.open();
     // The group's message and the copy are written, but the record that confirms the copy is not.
     rig.arm("crash before", 2, /journal.append/);
-    await say(rig.engine, "group", "g1", ["ann"]).catch(ignore);
+    await report(rig.engine, "group", "g1", ["ann"]).catch(ignore);
     await rig.calm();
     await rig.engine.update("ann", "g1", { text: "Ann's edit" });
     await rig.engine.flush();
@@ -168,12 +168,12 @@ describe("rule 3: order is kept", () => {
 
   test("members get a group's changes in order when a crash interrupts the copying", async () => {
     await using rig = await Rig.open();
-    await say(rig.engine, "group", "g1", ["ann"]);
+    await report(rig.engine, "group", "g1", ["ann"]);
     await rig.calm();
     rig.arm("crash before", 0, /store.read/);
     await Promise.allSettled([
       rig.engine.update("group", "g1", { text: "one" }),
-      say(rig.engine, "group", "g2", ["ann", "bob"]),
+      report(rig.engine, "group", "g2", ["ann", "bob"]),
       rig.engine.update("group", "g1", { text: "two" }),
     ]);
     await rig.calm();
@@ -185,11 +185,11 @@ describe("rule 3: order is kept", () => {
 
   test("a follower that resumes first gets what it missed, by the last change", async () => {
     await using rig = await Rig.open();
-    for (const id of ["a", "b", "c"]) await say(rig.engine, "ann", id);
+    for (const id of ["a", "b", "c"]) await report(rig.engine, "ann", id);
     await rig.engine.update("ann", "a", { text: "edited" });
     await rig.engine.delete("ann", "b");
     const take = await follow(rig.engine, "ann", 2);
-    for (const id of ["d", "e", "f", "g"]) await say(rig.engine, "ann", id);
+    for (const id of ["d", "e", "f", "g"]) await report(rig.engine, "ann", id);
     expect(await take(4)).toEqual([
       "3 message.stored c",
       "4 message.stored edited",
@@ -208,10 +208,10 @@ describe("rule 3: order is kept", () => {
   test("a slow follower gets nothing of an erased history, and then the new one", async () => {
     await using rig = await Rig.open();
     const take = await follow(rig.engine, "ann");
-    for (const id of ["a", "b"]) await say(rig.engine, "ann", id);
+    for (const id of ["a", "b"]) await report(rig.engine, "ann", id);
     expect(await take(1)).toEqual(["1 message.stored a"]);
     await rig.engine.erase("ann");
-    await say(rig.engine, "ann", "new");
+    await report(rig.engine, "ann", "new");
     expect(await take(2)).toEqual(["0 person.erased", "1 message.stored new"]);
   });
 });
@@ -220,7 +220,7 @@ describe("rule 3: a read sees every acknowledged write", () => {
   test("while flushes replace the files", async () => {
     await using rig = await Rig.open();
     const { engine } = rig;
-    await say(engine, "ann", "counter");
+    await report(engine, "ann", "counter");
     const state = { acknowledged: 0, isDone: false };
     const repeat = async (work: () => Promise<unknown>) => {
       while (!state.isDone) await work().then(() => otherWork(rig));
@@ -243,10 +243,10 @@ describe("rule 3: a read sees every acknowledged write", () => {
 
   test("when it fails while a flush replaces the files, and is repeated", async () => {
     await using rig = await Rig.open();
-    await say(rig.engine, "ann", "a");
+    await report(rig.engine, "ann", "a");
     await rig.engine.flush();
     await rig.engine.get("ann", "a");
-    await say(rig.engine, "ann", "b");
+    await report(rig.engine, "ann", "b");
     await rig.engine.flush();
     const held = rig.hold(/folder.read .*\/2-2-2/);
     const reading = texts(rig.engine, "ann");
@@ -261,7 +261,7 @@ describe("rule 3: a read sees every acknowledged write", () => {
   test("because a write is acknowledged only after the journal has it", async () => {
     await using rig = await Rig.open();
     const held = rig.hold(/journal.append/);
-    const writing = say(rig.engine, "ann", "a").catch((error: unknown) => error);
+    const writing = report(rig.engine, "ann", "a").catch((error: unknown) => error);
     await held.reached;
     await otherWork(rig);
     held.release(injected("the append"));
@@ -271,10 +271,10 @@ describe("rule 3: a read sees every acknowledged write", () => {
 
   test("because a write that arrives late cannot overwrite its successor", async () => {
     await using rig = await Rig.open();
-    await say(rig.engine, "ann", "a");
+    await report(rig.engine, "ann", "a");
     const late = rig.delayNext(/journal.append/);
-    await expect(say(rig.engine, "ann", "late")).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
-    await say(rig.engine, "ann", "b");
+    await expect(report(rig.engine, "ann", "late")).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
+    await report(rig.engine, "ann", "b");
     await late().catch(ignore);
     await crashAndRestart(rig);
     expect(await texts(rig.engine, "ann")).toEqual(["a", "b"]);
@@ -282,10 +282,10 @@ describe("rule 3: a read sees every acknowledged write", () => {
 
   test("because the journal is trimmed only after the file is durable", async () => {
     await using rig = await Rig.open();
-    await say(rig.engine, "bob", "flushed");
-    await say(rig.engine, "ann", "a");
+    await report(rig.engine, "bob", "flushed");
+    await report(rig.engine, "ann", "a");
     // Ann's file is the one with the change number 2.
-    await say(rig.engine, "ann", "b");
+    await report(rig.engine, "ann", "b");
     const held = rig.hold(/folder.write .*-2.parquet/);
     const flushing = rig.engine.flush().catch(ignore);
     await held.reached;
@@ -316,7 +316,7 @@ describe("rule 3: a read sees every acknowledged write", () => {
     await using rig = await Rig.open();
     const late = rig.delayNext(/folder.write .*\/1-17-17/);
     for (const each of numbers(17)) {
-      await say(rig.engine, "ann", `m${each}`);
+      await report(rig.engine, "ann", `m${each}`);
       await rig.engine.flush().catch(ignore);
     }
     await rig.engine.delete("ann", "m5");
@@ -334,10 +334,10 @@ describe("rule 3: a read sees every acknowledged write", () => {
   test("and with sync: false, readers and followers see only what is durable", async () => {
     await using rig = await Rig.open({ sync: false });
     const { engine } = rig;
-    await say(engine, "ann", "durable");
+    await report(engine, "ann", "durable");
     const take = await follow(engine, "ann");
     const held = rig.hold(/journal.append/);
-    await say(engine, "ann", "lost");
+    await report(engine, "ann", "lost");
     const reads = Promise.allSettled([
       take(1),
       engine.get("ann", "lost"),
@@ -363,7 +363,7 @@ describe("rule 5: one person never reaches another's data", () => {
     for (const person of ["ann", "bob", "ann"])
       expect(await query(rig.engine, person, "select text from messages")).toEqual([{ text: `${person}'s` }]);
     await rig.engine.erase("ann");
-    await say(rig.engine, "ann", "new");
+    await report(rig.engine, "ann", "new");
     expect(await query(rig.engine, "ann", "select text from messages")).toEqual([{ text: "new" }]);
   });
 
@@ -371,10 +371,10 @@ describe("rule 5: one person never reaches another's data", () => {
     await using rig = await Rig.open();
     const { engine } = rig;
     const file = await engine.upload("ann", ReadableStream.from([Buffer.from("x")]), { name: "a.txt" });
-    await say(engine, "ann", "m1");
+    await report(engine, "ann", "m1");
     const NOT_FOUND = { code: "CONCORD_NOT_FOUND" };
     for (const other of ["Ann", "ann ", "ann/", "bob/../ann", "%61nn"]) {
-      await say(engine, other, "own");
+      await report(engine, other, "own");
       expect(await texts(engine, other)).toEqual(["own"]);
       await expect(engine.delete(other, "m1")).rejects.toMatchObject(NOT_FOUND);
       await expect(engine.download(other, file.id)).rejects.toMatchObject(NOT_FOUND);
@@ -385,7 +385,7 @@ describe("rule 5: one person never reaches another's data", () => {
   test("with a group's copy that has the id of the member's own message", async () => {
     await using rig = await Rig.open();
     await rig.engine.append("ann", [{ id: "m1", text: "Ann's own" }]);
-    await say(rig.engine, "group", "m1", ["ann"]);
+    await report(rig.engine, "group", "m1", ["ann"]);
     await rig.engine.update("group", "m1", { text: "The group's" });
     expect(await texts(rig.engine, "ann")).toEqual(["Ann's own", "The group's"]);
     expect(await rig.engine.get("ann", "m1")).toMatchObject({ text: "Ann's own" });
@@ -437,10 +437,10 @@ describe("rule 6: content is never stored or logged in plain text", () => {
 describe("an erasure is final", () => {
   test("when the journal still has the person's changes after a crash", async () => {
     await using rig = await Rig.open();
-    await say(rig.engine, "bob", "keeps the journal from being trimmed");
-    for (const id of ["a", "b"]) await say(rig.engine, "ann", id);
+    await report(rig.engine, "bob", "keeps the journal from being trimmed");
+    for (const id of ["a", "b"]) await report(rig.engine, "ann", id);
     await rig.engine.erase("ann");
-    await say(rig.engine, "ann", "new");
+    await report(rig.engine, "ann", "new");
     await crashAndRestart(rig);
     expect(await rig.engine.list("ann")).toMatchObject({ changed: 1, items: [{ text: "new" }] });
   });
@@ -448,7 +448,7 @@ describe("an erasure is final", () => {
   test("when a group repeats its copies after a crash", async () => {
     await using rig = await Rig.open();
     rig.arm("crash before", 2, /journal.append/);
-    await say(rig.engine, "group", "g1", ["ann"]).catch(ignore);
+    await report(rig.engine, "group", "g1", ["ann"]).catch(ignore);
     await rig.calm();
     expect(await texts(rig.engine, "ann")).toEqual(["g1"]);
     await rig.engine.erase("ann");
@@ -459,7 +459,7 @@ describe("an erasure is final", () => {
   test("when the response to the creation of the key was lost", async () => {
     await using rig = await Rig.open();
     rig.arm("fail after", 0, /store.txn/);
-    await expect(say(rig.engine, "ann", "a")).rejects.toThrow("Injected");
+    await expect(report(rig.engine, "ann", "a")).rejects.toThrow("Injected");
     await rig.engine.erase("ann");
     await rig.restart();
     expect((await rig.engine.people()).items).toEqual([]);
@@ -474,9 +474,9 @@ describe("an erasure ends", () => {
       // Writers that start at different times keep the group from ever being idle.
       for (const each of numbers(writer)) await rig.store.put("other", String(each));
       while (!state.isErased && state.writes < 500)
-        await say(rig.engine, "group", `g${(state.writes += 1)}`, ["ann", "bob"]);
+        await report(rig.engine, "group", `g${(state.writes += 1)}`, ["ann", "bob"]);
     });
-    await say(rig.engine, "group", "before", ["ann", "bob"]);
+    await report(rig.engine, "group", "before", ["ann", "bob"]);
     await otherWork(rig);
     await rig.engine.erase("group");
     state.isErased = true;
@@ -488,9 +488,9 @@ describe("an erasure ends", () => {
 
   test("when another person's key is damaged", async () => {
     await using rig = await Rig.open();
-    await say(rig.engine, "bob", "b");
+    await report(rig.engine, "bob", "b");
     const [row] = await rig.store.list({ prefix: "hub/data/people/" });
-    await say(rig.engine, "ann", "a");
+    await report(rig.engine, "ann", "a");
     await rig.store.put(row!.key, "damaged");
     await crashAndRestart(rig);
     await rig.engine.erase("ann");

@@ -9,7 +9,7 @@ import type { Engine } from "../../hub/history/engine.ts";
 import { History } from "../../hub/history/index.ts";
 import { openEngine } from "../../hub/history/open.ts";
 import type { OpenOptions } from "../../hub/history/options.ts";
-import { placeError } from "../../node/backup/place.ts";
+import { locationError } from "../../node/backup/place.ts";
 import { connect } from "../../node/client/index.ts";
 import { Concord } from "../../node/index.ts";
 import { runCommand } from "../support/command.ts";
@@ -327,7 +327,7 @@ describe("erasure", () => {
 
   test("if the files cannot be removed, the caller is told, and they are removed at the next start", async () => {
     await twoFiles();
-    const remove = () => Promise.reject(placeError("Cannot remove", "the disk is read-only"));
+    const remove = () => Promise.reject(locationError("Cannot remove", "the disk is read-only"));
     const first = await open({
       wrapFolder: (folder) => ({ ...folder, place: (name) => ({ ...folder.place(name), remove }) }),
     });

@@ -63,10 +63,10 @@ test("a provider's token opens the history in its subject, for reading unless it
 test("a provider's token needs its signature, the audience, a subject and a current lifetime", async () => {
   const good = { sub: "ann", aud: "people" };
   const now = Math.floor(Date.now() / 1000);
-  const flaws = [{ aud: "other" }, { aud: undefined }, { sub: undefined }, { sub: 7 }, { verbs: "read" }];
+  const violations = [{ aud: "other" }, { aud: undefined }, { sub: undefined }, { sub: 7 }, { verbs: "read" }];
   const times = [{ exp: undefined }, { exp: now - 60 }, { nbf: now + 3600 }];
-  for (const flaw of [...flaws, ...times])
-    expect([flaw, await read(await provider.sign({ ...good, ...flaw }))]).toEqual([flaw, INVALID]);
+  for (const violation of [...violations, ...times])
+    expect([violation, await read(await provider.sign({ ...good, ...violation }))]).toEqual([violation, INVALID]);
   expect(await read(await (await provider.newKey("first", false))(good))).toBe(INVALID);
   expect(await read(new UnsecuredJWT({ ...good, iss: provider.url, exp: now + 60 }).encode())).toBe(INVALID);
 });

@@ -53,7 +53,7 @@ async function rest(
   { token = rootToken, headers = {}, member = 1 } = {},
 ): Promise<{ status: number; headers: Headers; json: Record<string, unknown> }> {
   const [method = "", path = ""] = line.split(" ");
-  const answer = await fetch(`${cluster.urls[member]!}${path}`, {
+  const response = await fetch(`${cluster.urls[member]!}${path}`, {
     method,
     headers: {
       "content-type": "application/json",
@@ -62,7 +62,11 @@ async function rest(
     },
     body: typeof body === "object" ? JSON.stringify(body) : (body ?? null),
   });
-  return { status: answer.status, headers: answer.headers, json: (await answer.json()) as Record<string, unknown> };
+  return {
+    status: response.status,
+    headers: response.headers,
+    json: (await response.json()) as Record<string, unknown>,
+  };
 }
 
 const statusOf = async (...request: Parameters<typeof rest>): Promise<number> => (await rest(...request)).status;
@@ -105,21 +109,21 @@ describe("turning auth on", () => {
     await anonymous("get", "flags/", "--prefix");
     expect(await ok("auth status")).toMatch(/concord-kv \(\S+\) +read prefix "flags\/"\n/);
 
-    let said = "";
-    const answering = (answer: string): Promise<number> => {
-      const say = (text: string | Uint8Array): void => void (said += String(text));
+    let reported = "";
+    const responding = (response: string): Promise<number> => {
+      const report = (text: string | Uint8Array): void => void (reported += String(text));
       const io = {
         ...processIo({ CONCORD_ENDPOINTS: cluster.urls[0] }),
-        stdout: say,
-        stderr: say,
-        terminal: () => Readable.from([answer]),
+        stdout: report,
+        stderr: report,
+        terminal: () => Readable.from([response]),
       };
       return runProgram(["auth", "enable", `--timeout=${TIMEOUT_MS}`], { version: "", groups: [], io });
     };
-    expect(await answering("\n")).toBe(130);
+    expect(await responding("\n")).toBe(130);
     expect((await rest("GET /admin/v1/auth")).json).toEqual({ mode: "observe" });
-    expect(await answering("y\n")).toBe(0);
-    expect(said).toContain("Commands need credentials from now on\nNext: concord login");
+    expect(await responding("y\n")).toBe(0);
+    expect(reported).toContain("Commands need credentials from now on\nNext: concord login");
     expect(await failure("auth observe")).toContain("opens all keys");
     expect((await rest("GET /admin/v1/auth", undefined, { token: "" })).json).toEqual({ mode: "on" });
   });

@@ -28,7 +28,7 @@ interface MemberMessage {
   readonly isLearner?: boolean;
 }
 
-interface Answer {
+interface Reply {
   readonly member?: MemberMessage;
   readonly members?: readonly MemberMessage[];
   readonly leader?: string;
@@ -70,14 +70,14 @@ async function start(
   return server;
 }
 
-async function call({ client }: Place, method: string, request: object): Promise<Answer> {
-  const answer = await fetch(`${client}/v3/${method}`, { method: "POST", body: JSON.stringify(request) });
-  return (await answer.json()) as Answer;
+async function call({ client }: Place, method: string, request: object): Promise<Reply> {
+  const response = await fetch(`${client}/v3/${method}`, { method: "POST", body: JSON.stringify(request) });
+  return (await response.json()) as Reply;
 }
 
 const listed = async (at: Place): Promise<readonly MemberMessage[]> =>
   (await call(at, "cluster/member/list", {})).members ?? [];
-const put = (at: Place): Promise<Answer> => call(at, "kv/put", { key: btoa("k"), value: btoa("v") });
+const put = (at: Place): Promise<Reply> => call(at, "kv/put", { key: btoa("k"), value: btoa("v") });
 
 test("members are added before they run, with the ids that they get", async () => {
   const [a, b, c, never] = [await place("a"), await place("b"), await place("c"), await place("never")];
@@ -121,7 +121,7 @@ test.runIf(IS_DEEP)(
   "a member that is added as a voter never answers as a learner, as one that is added as a learner does",
   async () => {
     const [a, b, c] = [await place("a"), await place("b"), await place("c")];
-    const refusal = "etcdserver: rpc not supported for learner";
+    const rejection = "etcdserver: rpc not supported for learner";
     await start(a, [a], []);
     await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
     await call(a, "cluster/member/add", { peerURLs: [b.peer] });
@@ -130,8 +130,8 @@ test.runIf(IS_DEEP)(
     const votes = async (): Promise<boolean> =>
       (await listed(a)).some(({ name, isLearner }) => name === "b" && isLearner !== true);
     // Without a pause, so that requests arrive between its joining and its promotion.
-    while (!(await votes())) expect((await put(b)).message).not.toBe(refusal);
-    await vi.waitFor(async () => expect(await put(c)).toMatchObject({ message: refusal }), WAIT);
+    while (!(await votes())) expect((await put(b)).message).not.toBe(rejection);
+    await vi.waitFor(async () => expect(await put(c)).toMatchObject({ message: rejection }), WAIT);
   },
 );
 
@@ -191,8 +191,8 @@ test("the leader is removed, asked by itself and by another, and the answer has 
       return { ...found!, id: status.leader };
     }, WAIT);
     const others = [...remaining.values()].filter(({ name }) => name !== leader.name);
-    const answer = await call(asksItself ? leader : others[0]!, "cluster/member/remove", { ID: leader.id });
-    expect(answer.members?.map(({ name }) => name).sort()).toEqual(others.map(({ name }) => name).sort());
+    const response = await call(asksItself ? leader : others[0]!, "cluster/member/remove", { ID: leader.id });
+    expect(response.members?.map(({ name }) => name).sort()).toEqual(others.map(({ name }) => name).sort());
     remaining.delete(leader.name);
   }
   const [last] = remaining.values();

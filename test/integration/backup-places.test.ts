@@ -8,7 +8,7 @@ import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
 import { NodeServer } from "../../node/server.ts";
 import type { ConcordBackupStatus } from "../../operator/api/v1alpha1/backup.ts";
-import { type BackupFacts, type BackupPlan, FINALIZER, planBackup } from "../../operator/plan/backup.ts";
+import { type BackupInfo, type BackupPlan, FINALIZER, planBackup } from "../../operator/plan/backup.ts";
 import { continuousLocation } from "../../operator/resources/shipper.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
 import { IS_DEEP } from "../support/depth.ts";
@@ -21,7 +21,7 @@ import { ShipperProcess } from "../support/shipper-process.ts";
 const NAMES = { namespace: "default", name: "demo" } as const;
 const DESTINATION = { s3: { bucket: "bucket", prefix: "prod", credentialsSecretRef: { name: "s3" } } };
 /** Where the first version put a backup. */
-const FORMER_PLACE = "s3://bucket/prod/default/demo/b1.snap.zst";
+const FORMER_LOCATION = "s3://bucket/prod/default/demo/b1.snap.zst";
 
 interface Cluster {
   readonly uid: string;
@@ -61,13 +61,13 @@ afterEach(async () => {
 });
 
 /** The ConcordBackup `b1`, as it is after its manifest was applied. */
-const applied = (uid: string, status: ConcordBackupStatus = {}): BackupFacts => ({
+const applied = (uid: string, status: ConcordBackupStatus = {}): BackupInfo => ({
   ...{ name: "b1", namespace: NAMES.namespace, uid, generation: 1, resourceVersion: "1", createdAt: NOW },
   ...{ deleting: false, labels: {}, finalizers: [], status },
   spec: { clusterRef: { name: NAMES.name }, destination: DESTINATION },
 });
 
-const planned = ({ uid, clusterId }: Cluster, backup: BackupFacts): BackupPlan => {
+const planned = ({ uid, clusterId }: Cluster, backup: BackupInfo): BackupPlan => {
   const cluster = { ...NAMES, uid, clusterId, image: "concord:1", tlsSecret: "tls", members: ["demo-m1"] };
   return planBackup(
     { backup, cluster, defaultImage: "concord:1", assignsUserIds: false, saving: undefined, deletion: undefined },
@@ -87,13 +87,13 @@ async function carryOut({ url }: Cluster, { action }: BackupPlan): Promise<Comma
   return runCommand(argv, { endpoints: url, env: { ...Object.fromEntries(given), ...bucket.env } });
 }
 
-async function save(cluster: Cluster, backup: BackupFacts): Promise<BackupFacts> {
+async function save(cluster: Cluster, backup: BackupInfo): Promise<BackupInfo> {
   const plan = planned(cluster, backup);
   expect(await carryOut(cluster, plan)).toMatchObject({ status: 0, err: "" });
   return { ...backup, status: { ...plan.status, clusterID: cluster.clusterId } };
 }
 
-const remove = (cluster: Cluster, backup: BackupFacts): Promise<CommandResult> =>
+const remove = (cluster: Cluster, backup: BackupInfo): Promise<CommandResult> =>
   carryOut(cluster, planned(cluster, { ...backup, deleting: true, finalizers: [FINALIZER] }));
 
 /** Whose data lies at a place; undefined: none. */
@@ -132,20 +132,22 @@ describe("backups of the same name in one bucket", () => {
 
   test("are still found and removed where the first version put them, by the cluster whose they are", async () => {
     const saveThere = (cluster: Cluster) =>
-      runCommand(["snapshot", "save", FORMER_PLACE], { endpoints: cluster.url, env: bucket.env });
+      runCommand(["snapshot", "save", FORMER_LOCATION], { endpoints: cluster.url, env: bucket.env });
     expect(await saveThere(east!)).toMatchObject({ status: 0 });
-    const status = { startTime: "2026-12-17T12:00:00Z", location: FORMER_PLACE };
+    const status = { startTime: "2026-12-17T12:00:00Z", location: FORMER_LOCATION };
     const ofEast = applied("uid-1", { ...status, clusterID: east!.clusterId });
     const ofWest = applied("uid-2", { ...status, clusterID: west!.clusterId });
     const target = join(directory, "restored");
-    const restored = await runCommand(["snapshot", "restore", FORMER_PLACE, "--data-dir", target], { env: bucket.env });
+    const restored = await runCommand(["snapshot", "restore", FORMER_LOCATION, "--data-dir", target], {
+      env: bucket.env,
+    });
     expect(restored).toMatchObject({ status: 0 });
 
     const { status: ended, err } = await remove(west!, ofWest);
     expect([ended, err]).toEqual([0, expect.stringContaining("of another cluster")]);
-    expect(await holderOf(FORMER_PLACE)).toBe("east");
+    expect(await holderOf(FORMER_LOCATION)).toBe("east");
     expect(await saveThere(west!)).toMatchObject({ status: 74, err: expect.stringContaining("stays") as string });
-    expect(await holderOf(FORMER_PLACE)).toBe("east");
+    expect(await holderOf(FORMER_LOCATION)).toBe("east");
 
     expect(await remove(east!, ofEast)).toMatchObject({ status: 0, err: "" });
     expect(bucket.objects.size).toBe(0);
@@ -153,14 +155,14 @@ describe("backups of the same name in one bucket", () => {
 });
 
 test.runIf(IS_DEEP)("continuous backups of the same name: each cluster removes and restores its own", async () => {
-  const place = continuousLocation(DESTINATION, NAMES);
+  const location = continuousLocation(DESTINATION, NAMES);
   const shippedBy = async (uid: string): Promise<string | undefined> => {
     const env = { ...bucket.env, CONCORD_SHIPPED_BY: uid };
-    const { status, out } = await runCommand(["snapshot", "verify", place, "-o", "json"], { env });
+    const { status, out } = await runCommand(["snapshot", "verify", location, "-o", "json"], { env });
     return status === 0 ? (JSON.parse(out) as { readonly clusterId: string }).clusterId : undefined;
   };
   const ship = (cluster: Cluster, ...flags: string[]): ShipperProcess => {
-    const shipper = new ShipperProcess(place, [cluster.url], flags, bucket.env);
+    const shipper = new ShipperProcess(location, [cluster.url], flags, bucket.env);
     ends.push(() => shipper.end("SIGKILL"));
     return shipper;
   };

@@ -2,12 +2,12 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { expect, onTestFinished, test } from "vitest";
 import { CHANNELS } from "../../node/observability/channels.ts";
 import { Http2Client } from "../support/http2-client.ts";
-import { openDoors, type OpenDoors, rawExchange } from "../support/open-doors.ts";
+import { startTestServer, type TestServer, rawExchange } from "../support/open-doors.ts";
 
-async function open(): Promise<OpenDoors> {
-  const doors = await openDoors();
-  onTestFinished(() => doors.close());
-  return doors;
+async function open(): Promise<TestServer> {
+  const server = await startTestServer();
+  onTestFinished(() => server.close());
+  return server;
 }
 
 /** Returns the largest number of requests that were handled in one iteration of the event loop while `work` ran. */

@@ -19,9 +19,9 @@ beforeEach(() => {
 afterEach(() => recorder.stop());
 
 /** Channels in the order of their first event that `wanted` takes. */
-function order(node: NodeHandle, wanted: (event: never, channel: string) => boolean): string[] {
+function order(node: NodeHandle, expected: (event: never, channel: string) => boolean): string[] {
   const names = recorder.events
-    .filter(({ event, channel }) => event.node === node && wanted(event as never, channel))
+    .filter(({ event, channel }) => event.node === node && expected(event as never, channel))
     .map(({ channel }) => channel);
   return [...new Set(names)];
 }
@@ -94,8 +94,8 @@ test("a founding with its snapshots, a write by way of the leader, and a change 
     await follower.put("k", "v");
     const [forwarded] = recorder.of("forwarded", follower.handle).filter(({ operation }) => operation === "put");
     expect(forwarded).toMatchObject({ leaderId, request: { door: "embed" } });
-    const answered = recorder.of("answered", follower.handle).filter(({ request }) => request === forwarded?.request);
-    expect(answered).toMatchObject([{ outcome: "ok" }]);
+    const responded = recorder.of("answered", follower.handle).filter(({ request }) => request === forwarded?.request);
+    expect(responded).toMatchObject([{ outcome: "ok" }]);
     // The door of the request is the follower's; at the leader nobody knows it.
     const [proposed] = recorder.of("proposed", leading.handle).filter(({ operation }) => operation === "put");
     expect(proposed).toMatchObject({ request: undefined });

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
 import { type CommandOptions, runCommand } from "../support/command.ts";
-import { etcdClient, openDoors } from "../support/open-doors.ts";
+import { etcdClient, startTestServer } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let directory: string;
 
 beforeEach(() => {
@@ -19,7 +19,7 @@ afterEach(() => {
 });
 
 const run = (argv: readonly string[], options: CommandOptions = {}) =>
-  runCommand(argv, { endpoints: doors.url, ...options });
+  runCommand(argv, { endpoints: server.url, ...options });
 
 describe("lease", () => {
   test("grant, ttl, list, keep-alive, revoke", async () => {
@@ -63,7 +63,7 @@ describe("lease", () => {
     };
     expect(await run(["lease", "keep-alive", "7"], { interrupted: stop.signal, onOut })).toMatchObject({ status: 0 });
     expect(renewals).toBe(3);
-    const revoke = (): void => void doors.node.propose({ type: "leaseRevoke", id: 7n });
+    const revoke = (): void => void server.node.propose({ type: "leaseRevoke", id: 7n });
     expect(await run(["lease", "keep-alive", "7"], { onOut: revoke })).toMatchObject({ status: 1 });
   });
 });
@@ -86,7 +86,7 @@ describe("lock", () => {
   });
 
   test("it waits for the holder before, with a greater token, or gives up", async () => {
-    await using client = await connect({ endpoints: [doors.url] });
+    await using client = await connect({ endpoints: [server.url] });
     const lease = await client.lease(60);
     const before = await client.lock("jobs", { lease });
     expect(await run(["lock", "jobs", "--wait", "0", ...script("exit 0")])).toMatchObject({
@@ -122,7 +122,7 @@ describe("lock", () => {
   });
 
   test.each(["session", "rest"] as const)("the library labels its locks over %s, safely", async (transport) => {
-    await using client = await connect({ endpoints: [doors.url], transport });
+    await using client = await connect({ endpoints: [server.url], transport });
     const { key } = await client.lock("default");
     expect((await client.read(key))?.text()).toBe("");
     await expect(client.lock("default")).rejects.toThrow(`, pid ${process.pid} on ${hostname()}"`);
@@ -177,8 +177,8 @@ describe("lock", () => {
   test("a command whose lock is lost is told to end", async () => {
     const running = run(["lock", "jobs", "--ttl", "2", ...script(`touch ${seen()}; exec sleep 60`)]);
     await expect.poll(() => existsSync(seen())).toBe(true);
-    const [lease] = doors.node.leases();
-    await doors.node.propose({ type: "leaseRevoke", id: lease!.id });
+    const [lease] = server.node.leases();
+    await server.node.propose({ type: "leaseRevoke", id: lease!.id });
     expect(await running).toMatchObject({ status: 1, err: expect.stringContaining("CONCORD_LEASE_NOT_FOUND") });
   });
 });
@@ -192,7 +192,7 @@ describe("elect", () => {
   ];
 
   test("leads while the command runs, after whoever led before, and is seen by etcdctl's clients", async () => {
-    const etcd = etcdClient(`127.0.0.1:${doors.port}`);
+    const etcd = etcdClient(`127.0.0.1:${server.port}`);
     const { leader } = await etcd.call("Election", "Campaign", { name: Buffer.from("e"), value: Buffer.from("eve") });
     expect(await run(["elect", "e", "ann", "--wait", "0"])).toMatchObject({
       status: 65,
@@ -228,7 +228,7 @@ describe("elect", () => {
 describe("compact and hash", () => {
   const MEMBER = "00000000000000a1";
   const publish = (member: string, name: string, clientUrl: string) =>
-    doors.node.propose({ type: "publish", member, name, peerUrls: ["http://127.0.0.1:1"], clientUrls: [clientUrl] });
+    server.node.propose({ type: "publish", member, name, peerUrls: ["http://127.0.0.1:1"], clientUrls: [clientUrl] });
 
   test("history goes, and what is compacted already cannot be again", async () => {
     for (const value of ["1", "2", "3"]) await run(["put", "k", value]);
@@ -242,15 +242,15 @@ describe("compact and hash", () => {
   });
 
   test("members that are equal, that differ, and that do not answer", async () => {
-    const other = await openDoors();
+    const other = await startTestServer();
     try {
-      await publish(MEMBER, "a", doors.url);
+      await publish(MEMBER, "a", server.url);
       await run(["put", "k", "1"]);
       expect(await run(["hash"])).toMatchObject({
         status: 0,
         out: expect.stringMatching(/All 1 members are equal at revision 2\n$/),
       });
-      await doors.node.addLearner({ name: "b", peerUrls: ["http://127.0.0.1:2"] });
+      await server.node.addLearner({ name: "b", peerUrls: ["http://127.0.0.1:2"] });
       expect(await run(["hash"])).toMatchObject({
         status: 1,
         out: expect.stringMatching(/has not told its client URL yet\nNot every member/),

@@ -12,13 +12,13 @@ import { serverForAll } from "../support/server-fixture.ts";
 // What people type, set and pipe into the commands for clients.
 
 const LAUNCHER = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
-const doors = serverForAll();
+const server = serverForAll();
 let directory: string;
 let host: string;
 
 beforeAll(() => {
   directory = mkdtempSync(join(tmpdir(), "concord-input-"));
-  host = new URL(doors.url).host;
+  host = new URL(server.url).host;
 });
 
 afterAll(() => {
@@ -26,12 +26,12 @@ afterAll(() => {
 });
 
 const run = (argv: readonly string[], options: CommandOptions = {}): Promise<CommandResult> =>
-  runCommand(argv, { endpoints: doors.url, ...options });
+  runCommand(argv, { endpoints: server.url, ...options });
 const keys = async (): Promise<string> => (await run(["get", "", "--prefix", "--keys-only"])).out;
 
 describe("addresses", () => {
   test("are taken without a scheme, with a slash, and with blanks between them", async () => {
-    for (const endpoints of [host, `${host}/`, ` ${host} , localhost:1`, `${doors.url}/, ${host}`])
+    for (const endpoints of [host, `${host}/`, ` ${host} , localhost:1`, `${server.url}/, ${host}`])
       expect([endpoints, await run(["get", "a", "--count"], { endpoints })]).toMatchObject([endpoints, { status: 0 }]);
     await using client = await connect({ endpoints: [host] });
     expect((await client.status()).state).toBe("running");
@@ -175,9 +175,9 @@ test("keys with odd characters are found by their prefix", async () => {
 test("an argument in another code page is refused before it becomes a key", async () => {
   const before = await keys();
   const command = `exec "$0" "$1" put "$(printf 'stra\\337e')" v --endpoints="$2"`;
-  const refused = () =>
-    execFileSync("sh", ["-c", command, process.execPath, LAUNCHER, doors.url], { stdio: "pipe", encoding: "utf8" });
-  expect(refused).toThrow('The argument "stra\ufffde" is not UTF-8');
+  const rejected = () =>
+    execFileSync("sh", ["-c", command, process.execPath, LAUNCHER, server.url], { stdio: "pipe", encoding: "utf8" });
+  expect(rejected).toThrow('The argument "stra\ufffde" is not UTF-8');
   expect(await keys()).toBe(before);
   // Somebody who has such a key must be able to remove it.
   await run(["put", "stra\ufffde", "v"]);
@@ -185,7 +185,7 @@ test("an argument in another code page is refused before it becomes a key", asyn
 });
 
 test("a command whose output nobody reads any more ends as by SIGPIPE, without a word", async () => {
-  const child = spawn(process.execPath, [LAUNCHER, "txn", `--endpoints=${doors.url}`]);
+  const child = spawn(process.execPath, [LAUNCHER, "txn", `--endpoints=${server.url}`]);
   const errors: Buffer[] = [];
   child.stderr.on("data", (chunk: Buffer) => errors.push(chunk));
   const ended = once(child, "close");

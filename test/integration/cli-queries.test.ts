@@ -240,10 +240,10 @@ test.each([
   ["revert '' 1", "The prefix is empty"],
   ["revert /x/ 1 --to 900", "unknown option"],
   ["index create by-a x/ a", "must start with a slash"],
-])("%s is refused, and changes nothing", async (line, said) => {
+])("%s is refused, and changes nothing", async (line, reported) => {
   const revision = await putAll({ "x/a": { a: 1 } });
   const { status, err } = await run(line);
-  expect(err).toContain(said);
+  expect(err).toContain(reported);
   expect(status).toBe(64);
   expect(await json("get x/a")).toMatchObject({ revision });
 });

@@ -7,10 +7,10 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { ConcordError } from "../../node/contract/errors.ts";
 import { Delays } from "../../node/observability/delays.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../support/command.ts";
-import { openDoors } from "../support/open-doors.ts";
+import { startTestServer } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let directory: string;
 
 beforeEach(() => {
@@ -22,7 +22,7 @@ afterEach(() => {
 });
 
 const run = (argv: readonly string[], options: CommandOptions = {}): Promise<CommandResult> =>
-  runCommand(argv, { endpoints: doors.url, ...options });
+  runCommand(argv, { endpoints: server.url, ...options });
 
 test("put, get, get --prefix, del", async () => {
   expect(await run(["put", "a/1", "one"])).toEqual({ status: 0, out: "OK, revision 2\n", err: "" });
@@ -52,7 +52,7 @@ test("conditions, a lease, a time to live, a value from a file", async () => {
   });
   expect((await run(["put", "k", "v", "--if-revision", "2", "--ttl", "60"])).out).toBe("OK, revision 3\n");
   expect((await run(["touch", "k", "90"])).out).toBe("OK, revision 3\n");
-  const granted = await doors.node.grantLease(0x2an, 60);
+  const granted = await server.node.grantLease(0x2an, 60);
   expect(granted.ok).toBe(true);
   expect((await run(["put", "l", "v", "--lease", "2a"])).out).toBe("OK, revision 4\n");
   expect((await run(["list"])).out).toBe(
@@ -72,10 +72,10 @@ test("a write with an idempotency key is applied once, at whichever member it is
   expect((await run(["put", "k", "v", ...key])).out).toBe("OK, revision 2\n");
   expect(await run(["put", "k", "other", ...key])).toMatchObject({ status: 65 });
   // Its fate is not known at first; the key makes it safe to ask again.
-  doors.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
+  server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
   expect((await run(["put", "k", "v2", "--idempotency-key", "2"])).out).toBe("OK, revision 3\n");
   // Without one it gets its own.
-  doors.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
+  server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
   expect((await run(["put", "k", "v3"])).out).toBe("OK, revision 4\n");
 });
 
@@ -106,7 +106,7 @@ test("a watch prints what happened and what happens, and goes on at another memb
   let out = "";
   const watching = run(["watch", "w/", "--from-revision", "4", "--limit", "2", "-o", "json"], {
     onOut: (text) => {
-      if (out === "") doors.node.endWatches();
+      if (out === "") server.node.endWatches();
       out += text;
       if (out === text) void run(["put", "w/3", "three"]);
     },
@@ -130,7 +130,7 @@ test("a watch ends when it is told to, when history is gone, and when nobody is 
   const writing = setInterval(() => void run(["put", "k", "v"]), 50);
   expect((await stopped).status).toBe(0);
   clearInterval(writing);
-  await doors.node.propose({ type: "compact", revision: 2 });
+  await server.node.propose({ type: "compact", revision: 2 });
   expect(await run(["watch", "--from-revision", "1"])).toMatchObject({
     status: 65,
     err: expect.stringContaining("CONCORD_COMPACTED"),
@@ -141,7 +141,7 @@ test("a watch ends when it is told to, when history is gone, and when nobody is 
 test("more than a page of keys comes whole and at one revision", async () => {
   for (let at = 0; at < 1500; at += 1) {
     const key = Buffer.from(`k${String(at).padStart(4, "0")}`);
-    await doors.node.propose({
+    await server.node.propose({
       type: "put",
       key,
       value: key,
@@ -168,7 +168,7 @@ test("status and members", async () => {
   });
   expect((await run(["members"])).out).toMatch(/00000000000000a1 +a +leader/);
   const dead = "http://127.0.0.1:1";
-  const partly = await run(["status", "-o", "json"], { endpoints: `${dead},${doors.url}` });
+  const partly = await run(["status", "-o", "json"], { endpoints: `${dead},${server.url}` });
   expect(partly.status).toBe(1);
   const health = {
     state: "degraded",
@@ -176,14 +176,16 @@ test("status and members", async () => {
   };
   expect(JSON.parse(partly.out)).toMatchObject([
     { endpoint: dead, error: { code: "CONCORD_UNREACHABLE" }, health },
-    { endpoint: doors.url, status: { name: "a", health: { state: "healthy" } }, health },
+    { endpoint: server.url, status: { name: "a", health: { state: "healthy" } }, health },
   ]);
   expect(await run(["status"], { endpoints: dead })).toMatchObject({
     status: 69,
     out: expect.stringMatching(/^No member answers: http:..127.0.0.1:1 does not answer: [^\n]+\n {2}Next: Start/),
   });
   // A command that needs one member goes to the next when the first is not there.
-  expect((await run(["get", "nothing"], { endpoints: `${dead},${doors.url}` })).err).toContain("CONCORD_KEY_NOT_FOUND");
+  expect((await run(["get", "nothing"], { endpoints: `${dead},${server.url}` })).err).toContain(
+    "CONCORD_KEY_NOT_FOUND",
+  );
 });
 
 test("members are added, promoted and removed, and leadership is handed over, by name or id", async () => {
@@ -202,9 +204,9 @@ test("members are added, promoted and removed, and leadership is handed over, by
 });
 
 test("status of the whole cluster, from one endpoint", async () => {
-  const urls = { peerUrls: ["http://127.0.0.1:1"], clientUrls: [doors.url] };
-  await doors.node.propose({ type: "publish", member: "00000000000000a1", name: "a", ...urls });
-  expect(JSON.parse((await run(["status", "--cluster", "-o", "json"])).out)).toMatchObject([{ endpoint: doors.url }]);
+  const urls = { peerUrls: ["http://127.0.0.1:1"], clientUrls: [server.url] };
+  await server.node.propose({ type: "publish", member: "00000000000000a1", name: "a", ...urls });
+  expect(JSON.parse((await run(["status", "--cluster", "-o", "json"])).out)).toMatchObject([{ endpoint: server.url }]);
 });
 
 test("the history of a key, as far back as there is one", async () => {
@@ -295,7 +297,7 @@ test.each<[string, readonly string[], number, RegExp]>([
 
 test("a write whose fate is unknown has its own status and says what to do", async () => {
   // Without room for another idempotency key it cannot be tried again.
-  const full = await openDoors({ idempotency: { ttlMs: 86_400_000, budgetBytes: 0 } });
+  const full = await startTestServer({ idempotency: { ttlMs: 86_400_000, budgetBytes: 0 } });
   full.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
   const result = await run(["put", "k", "v"], { endpoints: full.url });
   expect(result).toMatchObject({ status: 76, err: expect.stringMatching(/^Unknown: .*read before/) });

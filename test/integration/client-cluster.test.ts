@@ -59,14 +59,14 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
       const counts = await writers;
       const total = counts.reduce((sum, each) => sum + each, 0);
       const last = Math.max(...written.keys());
-      const told: string[] = [];
+      const reported: string[] = [];
       for await (const { key, value, revision } of watch) {
         const line = `${key.slice(transport.length + 1)} ${value?.text() ?? ""}`;
         expect(written.get(revision)).toBe(line);
-        told.push(line);
+        reported.push(line);
         if (revision === last) break;
       }
-      expect(told).toHaveLength(total);
+      expect(reported).toHaveLength(total);
       // A write that was done twice would have been a version too many.
       const rows = await client.list({ prefix: `${transport}/` });
       expect(rows.map(({ version }) => version)).toEqual(counts);

@@ -68,11 +68,11 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     const places = await queue();
     const written: number[] = [];
     for (const change of changes) {
-      let wanted = Infinity;
+      let expected = Infinity;
       const write = async (name: string): Promise<void> => {
-        while (written.length < wanted) written.push((await client.put(`${prefix}keys/${name}`, "")).revision);
+        while (written.length < expected) written.push((await client.put(`${prefix}keys/${name}`, "")).revision);
       };
-      await Promise.all([...["a", "b", "c"].map(write), change().then(() => (wanted = written.length + 9))]);
+      await Promise.all([...["a", "b", "c"].map(write), change().then(() => (expected = written.length + 9))]);
     }
     const seen: number[] = [];
     for await (const { revision } of watch) if (seen.push(revision) === written.length) break;

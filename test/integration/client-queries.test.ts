@@ -35,7 +35,7 @@ describe.each(["session", "rest"] as const)("a client that loses its connection:
   }
 
   /** The write is applied, and the client hears nothing of it until it sends it again. */
-  async function withLostAnswer<T>(key: string, write: () => Promise<T>): Promise<T> {
+  async function withLostResponse<T>(key: string, write: () => Promise<T>): Promise<T> {
     await client.status();
     const watch = other.watch({ key });
     await watch.started;
@@ -48,16 +48,16 @@ describe.each(["session", "rest"] as const)("a client that loses its connection:
   }
 
   test("add, merge and put with a where are applied once, and succeed", async () => {
-    expect((await withLostAnswer("n", () => client.add("n", 5))).sum).toBe(5n);
+    expect((await withLostResponse("n", () => client.add("n", 5))).sum).toBe(5n);
     await other.merge("job", { state: "ready" });
-    await withLostAnswer("job", () => client.merge("job", { state: "running" }, { where }));
-    await withLostAnswer("job", () => client.put("job", "done", { where: { "/state": "running" } }));
+    await withLostResponse("job", () => client.merge("job", { state: "running" }, { where }));
+    await withLostResponse("job", () => client.put("job", "done", { where: { "/state": "running" } }));
     expect((await other.read("job"))?.version).toBe(3);
   });
 
   test("a delete with a where is sent again", async () => {
     await other.merge("old", { state: "ready" });
-    expect(await withLostAnswer("old", () => client.delete("old", { where }))).toMatchObject({ deleted: 0 });
+    expect(await withLostResponse("old", () => client.delete("old", { where }))).toMatchObject({ deleted: 0 });
   });
 
   test("a watch resumes with its where, without a gap", async () => {

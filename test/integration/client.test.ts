@@ -14,18 +14,18 @@ import {
 import { FaultProxy } from "../support/fault-proxy.ts";
 import { freePort } from "../support/free-port.ts";
 import { LocalNode } from "../support/local-node.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/open-doors.ts";
 
 describe.each(["session", "rest"] as const)("over %s", (transport) => {
-  let doors: OpenDoors;
+  let server: TestServer;
   let proxy: FaultProxy;
   let client: Client;
   const clients: Client[] = [];
-  const opened: OpenDoors[] = [];
+  const opened: TestServer[] = [];
 
   beforeEach(async () => {
-    doors = await openDoors({ maxSessionRequests: 20 });
-    proxy = await FaultProxy.open(() => doors.port);
+    server = await startTestServer({ maxSessionRequests: 20 });
+    proxy = await FaultProxy.open(() => server.port);
     // After a pause of the machine it must not give up on a member whose answers a test holds back.
     client = await connectTo({ endpoints: [proxy.url], connectTimeoutMs: 60_000 });
   });
@@ -33,7 +33,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   afterEach(async () => {
     await Promise.all(clients.splice(0).map(async (each) => each.close()));
     await proxy.close();
-    await Promise.all([doors, ...opened.splice(0)].map(async (each) => each.close()));
+    await Promise.all([server, ...opened.splice(0)].map(async (each) => each.close()));
   });
 
   /** What may be shown of an answer: rows in a repeated one have no time of their own any more. */
@@ -47,13 +47,13 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   }
 
   /** Another member: doors of its own, before the same state. */
-  async function anotherMember(): Promise<OpenDoors> {
-    const other = await openDoors({ node: doors.node });
+  async function anotherMember(): Promise<TestServer> {
+    const other = await startTestServer({ node: server.node });
     opened.push(other);
     return other;
   }
 
-  async function applied(revision: number, at = doors): Promise<void> {
+  async function applied(revision: number, at = server): Promise<void> {
     while (at.node.machine.revision < revision) await new Promise((resolve) => setImmediate(resolve));
   }
 
@@ -95,7 +95,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
 
     if (transport === "session")
       test("leaves as much behind in the cluster as it has writes at a time, however many it sends", async () => {
-        const many = await openDoors({ maxSessionRequests: 3000 });
+        const many = await startTestServer({ maxSessionRequests: 3000 });
         opened.push(many);
         const writer = await connectTo({ endpoints: [many.url] });
         const write = async (count: number): Promise<void> => {
@@ -112,9 +112,9 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       });
 
     test("refuses what has no form, and the rest goes on", async () => {
-      const refused = client.put("k", new Uint8Array(3_000_000));
+      const rejected = client.put("k", new Uint8Array(3_000_000));
       const good = client.put("k", "v");
-      await expect(refused).rejects.toMatchObject({ code: "CONCORD_REQUEST_TOO_LARGE" });
+      await expect(rejected).rejects.toMatchObject({ code: "CONCORD_REQUEST_TOO_LARGE" });
       await expect(good).resolves.toEqual({ revision: 2 });
       await expect(client.list({ key: "k" }, { limit: -1 })).rejects.toMatchObject({
         code: "CONCORD_INVALID_ARGUMENT",
@@ -135,7 +135,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
 
   describe("finding a member", () => {
     test("leaves a member that hangs", async () => {
-      const hanging = await FaultProxy.open(() => doors.port);
+      const hanging = await FaultProxy.open(() => server.port);
       const other = await anotherMember();
       const both = await connectTo({ endpoints: [hanging.url, other.url], connectTimeoutMs: 300 });
       hanging.answersToPass = 0;
@@ -146,21 +146,21 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     });
 
     test("leaves a member that is cut off from the others", async () => {
-      const majority = await openDoors();
+      const majority = await startTestServer();
       opened.push(majority);
-      const target = { port: doors.port };
+      const target = { port: server.port };
       const balancer = await FaultProxy.open(() => target.port);
       const balanced = await connectTo({ endpoints: [balancer.url], connectTimeoutMs: 300 });
       await balanced.put("a", "1");
       target.port = majority.port;
-      doors.node.situation.leaderless = true;
+      server.node.situation.leaderless = true;
       expect(await balanced.put("b", "1")).toEqual({ revision: 2 });
       expect(majority.node.machine.revision).toBe(2);
       await balancer.close();
     });
 
     test("connects although this process stands still for longer than that may take", async () => {
-      const connecting = connectTo({ endpoints: [doors.url], connectTimeoutMs: 1_000 });
+      const connecting = connectTo({ endpoints: [server.url], connectTimeoutMs: 1_000 });
       await new Promise(setImmediate);
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_100);
       await expect(connecting).resolves.toBeDefined();
@@ -168,7 +168,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
 
     test("goes on to the next one where nobody listens", async () => {
       const nobody = `http://127.0.0.1:${await freePort()}`;
-      const found = await connectTo({ endpoints: [nobody, nobody, doors.url] });
+      const found = await connectTo({ endpoints: [nobody, nobody, server.url] });
       expect(await found.put("a", "1")).toEqual({ revision: 2 });
     });
 
@@ -182,15 +182,15 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await expect(connect({ transport, endpoints: ["ftp://x"] })).rejects.toMatchObject({
         code: "CONCORD_INVALID_ARGUMENT",
       });
-      await expect(connect({ transport, endpoints: [doors.metricsUrl] })).rejects.toMatchObject({
+      await expect(connect({ transport, endpoints: [server.metricsUrl] })).rejects.toMatchObject({
         code: "CONCORD_NOT_FOUND",
       });
     });
 
     test("never goes from one cluster to another", async () => {
-      const stranger = await openDoors({ node: new LocalNode({ clusterId: "c000000000000002" }) });
+      const stranger = await startTestServer({ node: new LocalNode({ clusterId: "c000000000000002" }) });
       opened.push(stranger);
-      const target = { port: doors.port };
+      const target = { port: server.port };
       const turncoat = await FaultProxy.open(() => target.port);
       const loyal = await connectTo({ endpoints: [turncoat.url] });
       await loyal.put("a", "1");
@@ -206,7 +206,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       const writes = Array.from({ length: 50 }, (_, at) => both.put("k", String(at)));
       proxy.cut();
       expect(await Promise.all(writes)).toHaveLength(50);
-      expect(doors.node.machine.revision).toBe(51);
+      expect(server.node.machine.revision).toBe(51);
     });
   });
 
@@ -218,14 +218,14 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       proxy.answersToPass = Infinity;
       proxy.cut();
       expect(await write).toEqual({ revision: 2 });
-      expect(doors.node.machine.revision).toBe(2);
+      expect(server.node.machine.revision).toBe(2);
       const idempotencyKey = Buffer.from("mine");
       await client.put("a", "2", { idempotencyKey });
       expect(await client.writeRevision(idempotencyKey)).toBe(3);
     });
 
     test("is unknown when there was no room for an idempotency key and the answer was lost", async () => {
-      const full = await openDoors({ idempotency: { ttlMs: 86_400_000, budgetBytes: 0 } });
+      const full = await startTestServer({ idempotency: { ttlMs: 86_400_000, budgetBytes: 0 } });
       opened.push(full);
       const between = await FaultProxy.open(() => full.port);
       const writer = await connectTo({ endpoints: [between.url] });
@@ -260,7 +260,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
         code: "CONCORD_UNREACHABLE",
         outcome: "failed",
       });
-      proxy = await FaultProxy.open(() => doors.port);
+      proxy = await FaultProxy.open(() => server.port);
     });
 
     // Over REST it waits for a connection of HTTP, and its number with it.
@@ -277,24 +277,24 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
         proxy.answersToPass = Infinity;
         proxy.cut();
         await client.put("a", "last");
-        expect(doors.node.machine.revision).toBe(22);
+        expect(server.node.machine.revision).toBe(22);
       });
 
     test("waits for a leader, and fails when there is none in time", async () => {
-      doors.node.situation.leaderless = true;
+      server.node.situation.leaderless = true;
       // The time may also end while an attempt is on its way.
       await expect(client.put("a", "1", { timeoutMs: 300 })).rejects.toMatchObject({
         code: expect.stringMatching(/^CONCORD_(NO_LEADER|OUTCOME_UNKNOWN)$/) as string,
       });
       const write = client.put("b", "1");
-      doors.node.situation.leaderless = false;
+      server.node.situation.leaderless = false;
       const { revision } = await write;
       expect(await client.read("b")).toMatchObject({ version: 1, modRevision: revision });
     });
   });
 
   test("an idempotency key stands for the same write over either transport", async () => {
-    const other = await connectTo({ endpoints: [doors.url], transport: transport === "rest" ? "session" : "rest" });
+    const other = await connectTo({ endpoints: [server.url], transport: transport === "rest" ? "session" : "rest" });
     const then = [op.put("c", "1"), op.get({ prefix: "" }, { sortBy: "mod", limit: 1 }), op.touch("a", 1500)];
     const writes: readonly ((store: Client, options: WriteOptions) => Promise<unknown>)[] = [
       (store, options) => store.put("a", "1", { ...options, ttlMs: 1_234_567, contentType: "text/plain" }),
@@ -309,10 +309,10 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       // A key is any bytes, although a header of HTTP is text.
       const options = { idempotencyKey: Uint8Array.of(0, 255, 10, at) };
       const first = await write(client, options);
-      const { revision } = doors.node.machine;
+      const { revision } = server.node.machine;
       const again = await write(other, options);
       expect(JSON.stringify(again, replies)).toBe(JSON.stringify(first, replies));
-      expect(doors.node.machine.revision).toBe(revision);
+      expect(server.node.machine.revision).toBe(revision);
     }
   });
 
@@ -329,7 +329,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       Array.from({ length: last - first + 1 }, (_, at) => first + at);
 
     test("outlives its connections without a gap and without a change twice", async () => {
-      const writer = await connectTo({ endpoints: [doors.url] });
+      const writer = await connectTo({ endpoints: [server.url] });
       const watch = client.watch({ prefix: "k" });
       await watch.started;
       const seen = valuesOf(watch, 201);
@@ -388,11 +388,11 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
 
     test("of a member that stops goes on at another one", async () => {
       const other = await anotherMember();
-      const both = await connectTo({ endpoints: [doors.url, other.url] });
+      const both = await connectTo({ endpoints: [server.url, other.url] });
       const watch = both.watch({ key: "k" });
       await watch.started;
       await both.put("k", "1");
-      doors.node.endWatches();
+      server.node.endWatches();
       await both.put("k", "2");
       expect(await valuesOf(watch, 3)).toEqual([2, 3]);
     });
@@ -436,7 +436,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       const [long, short] = [await client.lease(300_000_000), await client.lease(1)];
       // Time enough for the long one to try: the short one is renewed after a third of a second.
       await Promise.all([long.keepAlive(stop.signal), short.keepAlive(stop.signal, () => stop.abort())]);
-      const lock = await fetch(`${doors.url}/api/v1/locks/years`, {
+      const lock = await fetch(`${server.url}/api/v1/locks/years`, {
         method: "POST",
         headers: { "content-type": "application/json" },
         body: JSON.stringify({ ttlSeconds: 300_000_000 }),
@@ -450,7 +450,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     test("a lock has one holder at a time, over REST too", async () => {
       const first = await client.lock("jobs");
       await expect(client.lock("jobs")).rejects.toMatchObject({ code: "CONCORD_LOCK_HELD" });
-      const rest = await fetch(`${doors.url}/api/v1/locks/jobs`, {
+      const rest = await fetch(`${server.url}/api/v1/locks/jobs`, {
         method: "POST",
         headers: { "content-type": "application/json" },
         body: JSON.stringify({ ttlSeconds: 10 }),
@@ -532,16 +532,16 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
 
 describe("where something refuses WebSockets", () => {
   /** Passes on what is no upgrade, as a proxy does that knows no better. */
-  const proxyTo = async (target: string, refuse: (response: ServerResponse) => void): Promise<Server> => {
+  const proxyTo = async (target: string, reject: (response: ServerResponse) => void): Promise<Server> => {
     const server = createServer((incoming, outgoing) => {
       if (incoming.headers.upgrade !== undefined) {
-        refuse(outgoing);
+        reject(outgoing);
         return;
       }
       const { method, headers, url = "" } = incoming;
-      const passed = request(`${target}${url}`, { method, headers }, (answer) => {
-        outgoing.writeHead(answer.statusCode ?? 0, answer.headers);
-        answer.pipe(outgoing);
+      const passed = request(`${target}${url}`, { method, headers }, (response) => {
+        outgoing.writeHead(response.statusCode ?? 0, response.headers);
+        response.pipe(outgoing);
       });
       passed.on("error", () => outgoing.destroy());
       outgoing.on("close", () => passed.destroy());
@@ -555,9 +555,9 @@ describe("where something refuses WebSockets", () => {
   test.each([
     ["says so", (response: ServerResponse) => response.writeHead(400).end("<h1>Bad request</h1>")],
     ["is of no help", (response: ServerResponse) => response.writeHead(502).end()],
-  ])("and %s, REST reaches the member", async (_what, refuse) => {
-    const member = await openDoors();
-    const between = await proxyTo(member.url, refuse);
+  ])("and %s, REST reaches the member", async (_what, reject) => {
+    const member = await startTestServer();
+    const between = await proxyTo(member.url, reject);
     const url = `http://127.0.0.1:${(between.address() as AddressInfo).port}`;
     try {
       await expect(connect({ endpoints: [url], transport: "session" })).rejects.toMatchObject({

@@ -64,8 +64,8 @@ test("the address of a client that renews a lease needs monitor, also with auth 
   const headers = { "content-type": "application/json" };
   expect((await request("/api/v1/leases", { method: "POST", headers, body })).ok).toBe(true);
   const renewer = async (as = {}): Promise<unknown> => {
-    const answer = await request("/api/v1/lease-details?id=00000000000000a7", { headers: as });
-    return ((await answer.json()) as LeasePage).items[0]?.renewer;
+    const response = await request("/api/v1/lease-details?id=00000000000000a7", { headers: as });
+    return ((await response.json()) as LeasePage).items[0]?.renewer;
   };
   await eventually(async () => {
     await (await request("/api/v1/leases/00000000000000a7/keepalive", { method: "POST" })).text();

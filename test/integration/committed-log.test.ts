@@ -24,13 +24,13 @@ afterEach(async () => {
 });
 
 /** Until a mark is as wanted. */
-async function readUntil(stream: Readable, isWanted: (mark: LogMark) => boolean): Promise<readonly LogRecord[]> {
+async function readUntil(stream: Readable, isExpected: (mark: LogMark) => boolean): Promise<readonly LogRecord[]> {
   const decoder = new LogStreamDecoder();
   const records: LogRecord[] = [];
   for await (const chunk of stream as AsyncIterable<Buffer>) {
     records.push(...decoder.push(chunk));
     const last = records.at(-1);
-    if (last?.type === "mark" && isWanted(last.mark)) return records;
+    if (last?.type === "mark" && isExpected(last.mark)) return records;
   }
   throw new Error("The log ended");
 }
@@ -40,8 +40,8 @@ test("any member gives the log behind an entry, says how far the cluster is, and
   const { appliedIndex: after } = await admin.status();
   const { revision } = await store.put("a", "1");
   const stream = await admin.log(after);
-  const askedAt = Date.now();
-  const reading = readUntil(stream, (mark) => mark.revision > revision && mark.wallTimeMs > askedAt + 500);
+  const requestedAt = Date.now();
+  const reading = readUntil(stream, (mark) => mark.revision > revision && mark.wallTimeMs > requestedAt + 500);
   await store.put("b", "2");
   const records = await reading;
   const entries = records.flatMap((record) => (record.type === "entries" ? record.entries : []));

@@ -9,12 +9,12 @@ import { routeTo } from "../../node/cli/console/route.ts";
 import { ConsoleServer } from "../../node/cli/console/server.ts";
 import { runCommand } from "../support/command.ts";
 import { CONSOLE_BUILD, writeConsoleBuild } from "../support/console-build.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/open-doors.ts";
 import { runningConsole } from "../support/running-console.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { SessionTester } from "../support/session-tester.ts";
 
-const PATIENCE_MS = 60_000;
+const GRACE_PERIOD_MS = 60_000;
 const directory = mkdtempSync(join(tmpdir(), "concord-console-command-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -23,10 +23,10 @@ function file(name: string, text: string): string {
   return join(directory, name);
 }
 
-async function member(options?: Parameters<typeof openDoors>[0]): Promise<OpenDoors> {
-  const doors = await openDoors(options);
-  onTestFinished(() => doors.close());
-  return doors;
+async function member(options?: Parameters<typeof startTestServer>[0]): Promise<TestServer> {
+  const server = await startTestServer(options);
+  onTestFinished(() => server.close());
+  return server;
 }
 
 /** Is ready, and does with every other request what no real member would. */
@@ -49,7 +49,7 @@ test("the pages come from this machine, and about.json from the member", async (
   const { url: endpoint } = await member({ enableConsole: false, consoleLabel: "production" });
   const server = new ConsoleServer({
     routes: () => Promise.resolve([routeTo(endpoint, {})]),
-    timeoutMs: PATIENCE_MS,
+    timeoutMs: GRACE_PERIOD_MS,
     cluster: { name: "concord" },
     folder: writeConsoleBuild(join(directory, "build")),
   });
@@ -130,11 +130,13 @@ test("a client certificate is added, and a missing one is named at the start", a
   const endpoint = `https://localhost:${(await member({ tls })).port}`;
   const trust = `--cacert=${file("ca.crt", ca)}`;
   await expect(start(endpoint, trust)).rejects.toThrow("a client certificate is required");
-  const shown = [trust, `--cert=${file("tls.crt", client.cert)}`, `--key=${file("tls.key", client.key)}`];
-  const { base } = await start(endpoint, ...shown);
+  const displayed = [trust, `--cert=${file("tls.crt", client.cert)}`, `--key=${file("tls.key", client.key)}`];
+  const { base } = await start(endpoint, ...displayed);
   expect(await statusOf(`${base}/api/v1/kv/a`, PUT)).toBe(200);
   await SessionTester.connect(base);
-  await expect(start(endpoint, ...shown, "--no-path-secret")).rejects.toThrow("would give your rights to everybody");
+  await expect(start(endpoint, ...displayed, "--no-path-secret")).rejects.toThrow(
+    "would give your rights to everybody",
+  );
 });
 
 describe("choosing a member", () => {
@@ -225,7 +227,7 @@ test("the browser is given a file for this user alone, which is removed after th
   const given = join(directory, "given");
   const env = { BROWSER: file("browser", `#!/bin/sh\nprintf %s "$*" >${given}.new && mv ${given}.new ${given}\n`) };
   const { url } = await runningConsole((options) => runCommand(["console"], { ...options, endpoints, env }));
-  const page = await vi.waitFor(() => readFileSync(given, "utf8"), PATIENCE_MS);
+  const page = await vi.waitFor(() => readFileSync(given, "utf8"), GRACE_PERIOD_MS);
   expect([statSync(page).mode & 0o777, readFileSync(page, "utf8")]).toEqual([0o600, expect.stringContaining(url)]);
   await fetch(`${url}about.json`);
   expect(existsSync(page)).toBe(false);

@@ -4,25 +4,25 @@ import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { clientUrl, memberName } from "../../operator/resources/names.ts";
 import { CONSOLE_BUILD, writeConsoleBuild } from "../support/console-build.ts";
-import { openDoors } from "../support/open-doors.ts";
+import { startTestServer } from "../support/open-doors.ts";
 import { serverForAll } from "../support/server-fixture.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "concord-console-"));
 const consoleFolder = writeConsoleBuild(join(directory, "console"));
-const doors = serverForAll({ consoleFolder });
+const server = serverForAll({ consoleFolder });
 
 afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 
-async function another(options: Parameters<typeof openDoors>[0]): Promise<string> {
-  const other = await openDoors({ consoleFolder, ...options });
+async function another(options: Parameters<typeof startTestServer>[0]): Promise<string> {
+  const other = await startTestServer({ consoleFolder, ...options });
   onTestFinished(() => other.close());
   return other.url;
 }
 
 test("the page comes with its policy, for any origin, and is not sent to a browser that has it", async () => {
-  const page = await fetch(`${doors.url}/console/`, { headers: { origin: "https://elsewhere.example.org" } });
+  const page = await fetch(`${server.url}/console/`, { headers: { origin: "https://elsewhere.example.org" } });
   expect(await page.text()).toBe(CONSOLE_BUILD["index.html"]);
   expect(Object.fromEntries(page.headers)).toMatchObject({
     "content-type": "text/html; charset=utf-8",
@@ -35,7 +35,7 @@ test("the page comes with its policy, for any origin, and is not sent to a brows
     "cross-origin-resource-policy": "same-origin",
     "cache-control": "no-cache",
   });
-  const again = await fetch(`${doors.url}/console/`, { headers: { "if-none-match": page.headers.get("etag")! } });
+  const again = await fetch(`${server.url}/console/`, { headers: { "if-none-match": page.headers.get("etag")! } });
   expect([again.status, await again.text()]).toEqual([304, ""]);
 });
 
@@ -45,7 +45,7 @@ test.each([
   ["gzip;q=0", null],
   ["identity", null],
 ])("a file with a hash is kept for a year; accepting %s gives %s", async (accepted, encoding) => {
-  const file = await fetch(`${doors.url}/console/app-3f2a9c1d.js`, { headers: { "accept-encoding": accepted } });
+  const file = await fetch(`${server.url}/console/app-3f2a9c1d.js`, { headers: { "accept-encoding": accepted } });
   expect(file.headers.get("content-encoding")).toBe(encoding);
   expect(file.headers.get("cache-control")).toBe("public, max-age=31536000, immutable");
   expect(await file.text()).toBe(CONSOLE_BUILD["app-3f2a9c1d.js"]);
@@ -53,12 +53,12 @@ test.each([
 
 test("HEAD tells the length", async () => {
   const headers = { "accept-encoding": "identity" };
-  const file = await fetch(`${doors.url}/console/licences.txt`, { method: "HEAD", headers });
+  const file = await fetch(`${server.url}/console/licences.txt`, { method: "HEAD", headers });
   expect([file.headers.get("content-length"), file.headers.get("cache-control")]).toEqual(["3", "no-cache"]);
 });
 
 test.each(["/", "/console"])("%s redirects to the page, under any prefix", async (path) => {
-  const { status, headers } = await fetch(doors.url + path, { redirect: "manual" });
+  const { status, headers } = await fetch(server.url + path, { redirect: "manual" });
   const target = new URL(headers.get("location")!, `https://ops.example.org/kv${path}`);
   expect([status, target.pathname]).toEqual([302, "/kv/console/"]);
 });
@@ -66,7 +66,7 @@ test.each(["/", "/console"])("%s redirects to the page, under any prefix", async
 test("nothing but the files of the build is served", async () => {
   writeFileSync(join(directory, "beside.txt"), "");
   for (const name of ["..%2Fbeside.txt", "index.html.gz", "__proto__", "a/index.html", "%00"])
-    expect((await fetch(`${doors.url}/console/${name}`)).status, name).toBe(404);
+    expect((await fetch(`${server.url}/console/${name}`)).status, name).toBe(404);
 });
 
 test("a missing build is named, and found once it is there", async () => {

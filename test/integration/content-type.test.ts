@@ -8,11 +8,11 @@ import { serverForEach } from "../support/server-fixture.ts";
 const PATH = "/api/v1/kv/k";
 
 describe("the content type of a value, over REST", () => {
-  const doors = serverForEach();
+  const server = serverForEach();
   let rest: RestTester;
 
   beforeEach(() => {
-    rest = new RestTester(doors.url);
+    rest = new RestTester(server.url);
   });
 
   afterEach(async () => {

@@ -8,14 +8,14 @@ const PREFLIGHT = {
   "access-control-request-method": "PUT",
   "access-control-request-headers": "authorization,if-match",
 };
-const doors = serverForAll({ consoleOrigins: [APP] });
+const server = serverForAll({ consoleOrigins: [APP] });
 
 describe.each(["HTTP/1.1", "HTTP/2"])("over %s", (protocol) => {
   /** Returns the status and the headers without waiting for the body. */
   async function send(line: string, headers: Record<string, string>) {
     const [method, path] = line.split(" ") as [string, string];
-    const dispatcher = protocol === "HTTP/2" ? new H2CClient(doors.url) : new Agent();
-    const response = await request(doors.url + path, { method, headers, dispatcher });
+    const dispatcher = protocol === "HTTP/2" ? new H2CClient(server.url) : new Agent();
+    const response = await request(server.url + path, { method, headers, dispatcher });
     response.body.on("error", () => undefined);
     await dispatcher.destroy();
     return { status: response.statusCode, ...response.headers } as Record<string, unknown>;

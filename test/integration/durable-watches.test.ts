@@ -3,19 +3,19 @@ import { connect } from "../../node/client/connect.ts";
 import { Concord, type ConsumedBatch, type KeyValueStore } from "../../node/index.ts";
 import { runMutant } from "../simulation/mutation.ts";
 import { IS_DEEP } from "../support/depth.ts";
-import { openDoors } from "../support/open-doors.ts";
+import { startTestServer } from "../support/open-doors.ts";
 
-const DOORS = ["embedded", "session", "rest"] as const;
+const APIS = ["embedded", "session", "rest"] as const;
 
-async function storeAt(door: (typeof DOORS)[number]): Promise<KeyValueStore> {
-  if (door === "embedded") return Concord.open({ memory: true });
-  const doors = await openDoors();
-  onTestFinished(() => doors.close());
-  return connect({ endpoints: [doors.url], transport: door, timeoutMs: 60_000 });
+async function storeAt(api: (typeof APIS)[number]): Promise<KeyValueStore> {
+  if (api === "embedded") return Concord.open({ memory: true });
+  const server = await startTestServer();
+  onTestFinished(() => server.close());
+  return connect({ endpoints: [server.url], transport: api, timeoutMs: 60_000 });
 }
 
-test.each(DOORS)("an idle position advances, but not past a batch that is not done: %s", async (door) => {
-  await using store = await storeAt(door);
+test.each(APIS)("an idle position advances, but not past a batch that is not done: %s", async (api) => {
+  await using store = await storeAt(api);
   const stop = new AbortController();
   const positionOf = async (name: string): Promise<number> =>
     ((await store.read(`.concord/watch/${name}`))?.json() as { revision: number } | undefined)?.revision ?? 0;

@@ -7,11 +7,11 @@ import { authSetting, newToken, newUser, putting } from "../../node/service/acce
 import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let etcd: EtcdTestClient;
 
 beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  etcd = etcdClient(`127.0.0.1:${server.port}`);
 });
 
 afterEach(() => {
@@ -33,7 +33,7 @@ describe("a member without users", () => {
   });
 
   test("keeps its machine version until something really changes", async () => {
-    const raise = vi.spyOn(doors.node, "raiseVersion");
+    const raise = vi.spyOn(server.node, "raiseVersion");
     await auth("AuthDisable");
     await expect(auth("AuthEnable")).rejects.toMatchObject(status(9, "root user does not exist"));
     await expect(auth("UserAdd")).rejects.toMatchObject(status(3, "user name is empty"));
@@ -55,7 +55,7 @@ describe("with auth on", () => {
   const key = (text: string) => ({ key: Buffer.from(text) });
   const create = (text: string) => ({ create_request: key(text) });
   const post = async (path: string, body: unknown, headers = {}) =>
-    fetch(`${doors.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body), headers });
+    fetch(`${server.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body), headers });
 
   beforeEach(async () => {
     const permissions = ["a", "b"].map((each) => ({ ...key(each), rangeEnd: EMPTY, verbs: ["read" as const] }));
@@ -67,8 +67,8 @@ describe("with auth on", () => {
       tokens.web.token,
       authSetting("on"),
     );
-    await doors.node.raiseVersion();
-    await doors.node.propose({ type: "access", epoch: 0, ...change });
+    await server.node.raiseVersion();
+    await server.node.propose({ type: "access", epoch: 0, ...change });
   });
 
   test("an empty password lets nobody in, and a failed login does not tell whether the user exists", async () => {
@@ -88,8 +88,8 @@ describe("with auth on", () => {
       { "x-api-key": token },
       { "grpc-metadata-token": `${token}, another` },
     ]) {
-      const answer = await post("auth/role/get", { role: "reader" }, headers);
-      expect(await answer.json()).toMatchObject({ perm: [{ key: "YQ==" }, { key: "Yg==" }] });
+      const response = await post("auth/role/get", { role: "reader" }, headers);
+      expect(await response.json()).toMatchObject({ perm: [{ key: "YQ==" }, { key: "Yg==" }] });
     }
     expect((await post("auth/user/list", {})).status).toBe(400);
     expect((await post("auth/user/list", {}, { authorization: "wrong" })).status).toBe(401);
@@ -98,13 +98,13 @@ describe("with auth on", () => {
 
   test("[C85] a large request is parsed only for a user", async () => {
     const broken = `{"success":[${"0,".repeat(20_000)}]}`;
-    const answerTo = async (path: string, token: string): Promise<string> => {
+    const responseTo = async (path: string, token: string): Promise<string> => {
       const headers = { authorization: token, "content-type": "application/json" };
-      return (await fetch(`${doors.url}${path}`, { method: "POST", body: broken, headers })).text();
+      return (await fetch(`${server.url}${path}`, { method: "POST", body: broken, headers })).text();
     };
     for (const path of ["/api/v1/txn", "/v3/kv/txn", "/v3/watch"]) {
-      expect(await answerTo(path, "wrong"), path).toContain("invalid auth token");
-      expect(await answerTo(path, web.token), path).toContain("JSON");
+      expect(await responseTo(path, "wrong"), path).toContain("invalid auth token");
+      expect(await responseTo(path, web.token), path).toContain("JSON");
     }
     const tooMany = { success: Array.from({ length: 20_000 }, () => ({})) };
     await expect(etcd.call("KV", "Txn", tooMany, { token: "wrong" })).rejects.toThrow("invalid auth token");
@@ -127,10 +127,10 @@ describe("with auth on", () => {
 
   test("snapshot calls without credentials do not use up the places of backups", async () => {
     const options = { method: "POST", headers: { expect: "100-continue" } };
-    const idle = Array.from({ length: 4 }, () => request(`${doors.url}/v3/maintenance/snapshot`, options));
+    const idle = Array.from({ length: 4 }, () => request(`${server.url}/v3/maintenance/snapshot`, options));
     await Promise.all(idle.map(async (each) => once(each, "continue")));
-    const answer = await post("maintenance/snapshot", {}, { authorization: root.token });
-    expect(await answer.text()).toContain('"blob"');
+    const response = await post("maintenance/snapshot", {}, { authorization: root.token });
+    expect(await response.text()).toContain('"blob"');
     await Promise.all(idle.map(async (each) => once(each.end(), "response")));
   });
 
@@ -139,8 +139,8 @@ describe("with auth on", () => {
     const wide = { create_request: { ...key("a"), range_end: Buffer.from("c") } };
     for (const each of [wide, create("a"), create("c"), { cancel_request: { watch_id: 0 } }]) stream.send(each);
     stream.finish();
-    const refused = { watch_id: "-1", created: true, canceled: true, cancel_reason: DENIED };
-    for (const each of [refused, { watch_id: "0", canceled: false }, refused, { watch_id: "0", canceled: true }])
+    const rejected = { watch_id: "-1", created: true, canceled: true, cancel_reason: DENIED };
+    for (const each of [rejected, { watch_id: "0", canceled: false }, rejected, { watch_id: "0", canceled: true }])
       expect(await stream.next()).toMatchObject(each);
     expect(await stream.ended).toMatchObject({ code: 0 });
   });
@@ -171,7 +171,7 @@ describe("with auth on", () => {
   });
 
   test("a member that cannot confirm a refusal has the client try again", async () => {
-    vi.spyOn(doors.node, "barrier").mockRejectedValue(new ConcordError("CONCORD_NO_LEADER"));
+    vi.spyOn(server.node, "barrier").mockRejectedValue(new ConcordError("CONCORD_NO_LEADER"));
     const stream = etcd.watch(web);
     stream.send(create("c"));
     expect(await stream.ended).toMatchObject(status(14, "unhealthy cluster"));
@@ -190,10 +190,10 @@ describe("gRPC's health service", () => {
   test("tells a client that watches when the member leaves, and keeps no member from it", async () => {
     const health = etcd.serverStream("Health", "Watch", {});
     expect((await health.next()).status).toBe("SERVING");
-    doors.leave();
+    server.leave();
     expect((await health.next()).status).toBe("NOT_SERVING");
     expect((await etcd.call("Health", "Check", {})).status).toBe("NOT_SERVING");
-    await doors.drain(60_000);
+    await server.drain(60_000);
     expect(await health.ended).toMatchObject({ code: 14, details: "etcdserver: server stopped" });
   });
 });

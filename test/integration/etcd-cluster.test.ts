@@ -2,11 +2,11 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let etcd: EtcdTestClient;
 
 beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  etcd = etcdClient(`127.0.0.1:${server.port}`);
 });
 
 afterEach(() => {

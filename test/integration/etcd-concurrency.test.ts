@@ -3,14 +3,14 @@ import { etcdClient, type EtcdMessage, type EtcdTestClient } from "../support/op
 import { RestTester } from "../support/rest-tester.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let etcd: EtcdTestClient;
 const bytes = (text: string): Buffer => Buffer.from(text);
 const ANN = 0x1234;
 const BOB = 0x5678;
 
 beforeEach(async () => {
-  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  etcd = etcdClient(`127.0.0.1:${server.port}`);
   for (const ID of [ANN, BOB]) await etcd.call("Lease", "LeaseGrant", { ID, TTL: 60 });
 });
 
@@ -56,13 +56,13 @@ describe("etcd's lock service", () => {
     await expect.poll(() => below("m/")).toEqual(["m/1234"]);
     const waiting = lock("m", BOB);
     expect(await contender("m/", "m/5678")).toBe(true);
-    const refused = expect(waiting).rejects.toMatchObject({
+    const rejected = expect(waiting).rejects.toMatchObject({
       code: 5,
       details: "etcdserver: requested lease not found",
     });
     await etcd.call("Lease", "LeaseRevoke", { ID: BOB });
     await etcd.call("Lease", "LeaseRevoke", { ID: ANN });
-    await refused;
+    await rejected;
     expect(await below("m/")).toEqual([]);
   });
 
@@ -75,7 +75,7 @@ describe("etcd's lock service", () => {
   });
 
   test("excludes the locks of the REST door", async () => {
-    const rest = new RestTester(doors.url);
+    const rest = new RestTester(server.url);
     try {
       await rest.post("/api/v1/locks/m", { leaseId: ANN.toString(16).padStart(16, "0") });
       await expect(lock("m", BOB, { deadline: Date.now() + 100 })).rejects.toMatchObject({ code: 4 });
@@ -155,8 +155,8 @@ describe("etcd's election service", () => {
 describe("locks and elections at the JSON gateway", () => {
   const base64 = (text: string): string => bytes(text).toString("base64");
   const post = async (path: string, body: object): Promise<unknown> => {
-    const answer = await fetch(doors.url + path, { method: "POST", body: JSON.stringify(body) });
-    return answer.json();
+    const response = await fetch(server.url + path, { method: "POST", body: JSON.stringify(body) });
+    return response.json();
   };
 
   test("have etcd's paths", async () => {
@@ -167,7 +167,7 @@ describe("locks and elections at the JSON gateway", () => {
     const { leader } = won as { leader: object };
     await post("/v3/election/proclaim", { leader, value: base64("w") });
     expect(await post("/v3/election/leader", { name: base64("e") })).toMatchObject({ kv: { value: base64("w") } });
-    const observed = await fetch(`${doors.url}/v3/election/observe`, {
+    const observed = await fetch(`${server.url}/v3/election/observe`, {
       method: "POST",
       body: JSON.stringify({ name: base64("e") }),
     });
@@ -183,7 +183,7 @@ describe("locks and elections at the JSON gateway", () => {
     await lock("m", ANN);
     const gone = new AbortController();
     const body = JSON.stringify({ name: base64("m"), lease: BOB });
-    const waiting = fetch(`${doors.url}/v3/lock/lock`, { method: "POST", body, signal: gone.signal });
+    const waiting = fetch(`${server.url}/v3/lock/lock`, { method: "POST", body, signal: gone.signal });
     expect(await contender("m/", "m/5678")).toBe(true);
     gone.abort();
     await expect(waiting).rejects.toThrow();

@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ConcordError, ERROR_TABLE } from "../../node/contract/errors.ts";
-import { etcdClient, openDoors, type EtcdTestClient } from "../support/open-doors.ts";
+import { etcdClient, startTestServer, type EtcdTestClient } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let etcd: EtcdTestClient;
 const bytes = (text: string): Buffer => Buffer.from(text);
 
 beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  etcd = etcdClient(`127.0.0.1:${server.port}`);
 });
 
 afterEach(() => {
@@ -62,7 +62,7 @@ describe("KV", () => {
   });
 
   test("a txn answers with the replies of the branch it took, nested ones included", async () => {
-    const answer = await etcd.call("KV", "Txn", {
+    const response = await etcd.call("KV", "Txn", {
       compare: [{ key: bytes("k"), target: "CREATE", result: "EQUAL", create_revision: 0 }],
       success: [
         { request_put: { key: bytes("k"), value: bytes("v") } },
@@ -70,17 +70,17 @@ describe("KV", () => {
       ],
       failure: [],
     });
-    expect(answer.succeeded).toBe(true);
-    expect(answer.responses.map((each) => each.response)).toEqual(["response_put", "response_txn"]);
-    const inner = answer.responses[1]!.response_txn.responses[0]!.response_range;
+    expect(response.succeeded).toBe(true);
+    expect(response.responses.map((each) => each.response)).toEqual(["response_put", "response_txn"]);
+    const inner = response.responses[1]!.response_txn.responses[0]!.response_range;
     expect(text(inner.kvs[0]?.value)).toBe("v");
     expect(inner.header.revision).toBe("2");
   });
 
   test("a txn that cannot write leaves no trace in the log", async () => {
-    const before = doors.node.info().commitIndex;
+    const before = server.node.info().commitIndex;
     await etcd.call("KV", "Txn", { success: [{ request_range: { key: bytes("k") } }] });
-    expect(doors.node.info().commitIndex).toBe(before);
+    expect(server.node.info().commitIndex).toBe(before);
   });
 
   test.each<[string, string, Record<string, unknown>, number, string]>([
@@ -125,7 +125,7 @@ describe("KV", () => {
     ],
   ])("%s is refused with etcd's code and text", async (_what, method, request, code, details) => {
     await expect(etcd.call("KV", method, request)).rejects.toMatchObject({ code, details });
-    expect(doors.node.info().revision).toBe(1);
+    expect(server.node.info().revision).toBe(1);
   });
 
   test("numbers up to the ends of 64 bits are compared with", async () => {
@@ -165,7 +165,7 @@ describe("KV", () => {
   });
 
   test("a write whose fate is unknown is Unavailable with etcd's text, and so is one that timed out", async () => {
-    doors.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN", "a text of our own");
+    server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN", "a text of our own");
     await expect(put("k", "v")).rejects.toMatchObject({ code: 14, details: "etcdserver: request timed out" });
   });
 });
@@ -187,7 +187,7 @@ describe("without a leader, and at a learner", () => {
 
   test("linearizable calls fail, serializable reads work", async () => {
     await put("k", "v");
-    doors.node.situation.leaderless = true;
+    server.node.situation.leaderless = true;
     await expect(put("k", "w")).rejects.toMatchObject({ code: 14, details: "etcdserver: no leader" });
     await expect(etcd.call("KV", "Range", { key: bytes("k") })).rejects.toMatchObject({
       details: "etcdserver: no leader",
@@ -206,23 +206,23 @@ describe("without a leader, and at a learner", () => {
       stream.send({ create_request: { key: bytes("k") } });
       await stream.next();
     }
-    doors.node.situation.leaderless = true;
+    server.node.situation.leaderless = true;
     expect(await wants.ended).toMatchObject({ code: 14, details: "etcdserver: no leader" });
-    doors.node.situation.leaderless = false;
+    server.node.situation.leaderless = false;
     await put("k", "v");
     expect((await stays.next()).events).toHaveLength(1);
     stays.cancel();
   });
 
   test("a learner serves serializable reads and status only", async () => {
-    doors.node.situation.learner = true;
-    const refusal = { code: 9, details: "etcdserver: rpc not supported for learner" };
-    await expect(put("k", "v")).rejects.toMatchObject(refusal);
-    await expect(etcd.call("KV", "Range", { key: bytes("k") })).rejects.toMatchObject(refusal);
-    await expect(etcd.call("Cluster", "MemberList", {})).rejects.toMatchObject(refusal);
+    server.node.situation.learner = true;
+    const rejection = { code: 9, details: "etcdserver: rpc not supported for learner" };
+    await expect(put("k", "v")).rejects.toMatchObject(rejection);
+    await expect(etcd.call("KV", "Range", { key: bytes("k") })).rejects.toMatchObject(rejection);
+    await expect(etcd.call("Cluster", "MemberList", {})).rejects.toMatchObject(rejection);
     await etcd.call("KV", "Range", { key: bytes("k"), serializable: true });
     expect((await etcd.call("Maintenance", "Status", {})).isLearner).toBe(true);
-    expect(await etcd.watch().ended).toMatchObject(refusal);
+    expect(await etcd.watch().ended).toMatchObject(rejection);
   });
 });
 
@@ -275,7 +275,7 @@ describe("Watch", () => {
 
   test("watches continue after the client stops sending, and are released when it cancels", async () => {
     const metric = async (): Promise<string | undefined> =>
-      /^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(await (await fetch(`${doors.url}/metrics`)).text())?.[1];
+      /^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(await (await fetch(`${server.url}/metrics`)).text())?.[1];
     const stream = etcd.watch();
     stream.send({ create_request: { key: bytes("k") } });
     stream.finish();
@@ -373,7 +373,7 @@ describe("Watch", () => {
         request_put: { key: bytes(`k${at}`), value: Buffer.alloc(600_000) },
       })),
     });
-    const small = await openDoors({ node: doors.node, maxRequestBytes: 600_000 });
+    const small = await startTestServer({ node: server.node, maxRequestBytes: 600_000 });
     const client = etcdClient(`127.0.0.1:${small.port}`);
     const stream = client.watch();
     const range = { key: bytes("k"), range_end: bytes("l"), start_revision: 2 };
@@ -413,7 +413,7 @@ describe("Watch", () => {
     const stream = etcd.watch();
     stream.send({ create_request: { key: bytes("k") } });
     await stream.next();
-    doors.node.endWatches();
+    server.node.endWatches();
     expect(await stream.ended).toMatchObject({ code: 14, details: "etcdserver: server stopped" });
   });
 });
@@ -465,7 +465,7 @@ describe("Cluster, Maintenance, and what is not there", () => {
   test("leadership is moved by the leader alone, to a voter that there is", async () => {
     const move = (targetID: number) => etcd.call("Maintenance", "MoveLeader", { targetID });
     await expect(move(0)).rejects.toMatchObject({ code: 9, details: "etcdserver: bad leader transferee" });
-    doors.node.situation.leaderless = true;
+    server.node.situation.leaderless = true;
     await expect(move(161)).rejects.toMatchObject({ code: 9, details: "etcdserver: not leader" });
   });
 

@@ -3,27 +3,27 @@ import { request as httpRequest, type ClientRequest, type IncomingMessage } from
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { EtcdDoor } from "../../node/api/etcd/door.ts";
+import { EtcdApi } from "../../node/api/etcd/door.ts";
 import { Gateway } from "../../node/api/gateway/gateway.ts";
 import { ConsoleFiles } from "../../node/api/http/console-files.ts";
-import { HttpDoor } from "../../node/api/http/door.ts";
+import { HttpApi } from "../../node/api/http/door.ts";
 import { OwnPages } from "../../node/api/http/own-page.ts";
 import { RequestEvents } from "../../node/api/request-events.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { Services } from "../../node/service/services.ts";
 import { LocalNode } from "../support/local-node.ts";
-import { etcdClient, openDoors, rawExchange, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, startTestServer, rawExchange, type TestServer } from "../support/open-doors.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 
-let doors: OpenDoors;
+let apis: TestServer;
 
 beforeEach(async () => {
-  doors = await openDoors({ maxRequestBytes: 100_000 });
+  apis = await startTestServer({ maxRequestBytes: 100_000 });
 });
 
-afterEach(() => doors.close());
+afterEach(() => apis.close());
 
-interface Answer {
+interface Reply {
   readonly status: number;
   readonly headers: Headers;
   readonly body: unknown;
@@ -31,29 +31,29 @@ interface Answer {
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
-async function post(path: string, body: object | string, headers: Record<string, string> = {}): Promise<Answer> {
+async function post(path: string, body: object | string, headers: Record<string, string> = {}): Promise<Reply> {
   const text = typeof body === "string" ? body : JSON.stringify(body);
-  const answer = await fetch(doors.url + path, { method: "POST", body: text, headers });
-  return { status: answer.status, headers: answer.headers, body: await answer.json() };
+  const response = await fetch(apis.url + path, { method: "POST", body: text, headers });
+  return { status: response.status, headers: response.headers, body: await response.json() };
 }
 
-const put = (key: string, value: string, more: object = {}): Promise<Answer> =>
+const put = (key: string, value: string, more: object = {}): Promise<Reply> =>
   post("/v3/kv/put", { key: base64(key), value: base64(value), ...more });
 
 /** A streaming call: lines of the answer, and a body that stays open until `finish`. */
 class Stream {
   readonly #request: ClientRequest;
-  readonly #answer: Promise<IncomingMessage>;
+  readonly #response: Promise<IncomingMessage>;
   readonly #lines: Promise<AsyncIterator<string>>;
 
-  constructor(path: string, headers: Record<string, string> = {}, url = doors.url) {
+  constructor(path: string, headers: Record<string, string> = {}, url = apis.url) {
     this.#request = httpRequest(url + path, { method: "POST", headers });
     this.#request.on("error", () => undefined);
     this.#request.flushHeaders();
-    this.#answer = once(this.#request, "response").then(([answer]) => answer as IncomingMessage);
-    this.#lines = this.#answer.then((answer) => {
-      answer.on("error", () => undefined);
-      return createInterface(answer)[Symbol.asyncIterator]();
+    this.#response = once(this.#request, "response").then(([answer]) => answer as IncomingMessage);
+    this.#lines = this.#response.then((response) => {
+      response.on("error", () => undefined);
+      return createInterface(response)[Symbol.asyncIterator]();
     });
   }
 
@@ -74,7 +74,7 @@ class Stream {
   }
 
   async status(): Promise<number> {
-    return (await this.#answer).statusCode ?? 0;
+    return (await this.#response).statusCode ?? 0;
   }
 
   /** The next line of the answer; undefined at its end. */
@@ -104,11 +104,11 @@ describe("keys and values", () => {
       "POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\n" +
       `${more}Content-Length: ${length}\r\n\r\n${body}`;
     const body = '{"key":"Zm9v"}\n';
-    const answer = await rawExchange(
-      doors.port,
+    const response = await rawExchange(
+      apis.port,
       one(body.length, body) + one(1, "{") + one(body.length, body, "Connection: close\r\n"),
     );
-    expect(answer.match(/HTTP\/1\.1 \d+/g)).toEqual(["HTTP/1.1 200", "HTTP/1.1 400", "HTTP/1.1 200"]);
+    expect(response.match(/HTTP\/1\.1 \d+/g)).toEqual(["HTTP/1.1 200", "HTTP/1.1 400", "HTTP/1.1 200"]);
   });
 
   test("a txn in a txn, in etcd's form and in that of Go's structs", async () => {
@@ -138,7 +138,7 @@ describe("keys and values", () => {
     const request = { key: base64("k"), value: base64("v") };
     expect((await post("/v3/kv/put", request, retried)).body).toMatchObject({ header: { revision: "2" } });
     expect((await post("/v3/kv/put", request, retried)).body).toMatchObject({ header: { revision: "2" } });
-    const etcd = etcdClient(doors.url.slice("http://".length));
+    const etcd = etcdClient(apis.url.slice("http://".length));
     const { kvs } = await etcd.call("KV", "Range", { key: Buffer.from("k") });
     expect(kvs[0]).toMatchObject({ value: Buffer.from("v"), version: "1" });
     etcd.close();
@@ -189,8 +189,8 @@ describe("leases, members, maintenance", () => {
 
   test("a snapshot is a stream of pieces with etcd's padding behind them", async () => {
     await put("k", "v");
-    const answer = await fetch(`${doors.url}/v3/maintenance/snapshot`, { method: "POST" });
-    const lines = (await answer.text()).trim().split("\n");
+    const response = await fetch(`${apis.url}/v3/maintenance/snapshot`, { method: "POST" });
+    const lines = (await response.text()).trim().split("\n");
     const pieces = lines.map((line) => JSON.parse(line) as { result: { blob: string } });
     const bytes = Buffer.concat(pieces.map(({ result }) => Buffer.from(result.blob, "base64")));
     expect((bytes.length - 32) % 512).toBe(0);
@@ -246,7 +246,7 @@ describe("watch", () => {
   });
 
   test("a client that goes away takes its watches with it", async () => {
-    const open = async (): Promise<string> => (await fetch(`${doors.metricsUrl}/metrics`)).text();
+    const open = async (): Promise<string> => (await fetch(`${apis.metricsUrl}/metrics`)).text();
     const stream = new Stream("/v3/watch");
     stream.send({ create_request: { key: base64("k") } });
     await stream.next();
@@ -261,8 +261,8 @@ describe("watch", () => {
     expect(await stream.next()).toMatchObject({ result: { created: true } });
     stream.write('{"create_request":{"key":"!"}}');
     const message = 'etcdserver: create_request.key is "!", expected bytes in base64';
-    const facts = { grpc_code: 3, http_code: 400, http_status: "Bad Request", code: 3, message, details: [] };
-    expect(await stream.next()).toEqual({ error: facts });
+    const info = { grpc_code: 3, http_code: 400, http_status: "Bad Request", code: 3, message, details: [] };
+    expect(await stream.next()).toEqual({ error: info });
     expect(await stream.next()).toBeUndefined();
   });
 
@@ -282,16 +282,16 @@ describe("watch", () => {
     const stream = new Stream("/v3/watch");
     stream.send({ create_request: { key: base64("k") } });
     await stream.next();
-    await doors.close();
+    await apis.close();
     expect(await stream.next()).toMatchObject({
       error: { code: 14, grpc_code: 14, message: "etcdserver: server stopped" },
     });
     expect(await stream.next()).toBeUndefined();
-    doors = await openDoors();
+    apis = await startTestServer();
   });
 
   test("a reader that falls behind gets everything once it reads", async () => {
-    const socket = connect(doors.port, "127.0.0.1");
+    const socket = connect(apis.port, "127.0.0.1");
     const body = JSON.stringify({ create_request: { key: base64("k") } });
     socket.write(`POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
     await once(socket, "readable");
@@ -324,9 +324,9 @@ describe("keepalive", () => {
 
   test("more renewals than may wait are all answered, and an empty body has none", async () => {
     await post("/v3/lease/grant", { TTL: 100, ID: 77 });
-    const answer = await fetch(`${doors.url}/v3/lease/keepalive`, { method: "POST", body: '{"ID":77}'.repeat(2500) });
-    expect((await answer.text()).match(/"TTL":"100"/g)).toHaveLength(2500);
-    const empty = await fetch(`${doors.url}/v3/lease/keepalive`, { method: "POST" });
+    const response = await fetch(`${apis.url}/v3/lease/keepalive`, { method: "POST", body: '{"ID":77}'.repeat(2500) });
+    expect((await response.text()).match(/"TTL":"100"/g)).toHaveLength(2500);
+    const empty = await fetch(`${apis.url}/v3/lease/keepalive`, { method: "POST" });
     expect([empty.status, await empty.text()]).toEqual([200, ""]);
   });
 });
@@ -341,7 +341,7 @@ describe("errors", () => {
     const { status, body } = await put("k", "v", { lease: "5" });
     expect([status, body]).toEqual([404, { error: message, code: 5, message, details: [] }]);
     expect((await post("/v3/kv/range", "")).body).toMatchObject({ message: "etcdserver: key is not provided" });
-    doors.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
+    apis.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
     expect(await put("k", "v")).toMatchObject({
       status: 503,
       body: { code: 14, message: "etcdserver: request timed out" },
@@ -349,7 +349,7 @@ describe("errors", () => {
   });
 
   test("without a leader: 503, and metadata come in headers", async () => {
-    doors.node.situation.leaderless = true;
+    apis.node.situation.leaderless = true;
     const eventual = { key: "Zm9v", serializable: true };
     expect(await post("/v3/kv/range", { key: "Zm9v" })).toMatchObject({
       status: 503,
@@ -365,7 +365,7 @@ describe("errors", () => {
     const stream = new Stream("/v3/watch", { "grpc-metadata-hasleader": "true" });
     stream.send({ create_request: { key: base64("k") } });
     await stream.next();
-    doors.node.situation.leaderless = true;
+    apis.node.situation.leaderless = true;
     expect(await stream.next()).toMatchObject({ error: { code: 14, message: "etcdserver: no leader" } });
   });
 
@@ -386,25 +386,25 @@ describe("errors", () => {
 
   test("other methods, other paths, web pages", async () => {
     for (const method of ["GET", "PUT", "DELETE", "OPTIONS"]) {
-      const answer = await fetch(`${doors.url}/v3/kv/range`, { method });
-      expect([answer.status, (await answer.json()) as object]).toMatchObject([501, { code: 12 }]);
+      const response = await fetch(`${apis.url}/v3/kv/range`, { method });
+      expect([response.status, (await response.json()) as object]).toMatchObject([501, { code: 12 }]);
     }
     for (const path of ["/v3/bogus", "/v3/", "/v3/kv/range/", "/v3/kv//range", "/v3/kv/%72ange", "/v3/__proto__"]) {
-      const answer = await rawExchange(doors.port, `POST ${path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n`);
-      expect(answer).toMatch(/^HTTP\/1\.1 404 [^]*"code":5/);
+      const response = await rawExchange(apis.port, `POST ${path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n`);
+      expect(response).toMatch(/^HTTP\/1\.1 404 [^]*"code":5/);
     }
     expect(await post("/v3/kv/put", { key: "Zm9v" }, { origin: "http://evil.example" })).toMatchObject({
       status: 403,
       body: { code: 7 },
     });
-    expect((await fetch(`${doors.metricsUrl}/v3/kv/range`, { method: "POST" })).status).toBe(404);
-    expect(doors.node.info().revision).toBe(1);
+    expect((await fetch(`${apis.metricsUrl}/v3/kv/range`, { method: "POST" })).status).toBe(404);
+    expect(apis.node.info().revision).toBe(1);
   });
 });
 
 describe("bad input is refused with nothing done, and the server lives on", () => {
   afterEach(async () => {
-    expect(doors.node.info().revision).toBe(1);
+    expect(apis.node.info().revision).toBe(1);
     expect((await post("/v3/kv/range", { key: "Zm9v" })).status).toBe(200);
   });
 
@@ -418,9 +418,9 @@ describe("bad input is refused with nothing done, and the server lives on", () =
     ["a cut message", '{"key":"Zm9v"'],
     ["an array", "[]"],
   ])("%s", async (_what, body) => {
-    const answer = await post("/v3/kv/put", body);
-    expect(answer).toMatchObject({ status: 400, body: { code: 3, details: [] } });
-    expect((answer.body as { message: string }).message).not.toMatch(/\n|\.ts:|node_modules/);
+    const response = await post("/v3/kv/put", body);
+    expect(response).toMatchObject({ status: 400, body: { code: 3, details: [] } });
+    expect((response.body as { message: string }).message).not.toMatch(/\n|\.ts:|node_modules/);
   });
 
   test("a txn nested deeper than etcd's clients may", async () => {
@@ -432,19 +432,19 @@ describe("bad input is refused with nothing done, and the server lives on", () =
   test("bytes that are no UTF-8", async () => {
     const head = "POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 11\r\n\r\n";
     const bytes = Buffer.concat([Buffer.from(`${head}{"key":"`), Buffer.from([0xff]), Buffer.from('"}')]);
-    expect(await rawExchange(doors.port, bytes)).toMatch(/^HTTP\/1\.1 400 [^]*not valid UTF-8/);
+    expect(await rawExchange(apis.port, bytes)).toMatch(/^HTTP\/1\.1 400 [^]*not valid UTF-8/);
   });
 
   test("values, messages and bodies that are too large", async () => {
     const tooLarge = { status: 400, body: { code: 3, message: "etcdserver: request is too large" } };
     expect(await put("k", "v".repeat(700_000))).toMatchObject(tooLarge);
     const head = "POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999\r\n";
-    const refused = await rawExchange(doors.port, `${head}Expect: 100-continue\r\n\r\n`);
-    expect(refused).toMatch(/^HTTP\/1\.1 400 [^]*request is too large/);
+    const rejected = await rawExchange(apis.port, `${head}Expect: 100-continue\r\n\r\n`);
+    expect(rejected).toMatch(/^HTTP\/1\.1 400 [^]*request is too large/);
     const chunk = `10000\r\n{"x":"${"x".repeat(65_530)}\r\n`;
     const endless = `POST /v3/lease/keepalive HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n`;
     const more = `10000\r\n${"x".repeat(65_536)}\r\n`.repeat(24);
-    expect(await rawExchange(doors.port, endless + chunk + more)).toMatch(/^HTTP\/1\.1 400 [^]*request is too large/);
+    expect(await rawExchange(apis.port, endless + chunk + more)).toMatch(/^HTTP\/1\.1 400 [^]*request is too large/);
   });
 
   test("a compressed body", async () => {
@@ -456,7 +456,7 @@ describe("bad input is refused with nothing done, and the server lives on", () =
   test.each(["/v3/kv/put", "/v3/watch", "/v3/lease/keepalive"])(
     "a length that is more than what comes, at %s",
     async (path) => {
-      const socket = connect(doors.port, "127.0.0.1");
+      const socket = connect(apis.port, "127.0.0.1");
       socket.write(`POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n{"key":"Zm9v"`);
       socket.end();
       await once(socket.resume(), "close");
@@ -466,8 +466,8 @@ describe("bad input is refused with nothing done, and the server lives on", () =
   test("a length that is less than what comes: the rest is no request, and ends the connection", async () => {
     const body = '{"key":"Zm9v"}';
     const head = `POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n`;
-    const answer = await rawExchange(doors.port, `${head}${body}${body}\r\n\r\n`);
-    expect(answer).toContain("The request is not valid HTTP/1.1");
+    const response = await rawExchange(apis.port, `${head}${body}${body}\r\n\r\n`);
+    expect(response).toContain("The request is not valid HTTP/1.1");
   });
 });
 
@@ -487,9 +487,9 @@ test("a body has to arrive in time, unless it is a stream of requests [C71] [C88
     electionTimeout: 1000,
     watchProgressNotifyIntervalMs: 1000,
   };
-  const etcd = new EtcdDoor(services, configuration, events);
+  const etcd = new EtcdApi(services, configuration, events);
   const pages = new OwnPages({ advertiseClientUrls: [], consoleOrigins: [] });
-  const door = new HttpDoor(services, {
+  const api = new HttpApi(services, {
     gateway: new Gateway(etcd.methods, { messageBytesMax: etcd.messageBytesMax, pages, events, logger: SILENT_LOGGER }),
     console: {
       files: new ConsoleFiles(),
@@ -521,7 +521,7 @@ test("a body has to arrive in time, unless it is a stream of requests [C71] [C88
     logger: SILENT_LOGGER,
     bodyTimeoutMs: 200,
   });
-  const server = createServer((socket: Socket) => door.accept(socket)).listen(0, "127.0.0.1");
+  const server = createServer((socket: Socket) => api.accept(socket)).listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   const stream = new Stream("/v3/watch", {}, `http://127.0.0.1:${port}`);
@@ -530,28 +530,28 @@ test("a body has to arrive in time, unless it is a stream of requests [C71] [C88
   // This one begins later than the stream: when it has been cut off, the stream's time would be over, too.
   for (const path of ["/v3/kv/put", "/api/v1/kv/k"]) {
     const slow = `PUT ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{`;
-    const answer = await rawExchange(port, path.startsWith("/v3") ? slow.replace("PUT", "POST") : slow);
-    expect(answer).toMatch(/^HTTP\/1\.1 408 /);
+    const response = await rawExchange(port, path.startsWith("/v3") ? slow.replace("PUT", "POST") : slow);
+    expect(response).toMatch(/^HTTP\/1\.1 408 /);
   }
   stream.send({ create_request: { key: base64("l") } });
   expect(await stream.next()).toMatchObject({ result: { watch_id: "1", created: true } });
   stream.cancel();
-  door.close();
+  api.close();
   etcd.close();
   node.endWatches();
   server.close();
 });
 
 test("switched off, it is not there, and the other doors are", async () => {
-  const doors = await openDoors({ enableGrpcGateway: false });
+  const server = await startTestServer({ enableGrpcGateway: false });
   try {
-    const answer = await fetch(`${doors.url}/v3/kv/range`, { method: "POST", body: '{"key":"Zm9v"}' });
-    expect(answer.status).toBe(404);
-    expect((await fetch(`${doors.url}/api/v1/kv/k`)).headers.get("content-type")).toContain("json");
-    expect(await (await fetch(`${doors.metricsUrl}/metrics`)).text()).toContain(
+    const response = await fetch(`${server.url}/v3/kv/range`, { method: "POST", body: '{"key":"Zm9v"}' });
+    expect(response.status).toBe(404);
+    expect((await fetch(`${server.url}/api/v1/kv/k`)).headers.get("content-type")).toContain("json");
+    expect(await (await fetch(`${server.metricsUrl}/metrics`)).text()).toContain(
       'concord_requests_total{door="http",operation="other",status="404"} 1',
     );
   } finally {
-    await doors.close();
+    await server.close();
   }
 });

@@ -2,12 +2,12 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let etcd: EtcdTestClient;
 const bytes = (text: string): Buffer => Buffer.from(text);
 
 beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  etcd = etcdClient(`127.0.0.1:${server.port}`);
 });
 
 afterEach(() => {
@@ -67,8 +67,8 @@ describe("LeaseKeepAlive", () => {
     for (const ID of [1, 2]) await grant(ID, 60 + ID);
     const stream = etcd.stream("Lease", "LeaseKeepAlive");
     for (const ID of [2, 9, 1, 2]) stream.send({ ID });
-    const answers = [await stream.next(), await stream.next(), await stream.next(), await stream.next()];
-    expect(answers.map(({ ID, TTL }) => [ID, TTL])).toEqual([
+    const responses = [await stream.next(), await stream.next(), await stream.next(), await stream.next()];
+    expect(responses.map(({ ID, TTL }) => [ID, TTL])).toEqual([
       ["2", "62"],
       ["9", "0"],
       ["1", "61"],
@@ -92,7 +92,7 @@ describe("LeaseKeepAlive", () => {
     const stream = etcd.stream("Lease", "LeaseKeepAlive");
     stream.send({ ID: 1 });
     await stream.next();
-    doors.node.situation.leaderless = true;
+    server.node.situation.leaderless = true;
     stream.send({ ID: 1 });
     expect(await stream.ended).toMatchObject({ code: 14, details: "etcdserver: no leader" });
     const another = etcd.stream("Lease", "LeaseKeepAlive", { hasleader: "true" });
@@ -100,7 +100,7 @@ describe("LeaseKeepAlive", () => {
   });
 
   test("is not for learners", async () => {
-    doors.node.situation.learner = true;
+    server.node.situation.learner = true;
     const stream = etcd.stream("Lease", "LeaseKeepAlive");
     expect(await stream.ended).toMatchObject({ code: 9, details: "etcdserver: rpc not supported for learner" });
   });

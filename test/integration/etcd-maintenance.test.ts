@@ -3,11 +3,11 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { etcdClient, type EtcdMessage, type EtcdTestClient, type StreamClient } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let etcd: EtcdTestClient;
 
 beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  etcd = etcdClient(`127.0.0.1:${server.port}`);
 });
 
 afterEach(() => {
@@ -24,8 +24,8 @@ interface HashMessage {
 }
 
 async function hashKv(revision: number): Promise<HashMessage> {
-  const answer = (await etcd.call("Maintenance", "HashKV", { revision })) as unknown as HashMessage;
-  const { hash, compact_revision, hash_revision } = answer;
+  const response = (await etcd.call("Maintenance", "HashKV", { revision })) as unknown as HashMessage;
+  const { hash, compact_revision, hash_revision } = response;
   return { hash, compact_revision, hash_revision };
 }
 
@@ -57,7 +57,7 @@ describe("HashKV", () => {
     const history = await whole();
     for (const [at, revision] of [4, 6].entries()) {
       await etcd.call("KV", "Compact", { revision, physical: true });
-      while (!doors.node.machine.sweep(1000));
+      while (!server.node.machine.sweep(1000));
       expect(await Promise.all([revision, 6, 7].map(hashKv))).toEqual(
         [before[at * 2], before[2], before[3]].map((each) => ({ ...each, compact_revision: String(revision) })),
       );
@@ -70,7 +70,7 @@ describe("HashKV", () => {
     for (const value of ["1", "2", "3", "4", "5"]) await put("a", value);
     await etcd.call("KV", "Compact", { revision: 3 });
     expect(await hashKv(0)).toMatchObject({ compact_revision: "3", hash_revision: "6" });
-    const response = await fetch(`${doors.url}/admin/v1/hash?revision=5`);
+    const response = await fetch(`${server.url}/admin/v1/hash?revision=5`);
     expect(await response.json()).toMatchObject({ revision: 5, compactRevision: 3, hashedFrom: 5 });
   });
 
@@ -106,7 +106,7 @@ describe("Alarm", () => {
     await alarm("ACTIVATE", "NOSPACE", "161");
     expect(await alarm("DEACTIVATE", "NOSPACE", "7")).toEqual([]);
     for (const member of ["0", "161"]) expect(await alarm("DEACTIVATE", "CORRUPT", member)).toEqual([]);
-    doors.node.situation.leaderless = true;
+    server.node.situation.leaderless = true;
     expect(await alarm("GET", "NOSPACE")).toEqual(raised);
   });
 
@@ -168,9 +168,9 @@ describe("Snapshot", () => {
     for (const stream of open) stream.cancel();
     const first = async () => {
       const stream = snapshot();
-      const answer = await Promise.race([stream.next(), stream.ended]);
+      const response = await Promise.race([stream.next(), stream.ended]);
       stream.cancel();
-      return answer;
+      return response;
     };
     await expect.poll(first).toHaveProperty("header");
   });

@@ -4,11 +4,11 @@ import { serverForEach } from "../support/server-fixture.ts";
 
 type Request = Readonly<Record<string, unknown>>;
 
-const doors = serverForEach();
+const server = serverForEach();
 let etcd: EtcdTestClient;
 
 beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  etcd = etcdClient(`127.0.0.1:${server.port}`);
 });
 
 afterEach(() => {
@@ -48,28 +48,28 @@ describe("RangeStream", () => {
   test("the parts put together are the answer of Range", async () => {
     for (let at = 0; at < 45; at += 1) await put(name(at), "v");
     const whole = await etcd.call("KV", "Range", rows);
-    const answer = await parts(rows);
-    expect(answer.code).toBe(0);
-    expect(answer.parts.map(({ kvs }) => kvs.length)).toEqual([10, 20, 15]);
-    expect(answer.parts.flatMap(({ kvs }) => kvs)).toEqual(whole.kvs);
-    expect(answer.parts.slice(0, -1)).toMatchObject([
+    const response = await parts(rows);
+    expect(response.code).toBe(0);
+    expect(response.parts.map(({ kvs }) => kvs.length)).toEqual([10, 20, 15]);
+    expect(response.parts.flatMap(({ kvs }) => kvs)).toEqual(whole.kvs);
+    expect(response.parts.slice(0, -1)).toMatchObject([
       { header: null, more: false, count: "0" },
       { header: null, more: false, count: "0" },
     ]);
-    expect(answer.parts.at(-1)).toMatchObject({ header: whole.header, more: false, count: "45" });
+    expect(response.parts.at(-1)).toMatchObject({ header: whole.header, more: false, count: "45" });
   });
 
   test("large rows come in small parts", async () => {
     for (let at = 0; at < 18; at += 1) await put(name(at), "v".repeat(400_000));
-    const answer = await parts(rows);
-    expect(answer.parts.map(({ kvs }) => kvs.length)).toEqual([10, 5, 3]);
+    const response = await parts(rows);
+    expect(response.parts.map(({ kvs }) => kvs.length)).toEqual([10, 5, 3]);
   });
 
   test.each([9, 10, 11, 30])("a limit of %s rows is kept over all parts", async (limit) => {
     for (let at = 0; at < 31; at += 1) await put(name(at), "v");
-    const answer = await parts({ ...rows, limit });
-    expect(answer.parts.flatMap(({ kvs }) => kvs)).toHaveLength(limit);
-    expect(answer.parts.at(-1)).toMatchObject({ more: true, count: "31" });
+    const response = await parts({ ...rows, limit });
+    expect(response.parts.flatMap(({ kvs }) => kvs)).toHaveLength(limit);
+    expect(response.parts.at(-1)).toMatchObject({ more: true, count: "31" });
   });
 
   test("one key, nothing, a count and a revision are one part", async () => {
@@ -105,7 +105,7 @@ describe("RangeStream", () => {
 
   test("a learner answers the serializable ones", async () => {
     await put(name(1), "v");
-    doors.node.situation.learner = true;
+    server.node.situation.learner = true;
     expect(await parts(rows)).toMatchObject({ code: 9, details: "etcdserver: rpc not supported for learner" });
     expect((await parts({ ...rows, serializable: true })).parts).toMatchObject([{ count: "1" }]);
   });

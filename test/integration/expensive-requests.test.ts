@@ -8,7 +8,7 @@ import { encodeMessage, piecesOf } from "../../node/api/gateway/encode.ts";
 import { schemaOf } from "../../node/api/gateway/schema.ts";
 import type { OperationReply } from "../../node/contract/operations.ts";
 import { encodeServerMessages } from "../../node/contract/wire/answers.ts";
-import { answerInSteps } from "../../node/contract/wire/large-answers.ts";
+import { encodeResponseInSteps } from "../../node/contract/wire/large-answers.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { APIS, list, nested, sender, sendGrpc, times, txn, withWrite } from "../support/expensive-requests.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
@@ -98,8 +98,10 @@ describe("a member", () => {
   test("lists the keys of a large lease for many requests at once", async () => {
     await session.answer({ type: "leaseGrant", id: 7n, ttlSeconds: 3600 });
     await session.answer(nested([4, 250], (at) => put(`leased/${at}`, "", { lease: 7n })));
-    const answers = await Promise.all(times(20, () => session.answer({ type: "leaseTimeToLive", id: 7n, keys: true })));
-    expect(answers.map(({ reply }) => reply.type === "leaseTimeToLive" && reply.keys.length)).toEqual(
+    const responses = await Promise.all(
+      times(20, () => session.answer({ type: "leaseTimeToLive", id: 7n, keys: true })),
+    );
+    expect(responses.map(({ reply }) => reply.type === "leaseTimeToLive" && reply.keys.length)).toEqual(
       times(20, () => 1000),
     );
   });
@@ -158,8 +160,8 @@ describe("a response that is encoded in steps equals one that is encoded at once
   });
 
   test("in a session", () => {
-    const answer = { type: "answer", id: 300, revision: 7, reply, replayed: true, freshness: undefined } as const;
-    expect(run(answerInSteps(answer)).equals(encodeServerMessages([answer]))).toBe(true);
+    const response = { type: "answer", id: 300, revision: 7, reply, replayed: true, freshness: undefined } as const;
+    expect(run(encodeResponseInSteps(response)).equals(encodeServerMessages([response]))).toBe(true);
   });
 });
 

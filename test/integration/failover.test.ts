@@ -54,11 +54,11 @@ describe("a cluster in simulated time", () => {
 describe("during an election", () => {
   const HAS_LEADER = { hasleader: "true" };
   const key = Buffer.from("k");
-  const doors = serverForEach();
+  const server = serverForEach();
   let etcd: EtcdTestClient;
 
   beforeEach(() => {
-    etcd = etcdClient(`127.0.0.1:${doors.port}`);
+    etcd = etcdClient(`127.0.0.1:${server.port}`);
   });
 
   afterEach(() => {
@@ -66,7 +66,7 @@ describe("during an election", () => {
   });
 
   test("calls and new streams that require a leader are served, until the member is cut off", async () => {
-    doors.node.situation.electing = true;
+    server.node.situation.electing = true;
     await etcd.call("Lease", "LeaseGrant", { ID: 1, TTL: 60 }, HAS_LEADER);
     await etcd.call("Election", "Campaign", { name: Buffer.from("e"), lease: 1 }, HAS_LEADER);
     const watch = etcd.watch(HAS_LEADER);
@@ -79,10 +79,10 @@ describe("during an election", () => {
       expect(await Promise.race([stream.next(), stream.ended])).toHaveProperty("header.revision");
     const headers = { "grpc-metadata-hasleader": "true" };
     const body = JSON.stringify({ key: key.toString("base64") });
-    expect((await fetch(`${doors.url}/v3/kv/put`, { method: "POST", headers, body })).status).toBe(200);
+    expect((await fetch(`${server.url}/v3/kv/put`, { method: "POST", headers, body })).status).toBe(200);
     expect((await watch.next()).events).toHaveLength(1);
 
-    doors.node.situation.leaderless = true;
+    server.node.situation.leaderless = true;
     for (const stream of streams)
       expect(await stream.ended).toMatchObject({ code: 14, details: "etcdserver: no leader" });
   });
@@ -91,24 +91,24 @@ describe("during an election", () => {
     const watch = etcd.watch(HAS_LEADER);
     watch.send({ create_request: { key } });
     await watch.next();
-    doors.node.situation.electing = true;
-    const checks = vi.spyOn(doors.node, "header");
+    server.node.situation.electing = true;
+    const checks = vi.spyOn(server.node, "header");
     await expect.poll(() => checks.mock.calls.length).toBeGreaterThan(5);
     await etcd.call("KV", "Put", { key });
     expect(await Promise.race([watch.next(), watch.ended])).toHaveProperty("events");
   });
 
   test("a wrong password is reported as such", async () => {
-    await doors.node.raiseVersion();
-    await doors.node.propose({ type: "access", epoch: 0, ...putting(newUser("root", ["root"]), authSetting("on")) });
-    doors.node.situation.electing = true;
+    await server.node.raiseVersion();
+    await server.node.propose({ type: "access", epoch: 0, ...putting(newUser("root", ["root"]), authSetting("on")) });
+    server.node.situation.electing = true;
     await expect(etcd.call("Auth", "Authenticate", { name: "root", password: "x" })).rejects.toMatchObject({ code: 3 });
   });
 
   test("health probes report that no leader is known", async () => {
-    doors.node.situation.electing = true;
-    expect(await (await fetch(`${doors.url}/health`)).json()).toEqual({ health: "false", reason: "RAFT NO LEADER" });
-    expect((await fetch(`${doors.url}/readyz`)).status).toBe(503);
+    server.node.situation.electing = true;
+    expect(await (await fetch(`${server.url}/health`)).json()).toEqual({ health: "false", reason: "RAFT NO LEADER" });
+    expect((await fetch(`${server.url}/readyz`)).status).toBe(503);
     expect(await etcd.call("Maintenance", "Status", {}, HAS_LEADER)).toMatchObject({
       leader: "0",
       errors: ["etcdserver: no leader"],
@@ -117,8 +117,8 @@ describe("during an election", () => {
 
   // clientv3 gives up on a watch that is cancelled, and on one whose stream fails with "no leader".
   test.each([{}, HAS_LEADER])("a member that has yet to join sends a watch elsewhere, with %o", async (metadata) => {
-    Object.assign(doors.node.situation, { state: "waiting", leaderless: true });
-    vi.spyOn(doors.node, "watch").mockImplementation(() => {
+    Object.assign(server.node.situation, { state: "waiting", leaderless: true });
+    vi.spyOn(server.node, "watch").mockImplementation(() => {
       throw new ConcordError("CONCORD_WAITING");
     });
     const watch = etcd.watch(metadata);

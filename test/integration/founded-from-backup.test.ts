@@ -137,9 +137,9 @@ test("a stopped member's data directory is read like a backup, to the end of its
   }
   await Promise.all(open.splice(0).map((server) => server.stop()));
   const before = readdirSync(join(lost, "log"));
-  const facts = JSON.parse((await verify(lost)).out) as { readonly lastEntry: { readonly index: number } };
-  expect(facts).toMatchObject({ file: lost, keys: 1, revision: 2, members: [{ name: "lost" }] });
-  expect(facts.lastEntry.index).toBeGreaterThan(1);
+  const info = JSON.parse((await verify(lost)).out) as { readonly lastEntry: { readonly index: number } };
+  expect(info).toMatchObject({ file: lost, keys: 1, revision: 2, members: [{ name: "lost" }] });
+  expect(info.lastEntry.index).toBeGreaterThan(1);
   expect(readdirSync(join(lost, "log"))).toEqual(before);
 
   const next = join(directory, "next");

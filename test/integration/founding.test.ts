@@ -45,28 +45,28 @@ test("a write waits for the founding, at every door", async () => {
   await admin.grant({ memberName: "a", ...CLUSTER });
   await using session = await connect({ endpoints: [first.client] });
   await using rest = await connect({ endpoints: [first.client], transport: "rest" });
-  const founding = {
+  const bootstrap = {
     code: "CONCORD_FOUNDING",
     message: "the cluster is being founded: not every founding member votes yet (1 of 2)",
   };
   // If the time ends while an attempt is in flight, the outcome is unknown instead.
   await vi.waitFor(
-    () => expect(session.put("session", "v", { timeoutMs: 2_000 })).rejects.toMatchObject(founding),
+    () => expect(session.put("session", "v", { timeoutMs: 2_000 })).rejects.toMatchObject(bootstrap),
     WAIT_MS,
   );
   const etcd = new EtcdClient(first.client);
   const gateway = (method: string, body: object): Promise<unknown> =>
     fetch(`${first.client}/v3/kv/${method}`, { method: "POST", body: JSON.stringify(body) }).then((it) => it.json());
-  const answered: unknown[] = [];
+  const responded: unknown[] = [];
   const writes = [
     session.put("session", "v", { timeoutMs: WAIT_MS }),
     rest.put("rest", "v", { timeoutMs: WAIT_MS }),
     etcd.put("etcd", "v", WAIT_MS),
     gateway("put", { key: btoa("gateway"), value: btoa("v") }),
-  ].map(async (write) => answered.push(await write));
+  ].map(async (write) => responded.push(await write));
   // What is asked later is answered: these wait, and nothing else does.
   await Promise.all([session.read("k"), rest.read("k"), etcd.list("k", WAIT_MS), gateway("range", { key: btoa("k") })]);
-  expect(answered).toEqual([]);
+  expect(responded).toEqual([]);
   // For the members it is as if their machine had stood still.
   const paused = vi.spyOn(systemEnvironment, "now").mockImplementation(() => performance.now() + 10_000);
   onTestFinished(() => paused.mockRestore());
@@ -83,7 +83,7 @@ test("a member that stops lets nobody wait for its founding", async () => {
   await using admin = new AdminClient(client);
   await admin.grant({ memberName: "a", ...CLUSTER });
   await using store = await connect({ endpoints: [client] });
-  const written = fetch(`${client}/api/v1/kv/k`, { method: "PUT", body: "v" }).then((answer) => answer.json());
+  const written = fetch(`${client}/api/v1/kv/k`, { method: "PUT", body: "v" }).then((response) => response.json());
   expect(await store.read("k")).toBeUndefined();
   await open[0]?.drain();
   expect(await written).toMatchObject({ code: "CONCORD_STOPPED", outcome: "failed" });

@@ -55,9 +55,9 @@ test(
   { timeout: TIMEOUT_MS },
   async () => {
     let store = await open(QUOTA);
-    const refused = await fill(store, () => "same");
-    expect(refused).toMatchObject({ code: "CONCORD_NO_SPACE", retryable: false, outcome: "failed" });
-    expect(refused.message).toMatch(
+    const rejected = await fill(store, () => "same");
+    expect(rejected).toMatchObject({ code: "CONCORD_NO_SPACE", retryable: false, outcome: "failed" });
+    expect(rejected.message).toMatch(
       /^Writes are refused \(NOSPACE\): default uses [\d.]+ of 1.9 MiB of its quota, [\d.]+ MiB of it old revisions; automatic compaction is off\. .*: concord compact \d+$/,
     );
     await store.compact((await store.delete("same")).revision);

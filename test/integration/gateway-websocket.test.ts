@@ -3,17 +3,17 @@ import { on, once } from "node:events";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type ClientOptions, WebSocket } from "ws";
 import { authSetting, newToken, newUser, putting } from "../../node/service/access/changes.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/open-doors.ts";
 import { put } from "../support/session-tester.ts";
 
 const K = "aw==";
 const WATCH_K = { create_request: { key: K } };
 const CREATED = { result: { created: true } };
 
-async function open(options: Parameters<typeof openDoors>[0] = {}): Promise<OpenDoors> {
-  const doors = await openDoors({ clusterUid: "", ...options });
-  onTestFinished(() => doors.close());
-  return doors;
+async function open(options: Parameters<typeof startTestServer>[0] = {}): Promise<TestServer> {
+  const server = await startTestServer({ clusterUid: "", ...options });
+  onTestFinished(() => server.close());
+  return server;
 }
 
 /** Opens a socket and sends `first`. Rejects with the status if the handshake fails. */
@@ -34,22 +34,22 @@ async function call(url: string, first: object | string, options: ClientOptions 
   return { socket, send, next, closed };
 }
 
-async function metric({ metricsUrl }: OpenDoors, name: string): Promise<number> {
+async function metric({ metricsUrl }: TestServer, name: string): Promise<number> {
   const text = await (await fetch(`${metricsUrl}/metrics`)).text();
   return Number(new RegExp(`^${name} (\\d+)`, "m").exec(text)?.[1]);
 }
 
 describe("methods", () => {
   test.each(["/v3", "/v3beta"])("a watch at %s takes requests and sends changes until it is closed", async (prefix) => {
-    const doors = await open();
-    const watch = await call(`${doors.url}${prefix}/watch`, WATCH_K);
+    const server = await open();
+    const watch = await call(`${server.url}${prefix}/watch`, WATCH_K);
     expect(await watch.next()).toMatchObject(CREATED);
-    await fetch(`${doors.url}${prefix}/kv/put`, { method: "POST", body: JSON.stringify({ key: K, value: "dg==" }) });
+    await fetch(`${server.url}${prefix}/kv/put`, { method: "POST", body: JSON.stringify({ key: K, value: "dg==" }) });
     expect(await watch.next()).toMatchObject({ result: { events: [{ kv: { key: K, value: "dg==" } }] } });
     watch.send(WATCH_K);
     expect(await watch.next()).toMatchObject({ result: { created: true, watch_id: "1" } });
     watch.socket.close();
-    await expect.poll(() => metric(doors, "concord_watches_open")).toBe(0);
+    await expect.poll(() => metric(server, "concord_watches_open")).toBe(0);
   });
 
   test("leases, elections and snapshots stream too, and a unary method responds once", async () => {
@@ -71,12 +71,12 @@ describe("methods", () => {
   });
 
   test("a client that stops reading holds its watch back, and then gets each large change as one message", async () => {
-    const doors = await open();
-    const watch = await call(`${doors.url}/v3/watch`, WATCH_K);
+    const server = await open();
+    const watch = await call(`${server.url}/v3/watch`, WATCH_K);
     await watch.next();
     watch.socket.pause();
     const values = Array.from({ length: 12 }, () => randomBytes(1_000_000));
-    for (const value of values) await doors.node.propose(put("k", value));
+    for (const value of values) await server.node.propose(put("k", value));
     watch.socket.resume();
     const received: string[] = [];
     while (received.length < values.length) {
@@ -87,23 +87,23 @@ describe("methods", () => {
   });
 
   test("a member that stops ends the watch with an error, and closes the socket", async () => {
-    const doors = await openDoors();
-    const watch = await call(`${doors.url}/v3/watch`, WATCH_K);
+    const server = await startTestServer();
+    const watch = await call(`${server.url}/v3/watch`, WATCH_K);
     await watch.next();
-    await doors.close();
+    await server.close();
     expect([await watch.next(), await watch.closed]).toMatchObject([{ error: { code: 14 } }, 1000]);
   });
 });
 
 describe("access and limits", () => {
   test("a token counts as a subprotocol, a cookie or a header", async () => {
-    const doors = await open();
+    const server = await open();
     const { token, text } = newToken("root");
-    await doors.node.raiseVersion();
+    await server.node.raiseVersion();
     const change = putting(newUser("root", ["root"]), token, authSetting("on"));
-    await doors.node.propose({ type: "access", epoch: 0, ...change });
+    await server.node.propose({ type: "access", epoch: 0, ...change });
     const range = async (headers: Record<string, string>, protocols: string[] = []): Promise<unknown> =>
-      (await call(`${doors.url}/v3/kv/range`, { key: K }, { headers }, protocols)).next();
+      (await call(`${server.url}/v3/kv/range`, { key: K }, { headers }, protocols)).next();
     expect(await range({}, ["Bearer", text])).toHaveProperty("header");
     expect(await range({ cookie: `csrftoken=1; token=${text}` })).toHaveProperty("header");
     expect(await range({ authorization: text })).toHaveProperty("header");
@@ -127,9 +127,9 @@ describe("access and limits", () => {
   });
 
   test("an incomplete message counts against the memory for requests until its socket closes", async () => {
-    const doors = await open();
-    const { socket } = await call(`${doors.url}/v3/watch`, WATCH_K);
-    const used = (): Promise<number> => metric(doors, "concord_request_memory_bytes");
+    const server = await open();
+    const { socket } = await call(`${server.url}/v3/watch`, WATCH_K);
+    const used = (): Promise<number> => metric(server, "concord_request_memory_bytes");
     socket.send(" ".repeat(1_000_000), { fin: false });
     await expect.poll(used).toBeGreaterThan(800_000);
     socket.terminate();

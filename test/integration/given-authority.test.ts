@@ -6,16 +6,16 @@ import { HttpConnection } from "../../node/client/http-connection.ts";
 import type { KeyPair } from "../../node/certificates/pki.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { TlsSource } from "../../node/security/tls.ts";
-import { changeAuthority } from "../../operator/tls/authority.ts";
+import { changeCa } from "../../operator/tls/authority.ts";
 import { issueLeaves } from "../../operator/tls/leaves.ts";
 import { companyAuthorities } from "../support/company-authorities.ts";
-import { openDoors } from "../support/open-doors.ts";
+import { startTestServer } from "../support/open-doors.ts";
 
 /** Certificates of one authority of a company: a server's, a client's, and what each of them trusts. */
-async function certificates(root: KeyPair, authority: KeyPair): Promise<Readonly<Record<string, string>>> {
-  const given = { "tls.crt": authority.certificate, "tls.key": authority.privateKey, "ca.crt": root.certificate };
+async function certificates(root: KeyPair, ca: KeyPair): Promise<Readonly<Record<string, string>>> {
+  const given = { "tls.crt": ca.certificate, "tls.key": ca.privateKey, "ca.crt": root.certificate };
   const request = { commonName: "", durationSeconds: 3600 };
-  const data = await changeAuthority({ ...request, change: "create" }, {}, given);
+  const data = await changeCa({ ...request, change: "create" }, {}, given);
   const pair = { certificate: data["tls.crt"] ?? "", privateKey: data["tls.key"] ?? "" };
   const material = { pair, trust: data["ca.crt"] ?? "", roots: data["issuer.crt"] ?? "" };
   const leaf = (name: "server" | "client") => ({
@@ -44,10 +44,10 @@ test("members let in the clients of their own authority, and not all of the comp
     { logger: SILENT_LOGGER },
   );
   tls.open();
-  const door = await openDoors({ tls });
-  const status = async (shown: typeof own, ca: string | undefined) => {
-    const connection = new HttpConnection(door.url, {
-      tls: { ca, cert: shown["client.crt"], key: shown["client.key"] },
+  const api = await startTestServer({ tls });
+  const status = async (displayed: typeof own, ca: string | undefined) => {
+    const connection = new HttpConnection(api.url, {
+      tls: { ca, cert: displayed["client.crt"], key: displayed["client.key"] },
     });
     return connection.call({ method: "GET", path: "/api/v1/status" }).finally(() => connection.close());
   };
@@ -55,7 +55,7 @@ test("members let in the clients of their own authority, and not all of the comp
   // Others of the company know its root alone.
   await status(own, root.certificate);
   await expect(status(other, root.certificate)).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
-  await door.close();
+  await api.close();
   tls.close();
   rmSync(directory, { recursive: true });
 });

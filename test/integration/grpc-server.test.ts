@@ -3,7 +3,7 @@ import { connect as connectSocket, createServer, type AddressInfo, type Server, 
 import { deflateSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { frameMessage, MessageReader } from "../../node/api/grpc/framing.ts";
-import type { CallFacts, Method, MessageStream, StreamMethod, UnaryMethod } from "../../node/api/grpc/method.ts";
+import type { CallInfo, Method, MessageStream, StreamMethod, UnaryMethod } from "../../node/api/grpc/method.ts";
 import { GrpcServer } from "../../node/api/grpc/server.ts";
 import { encodeHeaders } from "../../node/api/http2/header-block.ts";
 import { Http2Server } from "../../node/api/http2-server.ts";
@@ -28,13 +28,13 @@ let socket: Socket;
 /** Of finished calls: name and status. */
 let observed: string[];
 /** Calls of /test/Hang that wait for their answer. */
-let hanging: { readonly answer: (text: string) => void; readonly facts: CallFacts }[];
+let hanging: { readonly answer: (text: string) => void; readonly facts: CallInfo }[];
 /** What the last call of /test/Stream was told. */
-let told: string[];
+let reported: string[];
 let stream: MessageStream<string>;
 let closed: Promise<void>;
 
-const unary = (name: string, handle: (request: string, call: CallFacts) => Promise<string>): [string, Method] => {
+const unary = (name: string, handle: (request: string, call: CallInfo) => Promise<string>): [string, Method] => {
   const method: UnaryMethod<string, string> = { type: "unary", service: "test", name, kind: "unary", codec, handle };
   return [`/test/${name}`, method as unknown as Method];
 };
@@ -42,18 +42,18 @@ const unary = (name: string, handle: (request: string, call: CallFacts) => Promi
 function openStream(call: MessageStream<string>): ReturnType<StreamMethod<string, string>["open"]> {
   let end = (): void => undefined;
   stream = call;
-  told = [];
+  reported = [];
   closed = new Promise((resolve) => (end = resolve));
-  const tell = (what: string): void => void told.push(what);
+  const report = (what: string): void => void reported.push(what);
   return {
     receive: (request) => {
-      tell(request);
+      report(request);
       if (request === "echo") call.write("echo");
     },
-    ended: () => tell("ended"),
-    drained: () => tell("drained"),
+    ended: () => report("ended"),
+    drained: () => report("drained"),
     closed: () => {
-      tell("closed");
+      report("closed");
       end();
     },
   };
@@ -104,7 +104,7 @@ afterEach(async () => {
   listener.close();
 });
 
-interface Answer {
+interface Reply {
   /** HTTP. */
   readonly http: number;
   readonly messages: readonly string[];
@@ -125,7 +125,7 @@ interface CallOptions {
   readonly open?: boolean;
 }
 
-async function call(path: string, options: CallOptions = {}): Promise<Answer> {
+async function call(path: string, options: CallOptions = {}): Promise<Reply> {
   const { headers, chunks = [frameMessage(Buffer.from("hello"))], open = false } = options;
   const request = client.request({
     ":method": "POST",
@@ -169,9 +169,9 @@ function compressed(content: Buffer): Buffer {
 
 describe("a unary call", () => {
   test("gets one message, then the status", async () => {
-    const answer = await call("/test/Echo");
-    expect(answer).toMatchObject({ http: 200, messages: ["hello"], status: 0, trailersOnly: false });
-    expect(answer.headers["content-type"]).toBe("application/grpc");
+    const response = await call("/test/Echo");
+    expect(response).toMatchObject({ http: 200, messages: ["hello"], status: 0, trailersOnly: false });
+    expect(response.headers["content-type"]).toBe("application/grpc");
     expect(observed).toEqual(["Echo 0"]);
   });
 
@@ -210,8 +210,8 @@ describe("a unary call", () => {
   });
 
   test("that fails tells why, whatever characters that takes", async () => {
-    const answer = await call("/test/Fail");
-    expect(answer).toMatchObject({ http: 200, status: 2, details: "it is 100 % broken: näin", trailersOnly: true });
+    const response = await call("/test/Fail");
+    expect(response).toMatchObject({ http: 200, status: 2, details: "it is 100 % broken: näin", trailersOnly: true });
     expect(observed).toEqual(["Fail 2"]);
   });
 });
@@ -228,10 +228,10 @@ describe("compression of requests", () => {
   test("messages that are not compressed may come between", async () => {
     const headers = { "grpc-encoding": "gzip" };
     const chunks = [Buffer.concat([compressed(gzipSync("a")), message("b"), compressed(gzipSync("c")), message("d")])];
-    const answer = call("/test/Stream", { headers, chunks });
-    await expect.poll(() => told).toEqual(["a", "b", "c", "d", "ended"]);
+    const response = call("/test/Stream", { headers, chunks });
+    await expect.poll(() => reported).toEqual(["a", "b", "c", "d", "ended"]);
     stream.end();
-    expect((await answer).status).toBe(0);
+    expect((await response).status).toBe(0);
   });
 
   test.each<[string, string | undefined, Buffer, number]>([
@@ -241,17 +241,17 @@ describe("compression of requests", () => {
     ["content that grows beyond the limit", "gzip", gzipSync(Buffer.alloc(MESSAGE_BYTES_MAX + 1)), 8],
   ])("%s is refused [C65]", async (_what, encoding, content, status) => {
     const headers = encoding === undefined ? {} : { "grpc-encoding": encoding };
-    const answer = await call("/test/Echo", { headers, chunks: [compressed(content)] });
-    expect(answer.status).toBe(status);
-    if (status === 12) expect(answer.headers["grpc-accept-encoding"]).toBe("identity,deflate,gzip");
+    const response = await call("/test/Echo", { headers, chunks: [compressed(content)] });
+    expect(response.status).toBe(status);
+    if (status === 12) expect(response.headers["grpc-accept-encoding"]).toBe("identity,deflate,gzip");
     expect((await call("/test/Echo")).status).toBe(0);
   });
 });
 
 describe("what is no call", () => {
   test("another content type goes to the HTTP routes", async () => {
-    const answer = await call("/test/Echo", { headers: { "content-type": "application/json" } });
-    expect(answer).toMatchObject({ http: 404, status: -1 });
+    const response = await call("/test/Echo", { headers: { "content-type": "application/json" } });
+    expect(response).toMatchObject({ http: 404, status: -1 });
   });
 
   test("so does another method", async () => {
@@ -269,17 +269,17 @@ describe("what is no call", () => {
   });
 
   test("headers over the limit fail the call, not the connection", async () => {
-    const answer = await call("/test/Echo", { headers: { "x-large": "x".repeat(20_000) } });
-    expect(answer).toMatchObject({ http: 200, status: 8 });
-    expect(answer.details).toMatch(/^The metadata has 20\d{3} bytes; send at most 16384$/);
+    const response = await call("/test/Echo", { headers: { "x-large": "x".repeat(20_000) } });
+    expect(response).toMatchObject({ http: 200, status: 8 });
+    expect(response.details).toMatch(/^The metadata has 20\d{3} bytes; send at most 16384$/);
     expect((await call("/test/Echo")).status).toBe(0);
   });
 });
 
 describe("time", () => {
   test("a call that takes longer than its client waits ends with that status", async () => {
-    const answer = await call("/test/Hang", { headers: { "grpc-timeout": "20m" } });
-    expect(answer).toMatchObject({ http: 200, status: 4, details: "Deadline exceeded", trailersOnly: true });
+    const response = await call("/test/Hang", { headers: { "grpc-timeout": "20m" } });
+    expect(response).toMatchObject({ http: 200, status: 4, details: "Deadline exceeded", trailersOnly: true });
     expect(observed).toEqual(["Hang 4"]);
     // Too late, and nobody minds.
     hanging[0]?.answer("late");
@@ -290,20 +290,20 @@ describe("time", () => {
   test("the deadline holds for streams as well, and for requests that never come", async () => {
     const late = { headers: { "grpc-timeout": "20m" }, open: true };
     expect((await call("/test/Stream", late)).status).toBe(4);
-    expect(told).toEqual(["hello", "closed"]);
+    expect(reported).toEqual(["hello", "closed"]);
     expect(observed).toEqual(["Stream 4"]);
     expect((await call("/test/Echo", { ...late, chunks: [] })).status).toBe(4);
   });
 
   test("methods know the deadline", async () => {
     const before = Date.now();
-    const answer = call("/test/Hang", { headers: { "grpc-timeout": "1M" } });
+    const response = call("/test/Hang", { headers: { "grpc-timeout": "1M" } });
     await expect.poll(() => hanging.length).toBe(1);
     const { deadlineAt } = hanging[0]!.facts;
     expect(deadlineAt).toBeGreaterThanOrEqual(before + 60_000);
     expect(deadlineAt).toBeLessThanOrEqual(Date.now() + 60_000);
     hanging[0]!.answer("done");
-    expect((await answer).messages).toEqual(["done"]);
+    expect((await response).messages).toEqual(["done"]);
   });
 
   test("one longer than timers count is no deadline that has passed", async () => {
@@ -340,13 +340,13 @@ describe("a client that goes away", () => {
     const request = client.request({ ":method": "POST", ":path": "/test/Stream", "content-type": "application/grpc" });
     request.on("error", () => undefined);
     request.write(message("x"));
-    await expect.poll(() => told).toEqual(["x"]);
+    await expect.poll(() => reported).toEqual(["x"]);
     if (way === "reset") request.close(constants.NGHTTP2_CANCEL);
     else if (way === "drop") socket.resetAndDestroy();
     else socket.end();
     await closed;
     // Node.js ends its side before it resets a stream; whether that comes first does not matter.
-    expect(told.filter((what) => what !== "ended")).toEqual(["x", "closed"]);
+    expect(reported.filter((what) => what !== "ended")).toEqual(["x", "closed"]);
     expect(stream.write("late")).toBe(true);
     stream.end();
   });
@@ -354,12 +354,12 @@ describe("a client that goes away", () => {
 
 describe("a stream", () => {
   test("speaks in both directions until both have ended", async () => {
-    const answer = call("/test/Stream", { chunks: [message("echo"), message("x"), message("echo")] });
-    await expect.poll(() => told).toEqual(["echo", "x", "echo", "ended"]);
+    const response = call("/test/Stream", { chunks: [message("echo"), message("x"), message("echo")] });
+    await expect.poll(() => reported).toEqual(["echo", "x", "echo", "ended"]);
     stream.write("last");
     stream.end();
-    expect(await answer).toMatchObject({ messages: ["echo", "echo", "last"], status: 0, trailersOnly: false });
-    expect(told).toEqual(["echo", "x", "echo", "ended", "closed"]);
+    expect(await response).toMatchObject({ messages: ["echo", "echo", "last"], status: 0, trailersOnly: false });
+    expect(reported).toEqual(["echo", "x", "echo", "ended", "closed"]);
   });
 
   test("ends with a status behind what was written, once, though the client never ends", async () => {
@@ -368,11 +368,11 @@ describe("a stream", () => {
     let received = Buffer.alloc(0);
     request.on("data", (chunk: Buffer) => (received = Buffer.concat([received, chunk])));
     request.write(message("echo"));
-    await expect.poll(() => told).toEqual(["echo"]);
+    await expect.poll(() => reported).toEqual(["echo"]);
     stream.fail({ code: 14, details: "away" });
     stream.fail({ code: 13, details: "again" });
     stream.end();
-    expect(told).toEqual(["echo", "closed"]);
+    expect(reported).toEqual(["echo", "closed"]);
     expect(await trailers).toMatchObject({ "grpc-status": "14", "grpc-message": "away" });
     expect(received).toEqual(message("echo"));
     request.close();
@@ -381,14 +381,14 @@ describe("a stream", () => {
   test("is told to wait while the client does not read, and when to go on", async () => {
     const request = client.request({ ":method": "POST", ":path": "/test/Stream", "content-type": "application/grpc" });
     request.write(message("x"));
-    await expect.poll(() => told).toEqual(["x"]);
+    await expect.poll(() => reported).toEqual(["x"]);
     const part = "y".repeat(50_000);
     let written = 1;
     while (stream.write(part)) written += 1;
-    expect(told).toEqual(["x"]);
+    expect(reported).toEqual(["x"]);
     let received = 0;
     request.on("data", (chunk: Buffer) => (received += chunk.length));
-    await expect.poll(() => told).toEqual(["x", "drained"]);
+    await expect.poll(() => reported).toEqual(["x", "drained"]);
     stream.end();
     request.end();
     await closed;
@@ -400,15 +400,15 @@ describe("a stream", () => {
     const request = client.request({ ":method": "POST", ":path": "/test/Stream", "content-type": "application/grpc" });
     request.resume();
     request.write(message("pause"));
-    await expect.poll(() => told).toEqual(["pause"]);
+    await expect.poll(() => reported).toEqual(["pause"]);
     stream.pause();
     request.write(Buffer.concat([message("a"), message("b")]));
     // The answer of another call shows that what was sent before it has arrived.
     await call("/test/Echo");
-    expect(told).toEqual(["pause"]);
+    expect(reported).toEqual(["pause"]);
     stream.resume();
     request.end();
-    await expect.poll(() => told).toEqual(["pause", "a", "b", "ended"]);
+    await expect.poll(() => reported).toEqual(["pause", "a", "b", "ended"]);
     stream.end();
     await closed;
   });
@@ -417,21 +417,21 @@ describe("a stream", () => {
 describe("closing", () => {
   test("answers what is under way, tells the client to go, and refuses what comes later", async () => {
     const away = new Promise<number>((resolve) => client.on("goaway", resolve));
-    const answer = call("/test/Hang");
+    const response = call("/test/Hang");
     await expect.poll(() => hanging.length).toBe(1);
     const done = server.close(10_000);
     expect(await away).toBe(constants.NGHTTP2_NO_ERROR);
     hanging[0]!.answer("still here");
-    expect(await answer).toMatchObject({ messages: ["still here"], status: 0 });
+    expect(await response).toMatchObject({ messages: ["still here"], status: 0 });
     await done;
     expect(client.closed || client.destroyed).toBe(true);
   });
 
   test("cuts what takes longer than the grace", async () => {
-    const answer = call("/test/Hang");
+    const response = call("/test/Hang");
     await expect.poll(() => hanging.length).toBe(1);
     await server.close(20);
-    expect((await answer).status).toBe(-1);
+    expect((await response).status).toBe(-1);
     expect(observed).toEqual(["Hang 1"]);
   });
 });

@@ -8,7 +8,7 @@ import { ENDPOINT_GROUPS } from "../../node/api/http/endpoints.ts";
 import { KEEPALIVE_INTERVAL_MS } from "../../node/api/http2-server.ts";
 import { authSetting, newToken, newUser, putting } from "../../node/service/access/changes.ts";
 import { Http2Client, readUntil, resultOf } from "../support/http2-client.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/open-doors.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { put } from "../support/session-tester.ts";
 
@@ -17,10 +17,12 @@ const HEALTH_CHECK = "POST /grpc.health.v1.Health/Check";
 const EMPTY_MESSAGE = Buffer.alloc(5);
 const WATCH_K = JSON.stringify({ create_request: { key: "aw==" } });
 
-async function open(options: Parameters<typeof openDoors>[0] = {}): Promise<{ doors: OpenDoors; client: Http2Client }> {
-  const doors = await openDoors({ clusterUid: "", ...options });
-  onTestFinished(() => doors.close());
-  return { doors, client: new Http2Client(doors.url) };
+async function open(
+  options: Parameters<typeof startTestServer>[0] = {},
+): Promise<{ doors: TestServer; client: Http2Client }> {
+  const server = await startTestServer({ clusterUid: "", ...options });
+  onTestFinished(() => server.close());
+  return { doors: server, client: new Http2Client(server.url) };
 }
 
 function fakeTimers(...toFake: ("setInterval" | "clearInterval" | "setTimeout" | "clearTimeout")[]): void {
@@ -177,12 +179,12 @@ describe("bad requests", () => {
 
 test("with TLS, a client that offers both protocols gets h2, and needs the same certificate", async () => {
   const { tls, ca, client: certificate } = await serverTls();
-  const doors = await openDoors({ tls });
-  onTestFinished(() => doors.close());
-  const offeringBoth = (shown: object): Http2Client => {
-    const options = { host: "127.0.0.1", port: doors.port, servername: "localhost", ca, ...shown };
+  const server = await startTestServer({ tls });
+  onTestFinished(() => server.close());
+  const offeringBoth = (displayed: object): Http2Client => {
+    const options = { host: "127.0.0.1", port: server.port, servername: "localhost", ca, ...displayed };
     const createConnection = () => connectTls({ ...options, ALPNProtocols: ["http/1.1", "h2"] });
-    return new Http2Client(doors.url, { createConnection });
+    return new Http2Client(server.url, { createConnection });
   };
   const [trusted, anonymous] = [offeringBoth(certificate), offeringBoth({})];
   expect((await trusted.send("PUT /api/v1/kv/k", "v")).status).toBe(200);

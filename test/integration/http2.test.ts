@@ -77,14 +77,14 @@ function begin(stream: Stream, headers: HeaderText): void {
   }
 }
 
-interface Answer {
+interface Reply {
   readonly bytes: number;
   /** A trailer. */
   readonly end: unknown;
   readonly reset: number;
 }
 
-async function request(client: ClientHttp2Session, path: string, body?: Buffer): Promise<Answer> {
+async function request(client: ClientHttp2Session, path: string, body?: Buffer): Promise<Reply> {
   const stream = client.request({ ":method": "POST", ":path": path });
   let bytes = 0;
   let end: unknown;
@@ -110,17 +110,17 @@ describe("the client of Node.js", () => {
   test("gets everything through windows of any size, on many streams at once", async () => {
     for (const initialWindowSize of [1, 1000, 65_535, 1_000_000]) {
       const sizes = [0, 1, 999, 16_384, 16_385, initialWindowSize === 1 ? 100 : 300_000];
-      const answers = await withClient({ initialWindowSize }, async (client) =>
+      const responses = await withClient({ initialWindowSize }, async (client) =>
         Promise.all(sizes.map(async (size) => request(client, `/bytes/${size}`))),
       );
-      expect(answers).toEqual(sizes.map((bytes) => ({ bytes, end: "yes", reset: 0 })));
+      expect(responses).toEqual(sizes.map((bytes) => ({ bytes, end: "yes", reset: 0 })));
     }
   });
 
   test("sends more than its windows, and gets it back", async () => {
     const body = Buffer.alloc(3_000_000, "y");
-    const answer = await withClient({}, async (client) => request(client, "/echo", body));
-    expect(answer).toEqual({ bytes: body.length, end: "yes", reset: 0 });
+    const response = await withClient({}, async (client) => request(client, "/echo", body));
+    expect(response).toEqual({ bytes: body.length, end: "yes", reset: 0 });
   });
 
   test("keeps sending while paused streams hold more than half of the connection's window", async () => {
@@ -136,16 +136,16 @@ describe("the client of Node.js", () => {
 
   test("may give our headers any room in its table, and change its mind", async () => {
     for (const headerTableSize of [0, 1024, 4096, 65_536]) {
-      const answers = await withClient({ headerTableSize }, async (client) => {
+      const responses = await withClient({ headerTableSize }, async (client) => {
         const first = await request(client, "/bytes/3");
-        const later: Answer[] = [];
+        const later: Reply[] = [];
         for (const changed of [100, 0, 65_536, 50]) {
           client.settings({ headerTableSize: changed });
           later.push(await request(client, "/bytes/3"));
         }
         return [first, ...later];
       });
-      expect(answers, String(headerTableSize)).toEqual(
+      expect(responses, String(headerTableSize)).toEqual(
         Array.from({ length: 5 }, () => ({ bytes: 3, end: "yes", reset: 0 })),
       );
     }
@@ -163,10 +163,10 @@ describe("the client of Node.js", () => {
     await withClient({}, async (client) => {
       for (const change of changes) {
         client.settings(change);
-        const answer = request(client, "/bytes/300000");
+        const response = request(client, "/bytes/300000");
         // A client without room for data gets them as soon as it has.
         if (change.initialWindowSize === 0) client.settings({ initialWindowSize: 1000 });
-        expect(await answer, JSON.stringify(change)).toEqual({ bytes: 300_000, end: "yes", reset: 0 });
+        expect(await response, JSON.stringify(change)).toEqual({ bytes: 300_000, end: "yes", reset: 0 });
       }
     });
   });
@@ -337,17 +337,17 @@ describe("a client that means no good", () => {
   });
 
   test("and says nothing for the time between two questions is gone", async () => {
-    const asked = async (): Promise<void> => {
+    const requested = async (): Promise<void> => {
       const { bytesRead } = socket;
       connections[0]?.ask();
       await expect.poll(() => socket.bytesRead).toBeGreaterThan(bytesRead);
     };
     await expect.poll(() => frames.length).toBeGreaterThan(0);
-    await asked();
+    await requested();
     socket.write(frame(FRAME.ping, FLAG.ack, 0, Buffer.alloc(8)));
     socket.write(frame(FRAME.headers, BEGIN, 1, headers("/")));
     await expect.poll(() => received.length).toBe(1);
-    await asked();
+    await requested();
     connections[0]?.ask();
     expect(ended).toBe(1);
     expect(received[0]?.closed).toBe(true);

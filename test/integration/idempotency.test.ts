@@ -7,15 +7,15 @@ import { Concord } from "../../node/index.ts";
 import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-type Answer = Awaited<ReturnType<HttpConnection["call"]>>;
+type Reply = Awaited<ReturnType<HttpConnection["call"]>>;
 
-const doors = serverForEach();
+const server = serverForEach();
 let http: HttpConnection;
 let etcd: EtcdTestClient;
 
 beforeEach(() => {
-  http = new HttpConnection(doors.url);
-  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  http = new HttpConnection(server.url);
+  etcd = etcdClient(`127.0.0.1:${server.port}`);
 });
 
 afterEach(async () => {
@@ -23,9 +23,9 @@ afterEach(async () => {
   await http.close();
 });
 
-const put = (key: string, body: string, headers: Record<string, string>): Promise<Answer> =>
+const put = (key: string, body: string, headers: Record<string, string>): Promise<Reply> =>
   http.call({ method: "PUT", path: `/api/v1/kv/${key}`, body, headers });
-const json = ({ body }: Answer): unknown => JSON.parse(body.toString());
+const json = ({ body }: Reply): unknown => JSON.parse(body.toString());
 
 describe("the Idempotency-Key header", () => {
   test("has a write done once, and its retry answered as the first attempt was", async () => {
@@ -37,8 +37,8 @@ describe("the Idempotency-Key header", () => {
     expect([first.headers["concord-replayed"], retry.headers["concord-replayed"]]).toEqual([undefined, "true"]);
     const { body } = await http.call({ method: "GET", path: "/api/v1/kv/a" });
     expect(JSON.parse(body.toString())).toMatchObject({ valueText: "2", modRevision: 3 });
-    const asked = await http.call({ method: "GET", path: "/api/v1/idempotency/order-17" });
-    expect(json(asked)).toEqual({ revision: 2 });
+    const requested = await http.call({ method: "GET", path: "/api/v1/idempotency/order-17" });
+    expect(json(requested)).toEqual({ revision: 2 });
   });
 
   test("decides a condition once: the retry of a create is not refused for what the first attempt created", async () => {
@@ -58,7 +58,7 @@ describe("the Idempotency-Key header", () => {
   });
 
   test("has txns, many keys and leases done once", async () => {
-    const send = (path: string, body: object): Promise<Answer> =>
+    const send = (path: string, body: object): Promise<Reply> =>
       http.call({
         method: "POST",
         path,

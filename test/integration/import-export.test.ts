@@ -6,15 +6,15 @@ import { type Client, connect } from "../../node/client/connect.ts";
 import { op } from "../../node/client/store/operations.ts";
 import { planImport, runImport } from "../../node/transfer/steps.ts";
 import { type CommandOptions, runCommand } from "../support/command.ts";
-import { openDoors } from "../support/open-doors.ts";
+import { startTestServer } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let store: Client;
 let directory: string;
 
 beforeEach(async () => {
-  store = await connect({ endpoints: [doors.url] });
+  store = await connect({ endpoints: [server.url] });
   directory = mkdtempSync(join(tmpdir(), "concord-transfer-"));
 });
 
@@ -23,7 +23,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-const run = (argv: string[], options: CommandOptions = {}) => runCommand(argv, { endpoints: doors.url, ...options });
+const run = (argv: string[], options: CommandOptions = {}) => runCommand(argv, { endpoints: server.url, ...options });
 const importText = (text: string, flags: string[] = [], options: CommandOptions = {}) =>
   run(["import", file("input", text), ...flags], options);
 const stored = async () => Object.fromEntries((await store.list({ prefix: "" })).map((row) => [row.key, row.text()]));
@@ -185,7 +185,7 @@ test("a key that changes after the plan is not pruned", async () => {
 });
 
 test("batches shrink to the request limit of the member", async () => {
-  const small = await openDoors({ maxRequestBytes: 8192, maxSessionFrameBytes: 16_384 });
+  const small = await startTestServer({ maxRequestBytes: 8192, maxSessionFrameBytes: 16_384 });
   try {
     const text = numbered(100).map(({ key }) => `${String(key)}=${"x".repeat(1000)}\n`);
     expect((await importText(text.join(""), [], { endpoints: small.url })).out).toContain("100 created");

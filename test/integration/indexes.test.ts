@@ -1,14 +1,14 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MEMBER } from "../../node/machine/access/objects.ts";
 import type { Command } from "../../node/machine/commands.ts";
-import { Authority } from "../../node/service/access/authority.ts";
+import { Authorizer } from "../../node/service/access/authority.ts";
 import type { Principal } from "../../node/service/principal.ts";
 import { QueryService } from "../../node/service/query.ts";
 import { allow, AUTH_ON, role, user } from "../model/access/fixture.ts";
 import { bytes, load, pagesOf, put } from "../model/machine-fixture.ts";
 import { define, diffOf, queryOf } from "../model/query/fixture.ts";
 import { LocalNode } from "../support/local-node.ts";
-import { openDoors } from "../support/open-doors.ts";
+import { startTestServer } from "../support/open-doors.ts";
 import { Prng } from "../support/prng.ts";
 import { SimClock } from "../support/sim-clock.ts";
 import { SimMember } from "../support/sim-member.ts";
@@ -20,7 +20,7 @@ async function built(node: LocalNode): Promise<void> {
 
 test("an index tells a user nothing about rows that the user may not read", async () => {
   const node = new LocalNode();
-  const service = new QueryService(node, new Authority(node, false));
+  const service = new QueryService(node, new Authorizer(node, false));
   const write = async (command: Command): Promise<void> =>
     expect(await node.propose(command, { actor: MEMBER })).toMatchObject({ ok: true });
   const as = (name: string): Principal => ({ kind: "client", name, identity: undefined, clusterUid: "" });
@@ -51,20 +51,20 @@ test("an index tells a user nothing about rows that the user may not read", asyn
 });
 
 test("/readyz waits for the indexes, /health does not, and /metrics shows them", async () => {
-  const doors = await openDoors();
-  onTestFinished(() => doors.close());
-  const get = async (path: string): Promise<string> => (await fetch(doors.url + path)).text();
-  await doors.node.propose(put("k/1", '{"n":[1,2]}'));
-  await doors.node.propose(define("by-n", "k/", "/n"));
+  const server = await startTestServer();
+  onTestFinished(() => server.close());
+  const get = async (path: string): Promise<string> => (await fetch(server.url + path)).text();
+  await server.node.propose(put("k/1", '{"n":[1,2]}'));
+  await server.node.propose(define("by-n", "k/", "/n"));
   // No real build is certain to outlast a request.
-  const warmingUp = vi.spyOn(doors.node, "isWarmingUp").mockReturnValue(true);
+  const warmingUp = vi.spyOn(server.node, "isWarmingUp").mockReturnValue(true);
   expect(await get("/readyz")).toContain("[-]indexes failed");
   expect(await get("/readyz?exclude=indexes")).toBe("ok");
   expect(await get("/health")).toContain('"true"');
   warmingUp.mockRestore();
-  await built(doors.node);
+  await built(server.node);
   expect(await get("/readyz")).toBe("ok");
-  await doors.node.query(queryOf(), "strong");
+  await server.node.query(queryOf(), "strong");
   const metrics = await get("/metrics");
   expect(metrics).toContain('concord_index_entries{index="by-n"} 2\n');
   expect(metrics).toContain("concord_query_rows_looked_total 1\n");

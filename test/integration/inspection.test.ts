@@ -16,7 +16,7 @@ let rootTokenFile = "";
 let cluster: ServerCluster;
 
 /** @param line - the method and the path */
-async function ask<T>(user: string, at: number, line: string, json?: object): Promise<T> {
+async function request<T>(user: string, at: number, line: string, json?: object): Promise<T> {
   const [method, path] = line.split(" ") as ["GET", string];
   const connection = new HttpConnection(cluster.urls[at]!);
   try {
@@ -31,10 +31,11 @@ async function ask<T>(user: string, at: number, line: string, json?: object): Pr
 
 function lookUp(user: string, at: number, keyText: string, ...revisions: number[]): Promise<ChangeOrigins> {
   const changes = revisions.map((revision) => ({ keyText, revision }));
-  return ask(user, at, `POST /api/v1/changes/lookup?minRevision=${Math.max(...revisions)}`, { changes });
+  return request(user, at, `POST /api/v1/changes/lookup?minRevision=${Math.max(...revisions)}`, { changes });
 }
 
-const write = async (user: string, line: string): Promise<number> => (await ask<Written>(user, 0, line, {})).revision;
+const write = async (user: string, line: string): Promise<number> =>
+  (await request<Written>(user, 0, line, {})).revision;
 
 beforeAll(async () => {
   const info = (_message: string, fields?: object): void => {
@@ -44,10 +45,10 @@ beforeAll(async () => {
   cluster = await ServerCluster.start({ ...SILENT_LOGGER, info }, ["--auth=on", STEADY_LEADER]);
   tokens.set("root", readFileSync(rootTokenFile, "utf8").trim());
   const permissions = [{ verbs: ["read", "write", "delete"], keyText: "shop/", prefix: true }];
-  await ask("root", 0, "PUT /admin/v1/roles/shop", { permissions });
+  await request("root", 0, "PUT /admin/v1/roles/shop", { permissions });
   for (const user of ["ann", "bob"]) {
-    await ask("root", 0, `PUT /admin/v1/users/${user}`, { roles: ["shop"] });
-    tokens.set(user, (await ask<CreatedToken>("root", 0, "POST /admin/v1/tokens", { user })).token);
+    await request("root", 0, `PUT /admin/v1/users/${user}`, { roles: ["shop"] });
+    tokens.set(user, (await request<CreatedToken>("root", 0, "POST /admin/v1/tokens", { user })).token);
   }
 });
 
@@ -84,7 +85,7 @@ test("every member knows who changed a key and when, and tells those who may rea
 });
 
 test("a key that went by itself has a cause", async () => {
-  const { id } = await ask<GrantedLease>("ann", 0, "POST /api/v1/leases", { ttlSeconds: 600 });
+  const { id } = await request<GrantedLease>("ann", 0, "POST /api/v1/leases", { ttlSeconds: 600 });
   await write("ann", `PUT /api/v1/kv/shop/leased?lease=${id}`);
   const revoked = await write("bob", `DELETE /api/v1/leases/${id}`);
   expect((await lookUp("ann", 1, "shop/leased", revoked)).items).toMatchObject([
@@ -98,24 +99,24 @@ test("a key that went by itself has a cause", async () => {
 
 test("queues and leases show holders and renewers by the caller's rights, also without a majority", async () => {
   const lock = (user: string, name: string): Promise<{ leaseId: string; fencingToken: number }> =>
-    ask(user, 0, `POST /api/v1/elections/${name}`, { ttlSeconds: 600, waitMs: 0, valueText: user });
+    request(user, 0, `POST /api/v1/elections/${name}`, { ttlSeconds: 600, waitMs: 0, valueText: user });
   const held = await lock("ann", "shop%2Fjob");
-  await ask("bob", 0, "POST /api/v1/leases", { ttlSeconds: 300, id: "00000000000000b0" });
+  await request("bob", 0, "POST /api/v1/leases", { ttlSeconds: 300, id: "00000000000000b0" });
   await write("bob", "PUT /api/v1/kv/shop/job/b0?lease=00000000000000b0");
-  await ask("bob", 0, `POST /api/v1/leases/${held.leaseId}/keepalive`);
+  await request("bob", 0, `POST /api/v1/leases/${held.leaseId}/keepalive`);
   const other = await lock("root", "other");
   const leaseAt = async (at: number, id: string): Promise<LeasePage["items"]> =>
-    (await ask<LeasePage>("ann", at, `GET /api/v1/lease-details?id=${id}`)).items;
+    (await request<LeasePage>("ann", at, `GET /api/v1/lease-details?id=${id}`)).items;
   await expect
     .poll(() => leaseAt(1, held.leaseId), PATIENT)
     .toMatchObject([{ keyCount: 1, renewer: { user: "bob", member: "a" } }]);
   expect((await leaseAt(1, held.leaseId))[0]?.renewer?.address).toBeUndefined();
   expect(await leaseAt(0, "00000000000000ff")).toEqual([]);
-  expect(await ask("ann", 0, "GET /api/v1/queues?prefix=shop/job/&keysOnly=true")).toMatchObject({
+  expect(await request("ann", 0, "GET /api/v1/queues?prefix=shop/job/&keysOnly=true")).toMatchObject({
     items: [{ nameText: "shop/job", contenders: [{ value: "", valueBytes: 3 }, {}] }],
   });
 
-  const { items } = await ask<QueuePage>("ann", 0, "GET /api/v1/queues?prefix=shop/");
+  const { items } = await request<QueuePage>("ann", 0, "GET /api/v1/queues?prefix=shop/");
   const holder = {
     fencingToken: held.fencingToken,
     valueText: "ann",
@@ -130,19 +131,19 @@ test("queues and leases show holders and renewers by the caller's rights, also w
   expect(Math.abs(renewedMs - renewer!.timeMs)).toBeLessThan(60_000);
   expect(ttlSeconds).toSatisfy((left: number) => left > 500 && left <= 600);
   for (const path of ["queues", "queues?prefix=other", "lease-details", `lease-details?id=${other.leaseId}`])
-    await expect(ask("ann", 0, `GET /api/v1/${path}`)).rejects.toMatchObject(DENIED);
+    await expect(request("ann", 0, `GET /api/v1/${path}`)).rejects.toMatchObject(DENIED);
   for (const path of ["queues?cursor=*", "queues?limit=0", "lease-details?cursor=x", "lease-details?id=x"])
-    await expect(ask("root", 0, `GET /api/v1/${path}`)).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
+    await expect(request("root", 0, `GET /api/v1/${path}`)).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
 
   await Promise.all([cluster.servers[1]!.stop(), cluster.servers[2]!.stop()]);
-  const page = await ask<QueuePage>("root", 0, "GET /api/v1/queues?consistency=eventual&limit=1");
+  const page = await request<QueuePage>("root", 0, "GET /api/v1/queues?consistency=eventual&limit=1");
   expect(page.items).toMatchObject([
     { nameText: "other", contenders: [{ lease: { renewer: { address: "127.0.0.1" } } }] },
   ]);
-  const rest = await ask<QueuePage>("root", 0, `GET /api/v1/queues?consistency=eventual&cursor=${page.cursor}`);
+  const rest = await request<QueuePage>("root", 0, `GET /api/v1/queues?consistency=eventual&cursor=${page.cursor}`);
   expect([rest.items.map(({ nameText }) => nameText), rest.cursor]).toEqual([["shop/job"], undefined]);
-  const first = await ask<LeasePage>("root", 0, "GET /api/v1/lease-details?consistency=eventual&limit=2");
-  const second = await ask<LeasePage>(
+  const first = await request<LeasePage>("root", 0, "GET /api/v1/lease-details?consistency=eventual&limit=2");
+  const second = await request<LeasePage>(
     "root",
     0,
     `GET /api/v1/lease-details?consistency=eventual&cursor=${first.cursor}`,
@@ -151,5 +152,7 @@ test("queues and leases show holders and renewers by the caller's rights, also w
   const waiter = [...first.items, ...second.items].find(({ id }) => id === "00000000000000b0");
   expect(waiter).toMatchObject({ keyCount: 1, keys: [{ keyText: "shop/job/b0" }], renewer: { user: "bob" } });
   const changes = [{ keyText: "shop/job/b0", revision: items[0]!.contenders[1]!.fencingToken }];
-  expect(await ask("ann", 0, "POST /api/v1/changes/lookup", { changes })).toMatchObject({ items: [{ user: "bob" }] });
+  expect(await request("ann", 0, "POST /api/v1/changes/lookup", { changes })).toMatchObject({
+    items: [{ user: "bob" }],
+  });
 });

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { type Duplex, pipeline } from "node:stream";
 import { createServer as createTlsServer } from "node:tls";
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { createAuthority, issueCertificate } from "../../node/certificates/pki.ts";
+import { createCa, issueCertificate } from "../../node/certificates/pki.ts";
 import { portForward } from "../../operator/console/port-forward.ts";
 import { Connection } from "../../operator/runtime/connection.ts";
 import { proxyFor } from "../../operator/runtime/proxy.ts";
@@ -69,7 +69,7 @@ test.each(["http", "socks5"] as const)("requests and port forwards go through a 
   vi.spyOn(api.storage, "get").mockReturnValue(pod);
   api.podPort = await listen(createServer((socket) => socket.end("from the pod")));
 
-  const ca = await createAuthority({ commonName: "kubernetes", days: 1 });
+  const ca = await createCa({ commonName: "kubernetes", days: 1 });
   const usages = ["serverAuth", "clientAuth"] as const;
   const pair = await issueCertificate(ca, { commonName: "api", days: 1, ipAddresses: ["127.0.0.1"], usages });
   const mutualTls = { cert: pair.certificate, key: pair.privateKey, ca: ca.certificate, requestCert: true };

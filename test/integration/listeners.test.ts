@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { credentials } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { createAuthority, issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
+import { createCa, issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
 import { connect } from "../../node/client/connect.ts";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
@@ -31,7 +31,7 @@ let ports: { readonly secure: number; readonly plain: number; readonly both: num
 let socketPath: string;
 
 /** The status of an answer, or the reason why there is none. */
-function ask(
+function query(
   where: RequestOptions,
   path: string,
   { pair, host = "localhost", secure = false }: { pair?: KeyPair; host?: string; secure?: boolean } = {},
@@ -51,7 +51,7 @@ function ask(
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "concord-listeners-"));
-  authority = await createAuthority({ commonName: "clients", days: 1 });
+  authority = await createCa({ commonName: "clients", days: 1 });
   const leaf = (uris: readonly string[]): Promise<KeyPair> =>
     issueCertificate(authority, {
       commonName: "test",
@@ -97,7 +97,7 @@ describe("each listener keeps to its own rules, whatever the others allow", () =
   test("with TLS: nobody without a certificate, and only administrators administer", async () => {
     for (const port of [ports.secure, ports.both]) {
       const over = (path: string, pair?: KeyPair) =>
-        ask({ host: "127.0.0.1", port }, path, { ...(pair && { pair }), secure: true });
+        query({ host: "127.0.0.1", port }, path, { ...(pair && { pair }), secure: true });
       expect([await over(READ), await over(READ, client), await over(ADMINISTER, client)]).toEqual([401, 404, 403]);
       expect(await over(ADMINISTER, admin)).toBe(200);
     }
@@ -105,7 +105,7 @@ describe("each listener keeps to its own rules, whatever the others allow", () =
 
   test("without TLS: this machine administers, asked by its own name, and no page of a stranger reads", async () => {
     for (const port of [ports.plain, ports.both, ports.http]) {
-      const over = (path: string, host: string) => ask({ host: "127.0.0.1", port }, path, { host });
+      const over = (path: string, host: string) => query({ host: "127.0.0.1", port }, path, { host });
       expect([await over(ADMINISTER, "localhost"), await over(ADMINISTER, "10.0.0.1")]).toEqual([200, 403]);
       expect([await over(READ, "localhost"), await over(READ, "evil.example")]).toEqual([404, 403]);
     }
@@ -118,7 +118,7 @@ describe("each listener keeps to its own rules, whatever the others allow", () =
   });
 
   test("a socket in the file system is this machine; it speaks HTTP and gRPC", async () => {
-    expect([await ask({ socketPath }, READ), await ask({ socketPath }, ADMINISTER)]).toEqual([404, 200]);
+    expect([await query({ socketPath }, READ), await query({ socketPath }, ADMINISTER)]).toEqual([404, 200]);
     const etcd = etcdClient(`unix://${socketPath}`);
     await etcd.call("KV", "Put", { key: Buffer.from("a"), value: Buffer.from("1") });
     expect((await etcd.call("KV", "Range", { key: Buffer.from("a") })).count).toBe("1");
@@ -145,12 +145,12 @@ test("the file of a socket stays with the process that listens on it, and a dead
       new ConfigurationSource(() => loadConfiguration([...flags, `--listen-peer-urls=http://127.0.0.1:0`], {})),
       SILENT_LOGGER,
     );
-    const said = await second.start().then(
+    const reported = await second.start().then(
       () => "listens",
       (error: unknown) => String(error),
     );
     await second.stop();
-    return said;
+    return reported;
   };
   const other = createServer().listen(path);
   await once(other, "listening");

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { connect, type KeyValueStore, type LiveMap, op, type Row } from "../../node/client/index.ts";
 import { Concord } from "../../node/index.ts";
 import { FaultProxy } from "../support/fault-proxy.ts";
-import { openDoors } from "../support/open-doors.ts";
+import { startTestServer } from "../support/open-doors.ts";
 import { collectWarnings } from "../support/warnings.ts";
 
 const text = (row: Row) => row.text();
@@ -17,12 +17,12 @@ afterEach(async () => {
 
 /** A client behind a proxy, and a second one that writes while the first is cut off. */
 async function remote(transport: "session" | "rest") {
-  const doors = await openDoors();
-  const proxy = await FaultProxy.open(() => doors.port);
+  const server = await startTestServer();
+  const proxy = await FaultProxy.open(() => server.port);
   const store = await connect({ endpoints: [proxy.url], transport, timeoutMs: 20_000 });
-  const writer = await connect({ endpoints: [doors.url], timeoutMs: 20_000 });
+  const writer = await connect({ endpoints: [server.url], timeoutMs: 20_000 });
   cleanups.push(
-    () => doors.close(),
+    () => server.close(),
     () => proxy.close(),
     () => Promise.all([store.close(), writer.close()]),
   );
@@ -34,7 +34,7 @@ async function remote(transport: "session" | "rest") {
     proxy.answersToPass = Infinity;
     proxy.cut();
   };
-  return { doors, store, writer, disconnect, reconnect };
+  return { doors: server, store, writer, disconnect, reconnect };
 }
 
 describe.each(["embedded", "session", "rest"] as const)("a live map (%s)", (kind) => {

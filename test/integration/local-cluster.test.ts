@@ -29,16 +29,16 @@ test("members listen --port-step apart, a killed one is restarted, and Ctrl-C st
   const ended = once(child, "exit") as Promise<[number | null]>;
   let output = "";
   child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
-  const said = async (text: string): Promise<void> => {
+  const reported = async (text: string): Promise<void> => {
     while (!output.includes(text))
       await Promise.race([once(child.stdout, "data"), ended.then(() => expect.fail(output))]);
   };
   try {
-    await said("A cluster of 3 is ready");
+    await reported("A cluster of 3 is ready");
     expect(output).toContain([0, 2, 4].map((step) => `http://127.0.0.1:${Number(port) + step}`).join(","));
     const holder = readFileSync(join(directory, "n2", "lock-holder"), "latin1");
     process.kill(Number(holder.split(" ")[0]), "SIGKILL");
-    await said("Member n2 was ended by SIGKILL; it is started again");
+    await reported("Member n2 was ended by SIGKILL; it is started again");
     child.kill("SIGINT");
     expect(await ended).toEqual([0, null]);
     expect(output).not.toContain("its log is");
@@ -71,10 +71,10 @@ test("Ctrl-C ends a local cluster that is still starting, and other members than
     // Their stop has 10 s; what came of waiting for them had 60.
     expect(performance.now() - began).toBeLessThan(45_000);
     const other = run("1");
-    let said = "";
-    other.child.stderr?.on("data", (chunk: Buffer) => (said += chunk.toString()));
+    let reported = "";
+    other.child.stderr?.on("data", (chunk: Buffer) => (reported += chunk.toString()));
     expect(await other.ended).toEqual([64, null]);
-    expect(said).toContain("holds a cluster of 3 members (n1, n2, n3). Start it with --members 3");
+    expect(reported).toContain("holds a cluster of 3 members (n1, n2, n3). Start it with --members 3");
   } finally {
     child.kill("SIGTERM");
     rmSync(directory, { recursive: true, force: true });

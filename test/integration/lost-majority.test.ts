@@ -17,7 +17,7 @@ interface Line {
 }
 
 const lines: Line[] = [];
-const said = (code: string): readonly Line[] => lines.filter((line) => line.code === code);
+const reported = (code: string): readonly Line[] => lines.filter((line) => line.code === code);
 let cluster: ServerCluster;
 
 beforeAll(async () => {
@@ -30,8 +30,8 @@ beforeAll(async () => {
 afterAll(async () => cluster.stop(), TIMEOUT_MS);
 
 test("the log says it once, as an error that names who is missing", { timeout: TIMEOUT_MS }, async () => {
-  await vi.waitFor(() => expect(said("noLeader").at(-1)?.message).toBe(MISSING), WAIT);
-  const [first, ...others] = said("noLeader").filter(({ message }) => message === MISSING);
+  await vi.waitFor(() => expect(reported("noLeader").at(-1)?.message).toBe(MISSING), WAIT);
+  const [first, ...others] = reported("noLeader").filter(({ message }) => message === MISSING);
   expect(first).toMatchObject({ level: "error", missing: ["b", "c"] });
   expect(others).toEqual([]);
 });
@@ -44,9 +44,9 @@ test("a write fails for certain, a read too, and both say who is missing", { tim
   // For some seconds after a pause of its machine a member refuses nothing, so a short request may get no answer.
   for (const transport of ["session", "rest"] as const) {
     await using client = await connect({ endpoints: cluster.urls, transport, timeoutMs: 1_500 });
-    const wanted = { code: "CONCORD_NO_LEADER", message: MISSING, retryable: true, outcome: "failed" };
-    await vi.waitFor(() => expect(client.put("a", "1")).rejects.toMatchObject(wanted), WAIT);
-    await vi.waitFor(() => expect(client.list({ key: "a" })).rejects.toMatchObject(wanted), WAIT);
+    const expected = { code: "CONCORD_NO_LEADER", message: MISSING, retryable: true, outcome: "failed" };
+    await vi.waitFor(() => expect(client.put("a", "1")).rejects.toMatchObject(expected), WAIT);
+    await vi.waitFor(() => expect(client.list({ key: "a" })).rejects.toMatchObject(expected), WAIT);
   }
   const argv = ["txn", "--timeout=1500"];
   const stdin = Buffer.from('{"success":[{"put":{"keyText":"a","valueText":"1"}}]}');
@@ -64,8 +64,8 @@ test("waiting for a leader is no slow request", () => {
 
 test("the log says that there is a leader again", { timeout: TIMEOUT_MS }, async () => {
   await cluster.restart(1);
-  await vi.waitFor(() => expect(said("leader")).toHaveLength(1), WAIT);
-  expect(said("leader")).toMatchObject([{ level: "info", message: "There is a leader again" }]);
+  await vi.waitFor(() => expect(reported("leader")).toHaveLength(1), WAIT);
+  expect(reported("leader")).toMatchObject([{ level: "info", message: "There is a leader again" }]);
   await using client = await connect({ endpoints: cluster.urls });
   await client.put("a", "2");
 });

@@ -48,14 +48,14 @@ function runFor(durationMs: number): void {
 }
 
 /** Returns a function that runs until the answer is there. */
-function ask(member: SimMember, request: AdminRequest): () => string {
-  let answer: string | undefined;
+function query(member: SimMember, request: AdminRequest): () => string {
+  let response: string | undefined;
   member.replica.membership.request(request, 10_000, (result) => {
-    answer = result.ok ? "ok" : `${result.error.code}: ${result.error.message}`;
+    response = result.ok ? "ok" : `${result.error.code}: ${result.error.message}`;
   });
   return () => {
-    while (answer === undefined) clock.step();
-    return answer;
+    while (response === undefined) clock.step();
+    return response;
   };
 }
 
@@ -70,8 +70,8 @@ function expectVersion(version: 1 | 2, members: readonly SimMember[]): void {
 
 test("any member has the version raised, and logs and handshakes follow for good", () => {
   expectVersion(1, [a, b, c]);
-  const answers = [a, b, c].map((member) => ask(member, RAISE));
-  expect(answers.map((answer) => answer())).toEqual(["ok", "ok", "ok"]);
+  const responses = [a, b, c].map((member) => query(member, RAISE));
+  expect(responses.map((respond) => respond())).toEqual(["ok", "ok", "ok"]);
   expectVersion(2, [a, b, c]);
   b.restart();
   expectVersion(2, [b]);
@@ -106,7 +106,7 @@ test("what an older release cannot decode is neither forwarded nor logged until 
       expect(member.replica.proposals.unresolved).toBe(0);
     }
 
-  expect(ask(b, RAISE)()).toBe("ok");
+  expect(query(b, RAISE)()).toBe("ok");
   runFor(1_000);
   for (const command of commands) propose(b, command);
   runFor(1_000);
@@ -122,39 +122,39 @@ test("a member tells how to raise the version, but not because it has yet to app
     idempotency,
   });
   const adding = async (): Promise<unknown> => {
-    let answer: unknown;
+    let response: unknown;
     void kv.add({ kind: "admin", name: "test" }, add("n", 5n)).then(
-      ({ reply }) => (answer = reply),
-      (error: unknown) => (answer = error),
+      ({ reply }) => (response = reply),
+      (error: unknown) => (response = error),
     );
-    while (answer === undefined) {
+    while (response === undefined) {
       await nextTurn();
       runFor(10);
     }
-    return answer;
+    return response;
   };
-  const refusal = await adding();
-  expect(refusal).toMatchObject({ code: "CONCORD_UNIMPLEMENTED", outcome: "failed" });
-  expect(refusal).toHaveProperty("message", expect.stringContaining("concord raise-version"));
+  const rejection = await adding();
+  expect(rejection).toMatchObject({ code: "CONCORD_UNIMPLEMENTED", outcome: "failed" });
+  expect(rejection).toHaveProperty("message", expect.stringContaining("concord raise-version"));
 
   a.holds = (_, to) => to === b.id;
-  expect(ask(a, RAISE)()).toBe("ok");
+  expect(query(a, RAISE)()).toBe("ok");
   expect(b.replica.machine.version).toBe(1);
   a.release();
   expect(await adding()).toEqual({ type: "add", sum: 5n });
 });
 
 test("a learner that does not answer is named", () => {
-  expect(ask(a, { type: "addLearner", ...peer("d") })()).toBe("ok");
+  expect(query(a, { type: "addLearner", ...peer("d") })()).toBe("ok");
   runFor(1_000);
   d.pause(60_000);
-  expect(ask(b, RAISE)()).toMatch(/^CONCORD_MEMBERS_TOO_OLD: .* Member "d" does not answer/);
+  expect(query(b, RAISE)()).toMatch(/^CONCORD_MEMBERS_TOO_OLD: .* Member "d" does not answer/);
   expectVersion(1, [a, b, c]);
 });
 
 test("a member that was added and never ran is named", () => {
-  expect(ask(a, { type: "addVoter", peerUrls: [urlOf("e")] })()).toBe("ok");
-  expect(ask(b, RAISE)()).toMatch(/^CONCORD_MEMBERS_TOO_OLD: .* added at http:\/\/e:2380 and has never run/);
+  expect(query(a, { type: "addVoter", peerUrls: [urlOf("e")] })()).toBe("ok");
+  expect(query(b, RAISE)()).toMatch(/^CONCORD_MEMBERS_TOO_OLD: .* added at http:\/\/e:2380 and has never run/);
 });
 
 test.each(["applied", "only proposed"])(
@@ -162,8 +162,8 @@ test.each(["applied", "only proposed"])(
   (how) => {
     if (how === "only proposed") a.holds = () => true;
     c.pause(100);
-    const raised = ask(a, RAISE);
-    ask(a, { type: "addLearner", ...peer("d") });
+    const raised = query(a, RAISE);
+    query(a, { type: "addLearner", ...peer("d") });
     runFor(50);
     d.pause(60_000);
     runFor(100);
@@ -174,9 +174,9 @@ test.each(["applied", "only proposed"])(
 
 test("nobody is added while the version rises", () => {
   a.holds = () => true;
-  const raised = ask(a, RAISE);
+  const raised = query(a, RAISE);
   runFor(50);
-  const added = ask(a, { type: "addLearner", ...peer("d") });
+  const added = query(a, { type: "addLearner", ...peer("d") });
   runFor(50);
   expect(a.replica.status.configurationPending).toBe(false);
   a.release();
@@ -186,7 +186,7 @@ test("nobody is added while the version rises", () => {
 
 test("the request outlives a leader that had proposed it", () => {
   a.holds = () => true;
-  const raised = ask(b, RAISE);
+  const raised = query(b, RAISE);
   runFor(50);
   expect(a.replica.version.rising).toBe(true);
   a.holds = () => false;
@@ -208,7 +208,7 @@ test("a restored cluster has the version and the roles of the moment to which it
     });
   expect((await restore()).version).toBe(1);
 
-  expect(ask(a, RAISE)()).toBe("ok");
+  expect(query(a, RAISE)()).toBe("ok");
   const role: Role = { kind: "role", name: "watcher", permissions: [], capabilities: ["monitor"] };
   a.replica.propose({ type: "access", epoch: machine.access.epoch, puts: [role], deletes: [] }, 5_000, () => undefined);
   runFor(100);

@@ -140,9 +140,9 @@ describe("a member alone", () => {
   test.each<[string, readonly string[], number, RegExp]>([
     ["a flag that does not exist", ["--frobnicate=1"], 64, /unknown option '--frobnicate/],
     ["a value that is none", ["--heartbeat-interval=soon"], 64, /heartbeat-interval.*soon/],
-  ])("%s: one clear sentence", async (_what, flags, wanted, sentence) => {
+  ])("%s: one clear sentence", async (_what, flags, expected, sentence) => {
     const { status, output } = await runToEnd([...memberArguments(member, [member]), ...flags]);
-    expect({ status, output }).toMatchObject({ status: wanted, output: expect.stringMatching(sentence) as string });
+    expect({ status, output }).toMatchObject({ status: expected, output: expect.stringMatching(sentence) as string });
     expect(output).not.toMatch(/\n\s+at /);
   });
 });
@@ -195,10 +195,10 @@ describe("a member of a cluster", () => {
     const from = logLength(member);
     cluster.run(member);
     await cluster.healthy();
-    const said = logOf(member, from).find(({ message }) => message.startsWith("The log is damaged"));
-    expect(said?.segment).toMatch(/\.wal$/);
+    const reported = logOf(member, from).find(({ message }) => message.startsWith("The log is damaged"));
+    expect(reported?.segment).toMatch(/\.wal$/);
     const moved = readdirSync(member.dataDir).filter((name) => name.startsWith("damaged-"));
-    expect(said?.directory).toBe(join(member.dataDir, moved[0] ?? ""));
+    expect(reported?.directory).toBe(join(member.dataDir, moved[0] ?? ""));
     expect((await cluster.status(member))?.memberId).not.toBe(before?.memberId);
   });
 
@@ -234,10 +234,10 @@ describe("a member of a cluster", () => {
     const from = logLength(founder);
     cluster.run(founder);
     await cluster.healthy();
-    const said = logOf(founder, from).find(
+    const reported = logOf(founder, from).find(
       ({ message }) => message === "The checkpoint is damaged; asking the leader for a snapshot",
     );
-    expect(said?.directory).toMatch(/checkpoint-\d+\.damaged$/);
+    expect(reported?.directory).toMatch(/checkpoint-\d+\.damaged$/);
     expect((await cluster.status(founder))?.memberId).toBe(id);
     // It stays until the member has another state.
     await until(

@@ -82,9 +82,9 @@ describe("what monitors etcd finds its series at a member", () => {
     }, WAIT);
   });
 
-  test.each(Object.entries(MONITORS))("%s", (_monitor, wanted) => {
+  test.each(Object.entries(MONITORS))("%s", (_monitor, expected) => {
     const isLeftOut = (series: string) => LEFT_OUT.some((name) => series.startsWith(name));
-    expect(wanted.filter((each) => known.has(each) === isLeftOut(each))).toEqual([]);
+    expect(expected.filter((each) => known.has(each) === isLeftOut(each))).toEqual([]);
   });
 });
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LOGGER_OFF } from "../../node/api/embed/options.ts";
 import { connect, type Client } from "../../node/client/connect.ts";
-import { filePlace } from "../../node/backup/file-place.ts";
+import { fileLocation } from "../../node/backup/file-place.ts";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
 import type { ImportedRow } from "../../node/machine/pages/imported-store.ts";
@@ -75,12 +75,18 @@ test("rows that only one side has are differences", async () => {
   await store.delete("c");
   await store.delete("e");
   const { out } = await migrate("check", file, "--revision-bump=4", "-o", "json");
-  const said = ["was created at revision 2", "is not in the file", "is not in the cluster"];
+  const reported = ["was created at revision 2", "is not in the file", "is not in the cluster"];
   expect(JSON.parse(out)).toEqual({
     revision: 8,
     keys: 3,
     differences: 5,
-    named: [`"a" ${said[0]}`, `"b" ${said[1]}`, `"c" ${said[2]}`, `"d" ${said[1]}`, `"e" ${said[2]}`],
+    named: [
+      `"a" ${reported[0]}`,
+      `"b" ${reported[1]}`,
+      `"c" ${reported[2]}`,
+      `"d" ${reported[1]}`,
+      `"e" ${reported[2]}`,
+    ],
   });
 });
 
@@ -121,10 +127,10 @@ class Interrupted extends EtcdSource {
   }
 }
 
-async function migrateInterrupted(source: EtcdSource, said: string[] = []) {
+async function migrateInterrupted(source: EtcdSource, reported: string[] = []) {
   const options = { until: AbortSignal.abort(), signal: new AbortController().signal, following: () => undefined };
   try {
-    return await migrateFrom(source, filePlace(file), { ...options, report: (text) => void said.push(text) });
+    return await migrateFrom(source, fileLocation(file), { ...options, report: (text) => void reported.push(text) });
   } finally {
     source.close();
   }
@@ -132,14 +138,14 @@ async function migrateInterrupted(source: EtcdSource, said: string[] = []) {
 
 test("a compaction while the keys are read is noticed, and all begins anew", async () => {
   for (let at = 0; at < 500; at += 1) await store.put(`k${at}`, "v");
-  const said: string[] = [];
+  const reported: string[] = [];
   const source = new Interrupted(async function* () {
     const { revision } = await store.put("k7", "later");
     expect(await runCommand(["compact", String(revision - 1)], { endpoints: url })).toMatchObject({ status: 0 });
     yield [];
   });
-  expect(await migrateInterrupted(source, said)).toMatchObject({ revision: 502, keys: 500 });
-  expect(said).toContain("etcd was compacted meanwhile: starting again");
+  expect(await migrateInterrupted(source, reported)).toMatchObject({ revision: 502, keys: 500 });
+  expect(reported).toContain("etcd was compacted meanwhile: starting again");
   expect(await migrate("check", file)).toMatchObject({ status: 0 });
 });
 

@@ -293,16 +293,16 @@ describe.each(Object.entries(CALLS))("%s", (name, call) => {
 
 test("calls at random, with odd arguments among the right ones", { timeout: 600_000 }, async () => {
   const prng = new Prng("odd arguments");
-  const refusals = new Set<string>();
+  const rejections = new Set<string>();
   for (let count = 0; count < sized(700, 20_000); count += 1) {
     const [name, call] = prng.pick(Object.entries(CALLS));
     const given = Object.entries(call.valid).map(([argument, valid]) => {
       const value = prng.chance(0.2) ? prng.pick(Object.values(ODD)) : valid;
       return [argument, isRace(argument, value) ? valid : value];
     });
-    refusals.add(await expectAlike(`${name}, call ${count}`, call, Object.fromEntries(given) as Arguments));
+    rejections.add(await expectAlike(`${name}, call ${count}`, call, Object.fromEntries(given) as Arguments));
   }
-  expect(refusals.size).toBeGreaterThan(50);
+  expect(rejections.size).toBeGreaterThan(50);
   await expectWorking();
 });
 
@@ -322,11 +322,11 @@ test("changes of the membership are refused in process, too", async () => {
   for (const [name, call] of Object.entries(calls)) {
     for (const [what, value] of Object.entries(ODD)) {
       // The leadership of one member stays with it.
-      const said = await call(value).then(
+      const reported = await call(value).then(
         () => "done",
         (error: unknown) => (ConcordError.is(error) ? "refused" : String(error)),
       );
-      expect([name, what, said]).toEqual([
+      expect([name, what, reported]).toEqual([
         name,
         what,
         name === "transfer" && value === "" ? expect.anything() : "refused",

@@ -18,8 +18,8 @@ describe("the operator and backups", () => {
   });
 
   function create(resource: string, name: string, object: object): void {
-    const place = { resource, namespace: "default", name };
-    fake.server.storage.create(place, { metadata: { name, namespace: "default" }, ...object }, "test");
+    const location = { resource, namespace: "default", name };
+    fake.server.storage.create(location, { metadata: { name, namespace: "default" }, ...object }, "test");
   }
 
   test("a schedule makes a backup, and takes away with its data what it does not keep", async () => {

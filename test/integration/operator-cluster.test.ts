@@ -209,9 +209,9 @@ describe("the operator on a cluster", () => {
     await fake.until("its claims", () => claims().length === 3);
     fake.patchCluster("demo", { spec: { storage: { storageClassName: "fast", size: "10Gi" } } });
     const specs = () => fake.server.storage.list("/persistentvolumeclaims").map(({ spec }) => spec);
-    const wanted = { storageClassName: "fast", resources: { requests: { storage: "10Gi" } } };
+    const expected = { storageClassName: "fast", resources: { requests: { storage: "10Gi" } } };
     await fake.until("others", () => specs().length === 3 && !JSON.stringify(specs()).includes("fsat"));
-    for (const spec of specs()) expect(spec).toMatchObject(wanted);
+    for (const spec of specs()) expect(spec).toMatchObject(expected);
     fake.kubelet.broken.clear();
     fake.kubelet.kick();
     await fake.until("Ready", () => fake.isReady("demo"));
@@ -241,12 +241,12 @@ describe("the operator on a cluster", () => {
     const event = { reason: "FailedMount", message: "no such device", type: "Warning", involvedObject: { uid } };
     const address = { resource: "/events", namespace: "default", name: "mount" };
     fake.server.storage.create(address, { ...event, metadata: { name: "mount" } }, "kubelet");
-    const said = () => JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"]);
-    await fake.until("the status to say it", () => said().includes("demo-m1: FailedMount: no such device"));
+    const reported = () => JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"]);
+    await fake.until("the status to say it", () => reported().includes("demo-m1: FailedMount: no such device"));
     fake.kubelet.broken.clear();
     fake.kubelet.kick();
     await fake.until("Ready", () => fake.isReady("demo"));
-    expect(said()).not.toContain("FailedMount");
+    expect(reported()).not.toContain("FailedMount");
   });
 
   test("a paused cluster is left alone", async () => {

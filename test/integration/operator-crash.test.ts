@@ -76,7 +76,7 @@ describe("operator-failpoint-sweep: an operator that dies after every single eff
     await killer.runUntil("three members", () => fake.isReady("demo"));
     const clusterID = () =>
       (fake.get("concord.io/concordclusters", "demo")?.["status"] as { clusterID: string }).clusterID;
-    const founded = clusterID();
+    const bootstrapped = clusterID();
     for (const [name, task] of ORDERS) {
       fake.createOperation(name, task(clusterID()));
       await killer.runUntil(name, () => fake.outcomeOf(name) === "True Done" && fake.isReady("demo"));
@@ -92,7 +92,7 @@ describe("operator-failpoint-sweep: an operator that dies after every single eff
     const backup = () => fake.get("concord.io/concordbackups", "b")?.["status"] as { revision?: number } | undefined;
     await killer.runUntil("the backup", () => backup()?.revision === 7);
     process.stdout.write(`The operator died ${killer.deaths} times, each time behind another effect\n`);
-    expect(clusterID()).not.toBe(founded);
+    expect(clusterID()).not.toBe(bootstrapped);
     const done = fake.members.changes.filter((change) => /^(grant|remove|compact)/.test(change));
     expect(done).toEqual(["grant demo-m1", "remove demo-m1", "compact 7", "grant demo-m5"]);
     expect(fake.server.storage.list("apps/statefulsets")).toHaveLength(3);
@@ -105,12 +105,12 @@ describe("operator-failpoint-sweep: an operator that dies after every single eff
       const killer = new Killer(fake, effects);
       fake.createCluster("demo", { storage: { retentionPolicy: { whenScaled: "Delete" } } });
       await killer.runUntil("three members", () => fake.isReady("demo"));
-      const founded = fake.members.clusters[0];
-      const foundingMembers = founded?.members.map(({ id }) => id);
+      const bootstrapped = fake.members.clusters[0];
+      const bootstrapMembers = bootstrapped?.members.map(({ id }) => id);
 
       fake.patchCluster("demo", { spec: { replicas: 5 } });
       await killer.runUntil("five members", () => fake.isReady("demo"));
-      expect(founded?.members.filter(({ learner }) => !learner)).toHaveLength(5);
+      expect(bootstrapped?.members.filter(({ learner }) => !learner)).toHaveLength(5);
 
       fake.patchCluster("demo", { spec: { replicas: 3 } });
       await killer.runUntil("three members again", () => fake.isReady("demo"));
@@ -120,10 +120,10 @@ describe("operator-failpoint-sweep: an operator that dies after every single eff
       expect(fake.members.clusters).toHaveLength(1);
       expect(fake.members.changes.filter((change) => change.startsWith("grant"))).toHaveLength(1);
       expect(fake.members.changes.filter((change) => change.startsWith("remove"))).toHaveLength(2);
-      expect(founded?.members.filter(({ learner }) => !learner)).toHaveLength(3);
-      expect(foundingMembers).toHaveLength(3);
+      expect(bootstrapped?.members.filter(({ learner }) => !learner)).toHaveLength(3);
+      expect(bootstrapMembers).toHaveLength(3);
       // Only volumes of members that had left the configuration were deleted.
-      const left = new Set(founded?.members.map(({ name }) => name));
+      const left = new Set(bootstrapped?.members.map(({ name }) => name));
       const claims = fake.server.storage.list("/persistentvolumeclaims").map(({ metadata }) => metadata.name);
       for (const name of left)
         expect(claims.some((claim) => claim.endsWith(`-${name.slice("demo-".length)}`))).toBe(true);

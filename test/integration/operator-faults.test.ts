@@ -182,13 +182,13 @@ describe("the operator on a bad day of the API server", () => {
     fake.createCluster("demo");
     await fake.until("Ready", () => fake.isReady("demo"));
     const before = [...fake.members.changes];
-    let unanswered = 0;
+    let pending = 0;
     fake.members.hook = () => {
-      unanswered += 1;
+      pending += 1;
       throw new Error("partition");
     };
     fake.patchCluster("demo", { spec: { replicas: 5 } });
-    await fake.until("three looks at all members", () => unanswered >= 9);
+    await fake.until("three looks at all members", () => pending >= 9);
     expect(fake.members.changes).toEqual(before);
     expect(fake.server.storage.list("/pods").length).toBeGreaterThanOrEqual(3);
     expect(fake.isReady("demo")).toBe(false);

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createLogger, silentLogger } from "../../operator/runtime/logger.ts";
-import { createAuthority } from "../../node/certificates/pki.ts";
+import { createCa } from "../../node/certificates/pki.ts";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
 
 const level = process.env["CONCORD_TEST_LOG"];
@@ -59,13 +59,13 @@ describe("operations on a cluster", () => {
 
   test("ca-rotation: both authorities get new keys, and no pod restarts", async () => {
     const before = pods();
-    const authority = (name: string) => fake.get("/secrets", `demo-${name}-ca`)?.["data"] as Record<string, string>;
-    const old = [authority("client")["tls.key"], authority("peer")["tls.key"]];
+    const ca = (name: string) => fake.get("/secrets", `demo-${name}-ca`)?.["data"] as Record<string, string>;
+    const old = [ca("client")["tls.key"], ca("peer")["tls.key"]];
     fake.createOperation("rotate", { rotateCA: { overlapSeconds: 0 } });
     await outcome("rotate", "True Done");
     for (const name of ["client", "peer"]) {
-      expect(old).not.toContain(authority(name)["tls.key"]);
-      expect(authority(name)["ca.crt"]).toBe(authority(name)["tls.crt"]);
+      expect(old).not.toContain(ca(name)["tls.key"]);
+      expect(ca(name)["ca.crt"]).toBe(ca(name)["tls.crt"]);
     }
     await fake.until("Ready", () => fake.isReady("demo"));
     expect(pods()).toEqual(before);
@@ -75,7 +75,7 @@ describe("operations on a cluster", () => {
     const before = pods();
     const place = { resource: "/secrets", namespace: "default", name: "corporate" };
     const issue = async () => {
-      const pair = await createAuthority({ commonName: "corporate", days: 10 });
+      const pair = await createCa({ commonName: "corporate", days: 10 });
       const encode = (text: string) => Buffer.from(text).toString("base64");
       return { "tls.crt": encode(pair.certificate), "tls.key": encode(pair.privateKey) };
     };
@@ -98,7 +98,7 @@ describe("operations on a cluster", () => {
     const name = "issued-client-issued-ca";
     await fake.until("the Certificate", () => fake.get("cert-manager.io/certificates", name) !== undefined);
     expect(fake.get("/secrets", "issued-client-ca")).toBeUndefined();
-    const { certificate, privateKey } = await createAuthority({ commonName: "issued", days: 10 });
+    const { certificate, privateKey } = await createCa({ commonName: "issued", days: 10 });
     const encode = (text: string) => Buffer.from(text).toString("base64");
     fake.server.storage.create(
       { resource: "/secrets", namespace: "default", name },

@@ -37,9 +37,9 @@ test("trace-per-reconcile: one span for each pass, and below it what was done fo
     await fake.until("the cluster to be Ready", () => fake.isReady("demo"));
     // The spans are sent seconds later, so the operator has to survive this.
     process.kill(operator.pid, "SIGHUP");
-    const founding = (): ReceivedSpan | undefined => receiver.spans.find(({ name }) => name === "grantFounding");
+    const bootstrap = (): ReceivedSpan | undefined => receiver.spans.find(({ name }) => name === "grantFounding");
     const pass = (): ReceivedSpan | undefined =>
-      receiver.spans.find(({ spanId }) => spanId === founding()?.parentSpanId);
+      receiver.spans.find(({ spanId }) => spanId === bootstrap()?.parentSpanId);
     await expect.poll(pass, WAIT).toMatchObject({
       name: "reconcile concordcluster",
       service: "concord-operator",
@@ -50,19 +50,19 @@ test("trace-per-reconcile: one span for each pass, and below it what was done fo
         "concord.result": "requeue_after",
       },
     });
-    const below = receiver.spans.filter(({ parentSpanId }) => parentSpanId === founding()?.spanId);
-    const answered = { "http.response.status_code": 200 };
+    const below = receiver.spans.filter(({ parentSpanId }) => parentSpanId === bootstrap()?.spanId);
+    const responded = { "http.response.status_code": 200 };
     expect(below).toContainEqual(
       expect.objectContaining({
         name: "member POST",
-        attributes: expect.objectContaining({ ...answered, "url.path": "/admin/v1/grant" }) as unknown,
+        attributes: expect.objectContaining({ ...responded, "url.path": "/admin/v1/grant" }) as unknown,
       }),
     );
     expect(below).toContainEqual(
       expect.objectContaining({
         name: "kubernetes GET",
         attributes: expect.objectContaining({
-          ...answered,
+          ...responded,
           "url.path": "/apis/concord.io/v1alpha1/namespaces/default/concordclusters/demo",
         }) as unknown,
       }),

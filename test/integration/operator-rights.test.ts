@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { rightsOf } from "../support/fake-apiserver/index.ts";
+import { permissionsOf } from "../support/fake-apiserver/index.ts";
 import { CLUSTER_RULES, LEASE_RULES, OWN_POD_RULES } from "../../tools/generate/rbac.ts";
 
 const HERE = new URL(".", import.meta.url).pathname;
@@ -13,16 +13,16 @@ const FILES = readdirSync(HERE).filter(
 );
 
 /** Rights that no request shows, and who asks for them. */
-const ASKED_BY_OTHERS = [
+const REQUESTED_BY_OTHERS = [
   // The admission plugin OwnerReferencesPermissionEnforcement, of whoever sets blockOwnerDeletion.
   /^concord\.io\/[a-z]+\/finalizers update$/,
 ];
 
 describe("rbac-minimal-verbs: the operator's rights", () => {
-  const granted = rightsOf([...CLUSTER_RULES, ...LEASE_RULES]);
+  const granted = permissionsOf([...CLUSTER_RULES, ...LEASE_RULES]);
 
   test("name what they are for, and let nobody look through Secrets [C121]", () => {
-    const all = [...granted, ...rightsOf(OWN_POD_RULES)];
+    const all = [...granted, ...permissionsOf(OWN_POD_RULES)];
     expect(all.filter((right) => right.includes("*"))).toEqual([]);
     expect(all.filter((right) => /^\/secrets (list|watch|deletecollection)$/.test(right))).toEqual([]);
     expect(new Set(granted).size).toBe(granted.length);
@@ -33,7 +33,7 @@ describe("rbac-minimal-verbs: the operator's rights", () => {
     const missing = FILES.filter((file) => !existsSync(join(USED, file)));
     context.skip(missing.length > 0, `only in a run with ${missing.join(", ")}`);
     const used = new Set(FILES.flatMap((file) => readFileSync(join(USED, file), "utf8").split("\n")));
-    const idle = granted.filter((right) => !used.has(right) && !ASKED_BY_OTHERS.some((each) => each.test(right)));
+    const idle = granted.filter((right) => !used.has(right) && !REQUESTED_BY_OTHERS.some((each) => each.test(right)));
     expect(idle).toEqual([]);
   });
 });

@@ -75,10 +75,10 @@ describe("RestClient", () => {
     const rest = client();
     await rest.apply(configMap("a", { mine: "1", gone: "1" }));
     server.storage.patch({ resource: "/configmaps", namespace: "ns", name: "a" }, { data: { theirs: "1" } });
-    const answer = await rest.apply(configMap("a", { mine: "2" }));
-    expect(answer.data).toEqual({ mine: "2", theirs: "1" });
+    const response = await rest.apply(configMap("a", { mine: "2" }));
+    expect(response.data).toEqual({ mine: "2", theirs: "1" });
     const again = await rest.apply(configMap("a", { mine: "2" }));
-    expect(again.metadata.resourceVersion).toBe(answer.metadata.resourceVersion);
+    expect(again.metadata.resourceVersion).toBe(response.metadata.resourceVersion);
   });
 
   test("a precondition that does not hold is a conflict, and nothing is done", async () => {
@@ -349,16 +349,17 @@ test("health answers what it is told, and the metrics", async () => {
     metrics: () => Promise.resolve({ contentType: "text/plain", text: "metric 1\n" }),
   });
   await health.open();
-  const ask = async (path: string) => {
-    const answer = await fetch(`http://127.0.0.1:${health.port}${path}`);
-    return [answer.status, await answer.text()];
+  const request = async (path: string) => {
+    const response = await fetch(`http://127.0.0.1:${health.port}${path}`);
+    return [response.status, await response.text()];
   };
-  expect(await ask("/healthz")).toEqual([200, "ok\n"]);
-  expect(await ask("/readyz")).toEqual([503, "caches are not filled yet\n"]);
+  expect(await request("/healthz")).toEqual([200, "ok\n"]);
+  expect(await request("/readyz")).toEqual([503, "caches are not filled yet\n"]);
   problem = "";
-  expect(await ask("/readyz")).toEqual([200, "ok\n"]);
-  expect(await ask("/metrics")).toEqual([200, "metric 1\n"]);
-  for (const path of ["/other", "/healthz/", "/Healthz", "/"]) expect(await ask(path)).toEqual([404, "not found\n"]);
-  expect(await ask("/healthz?verbose")).toEqual([200, "ok\n"]);
+  expect(await request("/readyz")).toEqual([200, "ok\n"]);
+  expect(await request("/metrics")).toEqual([200, "metric 1\n"]);
+  for (const path of ["/other", "/healthz/", "/Healthz", "/"])
+    expect(await request(path)).toEqual([404, "not found\n"]);
+  expect(await request("/healthz?verbose")).toEqual([200, "ok\n"]);
   await health.close();
 });

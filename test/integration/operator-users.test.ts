@@ -4,7 +4,7 @@ import { AdminClient, type ConnectionOptions } from "../../node/client/index.ts"
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import type { JsonObject } from "../support/fake-apiserver/json.ts";
 import { RealMembers } from "../support/fake-apiserver/real-members.ts";
-import { Refusal } from "../support/fake-apiserver/storage.ts";
+import { Rejection } from "../support/fake-apiserver/storage.ts";
 
 const USERS = "concord.io/concordusers";
 const CLUSTERS = "concord.io/concordclusters";
@@ -85,11 +85,11 @@ describe("the users of a cluster with a real member", () => {
   test("a new cluster has auth on, and every client certificate has all keys", async () => {
     await fake.until("it to be ready", () => fake.isReady("demo"));
     expect(fake.get(CLUSTERS, "demo")?.["status"]).toMatchObject({ access: { mode: "On" }, machineVersion: 2 });
-    const authority = {
+    const ca = {
       certificate: value("demo-client-ca", "tls.crt"),
       privateKey: value("demo-client-ca", "tls.key"),
     };
-    const other = await issueCertificate(authority, { commonName: "shop", days: 1, usages: ["clientAuth"] });
+    const other = await issueCertificate(ca, { commonName: "shop", days: 1, usages: ["clientAuth"] });
     const permissions = [{ verbs: ["read", "write", "delete"], keyText: "", prefix: true }];
     for (const each of [withSecret("demo-client-tls"), client({ cert: other.certificate, key: other.privateKey })])
       expect(await each.me()).toMatchObject({ user: "demo-client", permissions, capabilities: ["compact"] });
@@ -195,7 +195,7 @@ test.for([404, 403])(
     const apply = storage.apply.bind(storage);
     storage.apply = (address, object, ...rest) => {
       if (/"(machineVersion|access)":/.test(JSON.stringify(object["status"] ?? {})))
-        throw new Refusal(500, "", ".status.access: field not declared in schema");
+        throw new Rejection(500, "", ".status.access: field not declared in schema");
       return apply(address, object, ...rest);
     };
     fake.startOperator();

@@ -40,7 +40,7 @@ const STORES: readonly (readonly [name: string, store: () => KeyValueStore])[] =
   ["over REST", () => rest],
 ];
 
-const said = async (run: () => unknown): Promise<string> => {
+const reported = async (run: () => unknown): Promise<string> => {
   try {
     await run();
     return "done";
@@ -106,12 +106,12 @@ const MISTAKES: readonly (readonly [call: string, run: (store: Loose) => unknown
 
 describe.each(STORES)("%s", (_, store) => {
   test.each(MISTAKES)("%s is refused by its name and type", async (_call, run, message) => {
-    expect(await said(() => run(store()))).toContain(`CONCORD_INVALID_ARGUMENT: ${message}`);
-    expect(await said(() => store().put("n", "v"))).toBe("done");
+    expect(await reported(() => run(store()))).toContain(`CONCORD_INVALID_ARGUMENT: ${message}`);
+    expect(await reported(() => store().put("n", "v"))).toBe("done");
   });
 
   test("no options at all may be null", async () => {
-    expect(await said(() => (store() as Loose).put("n", "v", null))).toBe("done");
+    expect(await reported(() => (store() as Loose).put("n", "v", null))).toBe("done");
   });
 
   test("a value of 3 MB: the message names the limit and the setting", async () => {
@@ -119,7 +119,7 @@ describe.each(STORES)("%s", (_, store) => {
       () => store().put("large", new Uint8Array(3_000_000)),
       () => store().txn({ then: [op.put("large", new Uint8Array(1_600_000))] }),
     ])
-      expect(await said(write)).toMatch(
+      expect(await reported(write)).toMatch(
         /^CONCORD_REQUEST_TOO_LARGE: .* larger than \d+ bytes: see --max-request-bytes of the members, in process maxRequestBytes$/,
       );
   });
@@ -132,18 +132,18 @@ describe.each(STORES)("%s", (_, store) => {
     const expected = ["w/1", "w/2", "w/3", "w/4"];
     for (let taken = 1; taken <= 4; taken += 1) {
       const seen = new Set<string>();
-      let place = revision;
+      let position = revision;
       let count = 0;
-      for await (const change of at.watch({ prefix: "w/" }, { fromRevision: place })) {
+      for await (const change of at.watch({ prefix: "w/" }, { fromRevision: position })) {
         seen.add(change.key);
         expect([change.key, change.last]).toEqual([change.key, ["w/3", "w/4"].includes(change.key)]);
-        place = change.resumeFrom;
+        position = change.resumeFrom;
         if ((count += 1) === taken) break;
       }
-      expect(place).toBe(revision + (taken < 3 ? 0 : taken - 2));
+      expect(position).toBe(revision + (taken < 3 ? 0 : taken - 2));
       // The program ended, and comes back.
       if (taken < 4)
-        for await (const { key } of at.watch({ prefix: "w/" }, { fromRevision: place })) {
+        for await (const { key } of at.watch({ prefix: "w/" }, { fromRevision: position })) {
           seen.add(key);
           if (key === "w/4") break;
         }
@@ -187,7 +187,7 @@ describe.each(STORES)("%s", (_, store) => {
     if (others === embedded) return; // Its places end with its member: see below.
     const [first, second] = [await open(), await open()];
     const leadership = await first.campaign("jobs", "first", { ttlSeconds: 3600 });
-    const waiting = said(() => second.campaign("jobs", "second", { ttlSeconds: 3600 }));
+    const waiting = reported(() => second.campaign("jobs", "second", { ttlSeconds: 3600 }));
     const third = others.campaign("jobs", "third", { ttlSeconds: 3600 });
     await expect.poll(async () => (await others.list({ prefix: "jobs/" })).length).toBe(3);
     await second.close();
@@ -221,7 +221,7 @@ describe("an address", () => {
     ["a number", { endpoints: [2379] }, "2379 is not an address like https://host:2379"],
     ["a time", { endpoints: ["a"], timeoutMs: -1 }, "timeoutMs is -1, expected a number of milliseconds"],
   ])("connect with %s shows the right form", async (_, options, message) => {
-    expect(await said(() => connect(options))).toContain(`CONCORD_INVALID_ARGUMENT: ${message}`);
+    expect(await reported(() => connect(options))).toContain(`CONCORD_INVALID_ARGUMENT: ${message}`);
   });
 });
 
@@ -253,7 +253,7 @@ test.each<[string, Loose, string]>([
     "maxRequestBytes is 1073741824, expected at most 67108864",
   ],
 ])("Concord.open with %s shows the right form", async (_, options, message) => {
-  expect(await said(() => Concord.open(options))).toContain(`CONCORD_CONFIGURATION_INVALID: ${message}`);
+  expect(await reported(() => Concord.open(options))).toContain(`CONCORD_CONFIGURATION_INVALID: ${message}`);
 });
 
 test("a larger value is taken where the program says so", async () => {
@@ -288,11 +288,11 @@ describe("a backup of a store that is in use", () => {
     const file = join(directory, "of-another");
     await using other = await Concord.open({ memory: true });
     await other.backup(file);
-    expect(await said(() => embedded.backup(file))).toMatch(/^CONCORD_FILE_FAILED: .* stays/);
-    expect(await said(() => embedded.backup(join(directory, "no", "folder")))).toMatch(
+    expect(await reported(() => embedded.backup(file))).toMatch(/^CONCORD_FILE_FAILED: .* stays/);
+    expect(await reported(() => embedded.backup(join(directory, "no", "folder")))).toMatch(
       /^CONCORD_FILE_FAILED: Cannot write/,
     );
-    expect(await said(() => (embedded as Loose).backup())).toBe(
+    expect(await reported(() => (embedded as Loose).backup())).toBe(
       "CONCORD_INVALID_ARGUMENT: path is undefined, expected text",
     );
   });
@@ -316,7 +316,9 @@ test("metrics join those of the program, and leave with the store", async () => 
   expect(await store.metrics()).toMatch(/^concord_store_keys 1$/m);
   // Names of the process are the program's.
   expect(await store.metrics()).not.toMatch(/^(?!#|concord_|$)/m);
-  expect(await said(() => store.addMetricsTo({} as never))).toMatch(/^CONCORD_INVALID_ARGUMENT: registry is an object/);
+  expect(await reported(() => store.addMetricsTo({} as never))).toMatch(
+    /^CONCORD_INVALID_ARGUMENT: registry is an object/,
+  );
   await store.close();
   expect(await own.metrics()).not.toContain("concord_");
   expect(await own.metrics()).toContain("app_jobs_total 1");

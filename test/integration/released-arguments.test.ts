@@ -4,7 +4,7 @@ import { AdminClient, connect, HttpConnection, type KeyValueStore, type Row } fr
 import { Concord, op } from "../../node/index.ts";
 import { openServer } from "../conformance/doors/member.ts";
 import { freePort } from "../support/free-port.ts";
-import { openDoors } from "../support/open-doors.ts";
+import { startTestServer } from "../support/open-doors.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { collectWarnings } from "../support/warnings.ts";
 
@@ -193,9 +193,9 @@ test("the body of a raw response can be read as JSON or text", async () => {
 
 test("TLS settings have the forms of node:tls", async () => {
   const { tls, ca, client } = await serverTls();
-  const doors = await openDoors({ tls });
+  const server = await startTestServer({ tls });
   const status = async (settings: Loose): Promise<unknown> => {
-    await using admin = new AdminClient(`https://localhost:${doors.port}`, { tls: settings, ...PATIENT });
+    await using admin = new AdminClient(`https://localhost:${server.port}`, { tls: settings, ...PATIENT });
     return await admin.storeStatus().then(() => "accepted", String);
   };
   try {
@@ -203,6 +203,6 @@ test("TLS settings have the forms of node:tls", async () => {
     for (const key of [null, "", client.key])
       expect(await status({ ca, cert: null, key })).toContain("a client certificate is required");
   } finally {
-    await doors.close();
+    await server.close();
   }
 });

@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
 import { bearer, CONSUMED, PASSWORD, type Secrets } from "../compat/released/access.ts";
-import { askHttp, type HttpAnswer, type HttpRequest } from "../compat/released/doors.ts";
+import { sendHttp, type HttpResponse, type HttpRequest } from "../compat/released/doors.ts";
 import { type Headers, put } from "../compat/released/http-requests.ts";
 import { Release } from "../compat/released/release.ts";
 import { changesSince } from "../compat/released/replay.ts";
@@ -26,9 +26,9 @@ const restore = (release: Release, name: string, flags: readonly string[]) => as
 };
 
 async function changes(release: Release, url: string, file: string, headers: Headers = {}): Promise<readonly string[]> {
-  const exchanges = release.exchanges<HttpRequest, HttpAnswer>(`data/${file}.jsonl`);
+  const exchanges = release.exchanges<HttpRequest, HttpResponse>(`data/${file}.jsonl`);
   expect(exchanges.length).toBeGreaterThan(5);
-  return changesSince(exchanges, url, (request) => askHttp(url, request), headers);
+  return changesSince(exchanges, url, (request) => sendHttp(url, request), headers);
 }
 
 const releases = Release.all();
@@ -46,7 +46,7 @@ test.each(releases.flatMap((release) => statesOf(release).map((state) => ({ rele
     expect(await changes(release, member.url, `${state}-attempts`)).toEqual([]);
     expect(await changes(release, member.url, state)).toEqual([]);
     // A row that is not as it was is noticed.
-    expect((await askHttp(member.url, put("json", "{}"))).status).toBe(200);
+    expect((await sendHttp(member.url, put("json", "{}"))).status).toBe(200);
     expect(await changes(release, member.url, state)).toContainEqual(expect.stringContaining('valueText is "{}"'));
   },
 );

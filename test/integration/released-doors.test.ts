@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { askHttp, EtcdClient, type HttpRequest, SessionClient } from "../compat/released/doors.ts";
+import { sendHttp, EtcdClient, type HttpRequest, SessionClient } from "../compat/released/doors.ts";
 import { get } from "../compat/released/http-requests.ts";
 import { httpNames, metricNames } from "../compat/released/interfaces.ts";
 import { Release } from "../compat/released/release.ts";
 import { changesSince, differences } from "../compat/released/replay.ts";
-import { answerOfCommand, type CommandLine } from "../compat/released/sessions.ts";
+import { responseOfCommand, type CommandLine } from "../compat/released/sessions.ts";
 import { TodaysMember } from "../compat/released/todays-member.ts";
 import { runCommand } from "../support/command.ts";
 
@@ -35,8 +35,8 @@ test.each([
   ["no term", { term: 2 }, {}, 1],
   ["a time to live, a moment later", { ttlSeconds: 86_400 }, { ttlSeconds: 86_390.5 }, 0],
   ["a time to live that is another one", { ttlSeconds: 86_400 }, { ttlSeconds: 43_200 }, 1],
-] as const)("%s", (_, recorded, answer, count) => {
-  expect(differences(recorded, answer)).toHaveLength(count);
+] as const)("%s", (_, recorded, response, count) => {
+  expect(differences(recorded, response)).toHaveLength(count);
 });
 
 describe.each(Release.all())("a program of $version", (release) => {
@@ -46,16 +46,16 @@ describe.each(Release.all())("a program of $version", (release) => {
   });
   afterAll(() => member[Symbol.asyncDispose]());
 
-  async function changes(door: string, ask: (request: never) => Promise<unknown>): Promise<readonly string[]> {
-    const exchanges = release.exchanges<never, unknown>(`doors/${door}.jsonl`);
+  async function changes(api: string, query: (request: never) => Promise<unknown>): Promise<readonly string[]> {
+    const exchanges = release.exchanges<never, unknown>(`doors/${api}.jsonl`);
     expect(exchanges.length).toBeGreaterThan(10);
-    const found = await changesSince(exchanges, member.url, ask);
+    const found = await changesSince(exchanges, member.url, query);
     const expected = [DEGRADED, ...(CORRECTED[release.version] ?? [])];
     return found.filter((change) => !expected.some((each) => each.test(change)));
   }
 
-  test.each(["rest", "admin", "gateway"])("at the door %s", async (door) => {
-    expect(await changes(door, (request: HttpRequest) => askHttp(member.url, request))).toEqual([]);
+  test.each(["rest", "admin", "gateway"])("at the door %s", async (api) => {
+    expect(await changes(api, (request: HttpRequest) => sendHttp(member.url, request))).toEqual([]);
   });
 
   test("with a client of etcd", async () => {
@@ -70,7 +70,7 @@ describe.each(Release.all())("a program of $version", (release) => {
 
   test("on the command line", async () => {
     const run = async ({ argv, stdin = "" }: CommandLine) =>
-      answerOfCommand(await runCommand(argv, { endpoints: member.url, stdin: Buffer.from(stdin) }));
+      responseOfCommand(await runCommand(argv, { endpoints: member.url, stdin: Buffer.from(stdin) }));
     expect(await changes("commands", run)).toEqual([]);
   });
 
@@ -79,10 +79,10 @@ describe.each(Release.all())("a program of $version", (release) => {
       readonly http: readonly string[];
       readonly metrics: readonly string[];
     };
-    const ask = async (path: string) => (await askHttp(member.url, get(path))).body;
-    const http = new Set(httpNames((await ask("/api/openapi.json")) as object));
+    const request = async (path: string) => (await sendHttp(member.url, get(path))).body;
+    const http = new Set(httpNames((await request("/api/openapi.json")) as object));
     expect(names.http.filter((name) => !http.has(name) && !name.startsWith(FREE_FORM))).toEqual([]);
-    const metrics = new Set(metricNames((await ask("/metrics")) as readonly string[]));
+    const metrics = new Set(metricNames((await request("/metrics")) as readonly string[]));
     expect(names.metrics.filter((name) => !metrics.has(name))).toEqual([]);
   });
 });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { runCommand } from "../support/command.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/open-doors.ts";
 import { serverTls } from "../support/server-tls.ts";
 
 // Flags, variables and files that worked with the first release keep working.
@@ -17,10 +17,10 @@ function file(name: string, text: string): string {
   return join(directory, name);
 }
 
-async function member(options?: Parameters<typeof openDoors>[0]): Promise<OpenDoors> {
-  const doors = await openDoors(options);
-  onTestFinished(() => doors.close());
-  return doors;
+async function member(options?: Parameters<typeof startTestServer>[0]): Promise<TestServer> {
+  const server = await startTestServer(options);
+  onTestFinished(() => server.close());
+  return server;
 }
 
 const count = (env: Record<string, string>, ...flags: string[]) =>

@@ -4,10 +4,10 @@ import { expect, test } from "vitest";
 import { textOf } from "../repository/documents.ts";
 import { serverForAll } from "../support/server-fixture.ts";
 
-const doors = serverForAll();
+const server = serverForAll();
 
 test("the page and everything that it names is served here, and may talk to nobody else", async () => {
-  const page = await fetch(`${doors.url}/api/docs`);
+  const page = await fetch(`${server.url}/api/docs`);
   expect(page.headers.get("content-type")).toBe("text/html; charset=utf-8");
   expect(page.headers.get("content-security-policy")).toMatch(/^default-src 'none'; script-src 'self';/);
   const html = await page.text();
@@ -16,30 +16,30 @@ test("the page and everything that it names is served here, and may talk to nobo
   // What is in the page itself would not be run.
   expect(html).not.toMatch(/<script[^>]*>[^<]|<style|onload=/);
   for (const path of names) {
-    const file = await fetch(doors.url + path);
+    const file = await fetch(server.url + path);
     expect([path, file.status]).toEqual([path, 200]);
     expect(file.headers.get("content-type")).toMatch(path.endsWith(".css") ? /^text\/css/ : /^text\/javascript/);
     expect((await file.text()).length).toBeGreaterThan(50);
   }
-  const start = await (await fetch(`${doors.url}/api/docs/start.js`)).text();
+  const start = await (await fetch(`${server.url}/api/docs/start.js`)).text();
   const document = /url: "([^"]+)"/.exec(start)?.[1] ?? "";
-  expect(await (await fetch(doors.url + document)).json()).toMatchObject({ openapi: "3.1.0" });
+  expect(await (await fetch(server.url + document)).json()).toMatchObject({ openapi: "3.1.0" });
 });
 
 test("other files are not", async () => {
   for (const name of ["package.json", "..%2Fpackage.json", "__proto__", "toString"])
-    expect((await fetch(`${doors.url}/api/docs/${name}`)).status).toBe(404);
+    expect((await fetch(`${server.url}/api/docs/${name}`)).status).toBe(404);
 });
 
 const hasRecentCurl = spawnSync("curl", ["--url-query", "a=b", "--version"]).status === 0;
 
 test.runIf(hasRecentCurl)("the commands of docs/develop/rest-queries.md succeed, one after the other", async () => {
-  await doors.node.raiseVersion();
+  await server.node.raiseVersion();
   const blocks = textOf("docs/develop/rest-queries.md").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
   // Without the address of `npm start`, and without the watch, which never ends.
   const commands = blocks.join("").replace(/^(API=|curl -N ).*/gm, "");
   const script = `curl() { command curl -q --silent --show-error --fail "$@"; }\n${commands}`;
-  const env = { PATH: process.env["PATH"], API: `${doors.url}/api/v1` };
+  const env = { PATH: process.env["PATH"], API: `${server.url}/api/v1` };
   const { stdout } = await promisify(execFile)("sh", ["-exc", script], { env });
-  for (const said of ['"deleted":2', '"reverted":2', '{"add":{"sum":"1"}}']) expect(stdout).toContain(said);
+  for (const reported of ['"deleted":2', '"reverted":2', '{"add":{"sum":"1"}}']) expect(stdout).toContain(reported);
 });

@@ -4,25 +4,25 @@ import { AdminClient } from "../../node/client/admin-client.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { HttpConnection, type Call } from "../../node/client/http-connection.ts";
 import { putOf } from "../../node/machine/operations.ts";
-import { openDoors, rawExchange, type OpenDoors } from "../support/open-doors.ts";
+import { startTestServer, rawExchange, type TestServer } from "../support/open-doors.ts";
 import { RestKv } from "../support/rest-kv.ts";
 
-let doors: OpenDoors;
+let server: TestServer;
 let http: HttpConnection;
 let kv: RestKv;
 
 beforeEach(async () => {
-  doors = await openDoors({ maxRequestBytes: 100_000 });
-  http = new HttpConnection(doors.url);
-  kv = new RestKv(doors.url);
+  server = await startTestServer({ maxRequestBytes: 100_000 });
+  http = new HttpConnection(server.url);
+  kv = new RestKv(server.url);
 });
 
 afterEach(async () => {
   await Promise.all([http.close(), kv.close()]);
-  await doors.close();
+  await server.close();
 });
 
-async function refusal(call: Call): Promise<ConcordError> {
+async function rejection(call: Call): Promise<ConcordError> {
   const outcome = await http.call(call).catch((error: unknown) => error);
   if (ConcordError.is(outcome)) return outcome;
   throw new Error(`${call.method} ${call.path} was answered`);
@@ -30,8 +30,8 @@ async function refusal(call: Call): Promise<ConcordError> {
 
 /** One request as bytes, the connection closed behind it. */
 const raw = (head: string, body = ""): Promise<string> =>
-  rawExchange(doors.port, `${head}\r\nHost: x\r\nConnection: close\r\n\r\n${body}`);
-const statusOf = (answer: string): number => Number(/^HTTP\/1\.1 (\d{3})/.exec(answer)?.[1]);
+  rawExchange(server.port, `${head}\r\nHost: x\r\nConnection: close\r\n\r\n${body}`);
+const statusOf = (response: string): number => Number(/^HTTP\/1\.1 (\d{3})/.exec(response)?.[1]);
 
 describe("keys and values", () => {
   test.each(["strong", "leader", "eventual"] as const)(
@@ -138,7 +138,7 @@ describe("keys and values", () => {
   test("many large rows come whole, and more than an answer may have are refused", async () => {
     const value = Buffer.alloc(1_048_576, "é");
     for (let at = 0; at < 64; at += 1)
-      await doors.node.propose(putOf({ key: Buffer.from(`large/${String(at).padStart(2, "0")}`), value, lease: 0n }));
+      await server.node.propose(putOf({ key: Buffer.from(`large/${String(at).padStart(2, "0")}`), value, lease: 0n }));
     const { items, cursor } = await kv.list("large/", { limit: 10 });
     expect(items.map(({ valueText }) => valueText === value.toString())).toEqual(items.map(() => true));
     expect(items).toHaveLength(10);
@@ -168,21 +168,21 @@ describe("keys and values", () => {
     await kv.put("k", "1");
     await kv.put("k", "2");
     expect((await kv.get("k", { revision: 2 })).valueText).toBe("1");
-    await doors.node.propose({ type: "compact", revision: 3 });
+    await server.node.propose({ type: "compact", revision: 3 });
     await expect(kv.get("k", { revision: 2 })).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
     await expect(kv.get("k", { revision: 99 })).rejects.toMatchObject({ code: "CONCORD_FUTURE_REVISION" });
   });
 
   test("without a leader: 503 with Retry-After, while eventual reads work", async () => {
     await kv.put("k", "v");
-    doors.node.situation.leaderless = true;
+    server.node.situation.leaderless = true;
     await expect(kv.get("k")).rejects.toMatchObject({ code: "CONCORD_NO_LEADER", retryable: true });
     expect(await raw("GET /api/v1/kv/k HTTP/1.1")).toMatch(/^HTTP\/1\.1 503 [^]*retry-after: 1/i);
     expect((await kv.get("k", { consistency: "eventual" })).valueText).toBe("v");
   });
 
   test("an unknown outcome is told apart from a failure", async () => {
-    doors.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
+    server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
     await expect(kv.put("k", "v")).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN", outcome: "unknown" });
   });
 });
@@ -233,15 +233,15 @@ describe("bad input is refused with one sentence and nothing done", () => {
       "CONCORD_HEADERS_TOO_LARGE",
     ],
   ])("%s", async (_what, call, code) => {
-    const error = await refusal(call);
+    const error = await rejection(call);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:|node_modules/);
-    expect(doors.node.info().revision).toBe(1);
+    expect(server.node.info().revision).toBe(1);
   });
 
   test("a body is refused by its announced length before it is read [C61]", async () => {
-    const answer = await raw("PUT /api/v1/kv/k HTTP/1.1\r\nContent-Length: 99999999");
-    expect(statusOf(answer)).toBe(413);
+    const response = await raw("PUT /api/v1/kv/k HTTP/1.1\r\nContent-Length: 99999999");
+    expect(statusOf(response)).toBe(413);
     const expecting = await raw("PUT /api/v1/kv/k HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 99999999");
     expect(expecting).not.toContain("100 Continue");
     expect(statusOf(expecting)).toBe(413);
@@ -263,8 +263,8 @@ describe("bad input is refused with one sentence and nothing done", () => {
     ["no Host", "GET /livez HTTP/1.1\r\n\r\n"],
     ["absolute target", "GET http://x/livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"],
   ])("%s: 400 and the end of the connection [C67] [C74]", async (_what, bytes) => {
-    expect(statusOf(await rawExchange(doors.port, bytes))).toBe(400);
-    expect(doors.node.info().revision).toBe(1);
+    expect(statusOf(await rawExchange(server.port, bytes))).toBe(400);
+    expect(server.node.info().revision).toBe(1);
   });
 
   test("TRACE and OPTIONS get 405, CONNECT no tunnel, and the process lives on [C69]", async () => {
@@ -276,15 +276,15 @@ describe("bad input is refused with one sentence and nothing done", () => {
 
   test("pipelined requests are answered in order", async () => {
     const request = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
-    const answer = await rawExchange(
-      doors.port,
+    const response = await rawExchange(
+      server.port,
       request.repeat(50) + request.replace("\r\n\r\n", "\r\nConnection: close\r\n\r\n"),
     );
-    expect(answer.match(/HTTP\/1\.1 200 OK/g)).toHaveLength(51);
+    expect(response.match(/HTTP\/1\.1 200 OK/g)).toHaveLength(51);
   });
 
   test("a connection that sends only the beginning of a method is not spun on, and others are served", async () => {
-    const socket = connect(doors.port, "127.0.0.1");
+    const socket = connect(server.port, "127.0.0.1");
     await new Promise((resolve) => socket.write("P", resolve));
     await kv.put("k", "v");
     socket.write("UT /api/v1/kv/slow HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 1\r\n\r\nv");
@@ -295,7 +295,7 @@ describe("bad input is refused with one sentence and nothing done", () => {
 
 describe("admin door", () => {
   test("AdminClient against the real door", async () => {
-    await using admin = new AdminClient(doors.url);
+    await using admin = new AdminClient(server.url);
     expect(await admin.status()).toMatchObject({ state: "running", role: "leader", name: "a", version: "0.0.0-test" });
     const added = await admin.addLearner({ name: "b", peerUrls: ["http://127.0.0.1:1"] });
     expect(added.members.map((member) => [member.name, member.learner])).toEqual([
@@ -348,57 +348,57 @@ describe("admin door", () => {
       "CONCORD_PERMISSION_DENIED",
     ],
   ])("a transfer with %s is refused", async (_what, headers, body, code) => {
-    expect((await refusal({ method: "POST", path: "/admin/v1/transfer", headers, body })).code).toBe(code);
+    expect((await rejection({ method: "POST", path: "/admin/v1/transfer", headers, body })).code).toBe(code);
   });
 
   test("nobody there, and a server that goes away", async () => {
-    await doors.close();
-    await using admin = new AdminClient(doors.url);
+    await server.close();
+    await using admin = new AdminClient(server.url);
     await expect(admin.status()).rejects.toMatchObject({ code: "CONCORD_UNREACHABLE", retryable: true });
     await expect(admin.transfer()).rejects.toMatchObject({ code: "CONCORD_UNREACHABLE", outcome: "failed" });
-    doors = await openDoors();
+    server = await startTestServer();
   });
 });
 
 describe("probes and metrics", () => {
   const status = async (base: string, path: string): Promise<[number, string]> => {
-    const answer = await fetch(base + path);
-    return [answer.status, await answer.text()];
+    const response = await fetch(base + path);
+    return [response.status, await response.text()];
   };
 
   test("live without a quorum, ready only with one", async () => {
-    expect(await status(doors.url, "/readyz")).toEqual([200, "ok"]);
-    doors.node.situation.leaderless = true;
-    expect(await status(doors.url, "/livez")).toEqual([200, "ok"]);
-    expect(await status(doors.url, "/startupz")).toEqual([200, "ok"]);
-    const [code, text] = await status(doors.url, "/readyz?verbose");
+    expect(await status(server.url, "/readyz")).toEqual([200, "ok"]);
+    server.node.situation.leaderless = true;
+    expect(await status(server.url, "/livez")).toEqual([200, "ok"]);
+    expect(await status(server.url, "/startupz")).toEqual([200, "ok"]);
+    const [code, text] = await status(server.url, "/readyz?verbose");
     expect(code).toBe(503);
     expect(text).toBe(
       "[+]running ok\n[+]staying ok\n[-]leader failed: no leader is known\n[-]linearizable-read failed: no leader\n",
     );
     // As probes that were written for etcd ask.
-    expect(await status(doors.url, "/readyz?exclude=linearizable_read&verbose")).toEqual([
+    expect(await status(server.url, "/readyz?exclude=linearizable_read&verbose")).toEqual([
       200,
       "[+]running ok\n[+]staying ok\n",
     ]);
-    expect(await status(doors.url, "/livez?exclude=NOSPACE")).toEqual([200, "ok"]);
-    expect((await status(doors.url, "/readyz?exclude=non_learner"))[0]).toBe(503);
-    expect(await status(doors.url, "/health")).toEqual([503, '{"health":"false","reason":"RAFT NO LEADER"}']);
-    expect(await status(doors.url, "/health?serializable=true")).toEqual([200, '{"health":"true","reason":""}']);
+    expect(await status(server.url, "/livez?exclude=NOSPACE")).toEqual([200, "ok"]);
+    expect((await status(server.url, "/readyz?exclude=non_learner"))[0]).toBe(503);
+    expect(await status(server.url, "/health")).toEqual([503, '{"health":"false","reason":"RAFT NO LEADER"}']);
+    expect(await status(server.url, "/health?serializable=true")).toEqual([200, '{"health":"true","reason":""}']);
   });
 
   test("a waiting member has started and lives, but is not ready", async () => {
-    doors.node.situation.state = "waiting";
+    server.node.situation.state = "waiting";
     const codes = await Promise.all(
-      ["/livez", "/startupz", "/readyz"].map(async (path) => (await status(doors.url, path))[0]),
+      ["/livez", "/startupz", "/readyz"].map(async (path) => (await status(server.url, path))[0]),
     );
     expect(codes).toEqual([200, 200, 503]);
-    doors.node.situation.state = "failed";
-    expect((await status(doors.url, "/livez"))[0]).toBe(503);
+    server.node.situation.state = "failed";
+    expect((await status(server.url, "/livez"))[0]).toBe(503);
   });
 
   test("/version speaks etcd's JSON", async () => {
-    expect(await status(doors.url, "/version")).toEqual([
+    expect(await status(server.url, "/version")).toEqual([
       200,
       '{"etcdserver":"3.6.0","etcdcluster":"3.6.0","storage":"3.6.0"}',
     ]);
@@ -406,15 +406,15 @@ describe("probes and metrics", () => {
 
   test("metrics count requests by closed labels; the metrics address serves nothing else [C50] [C98]", async () => {
     await kv.put("secret-key", "v");
-    await refusal({ method: "GET", path: "/made-up-path" });
-    const [code, text] = await status(doors.metricsUrl, "/metrics");
+    await rejection({ method: "GET", path: "/made-up-path" });
+    const [code, text] = await status(server.metricsUrl, "/metrics");
     expect(code).toBe(200);
     expect(text).toContain("concord_store_revision 2");
     expect(text).toContain('concord_requests_total{door="http",operation="kv",status="200"} 1');
     expect(text).toContain('concord_requests_total{door="http",operation="other",status="404"} 1');
     expect(text).not.toMatch(/secret-key|made-up-path/);
-    expect((await status(doors.metricsUrl, "/api/v1/kv/secret-key"))[0]).toBe(404);
-    expect((await status(doors.metricsUrl, "/admin/v1/status"))[0]).toBe(404);
-    expect((await status(doors.metricsUrl, "/readyz"))[0]).toBe(200);
+    expect((await status(server.metricsUrl, "/api/v1/kv/secret-key"))[0]).toBe(404);
+    expect((await status(server.metricsUrl, "/admin/v1/status"))[0]).toBe(404);
+    expect((await status(server.metricsUrl, "/readyz"))[0]).toBe(200);
   });
 });

@@ -3,11 +3,11 @@ import type { RowRead, WonElection } from "../../node/contract/rest.ts";
 import { RestTester } from "../support/rest-tester.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let rest: RestTester;
 
 beforeEach(() => {
-  rest = new RestTester(doors.url);
+  rest = new RestTester(server.url);
 });
 
 afterEach(async () => {
@@ -49,6 +49,6 @@ describe("elections over REST", () => {
     ["a resignation without a token", "DELETE", `e/${HELD}`, undefined, "CONCORD_INVALID_ARGUMENT"],
   ] as const)("%s is refused, and nothing is done", async (_what, method, path, body, code) => {
     expect((await rest.refusal(method, `/api/v1/elections/${path}`, body)).code).toBe(code);
-    expect(doors.node.machine.revision).toBe(1);
+    expect(server.node.machine.revision).toBe(1);
   });
 });

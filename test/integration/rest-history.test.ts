@@ -3,11 +3,11 @@ import type { History, Written } from "../../node/contract/rest.ts";
 import { RestTester } from "../support/rest-tester.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let rest: RestTester;
 
 beforeEach(() => {
-  rest = new RestTester(doors.url);
+  rest = new RestTester(server.url);
 });
 
 afterEach(async () => {
@@ -19,7 +19,7 @@ async function put(key: string, value: string): Promise<number> {
 }
 
 const history = (query = ""): Promise<History> => rest.get<History>(`/api/v1/history/k${query}`);
-const said = ({ items }: History): unknown => items.map(({ type, valueText }) => valueText ?? type);
+const reported = ({ items }: History): unknown => items.map(({ type, valueText }) => valueText ?? type);
 
 describe("the history of a key, over REST", () => {
   test("has every put and delete, newest first, and of this key alone", async () => {
@@ -47,7 +47,7 @@ describe("the history of a key, over REST", () => {
     const pages: unknown[] = [];
     for (let to: number | undefined = 0; to !== undefined;) {
       const page: History = await history(`?limit=2&to=${to}`);
-      pages.push(said(page));
+      pages.push(reported(page));
       to = page.next;
     }
     expect(pages).toEqual([["5", "4"], ["3", "2"], ["1"]]);
@@ -58,11 +58,11 @@ describe("the history of a key, over REST", () => {
     await put("k", "2");
     const compacted = await put("other", "x");
     await put("k", "3");
-    await doors.node.propose({ type: "compact", revision: compacted });
-    expect(said(await history())).toEqual(["3", "2"]);
+    await server.node.propose({ type: "compact", revision: compacted });
+    expect(reported(await history())).toEqual(["3", "2"]);
     expect((await rest.refusal("GET", "/api/v1/history/k?from=2")).code).toBe("CONCORD_COMPACTED");
     expect((await rest.refusal("GET", "/api/v1/history/k?to=99")).code).toBe("CONCORD_FUTURE_REVISION");
-    expect(said(await history(`?from=${compacted}`))).toEqual(["3"]);
+    expect(reported(await history(`?from=${compacted}`))).toEqual(["3"]);
   });
 
   test("refuses what it does not understand", async () => {

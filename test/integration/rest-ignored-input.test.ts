@@ -4,7 +4,7 @@ import { serverForAll } from "../support/server-fixture.ts";
 
 const JSON_PATCH = '[{"op":"replace","path":"/n","value":2}]';
 const LEASE = "00000000000000a7";
-const doors = serverForAll();
+const server = serverForAll();
 let connection: HttpConnection;
 
 /** @param line - the method, and the URL below /api/v1 */
@@ -20,7 +20,7 @@ async function send(line: string, body = "", more: Call["headers"] = {}) {
 }
 
 beforeAll(async () => {
-  connection = new HttpConnection(doors.url);
+  connection = new HttpConnection(server.url);
   await send("PUT /kv/a", '{"n":1}');
   await send("POST /leases", `{"ttlSeconds":600,"id":"${LEASE}"}`);
 });

@@ -5,11 +5,11 @@ import { rawExchange } from "../support/open-doors.ts";
 import { RestKv } from "../support/rest-kv.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach({ maxRequestBytes: 1_000_000 });
+const server = serverForEach({ maxRequestBytes: 1_000_000 });
 let kv: RestKv;
 
 beforeEach(() => {
-  kv = new RestKv(doors.url);
+  kv = new RestKv(server.url);
 });
 
 afterEach(async () => {
@@ -20,21 +20,21 @@ const LIVE = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
 const CLOSE = "GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
 
 /** Statuses of the answers on a connection, in order. */
-const statuses = (answer: string): readonly number[] =>
-  [...answer.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status));
+const statuses = (response: string): readonly number[] =>
+  [...response.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status));
 
 /** A request as bytes, with one behind it on the same connection that is to be answered as ever. */
 const thenLive = (head: string, body: string | Buffer = ""): Promise<string> =>
   rawExchange(
-    doors.port,
+    server.port,
     Buffer.concat([Buffer.from(`${head}\r\nHost: x\r\n\r\n`, "latin1"), Buffer.from(body), Buffer.from(CLOSE)]),
   );
 
 const post = (path: string, body: string | Buffer, headers = "Content-Type: application/json"): Promise<string> =>
   thenLive(`POST ${path} HTTP/1.1\r\n${headers}\r\nContent-Length: ${Buffer.byteLength(body)}`, body);
 
-const detailOf = (answer: string): string =>
-  JSON.parse(/"detail":("(?:[^"\\]|\\.)*")/.exec(answer)?.[1] ?? '""') as string;
+const detailOf = (response: string): string =>
+  JSON.parse(/"detail":("(?:[^"\\]|\\.)*")/.exec(response)?.[1] ?? '""') as string;
 
 describe("keys [C56] [C57] [C58]", () => {
   test.each([
@@ -50,9 +50,9 @@ describe("keys [C56] [C57] [C58]", () => {
     ["__defineGetter__", "__defineGetter__", 200],
     ["prototype", "prototype", 200],
   ])("in the path: %s", async (_what, key, status) => {
-    const answer = await thenLive(`PUT /api/v1/kv/${key} HTTP/1.1\r\nContent-Length: 1`, "v");
-    expect(statuses(answer)).toEqual([status, 200]);
-    expect(doors.node.info().revision).toBe(status === 200 ? 2 : 1);
+    const response = await thenLive(`PUT /api/v1/kv/${key} HTTP/1.1\r\nContent-Length: 1`, "v");
+    expect(statuses(response)).toEqual([status, 200]);
+    expect(server.node.info().revision).toBe(status === 200 ? 2 : 1);
   });
 
   test.each([
@@ -65,9 +65,9 @@ describe("keys [C56] [C57] [C58]", () => {
     ["an empty key", '{"keyText":"","valueText":"v"}'],
     ["a long key", `{"keyText":"${"😀".repeat(257)}","valueText":"v"}`],
   ])("in a body: %s", async (_what, item) => {
-    const answer = await post("/api/v1/bulk/put", `{"items":[{"keyText":"before","valueText":"v"},${item}]}`);
-    expect(statuses(answer)).toEqual([400, 200]);
-    expect(doors.node.info().revision).toBe(1);
+    const response = await post("/api/v1/bulk/put", `{"items":[{"keyText":"before","valueText":"v"},${item}]}`);
+    expect(statuses(response)).toEqual([400, 200]);
+    expect(server.node.info().revision).toBe(1);
   });
 });
 
@@ -101,10 +101,10 @@ describe("JSON [C59] [C60] [C62] [C63] [C64]", () => {
     ["null", "null"],
     ["an array", "[]"],
   ])("%s is refused", async (_what, body) => {
-    const answer = await post("/api/v1/txn", body);
-    expect(statuses(answer)).toEqual([400, 200]);
-    expect(detailOf(answer)).toMatch(/^[A-Z/][^\n]*[^.\n]$/);
-    expect(doors.node.info().revision).toBe(1);
+    const response = await post("/api/v1/txn", body);
+    expect(statuses(response)).toEqual([400, 200]);
+    expect(detailOf(response)).toMatch(/^[A-Z/][^\n]*[^.\n]$/);
+    expect(server.node.info().revision).toBe(1);
     expect(({} as Record<string, unknown>)["polluted"]).toBeUndefined();
   });
 
@@ -139,15 +139,15 @@ describe("JSON [C59] [C60] [C62] [C63] [C64]", () => {
     ["a time to live as text", '[{"keyText":"k","valueText":"","ttlSeconds":"10"}]'],
     ["a time to live of null", '[{"keyText":"k","valueText":"","ttlSeconds":null}]'],
   ])("a bulk put of %s is refused", async (_what, items) => {
-    const answer = await post("/api/v1/bulk/put", `{"items":${items}}`);
-    expect(statuses(answer)).toEqual([400, 200]);
-    expect(doors.node.info().revision).toBe(1);
+    const response = await post("/api/v1/bulk/put", `{"items":${items}}`);
+    expect(statuses(response)).toEqual([400, 200]);
+    expect(server.node.info().revision).toBe(1);
   });
 
   test("500 items are taken, whole or not at all", async () => {
     const items = Array.from({ length: 500 }, (_, at) => ({ keyText: `${at}`, valueText: "v" }));
     expect(statuses(await post("/api/v1/bulk/put", JSON.stringify({ items })))).toEqual([200, 200]);
-    expect(doors.node.info().revision).toBe(2);
+    expect(server.node.info().revision).toBe(2);
   });
 
   test.each([
@@ -156,10 +156,10 @@ describe("JSON [C59] [C60] [C62] [C63] [C64]", () => {
     ["nothing", ""],
     ["JSON with something before", "x-application/json"],
   ])("content that is said to be %s is refused", async (_what, type) => {
-    const answer = await post("/api/v1/txn", txn('"compare":[]'), type === "" ? "A: b" : `Content-Type: ${type}`);
+    const response = await post("/api/v1/txn", txn('"compare":[]'), type === "" ? "A: b" : `Content-Type: ${type}`);
     // A body that nobody read ends the connection behind its refusal.
-    expect(statuses(answer)[0]).toBe(415);
-    expect(doors.node.info().revision).toBe(1);
+    expect(statuses(response)[0]).toBe(415);
+    expect(server.node.info().revision).toBe(1);
   });
 });
 
@@ -169,16 +169,16 @@ describe("bodies [C61] [C65] [C67] [C71]", () => {
       thenLive(`PUT /api/v1/kv/k HTTP/1.1\r\nContent-Length: ${length}`, Buffer.alloc(length));
     expect(statuses(await put(1_000_000))).toEqual([200, 200]);
     expect(statuses(await put(1_000_001).catch(() => "HTTP/1.1 413 "))).toEqual([413]);
-    expect(doors.node.info().revision).toBe(2);
+    expect(server.node.info().revision).toBe(2);
   });
 
   test.each(["gzip", "deflate", "br", "identity, gzip"])("nothing is inflated: %s", async (encoding) => {
-    const answer = await rawExchange(
-      doors.port,
+    const response = await rawExchange(
+      server.port,
       `PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Encoding: ${encoding}\r\nContent-Length: 4\r\nConnection: close\r\n\r\nbomb`,
     );
-    expect(statuses(answer)).toEqual([415]);
-    expect(doors.node.info().revision).toBe(1);
+    expect(statuses(response)).toEqual([415]);
+    expect(server.node.info().revision).toBe(1);
   });
 
   test.each([
@@ -191,43 +191,43 @@ describe("bodies [C61] [C65] [C67] [C71]", () => {
     ["a length and chunks", "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"],
     ["an encoding behind chunked", "Transfer-Encoding: chunked, identity\r\n\r\n0\r\n\r\n"],
   ])("%s: one 400 and the end of the connection", async (_what, rest) => {
-    const answer = await rawExchange(doors.port, `PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\n${rest}`);
-    expect(statuses(answer)).toEqual([400]);
-    expect(doors.node.info().revision).toBe(1);
+    const response = await rawExchange(server.port, `PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\n${rest}`);
+    expect(statuses(response)).toEqual([400]);
+    expect(server.node.info().revision).toBe(1);
   });
 
   test("a body that is shorter than its length is not applied when the client goes away", async () => {
-    const socket = connect(doors.port, "127.0.0.1");
+    const socket = connect(server.port, "127.0.0.1");
     const closed = new Promise((resolve) => socket.once("close", resolve));
     socket.end("PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nshort");
     socket.resume();
     await closed;
     await expect(kv.get("k")).rejects.toMatchObject({ code: "CONCORD_KEY_NOT_FOUND" });
-    expect(doors.node.info().revision).toBe(1);
+    expect(server.node.info().revision).toBe(1);
   });
 
   test("a body that is longer than its length: its write is answered, what is behind it is refused", async () => {
-    const answer = await rawExchange(
-      doors.port,
+    const response = await rawExchange(
+      server.port,
       "PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nvGARBAGE\r\n\r\n",
     );
-    expect(statuses(answer)).toEqual([200, 400]);
+    expect(statuses(response)).toEqual([200, 400]);
     expect((await kv.get("k")).valueText).toBe("v");
   });
 
   test("a client that waits for 100 Continue is told to go on, once", async () => {
-    const socket = connect(doors.port, "127.0.0.1");
-    let answer = "";
+    const socket = connect(server.port, "127.0.0.1");
+    let response = "";
     const closed = new Promise((resolve) => socket.once("close", resolve));
     socket.on("data", (chunk) => {
-      answer += chunk.toString("latin1");
-      if (answer.endsWith("100 Continue\r\n\r\n")) socket.write("v");
+      response += chunk.toString("latin1");
+      if (response.endsWith("100 Continue\r\n\r\n")) socket.write("v");
     });
     socket.write(
       "PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 1\r\nConnection: close\r\n\r\n",
     );
     await closed;
-    expect(statuses(answer)).toEqual([100, 200]);
+    expect(statuses(response)).toEqual([100, 200]);
   });
 });
 
@@ -235,14 +235,14 @@ describe("requests behind requests [C72] [C73]", () => {
   test("garbage behind a request does not take its answer away", async () => {
     await kv.put("k", "v");
     const get = "GET /api/v1/kv/k HTTP/1.1\r\nHost: x\r\n\r\n";
-    const answer = await rawExchange(doors.port, `${get}${get}\x16\x03\x01 no HTTP\r\n\r\n`);
-    expect(statuses(answer)).toEqual([200, 200, 400]);
-    expect(answer.match(/"valueText":"v"/g)).toHaveLength(2);
-    expect(answer.trimEnd().endsWith("}")).toBe(true);
+    const response = await rawExchange(server.port, `${get}${get}\x16\x03\x01 no HTTP\r\n\r\n`);
+    expect(statuses(response)).toEqual([200, 200, 400]);
+    expect(response.match(/"valueText":"v"/g)).toHaveLength(2);
+    expect(response.trimEnd().endsWith("}")).toBe(true);
   });
 
   test("garbage in many pieces is refused once", async () => {
-    const socket = connect(doors.port, "127.0.0.1");
+    const socket = connect(server.port, "127.0.0.1");
     const chunks: Buffer[] = [];
     socket.on("data", (chunk) => chunks.push(chunk)).on("error", () => undefined);
     const closed = new Promise((resolve) => socket.once("close", resolve));
@@ -255,19 +255,19 @@ describe("requests behind requests [C72] [C73]", () => {
 
   test("a broken body behind a whole request gets the second answer", async () => {
     const broken = "PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n";
-    const answer = await rawExchange(doors.port, LIVE + broken);
-    expect(statuses(answer)).toEqual([200, 400]);
-    expect(doors.node.info().revision).toBe(1);
+    const response = await rawExchange(server.port, LIVE + broken);
+    expect(statuses(response)).toEqual([200, 400]);
+    expect(server.node.info().revision).toBe(1);
   });
 
   test("10 000 requests in a row are answered in order", async () => {
-    const answer = await rawExchange(doors.port, LIVE.repeat(9_999) + CLOSE);
-    expect(statuses(answer).filter((status) => status === 200)).toHaveLength(10_000);
+    const response = await rawExchange(server.port, LIVE.repeat(9_999) + CLOSE);
+    expect(statuses(response).filter((status) => status === 200)).toHaveLength(10_000);
   });
 
   test("HTTP/2 behind HTTP/1.1 is no HTTP/1.1", async () => {
-    const answer = await rawExchange(doors.port, `${LIVE}PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n`);
-    expect(statuses(answer)).toEqual([200, 400]);
+    const response = await rawExchange(server.port, `${LIVE}PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n`);
+    expect(statuses(response)).toEqual([200, 400]);
   });
 });
 
@@ -295,12 +295,12 @@ describe("addresses and headers [C68] [C69] [C70] [C74] [C75] [C76] [C77]", () =
     ["a revision of the future", "GET /api/v1/kv/k?revision=99 HTTP/1.1", 400],
     ["a revision beyond 2^53", "GET /api/v1/kv/k?revision=9007199254740993 HTTP/1.1", 400],
   ])("%s is refused", async (_what, head, status) => {
-    const answer = await rawExchange(
-      doors.port,
+    const response = await rawExchange(
+      server.port,
       Buffer.from(`${head}\r\nHost: x\r\nConnection: close\r\n\r\n`, "latin1"),
     );
-    expect(statuses(answer)).toEqual([status]);
-    expect(answer).toContain('"code":"CONCORD_');
+    expect(statuses(response)).toEqual([status]);
+    expect(response).toContain('"code":"CONCORD_');
   });
 
   test("escapes are undone once", async () => {
@@ -309,8 +309,8 @@ describe("addresses and headers [C68] [C69] [C70] [C74] [C75] [C76] [C77]", () =
   });
 
   test("a rejected request whose body has arrived leaves its connection open", async () => {
-    const answer = await thenLive("PUT /api/v1/kv/k?x=1 HTTP/1.1\r\nContent-Length: 1", "v");
-    expect(statuses(answer)).toEqual([400, 200]);
+    const response = await thenLive("PUT /api/v1/kv/k?x=1 HTTP/1.1\r\nContent-Length: 1", "v");
+    expect(statuses(response)).toEqual([400, 200]);
   });
 
   test.each([
@@ -322,20 +322,20 @@ describe("addresses and headers [C68] [C69] [C70] [C74] [C75] [C76] [C77]", () =
   });
 
   test("no page of another site may read an answer", async () => {
-    const answer = await thenLive("GET /api/v1/kv HTTP/1.1\r\nOrigin: http://evil.example");
-    expect(statuses(answer)).toEqual([403, 200]);
-    expect(answer).not.toMatch(/access-control-allow/i);
+    const response = await thenLive("GET /api/v1/kv HTTP/1.1\r\nOrigin: http://evil.example");
+    expect(statuses(response)).toEqual([403, 200]);
+    expect(response).not.toMatch(/access-control-allow/i);
   });
 
   test("what is compacted is 410, and says from where on there is something", async () => {
     await kv.put("k", "1");
     await kv.put("k", "2");
-    await doors.node.propose({ type: "compact", revision: 3 });
-    const answer = await thenLive("GET /api/v1/kv/k?revision=2 HTTP/1.1");
-    expect(statuses(answer)).toEqual([410, 200]);
-    expect(answer).toContain('"compactRevision":3');
+    await server.node.propose({ type: "compact", revision: 3 });
+    const response = await thenLive("GET /api/v1/kv/k?revision=2 HTTP/1.1");
+    expect(statuses(response)).toEqual([410, 200]);
+    expect(response).toContain('"compactRevision":3');
     await using http = {
-      connection: new HttpConnection(doors.url),
+      connection: new HttpConnection(server.url),
       [Symbol.asyncDispose]: () => http.connection.close(),
     };
     const { headers } = await http.connection.call({ method: "GET", path: "/api/v1/kv/k?revision=3" });

@@ -3,11 +3,11 @@ import type { GrantedLease, LeaseInfo, LeaseList } from "../../node/contract/res
 import { RestTester } from "../support/rest-tester.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let rest: RestTester;
 
 beforeEach(() => {
-  rest = new RestTester(doors.url);
+  rest = new RestTester(server.url);
 });
 
 afterEach(async () => {
@@ -46,7 +46,7 @@ describe("leases over REST", () => {
   test("a chosen id is the one of etcd's clients, and is given once", async () => {
     const id = "00000000000000ff";
     expect(await rest.post("/api/v1/leases", { ttlSeconds: 1, id })).toMatchObject({ id, ttlSeconds: 2 });
-    expect(doors.node.leases().map((lease) => lease.id)).toEqual([255n]);
+    expect(server.node.leases().map((lease) => lease.id)).toEqual([255n]);
     expect((await rest.refusal("POST", "/api/v1/leases", { ttlSeconds: 1, id })).code).toBe("CONCORD_LEASE_EXISTS");
   });
 
@@ -75,7 +75,7 @@ describe("leases over REST", () => {
     const error = await rest.refusal(method, path, body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);
-    expect(doors.node.leases()).toEqual([]);
-    expect(doors.node.info().revision).toBe(1);
+    expect(server.node.leases()).toEqual([]);
+    expect(server.node.info().revision).toBe(1);
   });
 });

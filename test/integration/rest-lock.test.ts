@@ -1,20 +1,20 @@
 import { credentials } from "@grpc/grpc-js";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { AcquiredLock, GrantedLease } from "../../node/contract/rest.ts";
-import { etcdClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, startTestServer, type TestServer } from "../support/open-doors.ts";
 import { RestTester } from "../support/rest-tester.ts";
 
-let doors: OpenDoors;
+let server: TestServer;
 let rest: RestTester;
 
 beforeEach(async () => {
-  doors = await openDoors();
-  rest = new RestTester(doors.url);
+  server = await startTestServer();
+  rest = new RestTester(server.url);
 });
 
 afterEach(async () => {
   await rest.close();
-  await doors.close();
+  await server.close();
 });
 
 const lock = (body: object, name = "l"): Promise<AcquiredLock> =>
@@ -38,7 +38,7 @@ describe("locks over REST", () => {
     });
     expect((await rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");
     expect(await contenders()).toBe(1);
-    expect(doors.node.leases()).toHaveLength(1);
+    expect(server.node.leases()).toHaveLength(1);
 
     const second = lock({ ttlSeconds: 60, waitMs: 10_000 });
     await expect.poll(contenders).toBe(2);
@@ -66,7 +66,7 @@ describe("locks over REST", () => {
     const first = await lock({ ttlSeconds: 60 });
     const second = rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 100 });
     // Its key exists only for a moment, but the revision that created it stays.
-    await expect.poll(() => doors.node.info().revision, { interval: 1 }).toBeGreaterThan(first.fencingToken);
+    await expect.poll(() => server.node.info().revision, { interval: 1 }).toBeGreaterThan(first.fencingToken);
     const third = lock({ ttlSeconds: 60, waitMs: 10_000 });
     expect((await second).code).toBe("CONCORD_LOCK_HELD");
     await expect.poll(contenders).toBe(2);
@@ -102,7 +102,7 @@ describe("locks over REST", () => {
   test("a client that leaves gives up its place and the lease that was made for it", async () => {
     const first = await lock({ ttlSeconds: 60 });
     const abort = new AbortController();
-    const left = fetch(`${doors.url}/api/v1/locks/l`, {
+    const left = fetch(`${server.url}/api/v1/locks/l`, {
       method: "POST",
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ ttlSeconds: 60, waitMs: 10_000 }),
@@ -112,7 +112,7 @@ describe("locks over REST", () => {
     abort.abort();
     await left;
     await expect.poll(contenders).toBe(1);
-    await expect.poll(() => doors.node.leases().length).toBe(1);
+    await expect.poll(() => server.node.leases().length).toBe(1);
     await unlock(first);
     expect(await contenders()).toBe(0);
   });
@@ -121,13 +121,13 @@ describe("locks over REST", () => {
     await lock({ ttlSeconds: 60 });
     const waiting = rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 10_000 });
     await expect.poll(contenders).toBe(2);
-    await doors.close();
+    await server.close();
     expect(["CONCORD_STOPPED", "CONCORD_OUTCOME_UNKNOWN"]).toContain((await waiting).code);
-    doors = await openDoors();
+    server = await startTestServer();
   });
 
   test("a mutex of etcd's clients and a lock exclude each other", async () => {
-    const client = etcdClient(`127.0.0.1:${doors.port}`, credentials.createInsecure());
+    const client = etcdClient(`127.0.0.1:${server.port}`, credentials.createInsecure());
     try {
       // What clientv3/concurrency does: a key below the name, of the session's lease.
       await client.call("Lease", "LeaseGrant", { ID: "255", TTL: "60" });
@@ -166,7 +166,7 @@ describe("locks over REST", () => {
     const error = await rest.refusal(method, `/api/v1/locks/${path}`, body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);
-    expect(doors.node.leases()).toEqual([]);
+    expect(server.node.leases()).toEqual([]);
     expect(await contenders()).toBe(0);
   });
 });

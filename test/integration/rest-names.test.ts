@@ -24,14 +24,14 @@ const NAMES = [
   "é",
 ];
 const KEYS = [...NAMES.map((name) => Buffer.from(name)), Buffer.of(0x61, 0x00, 0xff)];
-const doors = serverForEach();
+const server = serverForEach();
 let direct: Client;
 
 const viaRest = (url: string): Promise<Client> => connect({ endpoints: [url], transport: "rest" });
 
 beforeEach(async () => {
-  await doors.node.raiseVersion();
-  direct = await connect({ endpoints: [doors.url] });
+  await server.node.raiseVersion();
+  direct = await connect({ endpoints: [server.url] });
 });
 
 afterEach(async () => {
@@ -54,7 +54,7 @@ async function useKey(store: Client, key: Buffer): Promise<void> {
 }
 
 describe("behind a proxy that rewrites paths", () => {
-  const lossyProxy = () => rewritingProxy(doors.port, (path, query) => PATH_REWRITES.lossy(path) + query);
+  const lossyProxy = () => rewritingProxy(server.port, (path, query) => PATH_REWRITES.lossy(path) + query);
 
   test("every request reaches its own key", async () => {
     await using proxy = await lossyProxy();
@@ -96,7 +96,7 @@ describe("behind a proxy that rewrites paths", () => {
 describe("with a member that takes names only in the path", () => {
   /** A quotation mark makes the parameter unknown, and the error then begins like that of a release. */
   const olderMember = (rewrite: (path: string) => string) =>
-    rewritingProxy(doors.port, (path, query) => {
+    rewritingProxy(server.port, (path, query) => {
       const isPlaceholder = /\/-(\/|$)/.test(path);
       return rewrite(path) + (isPlaceholder ? query.replace(/^\?(key|name)=/, "?$1%22=") : query);
     });
@@ -137,7 +137,7 @@ describe("with a member that takes names only in the path", () => {
 
 test("a key in the query must be unambiguous", async () => {
   const put = async (target: string): Promise<unknown> =>
-    (await fetch(`${doors.url}/api/v1/kv/${target}`, { method: "PUT", body: "1" })).json();
+    (await fetch(`${server.url}/api/v1/kv/${target}`, { method: "PUT", body: "1" })).json();
   expect(await put("a?key=b")).toMatchObject({ status: 400, detail: expect.stringContaining("both") as string });
   expect(await put("-?key=a+b")).toMatchObject({ status: 400, detail: expect.stringContaining("%2B") as string });
   expect(await put("-?key=")).toMatchObject({ code: "CONCORD_KEY_EMPTY" });

@@ -8,7 +8,7 @@ import type { DiffPage, IndexList, QueryPage } from "../../node/contract/rest-qu
 import { RestTester } from "../support/rest-tester.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let rest: RestTester;
 /** The revision that every test begins with. */
 let start: number;
@@ -23,17 +23,17 @@ const keysOf = ({ items }: QueryPage): string => items.map(({ keyText }) => keyT
 /** @param line - the method, and the address below /api/v1 */
 async function expectInvalid(line: string, message: RegExp, more: Partial<Call> = {}): Promise<void> {
   const [method, path] = line.split(" ") as [Call["method"], string];
-  const before = doors.node.machine.revision;
+  const before = server.node.machine.revision;
   await expect(rest.connection.call({ method, path: `/api/v1${path}`, ...more }), line).rejects.toMatchObject({
     code: "CONCORD_INVALID_ARGUMENT",
     message: expect.stringMatching(message) as string,
   });
-  expect(doors.node.machine.revision, line).toBe(before);
+  expect(server.node.machine.revision, line).toBe(before);
 }
 
 beforeEach(async () => {
-  rest = new RestTester(doors.url);
-  await doors.node.raiseVersion();
+  rest = new RestTester(server.url);
+  await server.node.raiseVersion();
   await put("a", { env: "prod", port: 3 });
   await put("b", { env: "test", port: 1 });
   start = (await put("c", { env: "prod", port: 2 })).revision;
@@ -226,8 +226,8 @@ test("etcd's JSON gateway refuses a where, although it passes over other unknown
     ["/v3/kv/deleterange", deletion],
     ["/v3/kv/txn", `{"success":[{"request_delete_range":${deletion}}]}`],
   ] as const) {
-    const answer = await fetch(doors.url + path, { method: "POST", body });
-    expect([answer.status, await answer.text()]).toEqual([400, expect.stringContaining("etcd's API has no where")]);
+    const response = await fetch(server.url + path, { method: "POST", body });
+    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining("etcd's API has no where")]);
   }
   expect(keysOf(await list())).toBe("a b c");
 });

@@ -4,11 +4,11 @@ import { TTL_SECONDS_MAX } from "../../node/contract/rest-limits.ts";
 import { RestTester } from "../support/rest-tester.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let rest: RestTester;
 
 beforeEach(() => {
-  rest = new RestTester(doors.url);
+  rest = new RestTester(server.url);
 });
 
 afterEach(async () => {
@@ -42,10 +42,10 @@ describe("the time to live of a row, over REST", () => {
 
   test("ends in a delete of its own revision", async () => {
     const { revision } = await rest.send<Written>("PUT", "/api/v1/kv/k?ttlSeconds=1", "v");
-    doors.node.pass(990);
+    server.node.pass(990);
     expect(await get("k")).toMatchObject({ ttlSeconds: 0.009 });
-    doors.node.pass(20);
-    expect(doors.node.info().revision).toBe(revision + 1);
+    server.node.pass(20);
+    expect(server.node.info().revision).toBe(revision + 1);
     expect((await rest.refusal("GET", "/api/v1/kv/k")).code).toBe("CONCORD_KEY_NOT_FOUND");
     // History keeps it, without an end.
     expect(await rest.get(`/api/v1/kv/k?revision=${revision}`)).not.toHaveProperty("ttlSeconds");
@@ -54,11 +54,11 @@ describe("the time to live of a row, over REST", () => {
 
   test("is exact to the thousandth", async () => {
     await rest.send("PUT", "/api/v1/kv/k?ttlSeconds=1.5", "v");
-    doors.node.pass(1490);
+    server.node.pass(1490);
     expect(await get("k")).toMatchObject({ ttlSeconds: 0.009 });
     await rest.post("/api/v1/bulk/touch", { items: [{ keyText: "k", ttlSeconds: 0.25 }] });
     expect((await get("k")).ttlSeconds).toBeGreaterThan(0.2);
-    doors.node.pass(260);
+    server.node.pass(260);
     expect((await rest.refusal("GET", "/api/v1/kv/k")).code).toBe("CONCORD_KEY_NOT_FOUND");
   });
 
@@ -80,10 +80,10 @@ describe("the time to live of a row, over REST", () => {
         { put: { keyText: "c", valueText: "3", ttlSeconds: 10 } },
       ],
     };
-    const answer = await rest.post<TxnAnswer>("/api/v1/txn", txn);
-    expect(answer.results[0]).toEqual({ touch: { touched: true } });
+    const response = await rest.post<TxnAnswer>("/api/v1/txn", txn);
+    expect(response.results[0]).toEqual({ touch: { touched: true } });
     // A txn reads what it wrote.
-    expect(answer.results[1]?.get?.items[0]?.ttlSeconds).toBeGreaterThan(900);
+    expect(response.results[1]?.get?.items[0]?.ttlSeconds).toBeGreaterThan(900);
     expect((await get("c")).ttlSeconds).toBeGreaterThan(5);
   });
 
@@ -119,8 +119,8 @@ describe("the time to live of a row, over REST", () => {
     ["POST", "/api/v1/bulk/touch", { items: [{ keyText: "k", ttlSeconds: "5" }] }],
     ["POST", "/api/v1/bulk/put", { items: [{ keyText: "k", valueText: "v", ttlSeconds: 0 }] }],
   ] as const)("%s %s is refused, and nothing is done", async (method, path, body) => {
-    const before = doors.node.info().revision;
+    const before = server.node.info().revision;
     expect((await rest.refusal(method, path, body)).code).toBe("CONCORD_INVALID_ARGUMENT");
-    expect(doors.node.info().revision).toBe(before);
+    expect(server.node.info().revision).toBe(before);
   });
 });

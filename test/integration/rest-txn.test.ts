@@ -5,11 +5,11 @@ import { etcdClient } from "../support/open-doors.ts";
 import { RestTester } from "../support/rest-tester.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let rest: RestTester;
 
 beforeEach(() => {
-  rest = new RestTester(doors.url);
+  rest = new RestTester(server.url);
 });
 
 afterEach(async () => {
@@ -47,7 +47,7 @@ describe("txns over REST", () => {
     await rest.post("/api/v1/bulk/put", {
       items: ["p/a", "p/b", "p/c", "q"].map((keyText) => ({ keyText, valueText: keyText })),
     });
-    const answer = await txn({
+    const response = await txn({
       success: [
         { get: { keyText: "p/", prefix: true, limit: 2, keysOnly: true } },
         {
@@ -59,7 +59,7 @@ describe("txns over REST", () => {
         { get: { prefix: true } },
       ],
     });
-    expect(answer).toMatchObject({
+    expect(response).toMatchObject({
       succeeded: true,
       results: [
         { get: { items: [{ keyText: "p/a" }, { keyText: "p/b" }], count: 3, more: true } },
@@ -67,7 +67,7 @@ describe("txns over REST", () => {
         { get: { items: [{ keyText: "p/c" }, { keyText: "q" }] } },
       ],
     });
-    expect(answer.results[0]?.get?.items[0]).not.toHaveProperty("value");
+    expect(response.results[0]?.get?.items[0]).not.toHaveProperty("value");
   });
 
   test("compares by every target", async () => {
@@ -148,7 +148,7 @@ describe("txns over REST", () => {
     const error = await rest.refusal("POST", "/api/v1/txn", body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);
-    expect(doors.node.info().revision).toBe(1);
+    expect(server.node.info().revision).toBe(1);
   });
 });
 
@@ -184,11 +184,11 @@ describe("many keys at once", () => {
     ["an unknown action", "rename", { keys }, "CONCORD_NOT_FOUND"],
   ])("%s of them are refused", async (_what, action, body, code) => {
     expect((await rest.refusal("POST", `/api/v1/bulk/${action}`, body)).code).toBe(code);
-    expect(doors.node.info().revision).toBe(1);
+    expect(server.node.info().revision).toBe(1);
   });
 
   test("the etcd door keeps to its 128 operations, nested ones included", async () => {
-    const client = etcdClient(`127.0.0.1:${doors.port}`, credentials.createInsecure());
+    const client = etcdClient(`127.0.0.1:${server.port}`, credentials.createInsecure());
     try {
       const put = (at: number): object => ({ request_put: { key: Buffer.from(`k${at}`), value: Buffer.from("v") } });
       const success = Array.from({ length: 128 }, (_, at) => put(at));

@@ -1,19 +1,19 @@
 import { connect } from "node:net";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/open-doors.ts";
 import { RestTester } from "../support/rest-tester.ts";
 
-let doors: OpenDoors;
+let server: TestServer;
 let rest: RestTester;
 
 beforeEach(async () => {
-  doors = await openDoors();
-  rest = new RestTester(doors.url);
+  server = await startTestServer();
+  rest = new RestTester(server.url);
 });
 
 afterEach(async () => {
   await rest.close();
-  await doors.close();
+  await server.close();
 });
 
 interface Message {
@@ -36,9 +36,9 @@ class EventReader {
   static async open(query: string, lastEventId?: string): Promise<EventReader> {
     const abort = new AbortController();
     const headers: Record<string, string> = lastEventId === undefined ? {} : { "last-event-id": lastEventId };
-    const answer = await fetch(`${doors.url}/api/v1/watch?${query}`, { headers, signal: abort.signal });
-    expect(answer.headers.get("content-type")).toBe("text/event-stream");
-    return new EventReader(answer.body as AsyncIterable<Uint8Array>, abort);
+    const response = await fetch(`${server.url}/api/v1/watch?${query}`, { headers, signal: abort.signal });
+    expect(response.headers.get("content-type")).toBe("text/event-stream");
+    return new EventReader(response.body as AsyncIterable<Uint8Array>, abort);
   }
 
   /** Undefined: the stream ended. */
@@ -165,14 +165,14 @@ describe("a watch over REST", () => {
 
   test("what compaction took ends the stream with where to list again from", async () => {
     for (let at = 0; at < 3; at += 1) await put("k");
-    await doors.node.propose({ type: "compact", revision: 4 });
+    await server.node.propose({ type: "compact", revision: 4 });
     const reader = await EventReader.open("key=k&revision=2");
     expect(await reader.change()).toEqual({ event: "compacted", id: undefined, data: { compactRevision: 4 } });
     expect(await reader.next()).toBeUndefined();
   });
 
   test("a client that reads late, beyond every buffer, gets everything in order [C88]", async () => {
-    const socket = connect(doors.port, "127.0.0.1");
+    const socket = connect(server.port, "127.0.0.1");
     await new Promise((resolve) => socket.once("connect", resolve));
     socket.pause();
     socket.write("GET /api/v1/watch?prefix=&revision=1 HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -196,16 +196,16 @@ describe("a watch over REST", () => {
     const reader = await EventReader.open("prefix=");
     await put("k");
     expect((await reader.change())?.id).toBe("2");
-    const closed = doors.close();
+    const closed = server.close();
     expect(await reader.change()).toBeUndefined();
     await closed;
-    doors = await openDoors();
+    server = await startTestServer();
   });
 
   test("a client that leaves takes its watch along", async () => {
     const readers = await Promise.all([1, 2].map(() => EventReader.open("prefix=")));
     const watches = async (): Promise<string | undefined> =>
-      /^concord_watches_open(?:\{.*\})? (\d+)$/m.exec(await (await fetch(`${doors.metricsUrl}/metrics`)).text())?.[1];
+      /^concord_watches_open(?:\{.*\})? (\d+)$/m.exec(await (await fetch(`${server.metricsUrl}/metrics`)).text())?.[1];
     await expect.poll(watches).toBe("2");
     for (const reader of readers) reader.close();
     await expect.poll(watches).toBe("0");
@@ -222,8 +222,8 @@ describe("a watch over REST", () => {
     ["an id that is none", "key=k", { "last-event-id": "two" }],
     ["an unknown parameter", "key=k&start=1", {}],
   ])("%s is refused", async (_what, query, headers) => {
-    const answer = await fetch(`${doors.url}/api/v1/watch?${query}`, { headers });
-    expect(answer.status).toBe(400);
-    expect(await answer.json()).toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
+    const response = await fetch(`${server.url}/api/v1/watch?${query}`, { headers });
+    expect(response.status).toBe(400);
+    expect(await response.json()).toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
   });
 });

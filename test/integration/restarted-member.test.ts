@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { Outcome } from "../../node/machine/commands.ts";
-import type { MembershipAnswer } from "../../node/runtime/replica/membership-requests.ts";
+import type { MembershipResponse } from "../../node/runtime/replica/membership-requests.ts";
 import { ConcordNode } from "../../node/runtime/node.ts";
 import type { Settled } from "../../node/runtime/settled.ts";
 import { ValueCompression } from "../../node/runtime/value-compression.ts";
@@ -51,7 +51,7 @@ function runFor(durationMs: number): void {
 }
 
 /** Asks so often at the old process that whatever number the new one begins with, if it begins as the old one, it meets. */
-const ASKED = 5;
+const REQUESTED = 5;
 
 /**
  * The follower asks the leader; the answers are held while the follower is replaced by a new process, which asks
@@ -59,13 +59,13 @@ const ASKED = 5;
  */
 function crossed<T>(
   kind: { readonly request: string; readonly answer: string },
-  ask: () => void,
-  askAgain: (done: (result: Settled<T>) => void) => void,
+  request: () => void,
+  retry: (done: (result: Settled<T>) => void) => void,
 ): { readonly early: Settled<T> | undefined; readonly result: Settled<T> } {
   leader.holds = ({ type }, to) => type === kind.answer && to === follower.id;
-  for (let asked = 1; asked <= ASKED; asked += 1) {
-    ask();
-    runUntil(`answer ${asked} is on its way`, () => leader.held.length >= asked);
+  for (let requested = 1; requested <= REQUESTED; requested += 1) {
+    request();
+    runUntil(`answer ${requested} is on its way`, () => leader.held.length >= requested);
   }
   const { appliedIndex } = leader.replica.machine;
   follower.restart();
@@ -74,7 +74,7 @@ function crossed<T>(
   });
   follower.holds = ({ type }) => type === kind.request;
   let result: Settled<T> | undefined;
-  askAgain((settled) => {
+  retry((settled) => {
     result = settled;
   });
   runUntil("the new process asks", () => follower.held.length > 0);
@@ -109,7 +109,7 @@ describe("a member whose process was replaced does not take an answer to the old
 
   test("for the answer to its change of the membership", () => {
     const unknown = "00000000000000ff";
-    const { early, result } = crossed<MembershipAnswer>(
+    const { early, result } = crossed<MembershipResponse>(
       { request: "forwardAdmin", answer: "forwardAdminReply" },
       () => follower.replica.membership.request({ type: "transfer", to: leader.id }, TIMEOUT_MS, () => undefined),
       (done) => follower.replica.membership.request({ type: "promote", id: unknown }, TIMEOUT_MS, done),

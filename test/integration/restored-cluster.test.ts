@@ -140,13 +140,13 @@ test.runIf(IS_DEEP)("a restore that is killed leaves nothing that starts, and ca
   // On a machine that is fast enough the restore may have been over: then there is nothing to be seen here.
   if (existsSync(marker)) {
     const node = spawn(process.execPath, [EXECUTABLE, "node", `--data-dir=${target}`], { stdio: "pipe" });
-    let said = "";
+    let reported = "";
     for (const stream of [node.stdout, node.stderr])
       stream.on("data", (chunk: Buffer) => {
-        said += chunk.toString();
+        reported += chunk.toString();
       });
     expect((await once(node, "close"))[0]).toBe(78);
-    expect(said).toContain("CONCORD_RESTORE_UNFINISHED");
+    expect(reported).toContain("CONCORD_RESTORE_UNFINISHED");
     expect(await runCommand(argv)).toMatchObject({ status: 0 });
   }
   expect(existsSync(marker)).toBe(false);

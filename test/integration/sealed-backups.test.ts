@@ -18,7 +18,7 @@ import { freePort } from "../support/free-port.ts";
 
 const [FIRST, SECOND] = [randomBytes(32).toString("base64"), randomBytes(32).toString("hex")];
 const FINE = { status: 0, err: "" };
-const PATIENCE = { timeout: 60_000, interval: 200 };
+const GRACE_PERIOD = { timeout: 60_000, interval: 200 };
 
 let directory: string;
 let url: string;
@@ -46,7 +46,7 @@ async function startMember(name: string, ...more: readonly string[]): Promise<st
   return client;
 }
 
-function expectRefusal({ status, err }: CommandResult, reason: string): void {
+function expectRejection({ status, err }: CommandResult, reason: string): void {
   expect(err).toContain(reason);
   expect(status).not.toBe(0);
 }
@@ -107,7 +107,7 @@ describe("a sealed backup", () => {
     ] as const) {
       writeFileSync(at("changed"), changed);
       for (const command of [["verify"], ["restore", `--data-dir=${at("new")}`], ["found", `--endpoints=${waiting}`]])
-        expectRefusal(await snapshot(...command, at("changed"), ...flags), reason);
+        expectRejection(await snapshot(...command, at("changed"), ...flags), reason);
       expect(existsSync(at("new"))).toBe(false);
     }
     expect(await snapshot("found", at(name), first, `--endpoints=${waiting}`)).toMatchObject(FINE);
@@ -117,7 +117,7 @@ describe("a sealed backup", () => {
     const name = "s3://bucket/b.zst";
     await snapshot("save", name);
     expect(await snapshot("save", name, first)).toMatchObject(FINE);
-    for (const flags of [[], [second]]) expectRefusal(await snapshot("save", name, ...flags), "Nothing was saved");
+    for (const flags of [[], [second]]) expectRejection(await snapshot("save", name, ...flags), "Nothing was saved");
     expect(await snapshot("save", name, keyFlag("both", SECOND, FIRST))).toMatchObject(FINE);
     expect(await restored(name, second)).toBe("in the clear");
     expect((await snapshot("delete", name, second, "--cluster-id=0000000000000001")).err).toContain("another cluster");
@@ -128,7 +128,7 @@ describe("a sealed backup", () => {
   test("is not begun with a key file that is unusable", async () => {
     for (const flag of ["--seal-key-file=", `--seal-key-file=${at("none")}`, keyFlag("empty")]) {
       for (const command of ["snapshot save", "snapshot ship", "migrate save"])
-        expectRefusal(await run(...command.split(" "), at("b"), flag), "seal key file");
+        expectRejection(await run(...command.split(" "), at("b"), flag), "seal key file");
     }
     expect(existsSync(at("b"))).toBe(false);
   });
@@ -136,7 +136,7 @@ describe("a sealed backup", () => {
   test("is saved and checked by a migration", async () => {
     expect(await run("migrate", "save", at("b.zst"), first)).toMatchObject(FINE);
     expect(await run("migrate", "check", at("b.zst"), first)).toMatchObject(FINE);
-    expectRefusal(await run("migrate", "check", at("b.zst")), "is sealed with the key");
+    expectRejection(await run("migrate", "check", at("b.zst")), "is sealed with the key");
   });
 
   test("is saved by an embedded store", async () => {
@@ -156,7 +156,7 @@ test.each(["whole.snap", "whole.snap.zst", "shipped"])(
   async (name) => {
     const path = fileURLToPath(new URL(`../compat/released/0.1.0/backups/${name}`, import.meta.url));
     expect(await snapshot("verify", path)).toMatchObject(FINE);
-    expectRefusal(await snapshot("verify", path, first), "is not sealed");
+    expectRejection(await snapshot("verify", path, first), "is not sealed");
     expect(await snapshot("verify", path, first, "--allow-unsealed")).toMatchObject(FINE);
   },
 );
@@ -179,7 +179,7 @@ describe("a sealed continuous backup", () => {
   }
 
   async function verifies(...argv: readonly string[]): Promise<void> {
-    await expect.poll(() => snapshot("verify", ...argv), PATIENCE).toMatchObject(FINE);
+    await expect.poll(() => snapshot("verify", ...argv), GRACE_PERIOD).toMatchObject(FINE);
   }
 
   /** Writes, and waits until that can be restored. @returns the flag for that state */
@@ -189,7 +189,7 @@ describe("a sealed continuous backup", () => {
     return target;
   }
 
-  const wholeBackups = (): number => [...bucket.objects.keys()].filter((key) => key.includes("/snapshot-")).length;
+  const fullBackups = (): number => [...bucket.objects.keys()].filter((key) => key.includes("/snapshot-")).length;
 
   test.runIf(IS_DEEP)("is turned on, resumed and given a new key, and each key restores its own time", async () => {
     const folder = "s3://bucket/prod/";
@@ -198,22 +198,22 @@ describe("a sealed continuous backup", () => {
     await stop();
     const changing = keyFlag("changing", FIRST);
     stop = ship(folder, changing);
-    await expect.poll(wholeBackups, PATIENCE).toBe(2);
+    await expect.poll(fullBackups, GRACE_PERIOD).toBe(2);
     expect(await restored(folder, first)).toBe("plain");
     const early = await shipped("early", folder, first);
     await stop();
     stop = ship(folder, changing);
     await shipped("resumed", folder, first);
-    expect(wholeBackups()).toBe(2);
+    expect(fullBackups()).toBe(2);
     keyFlag("changing", SECOND, FIRST);
-    await expect.poll(wholeBackups, PATIENCE).toBe(3);
+    await expect.poll(fullBackups, GRACE_PERIOD).toBe(3);
     await shipped("late", folder, second);
     expect((await stop()).out).not.toContain(SECOND);
 
     expect(await restored(folder, second, "--shipped-by=ours")).toBe("late");
     expect(await restored(folder, changing, early)).toBe("early");
-    expectRefusal(await snapshot("verify", folder, second, early), "is sealed with the key");
-    expectRefusal(await snapshot("verify", folder, changing, plain), "is not sealed");
+    expectRejection(await snapshot("verify", folder, second, early), "is sealed with the key");
+    expectRejection(await snapshot("verify", folder, changing, plain), "is not sealed");
     expect(await restored(folder, changing, plain, "--allow-unsealed")).toBe("plain");
     expect((await snapshot("verify", folder, changing)).err.match(/is not sealed/g)).toHaveLength(1);
     expect(await snapshot("verify", folder, changing, "--allow-unsealed")).toMatchObject(FINE);
@@ -221,9 +221,9 @@ describe("a sealed continuous backup", () => {
 
   test("gets nothing from a shipper without a key, which says why", async () => {
     const folder = "s3://bucket/prod/";
-    const stopSealed = ship(folder, first);
+    const stopEncrypted = ship(folder, first);
     await verifies(folder, first);
-    await stopSealed();
+    await stopEncrypted();
     const before = [...bucket.objects.keys()];
     await store.put("secret", "newer");
     const address = `127.0.0.1:${await freePort()}`;
@@ -263,10 +263,10 @@ describe("a sealed continuous backup", () => {
         ["plain", "is not sealed"],
       ] as const) {
         writeFileSync(logIn("b"), readFileSync(logIn(name)));
-        expectRefusal(await snapshot("verify", at("b"), first, target), reason);
+        expectRejection(await snapshot("verify", at("b"), first, target), reason);
       }
       for (const name of ["log", "lock"]) mkdirSync(at(`theirs/${name}`));
-      expectRefusal(await snapshot("verify", at("theirs"), first), "is not sealed");
+      expectRejection(await snapshot("verify", at("theirs"), first), "is not sealed");
     },
   );
 
@@ -276,6 +276,6 @@ describe("a sealed continuous backup", () => {
     await stop();
     ship(at("b"), first);
     await verifies(at("b"), first, "--shipped-by=ours");
-    expectRefusal(await snapshot("verify", at("b"), second, "--shipped-by=theirs"), "Cannot tell who shipped");
+    expectRejection(await snapshot("verify", at("b"), second, "--shipped-by=theirs"), "Cannot tell who shipped");
   });
 });

@@ -4,16 +4,16 @@ import type { WebSocket } from "ws";
 import { ConcordError, ERROR_TABLE } from "../../node/contract/errors.ts";
 import { encodeClientMessages } from "../../node/contract/wire/requests.ts";
 import type { SessionRequest } from "../../node/contract/wire/types.ts";
-import { etcdClient, openDoors, rawExchange } from "../support/open-doors.ts";
+import { etcdClient, startTestServer, rawExchange } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 import { get, put, SessionTester, utf8, watchOf } from "../support/session-tester.ts";
 
-const doors = serverForEach({ maxSessionRequests: 50, maxSessionWatches: 3, maxSessions: 3 });
+const server = serverForEach({ maxSessionRequests: 50, maxSessionWatches: 3, maxSessions: 3 });
 let session: SessionTester;
 const others: SessionTester[] = [];
 
 beforeEach(async () => {
-  session = await SessionTester.connect(doors.url);
+  session = await SessionTester.connect(server.url);
 });
 
 afterEach(async () => {
@@ -21,7 +21,7 @@ afterEach(async () => {
 });
 
 async function another(options?: Parameters<typeof SessionTester.connect>[1]): Promise<SessionTester> {
-  const opened = await SessionTester.connect(doors.url, options);
+  const opened = await SessionTester.connect(server.url, options);
   others.push(opened);
   return opened;
 }
@@ -29,7 +29,7 @@ async function another(options?: Parameters<typeof SessionTester.connect>[1]): P
 const NO_BYTES = new Uint8Array(0);
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 const metric = async (name: string): Promise<number> => {
-  const body = await (await fetch(`${doors.metricsUrl}/metrics`)).text();
+  const body = await (await fetch(`${server.metricsUrl}/metrics`)).text();
   const line = body.split("\n").find((each) => each.startsWith(name));
   return Number(line?.slice(line.lastIndexOf(" ")));
 };
@@ -110,7 +110,7 @@ describe("requests", () => {
     const first = await session.answer(put("a", "1"), settings);
     expect(await session.answer(put("a", "1"), settings)).toMatchObject({ revision: first.revision, replayed: true });
     const headers = { "idempotency-key": "once" };
-    const rest = await fetch(`${doors.url}/api/v1/kv/a`, { method: "PUT", body: Buffer.from("1"), headers });
+    const rest = await fetch(`${server.url}/api/v1/kv/a`, { method: "PUT", body: Buffer.from("1"), headers });
     expect(await rest.json()).toEqual({ revision: first.revision });
     expect(rest.headers.get("concord-replayed")).toBe("true");
     expect(await session.refusal(put("a", "2"), settings)).toMatchObject({ code: "CONCORD_IDEMPOTENCY_CONFLICT" });
@@ -143,9 +143,9 @@ describe("requests", () => {
   });
 
   test("the outcome of a write that nobody knows is said to be unknown", async () => {
-    doors.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
+    server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
     expect(await session.refusal(put("a", "1"))).toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
-    doors.node.situation.leaderless = true;
+    server.node.situation.leaderless = true;
     expect(await session.refusal(get("a"))).toMatchObject({ code: "CONCORD_NO_LEADER" });
     expect((await session.answer(get("a"), { level: "eventual" })).freshness?.level).toBe("eventual");
   });
@@ -212,9 +212,9 @@ describe("requests", () => {
       "name of the lock",
     ],
   ])("%s is refused", async (_what, request, settings, code, sentence) => {
-    const refusal = await session.refusal(request, settings);
-    expect(refusal).toMatchObject({ code, message: expect.stringContaining(sentence) as string });
-    expect(doors.node.machine.revision).toBe(1);
+    const rejection = await session.refusal(request, settings);
+    expect(rejection).toMatchObject({ code, message: expect.stringContaining(sentence) as string });
+    expect(server.node.machine.revision).toBe(1);
   });
 
   test("of 500 operations in a txn all happen, of 501 none", async () => {
@@ -306,7 +306,7 @@ describe("watches", () => {
 
   test("of a member that stops end with where to go on", async () => {
     const id = await session.watch("k");
-    doors.node.endWatches();
+    server.node.endWatches();
     expect(await session.take(id, "ended")).toMatchObject({ reason: "stopped", nextRevision: 2 });
   });
 
@@ -381,7 +381,7 @@ describe("a place in a queue", () => {
 
 describe("an election", () => {
   test("is led, told of, and handed on; etcd's clients take part in it", async () => {
-    const etcd = etcdClient(`127.0.0.1:${doors.port}`);
+    const etcd = etcdClient(`127.0.0.1:${server.port}`);
     const campaign = { type: "campaign", name: "e", lease: 0n, ttlSeconds: 60, waitMs: 0, keepPlace: false } as const;
     const leader = { type: "leader", name: "e" } as const;
     expect((await session.answer(leader)).reply).toEqual({ type: "leader", row: undefined });
@@ -416,9 +416,9 @@ describe("limits", () => {
   test("requests beyond what a session may have in flight are refused, the others answered", async () => {
     const frame = Array.from({ length: 53 }, (_, at) => at + 100);
     session.send(...frame.map((id) => ({ type: "request", id, request: get("k"), settings: {} }) as const));
-    const answers = await Promise.all(frame.map((id) => session.take(id, "answer", "error")));
-    expect(answers.filter(({ type }) => type === "answer")).toHaveLength(50);
-    expect(answers.filter(({ type }) => type === "error")).toMatchObject([
+    const responses = await Promise.all(frame.map((id) => session.take(id, "answer", "error")));
+    expect(responses.filter(({ type }) => type === "answer")).toHaveLength(50);
+    expect(responses.filter(({ type }) => type === "error")).toMatchObject([
       { id: 150, code: "CONCORD_TOO_MANY_REQUESTS" },
       { id: 151 },
       { id: 152 },
@@ -433,7 +433,7 @@ describe("limits", () => {
       }),
     );
     expect(await session.closed).toEqual({ code: 1002, reason: "The frame has more than 53 records" });
-    expect(doors.node.machine.revision).toBe(1);
+    expect(server.node.machine.revision).toBe(1);
   });
 
   test("watches beyond the limit are refused [C90]", async () => {
@@ -449,7 +449,7 @@ describe("limits", () => {
   test("sessions beyond the limit are refused before they begin", async () => {
     await another();
     await another();
-    await expect(SessionTester.connect(doors.url)).rejects.toThrow("Unexpected server response: 429");
+    await expect(SessionTester.connect(server.url)).rejects.toThrow("Unexpected server response: 429");
     expect(await metric("concord_sessions_open")).toBe(3);
     expect(await metric('concord_session_limit_hits_total{limit="sessions"}')).toBe(1);
   });
@@ -463,7 +463,7 @@ describe("limits", () => {
   });
 
   test("a client that does not read costs a bounded buffer; its watch ends with where to go on [C88] [C90]", async () => {
-    const slow = await openDoors({ maxSessionBufferBytes: 65_536, sessionSlowMs: 50 });
+    const slow = await startTestServer({ maxSessionBufferBytes: 65_536, sessionSlowMs: 50 });
     const reader = await SessionTester.connect(slow.url);
     const writer = await SessionTester.connect(slow.url);
     const id = await reader.watch("k");
@@ -493,7 +493,7 @@ describe("limits", () => {
   });
 
   test("a client that answers no ping is gone [C90]", async () => {
-    const pinging = await openDoors({ sessionPingMs: 30 });
+    const pinging = await startTestServer({ sessionPingMs: 30 });
     const deaf = await SessionTester.connect(pinging.url, { autoPong: false, hello: false });
     // On a busy machine, the session can be closed before its welcome arrives.
     deaf.send({ type: "hello", id: 0, version: 1 });
@@ -504,7 +504,7 @@ describe("limits", () => {
   });
 
   test("a client that answers stays, also after this process stood still", async () => {
-    const pinging = await openDoors({ sessionPingMs: 200 });
+    const pinging = await startTestServer({ sessionPingMs: 200 });
     const alive = await SessionTester.connect(pinging.url);
     const pinged = async (): Promise<unknown> => new Promise((resolve) => alive.socket.once("ping", resolve));
     await pinged();
@@ -533,7 +533,7 @@ describe("frames that are not right", () => {
     session.sendFrame(frame);
     expect(await session.take(0, "error")).toMatchObject({ code: "CONCORD_INVALID_ARGUMENT", message: sentence });
     expect(await session.closed).toEqual({ code: 1002, reason: sentence });
-    expect(doors.node.machine.revision).toBe(1);
+    expect(server.node.machine.revision).toBe(1);
   });
 
   test.each<[string, string, string, string]>([
@@ -559,7 +559,7 @@ describe("frames that are not right", () => {
     const old = await another({ hello: false });
     old.send({ type: "hello", id: 0, version: 0 });
     expect(await old.closed).toEqual({ code: 1008, reason: "The hello has version 0, expected at least 1" });
-    expect(doors.node.machine.revision).toBe(1);
+    expect(server.node.machine.revision).toBe(1);
   });
 
   test("a newer client is greeted with the version that is spoken here", async () => {
@@ -632,17 +632,17 @@ describe("the handshake", () => {
       "Connection: Upgrade",
       request.includes("h2c") ? "Connection: close" : "Connection: Upgrade",
     );
-    const answer = await rawExchange(doors.port, closing);
-    expect(answer).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
-    expect(answer).toContain("application/problem+json");
-    expect(answer).toContain(sentence);
+    const response = await rawExchange(server.port, closing);
+    expect(response).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
+    expect(response).toContain("application/problem+json");
+    expect(response).toContain(sentence);
   });
 
   test("frames that come with it are not lost", async () => {
     const frame = encodeClientMessages([{ type: "hello", id: 0, version: 1 }]);
     const masked = Buffer.concat([Buffer.of(0x82, 0x80 | frame.length, 0, 0, 0, 0), frame]);
-    const answer = await new Promise<Buffer>((resolve, reject) => {
-      const socket = connect(doors.port, "127.0.0.1", () =>
+    const response = await new Promise<Buffer>((resolve, reject) => {
+      const socket = connect(server.port, "127.0.0.1", () =>
         socket.write(Buffer.concat([Buffer.from(handshake({})), masked])),
       );
       let received = Buffer.alloc(0);
@@ -653,12 +653,12 @@ describe("the handshake", () => {
         resolve(received);
       });
     });
-    expect(answer.toString("latin1")).toMatch(/^HTTP\/1.1 101 [^]*Sec-WebSocket-Protocol: concord.v1\r\n/);
+    expect(response.toString("latin1")).toMatch(/^HTTP\/1.1 101 [^]*Sec-WebSocket-Protocol: concord.v1\r\n/);
   });
 });
 
 test("a member that is drained asks its clients to go, and serves them until they do", async () => {
-  const leaving = await openDoors();
+  const leaving = await startTestServer();
   const client = await SessionTester.connect(leaving.url);
   const watch = await client.watch("k");
   const drained = leaving.drain(10_000);
@@ -671,7 +671,7 @@ test("a member that is drained asks its clients to go, and serves them until the
 });
 
 test("a wait for a lock ends with its member, and its place stays for the next one", async () => {
-  const leaving = await openDoors();
+  const leaving = await startTestServer();
   const client = await SessionTester.connect(leaving.url);
   const lock = { type: "lock", name: "l", lease: 0n, ttlSeconds: 60, waitMs: 0, keepPlace: false } as const;
   await client.answer(lock);
@@ -685,7 +685,7 @@ test("a wait for a lock ends with its member, and its place stays for the next o
 });
 
 test("a server that stops answers what is in flight, refuses the rest and says goodbye", async () => {
-  const stopping = await openDoors();
+  const stopping = await startTestServer();
   const client = await SessionTester.connect(stopping.url);
   const id = await client.watch("k");
   client.send({ type: "request", id: 77, request: put("k", "v"), settings: {} });

@@ -1,14 +1,14 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openDoors } from "../support/open-doors.ts";
+import { startTestServer } from "../support/open-doors.ts";
 import { SessionTester } from "../support/session-tester.ts";
 
 test("a client has 15 seconds for its hello, as in the first release", async () => {
-  const doors = await openDoors();
-  onTestFinished(() => doors.close());
+  const server = await startTestServer();
+  onTestFinished(() => server.close());
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
-  const late = await SessionTester.connect(doors.url, { hello: false });
-  const silent = await SessionTester.connect(doors.url, { hello: false });
+  const late = await SessionTester.connect(server.url, { hello: false });
+  const silent = await SessionTester.connect(server.url, { hello: false });
   vi.advanceTimersByTime(14_900);
   const welcome = new Promise((resolve) => late.socket.once("message", () => resolve("welcome")));
   late.send({ type: "hello", id: 0, version: 1 });

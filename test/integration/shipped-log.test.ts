@@ -130,8 +130,8 @@ describe("a cluster whose log is shipped", () => {
       await using copy = await connect({ endpoints: [member.url] });
       return await contentsOf(copy);
     };
-    const wanted = [known[0]!, ...sized([], [known[Math.floor(known.length / 3)]!]), known.at(-2)!];
-    for (const revision of wanted)
+    const expected = [known[0]!, ...sized([], [known[Math.floor(known.length / 3)]!]), known.at(-2)!];
+    for (const revision of expected)
       expect(await restored(`r${revision}`, "--to-revision", String(revision))).toEqual(
         history.get(revision)!.contents,
       );
@@ -147,8 +147,8 @@ describe("a cluster whose log is shipped", () => {
     const own = ["--member-id", id, "--member-name", "a", "--cluster-id", "00000000000000cd"];
     const argv = ["snapshot", "found", `${prefix}/`, ...own, "--to-revision", String(middle)];
     expect(await runCommand(argv, { endpoints: waiting.url })).toMatchObject({ status: 0, err: "" });
-    await using founded = await connect({ endpoints: [waiting.url] });
-    expect(await contentsOf(founded)).toEqual(history.get(middle)!.contents);
+    await using bootstrapped = await connect({ endpoints: [waiting.url] });
+    expect(await contentsOf(bootstrapped)).toEqual(history.get(middle)!.contents);
   });
 
   test.runIf(IS_DEEP)("that no member has any more begins anew with a whole backup, and the gap is told", async () => {
@@ -197,10 +197,10 @@ describe("a bucket", () => {
       return revision;
     };
     await shippedUpTo(await write(50), place, bucket.env);
-    let refused = 0;
-    bucket.breaks = () => (refused += 1) > 0;
+    let rejected = 0;
+    bucket.breaks = () => (rejected += 1) > 0;
     await write(100);
-    await expect.poll(() => refused).toBeGreaterThan(4);
+    await expect.poll(() => rejected).toBeGreaterThan(4);
     bucket.breaks = () => false;
     await shippers[0]!.end("SIGKILL");
     await shippedUpTo(await write(50), place, bucket.env);
@@ -226,8 +226,8 @@ describe("a shipper", () => {
       const shipper = new ShipperProcess(place, [url], [`--metrics-address=${address}`], env);
       ends.push(() => shipper.end("SIGKILL"));
       const state = async (): Promise<State | undefined> => {
-        const answer = await fetch(`http://${address}/status`).catch(() => undefined);
-        return answer?.json() as Promise<State | undefined>;
+        const response = await fetch(`http://${address}/status`).catch(() => undefined);
+        return response?.json() as Promise<State | undefined>;
       };
       return { shipper, state };
     };
@@ -240,9 +240,9 @@ describe("a shipper", () => {
     expect(await first.state()).toMatchObject({ from, fault: "" });
     await first.shipper.end("SIGTERM");
 
-    const refused = await start({ ...bucket.env, AWS_SECRET_ACCESS_KEY: "wrong" });
-    await expect.poll(async () => (await refused.state())?.fault, long).toContain("SignatureDoesNotMatch");
-    await refused.shipper.end("SIGTERM");
+    const rejected = await start({ ...bucket.env, AWS_SECRET_ACCESS_KEY: "wrong" });
+    await expect.poll(async () => (await rejected.state())?.fault, long).toContain("SignatureDoesNotMatch");
+    await rejected.shipper.end("SIGTERM");
     // Before anything is shipped anew, it knows from the bucket how far that goes.
     const second = await start(bucket.env);
     await expect.poll(async () => (await second.state())?.from, long).toEqual(from);

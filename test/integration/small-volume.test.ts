@@ -42,12 +42,12 @@ afterEach(async () => {
 
 async function fill(kv: RestKv): Promise<number> {
   for (let at = 0; at < 100; at += 1) {
-    const refused = await kv.put(`fill/${at}`, "x".repeat(200_000)).then(
+    const rejected = await kv.put(`fill/${at}`, "x".repeat(200_000)).then(
       () => undefined,
       (error: unknown) => error,
     );
-    if (refused === undefined) continue;
-    expect(refused).toMatchObject({ code: "CONCORD_NO_SPACE" });
+    if (rejected === undefined) continue;
+    expect(rejected).toMatchObject({ code: "CONCORD_NO_SPACE" });
     return at;
   }
   throw new Error("Everything was taken");

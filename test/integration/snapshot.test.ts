@@ -11,7 +11,7 @@ import { runCommand } from "../support/command.ts";
 import { etcdClient, type EtcdMessage } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
-const doors = serverForEach();
+const server = serverForEach();
 let directory: string;
 let file: string;
 
@@ -24,10 +24,10 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-const run = (...argv: readonly string[]) => runCommand(argv, { endpoints: doors.url });
+const run = (...argv: readonly string[]) => runCommand(argv, { endpoints: server.url });
 
 async function save(): Promise<void> {
-  await doors.node.grantLease(7n, 600);
+  await server.node.grantLease(7n, 600);
   for (let at = 0; at < 20; at += 1) await run("put", `k${at}`, "v".repeat(20_000));
   await run("put", "leased", "v", "--lease", "7");
   expect(await run("snapshot", "save", file)).toMatchObject({ status: 0 });
@@ -35,7 +35,7 @@ async function save(): Promise<void> {
 
 /** What `etcdctl snapshot save` writes: the pieces of the stream one behind the other. */
 async function saveAsEtcdctl(to: string): Promise<void> {
-  const etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  const etcd = etcdClient(`127.0.0.1:${server.port}`);
   const stream = etcd.serverStream("Maintenance", "Snapshot", {});
   const blobs: Buffer[] = [];
   for (let remaining = "1"; remaining !== "0";) {
@@ -62,9 +62,9 @@ describe("snapshot save", () => {
 describe("snapshot verify", () => {
   test("says what is in a backup, whoever saved it", async () => {
     await save();
-    const facts = JSON.parse((await run("snapshot", "verify", file, "-o", "json")).out) as object;
+    const info = JSON.parse((await run("snapshot", "verify", file, "-o", "json")).out) as object;
     const common = { clusterId: "c000000000000001", revision: 22, compactRevision: -1, keys: 21, leases: 1 };
-    expect(facts).toMatchObject({
+    expect(info).toMatchObject({
       ...common,
       file,
       format: { version: 1, savedBy: "concord" },
@@ -120,10 +120,10 @@ describe("snapshot verify", () => {
   test("finds a compressed value that cannot be read, in a file that is whole [C66]", async () => {
     const value = Buffer.from("a value that says the same again and again; ".repeat(50));
     const good = compressedValue(value.length, zstdCompressSync(value, COMPRESSION));
-    await doors.node.propose(put("k", good, { compressed: true }));
+    await server.node.propose(put("k", good, { compressed: true }));
     await run("snapshot", "save", file);
     expect(await run("snapshot", "verify", file)).toMatchObject({ status: 0 });
-    await doors.node.propose(put("k", good.subarray(0, -1), { compressed: true }));
+    await server.node.propose(put("k", good.subarray(0, -1), { compressed: true }));
     await run("snapshot", "save", file);
     for (const argv of [
       ["verify", file],

@@ -17,7 +17,7 @@ const FULL = { code: "CONCORD_TENANT_FULL" };
 const directory = mkdtempSync(join(tmpdir(), "concord-tenants-"));
 const tokens = { root: "", "shop/ann": "", "blog/bob": "" };
 type Who = keyof typeof tokens;
-const doors = serverForAll();
+const server = serverForAll();
 let etcd: EtcdTestClient;
 
 const bearer = (who: Who) => ({ authorization: `Bearer ${tokens[who]}` });
@@ -28,7 +28,7 @@ async function concord(line: string, who: Who = "root", succeeds = true): Promis
   writeFileSync(file, tokens[who]);
   const env = tokens[who] === "" ? {} : { CONCORD_TOKEN_FILE: file };
   const { status, out, err } = await runCommand([...line.split(" "), `--timeout=${TIMEOUT_MS}`], {
-    endpoints: doors.url,
+    endpoints: server.url,
     env,
   });
   expect(status === 0, err).toBe(succeeds);
@@ -36,23 +36,23 @@ async function concord(line: string, who: Who = "root", succeeds = true): Promis
 }
 
 function accessAs(who: Who): AccessClient {
-  const admin = new AdminClient(doors.url, { credentials: { token: tokens[who] }, timeoutMs: TIMEOUT_MS });
+  const admin = new AdminClient(server.url, { credentials: { token: tokens[who] }, timeoutMs: TIMEOUT_MS });
   onTestFinished(() => admin.close());
   return admin.access;
 }
 
 async function rest(who: Who, method: string, path: string, body?: object): Promise<object> {
   const headers = { ...bearer(who), "content-type": "application/json", connection: "close" };
-  const answer = await fetch(doors.url + path, {
+  const response = await fetch(server.url + path, {
     method,
     headers,
     body: body === undefined ? null : JSON.stringify(body),
   });
-  return { ...((await answer.json()) as object), status: answer.status };
+  return { ...((await response.json()) as object), status: response.status };
 }
 
 beforeAll(async () => {
-  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  etcd = etcdClient(`127.0.0.1:${server.port}`);
   for (const line of [
     "put shop/1 old",
     "tenant add shop shop/ --keys 1",
@@ -100,7 +100,7 @@ test.each([
 
 test("a prefix without a slash is accepted with a warning", async () => {
   const run = (line: string) =>
-    runCommand(line.split(" "), { endpoints: doors.url, env: { CONCORD_TOKEN: tokens.root } });
+    runCommand(line.split(" "), { endpoints: server.url, env: { CONCORD_TOKEN: tokens.root } });
   expect(await run("tenant add search search")).toMatchObject({
     status: 0,
     err: expect.stringContaining('"search/"') as string,
@@ -119,7 +119,7 @@ test("an administrator other than root sets a history limit, which lasts until i
     permissions: [{ verbs: ["read", "write", "delete"], keyText: "wiki/", prefix: true }],
   });
   await root.putUser("ops", { roles: ["ops"] });
-  await using admin = new AdminClient(doors.url, {
+  await using admin = new AdminClient(server.url, {
     credentials: { token: (await root.tokens.create({ user: "ops" })).token },
   });
   const limitAfter = async (limits = {}) =>
@@ -137,7 +137,7 @@ test("an administrator other than root sets a history limit, which lasts until i
 });
 
 test("every door refuses a write to a full tenant as a whole", async () => {
-  const { revision } = doors.node.machine;
+  const { revision } = server.node.machine;
   const key = Buffer.from("shop/2");
   const items = ["blog/1", "shop/2"].map((keyText) => ({ keyText, valueText: "" }));
   const full = { ...FULL, status: 507 };
@@ -146,10 +146,10 @@ test("every door refuses a write to a full tenant as a whole", async () => {
   expect(await rest("shop/ann", "POST", "/api/v1/locks/shop%2fl", { ttlSeconds: 60 })).toMatchObject(full);
   expect(await rest("shop/ann", "POST", "/v3/kv/put", { key: key.toString("base64") })).toMatchObject({ code: 8 });
   await expect(etcd.call("KV", "Put", { key }, bearer("shop/ann"))).rejects.toMatchObject({ code: 8 });
-  const session = await SessionTester.connect(doors.url, { headers: bearer("shop/ann") });
+  const session = await SessionTester.connect(server.url, { headers: bearer("shop/ann") });
   expect(await session.request(put("shop/2", ""))).toMatchObject(FULL);
   await session.close();
-  expect(doors.node.machine.revision).toBe(revision);
+  expect(server.node.machine.revision).toBe(revision);
 });
 
 describe("the administrator of a tenant", () => {
@@ -200,16 +200,16 @@ test("the rate of a tenant limits its users and nobody else", async () => {
   // On a clock that stands still, nothing is refilled however slow the requests are.
   const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
   onTestFinished(() => clock.mockRestore());
-  const answers = [];
-  for (const who of ["blog/bob", "blog/bob", "shop/ann"] as const) answers.push(await rest(who, "GET", "/api/v1/me"));
-  expect(answers).toMatchObject([{ status: 200 }, { code: "CONCORD_TOO_MANY_REQUESTS" }, { status: 200 }]);
+  const responses = [];
+  for (const who of ["blog/bob", "blog/bob", "shop/ann"] as const) responses.push(await rest(who, "GET", "/api/v1/me"));
+  expect(responses).toMatchObject([{ status: 200 }, { code: "CONCORD_TOO_MANY_REQUESTS" }, { status: 200 }]);
 });
 
 test("deleting a tenant lists what goes, and prompts on a terminal", async () => {
   const plan =
     /user shop\/ann\n {2}role shop\n {2}role shop\/admin\n {2}token \w{12} of shop\/ann\n.*keys stay \(1 under/;
   expect(await concord("tenant delete shop --dry-run")).toMatch(plan);
-  const options = { endpoints: doors.url, env: { CONCORD_TOKEN: tokens.root }, typed: "n\n" };
+  const options = { endpoints: server.url, env: { CONCORD_TOKEN: tokens.root }, typed: "n\n" };
   expect(await runCommand(["tenant", "delete", "shop"], options)).toMatchObject({
     status: 130,
     err: expect.stringMatching(plan) as string,

@@ -6,18 +6,18 @@ import { connect as connectTls } from "node:tls";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { parseCertificate } from "../../node/certificates/certificate.ts";
 import { connect } from "../../node/client/connect.ts";
-import { createAuthority, issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
+import { createCa, issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
 import { revocationList } from "../../node/certificates/revocation-list.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { keepSelfSigned } from "../../node/security/self-signed.ts";
 import { TlsSource, type TlsSourceOptions } from "../../node/security/tls.ts";
 import { IS_DEEP } from "../support/depth.ts";
-import { openDoors, rawExchange } from "../support/open-doors.ts";
+import { startTestServer, rawExchange } from "../support/open-doors.ts";
 
 /** What etcd's flags for TLS do at a door with real connections. */
-const authority = await createAuthority({ commonName: "ca", days: 10 });
+const ca = await createCa({ commonName: "ca", days: 10 });
 const leaf = (commonName: string, dnsNames: readonly string[] = []): Promise<KeyPair> =>
-  issueCertificate(authority, {
+  issueCertificate(ca, {
     ...{ commonName, days: 1, dnsNames, ipAddresses: ["127.0.0.1"], usages: ["serverAuth", "clientAuth"] },
   });
 
@@ -34,7 +34,7 @@ afterEach(async () => {
 async function start(options: Partial<TlsSourceOptions>, more: Readonly<Record<string, Uint8Array | string>> = {}) {
   const server = await leaf("server");
   const path = (name: string): string => join(directory, name);
-  const contents = { "tls.crt": server.certificate, "tls.key": server.privateKey, "ca.crt": authority.certificate };
+  const contents = { "tls.crt": server.certificate, "tls.key": server.privateKey, "ca.crt": ca.certificate };
   for (const [name, text] of Object.entries({ ...contents, ...more })) writeFileSync(path(name), text, { mode: 0o600 });
   const tls = new TlsSource(
     {
@@ -44,17 +44,17 @@ async function start(options: Partial<TlsSourceOptions>, more: Readonly<Record<s
     { logger: SILENT_LOGGER, ...options },
   );
   tls.open();
-  const doors = await openDoors({ tls });
+  const apis = await startTestServer({ tls });
   open.push(
     () => tls.close(),
-    () => doors.close(),
+    () => apis.close(),
   );
-  return { tls, doors, path };
+  return { tls, doors: apis, path };
 }
 
 const tryWith = async (url: string, { certificate: cert, privateKey: key }: KeyPair): Promise<string> => {
   try {
-    const client = await connect({ endpoints: [url], tls: { ca: authority.certificate, cert, key } });
+    const client = await connect({ endpoints: [url], tls: { ca: ca.certificate, cert, key } });
     await client.close();
     return "in";
   } catch (error) {
@@ -65,8 +65,8 @@ const tryWith = async (url: string, { certificate: cert, privateKey: key }: KeyP
 it("a client whose certificate is revoked while the member runs is refused, by a list in PEM or DER [C22]", async () => {
   const [good, bad] = [await leaf("good"), await leaf("bad")];
   const { serialNumber } = parseCertificate(bad.certificate);
-  const empty = await revocationList(authority, undefined, []);
-  const full = await revocationList(authority, { content: empty.pem, name: "list" }, [serialNumber]);
+  const empty = await revocationList(ca, undefined, []);
+  const full = await revocationList(ca, { content: empty.pem, name: "list" }, [serialNumber]);
   const { tls, doors, path } = await start({}, { "ca.crl": empty.pem });
   expect(await tryWith(doors.url, bad)).toBe("in");
   const der = Buffer.from(full.pem.replace(/-----.*-----|\s/g, ""), "base64");
@@ -87,7 +87,7 @@ it("a client certificate has to be for an allowed host", async () => {
 it("versions and suites of TLS are those that were asked for", async () => {
   const ciphers = "ECDHE-ECDSA-AES128-GCM-SHA256";
   const { doors } = await start({ protocol: { ciphers, maxVersion: "TLSv1.2" } });
-  const socket = connectTls({ port: doors.port, host: "127.0.0.1", ca: authority.certificate });
+  const socket = connectTls({ port: doors.port, host: "127.0.0.1", ca: ca.certificate });
   await new Promise((resolve) => socket.once("secureConnect", resolve));
   expect([socket.getProtocol(), socket.getCipher().name]).toEqual(["TLSv1.2", ciphers]);
   socket.destroy();
@@ -102,7 +102,7 @@ it("by default the member refuses old versions of TLS, and suites with CBC or no
   ] as const) {
     // At a higher level it is the client that refuses.
     const offer = { minVersion: "TLSv1", maxVersion, ciphers: `${suites}:@SECLEVEL=0` } as const;
-    const socket = connectTls({ port: doors.port, host: "127.0.0.1", ca: authority.certificate, ...offer });
+    const socket = connectTls({ port: doors.port, host: "127.0.0.1", ca: ca.certificate, ...offer });
     await expect(once(socket, "secureConnect")).rejects.toThrow(alert);
   }
 });
@@ -110,7 +110,7 @@ it("by default the member refuses old versions of TLS, and suites with CBC or no
 it("a client cannot have the handshake done again [C27]", async () => {
   const { doors } = await start({});
   const { certificate: cert, privateKey: key } = await leaf("app");
-  const own = { ca: authority.certificate, cert, key, maxVersion: "TLSv1.2" } as const;
+  const own = { ca: ca.certificate, cert, key, maxVersion: "TLSv1.2" } as const;
   const socket = connectTls({ port: doors.port, host: "127.0.0.1", ...own }).resume();
   open.push(() => socket.destroy());
   await once(socket, "secureConnect");
@@ -137,11 +137,11 @@ it("a member makes its own certificate once, which clients may trust as it is", 
   expect(readFileSync(files.certificateFile, "utf8")).toBe(made);
   const tls = new TlsSource(files, { logger: SILENT_LOGGER, acceptsAnyone: true });
   tls.open();
-  const doors = await openDoors({ tls, clientCertAuth: false });
+  const server = await startTestServer({ tls, clientCertAuth: false });
   open.push(
     () => tls.close(),
-    () => doors.close(),
+    () => server.close(),
   );
-  await using client = await connect({ endpoints: [doors.url], tls: { ca: made } });
+  await using client = await connect({ endpoints: [server.url], tls: { ca: made } });
   expect(await client.put("a", "1")).toMatchObject({ revision: 2 });
 });

@@ -6,24 +6,24 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from "vitest";
 import type { ClientTls } from "../../node/client/client-tls.ts";
 import { connect } from "../../node/client/connect.ts";
 import { HttpConnection } from "../../node/client/http-connection.ts";
-import { createAuthority, issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
+import { createCa, issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { TlsSource } from "../../node/security/tls.ts";
-import { etcdClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, startTestServer, type TestServer } from "../support/open-doors.ts";
 
 /** Who is turned away hears why, and so does who reads the log of the member. */
 const DAY_MS = 86_400_000;
-const authority = await createAuthority({ commonName: "clients", days: 100, now: new Date(Date.now() - 50 * DAY_MS) });
-const stranger = await createAuthority({ commonName: "another", days: 1 });
+const authority = await createCa({ commonName: "clients", days: 100, now: new Date(Date.now() - 50 * DAY_MS) });
+const stranger = await createCa({ commonName: "another", days: 1 });
 const leaf = (issuer: KeyPair, options: Partial<Parameters<typeof issueCertificate>[1]> = {}): Promise<KeyPair> =>
   issueCertificate(issuer, { commonName: "app", days: 1, usages: ["clientAuth"], ...options });
-const shown = ({ certificate, privateKey }: KeyPair, ca = authority): ClientTls => ({
+const format = ({ certificate, privateKey }: KeyPair, ca = authority): ClientTls => ({
   ...{ ca: ca.certificate, cert: certificate, key: privateKey },
 });
 
 let directory: string;
 let tls: TlsSource;
-let doors: OpenDoors;
+let apis: TestServer;
 let log: string[];
 
 beforeAll(async () => {
@@ -44,15 +44,15 @@ beforeEach(async () => {
   log = [];
   const warn = (_: string, fields: Readonly<Record<string, unknown>> = {}): void =>
     void log.push(String(fields["reason"]));
-  doors = await openDoors({ tls, logger: { ...SILENT_LOGGER, warn } });
+  apis = await startTestServer({ tls, logger: { ...SILENT_LOGGER, warn } });
 });
-afterEach(() => doors.close());
+afterEach(() => apis.close());
 afterAll(() => {
   tls.close();
   rmSync(directory, { recursive: true });
 });
 
-const refusedAs = async (open: () => Promise<unknown>): Promise<string> => {
+const rejectedAs = async (open: () => Promise<unknown>): Promise<string> => {
   const error: unknown = await open().then(
     () => new Error("It was let in"),
     (reason: unknown) => reason,
@@ -63,22 +63,22 @@ const refusedAs = async (open: () => Promise<unknown>): Promise<string> => {
 it.each<[string, () => Promise<ClientTls>, string]>([
   [
     "has expired",
-    async () => shown(await leaf(authority, { now: new Date(Date.now() - 10 * DAY_MS) })),
+    async () => format(await leaf(authority, { now: new Date(Date.now() - 10 * DAY_MS) })),
     'the client certificate "CN=app" has expired, or one above it',
   ],
   [
     "is not valid yet",
-    async () => shown(await leaf(authority, { now: new Date(Date.now() + DAY_MS) })),
+    async () => format(await leaf(authority, { now: new Date(Date.now() + DAY_MS) })),
     'the client certificate "CN=app" is not valid yet, or one above it; compare the clocks',
   ],
   [
     "is of another authority",
-    async () => shown(await leaf(stranger)),
+    async () => format(await leaf(stranger)),
     'the client certificate "CN=app" is signed by none of the trusted authorities',
   ],
   [
     "is made for servers",
-    async () => shown(await leaf(authority, { usages: ["serverAuth"] })),
+    async () => format(await leaf(authority, { usages: ["serverAuth"] })),
     'the client certificate "CN=app" is not made for this use: its extended key usage lacks clientAuth or serverAuth',
   ],
   [
@@ -88,17 +88,17 @@ it.each<[string, () => Promise<ClientTls>, string]>([
   ],
 ])("a client whose certificate %s hears so over every protocol [C22]", async (_, make, reason) => {
   const material = await make();
-  const { url } = doors;
+  const { url } = apis;
   const sentence = `${url} refused the connection: ${reason}`;
   for (const transport of ["session", "rest"] as const)
-    expect(await refusedAs(() => connect({ endpoints: [url], tls: material, transport }))).toBe(sentence);
+    expect(await rejectedAs(() => connect({ endpoints: [url], tls: material, transport }))).toBe(sentence);
   const http = new HttpConnection(url, { tls: material });
-  expect(await refusedAs(() => http.call({ method: "PUT", path: "/api/v1/kv/a", body: "1" }))).toBe(sentence);
+  expect(await rejectedAs(() => http.call({ method: "PUT", path: "/api/v1/kv/a", body: "1" }))).toBe(sentence);
   await http.close();
   const [ca, key, cert] = [material.ca, material.key, material.cert].map((each) =>
     each === undefined ? null : Buffer.from(each),
   );
-  const etcd = etcdClient(`127.0.0.1:${doors.port}`, credentials.createSsl(ca, key, cert));
+  const etcd = etcdClient(`127.0.0.1:${apis.port}`, credentials.createSsl(ca, key, cert));
   await expect(etcd.call("KV", "Range", { key: Buffer.from("a") })).rejects.toMatchObject({
     code: 16,
     details: reason,
@@ -108,13 +108,13 @@ it.each<[string, () => Promise<ClientTls>, string]>([
 });
 
 it("http to a port with TLS, and https to one without, say what to use [C20]", async () => {
-  const plain = await openDoors();
-  const [http, https] = [doors.url.replace("https:", "http:"), plain.url.replace("http:", "https:")];
-  expect(await refusedAs(() => connect({ endpoints: [http] }))).toBe(
+  const plain = await startTestServer();
+  const [http, https] = [apis.url.replace("https:", "http:"), plain.url.replace("http:", "https:")];
+  expect(await rejectedAs(() => connect({ endpoints: [http] }))).toBe(
     `${http} refused the connection: this address speaks TLS, and the client does not: use https`,
   );
   expect(log).toEqual(["this address speaks TLS, and the client does not: use https"]);
-  expect(await refusedAs(() => connect({ endpoints: [https] }))).toBe(
+  expect(await rejectedAs(() => connect({ endpoints: [https] }))).toBe(
     `${https} does not answer: the other side does not speak TLS`,
   );
   await plain.close();
@@ -122,14 +122,14 @@ it("http to a port with TLS, and https to one without, say what to use [C20]", a
 
 it("a client that cannot verify the member says what is wrong with its certificate", async () => {
   const pair = await leaf(authority);
-  const localhost = doors.url.replace("127.0.0.1", "localhost");
-  expect(await refusedAs(() => connect({ endpoints: [localhost], tls: shown(pair) }))).toBe(
+  const localhost = apis.url.replace("127.0.0.1", "localhost");
+  expect(await rejectedAs(() => connect({ endpoints: [localhost], tls: format(pair) }))).toBe(
     `${localhost} does not answer: its certificate is not for "localhost", but for IP Address:127.0.0.1`,
   );
-  expect(await refusedAs(() => connect({ endpoints: [doors.url], tls: shown(pair, stranger) }))).toBe(
-    `${doors.url} does not answer: its certificate is signed by none of the trusted authorities`,
+  expect(await rejectedAs(() => connect({ endpoints: [apis.url], tls: format(pair, stranger) }))).toBe(
+    `${apis.url} does not answer: its certificate is signed by none of the trusted authorities`,
   );
-  expect(await refusedAs(() => connect({ endpoints: [doors.url], tls: { ca: "/etc/concord/ca.crt" } }))).toBe(
+  expect(await rejectedAs(() => connect({ endpoints: [apis.url], tls: { ca: "/etc/concord/ca.crt" } }))).toBe(
     'tls.ca is "/etc/concord/ca.crt", expected the text of a PEM file and not its path',
   );
 });

@@ -45,9 +45,9 @@ async function traceOf(traceId: string, count: number): Promise<ReceivedSpan[]> 
   return found();
 }
 
-function expectOneWrite(found: readonly ReceivedSpan[], door: string): void {
+function expectOneWrite(found: readonly ReceivedSpan[], api: string): void {
   const [atDoor, ...moreDoors] = found.filter((span) => span.parentSpanId === CLIENT_SPAN);
-  expect(atDoor).toMatchObject({ name: door, service: "store" });
+  expect(atDoor).toMatchObject({ name: api, service: "store" });
   const local = found.filter(({ instance }) => instance === atDoor?.instance);
   expect(local.map(({ traceState }) => traceState)).toEqual(local.map(() => tracestate));
   expect(moreDoors).toEqual([]);
@@ -74,12 +74,12 @@ test("one trace from the door through Raft to the apply at every member, whichev
     expect((await fetch(`${url}/api/v1/kv/k`, { method: "PUT", body: "v", headers })).ok).toBe(true);
     const gateway = newTrace();
     const body = JSON.stringify({ key: "aw==", value: "dg==" });
-    const answer = await fetch(`${url}/v3/kv/put`, {
+    const response = await fetch(`${url}/v3/kv/put`, {
       method: "POST",
       body,
       headers: { traceparent: gateway.traceparent, tracestate },
     });
-    expect(answer.ok).toBe(true);
+    expect(response.ok).toBe(true);
     expectOneWrite(await traceOf(grpc.traceId, 5), "etcdserverpb.KV/Put");
     expectOneWrite(await traceOf(rest.traceId, 5), "http kv");
     expectOneWrite(await traceOf(gateway.traceId, 5), "etcdserverpb.KV/Put");

@@ -6,12 +6,7 @@ import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { afterAll, afterEach, expect, it, vi } from "vitest";
 import { certificateInfo } from "../../node/certificates/certificate.ts";
-import {
-  type CertificateOptions,
-  createAuthority,
-  issueCertificate,
-  type KeyPair,
-} from "../../node/certificates/pki.ts";
+import { type CertificateOptions, createCa, issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
 import { memberUri } from "../../node/security/identity.ts";
 import { TlsSource } from "../../node/security/tls.ts";
 import { HttpConnection } from "../../node/client/http-connection.ts";
@@ -33,10 +28,10 @@ import {
 
 const UID = "5f0c9d0e-0000-4000-8000-000000000001";
 const directory = mkdtempSync(join(tmpdir(), "concord-tls-"));
-const peers = await createAuthority({ commonName: "peers", days: 10 });
-const clients = await createAuthority({ commonName: "clients", days: 10 });
+const peers = await createCa({ commonName: "peers", days: 10 });
+const clients = await createCa({ commonName: "clients", days: 10 });
 const long = new Date(Date.now() - 20 * 86_400_000);
-const bygone = await createAuthority({ commonName: "peers", days: 30, now: long });
+const bygone = await createCa({ commonName: "peers", days: 30, now: long });
 
 const open: (() => unknown)[] = [];
 afterEach(async () => {
@@ -47,8 +42,8 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
 
 /** A peer certificate as the operator makes them, with what a test wants to be different. */
-function leaf(name: string, fields: Partial<CertificateOptions> = {}, authority: KeyPair = peers): Promise<KeyPair> {
-  return issueCertificate(authority, {
+function leaf(name: string, fields: Partial<CertificateOptions> = {}, ca: KeyPair = peers): Promise<KeyPair> {
+  return issueCertificate(ca, {
     commonName: name,
     days: 1,
     uris: [memberUri(UID, name)],
@@ -160,7 +155,7 @@ it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
       material: () => tls.material(),
       clientMaterial: () => tls.clientMaterial(),
       acceptsAnyone: false,
-      judgePeer: () => ({ ok: true, memberName: undefined }),
+      checkPeer: () => ({ ok: true, memberName: undefined }),
     });
     a.transport.setPeers([peerOf(b)]);
     b.transport.setPeers([peerOf(a)]);

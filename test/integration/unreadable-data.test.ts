@@ -50,7 +50,7 @@ async function serving(work: (store: Awaited<ReturnType<typeof connect>>) => Pro
   }
 }
 
-const refusal = (): Promise<unknown> =>
+const rejection = (): Promise<unknown> =>
   member()
     .start()
     .then(
@@ -79,7 +79,7 @@ describe("a member alone does not start, says why, and loses nothing", () => {
     const place = join(data, `${CHECKPOINT}.damaged`);
     const found = join(place, "as-found");
     for (let start = 1; start <= 2; start += 1) {
-      expect(await refusal()).toMatchObject({
+      expect(await rejection()).toMatchObject({
         code: "CONCORD_STORAGE_DAMAGED",
         message: expect.stringContaining(`It lies in "${place}" now`) as string,
       });
@@ -99,7 +99,7 @@ describe("a member alone does not start, says why, and loses nothing", () => {
     expect(flipBytes(filesWith(join(data, "log"), /\.wal$/).at(-1) ?? "")).toBe(true);
     const before = contents();
     for (let start = 1; start <= 2; start += 1) {
-      expect(await refusal()).toMatchObject({
+      expect(await rejection()).toMatchObject({
         code: "CONCORD_STORAGE_DAMAGED",
         message: expect.stringMatching(
           /^The log of this member is damaged in \d+\.wal at byte .*snapshot restore$/,
@@ -115,7 +115,7 @@ describe("a member alone does not start, says why, and loses nothing", () => {
     writeFileSync(witness, asNewer(known));
     const before = contents();
     for (let start = 1; start <= 2; start += 1) {
-      expect(await refusal()).toMatchObject({
+      expect(await rejection()).toMatchObject({
         code: "CONCORD_DATA_NEWER",
         message: expect.stringMatching(
           /checkpoint-1": It has format version 2, this member reads 1\. Start the newer/,
@@ -142,7 +142,7 @@ describe("a member alone does not start, says why, and loses nothing", () => {
       return machine.with(0, NEWER_FORMAT);
     });
     const log = contents(join(data, "log"));
-    expect(await refusal()).toMatchObject({
+    expect(await rejection()).toMatchObject({
       code: "CONCORD_DATA_NEWER",
       message: expect.stringContaining(`has format version ${NEWER_FORMAT}, this member reads `) as string,
     });

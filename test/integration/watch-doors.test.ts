@@ -6,11 +6,11 @@ import { RequestEvents } from "../../node/api/request-events.ts";
 import { Concord, type Store } from "../../node/index.ts";
 import { ProcessCluster } from "../chaos/cluster.ts";
 import { EtcdClient, prefixEnd } from "../chaos/etcd-client.ts";
-import { SessionDoor } from "../chaos/session-door.ts";
-import { GatewayDoor, GrpcDoor, RestDoor, type WatchDoor } from "../chaos/watch-doors.ts";
+import { SessionApi } from "../chaos/session-door.ts";
+import { GatewayApi, GrpcApi, RestApi, type WatchApi } from "../chaos/watch-doors.ts";
 import { WATCHED_PREFIX, type WatchedEvent } from "../chaos/watch-history.ts";
 import { sized } from "../support/depth.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/open-doors.ts";
 import { SessionTester, watchOf } from "../support/session-tester.ts";
 
 // What every door promises of its watches, at members that are well.
@@ -34,7 +34,7 @@ interface Writer {
 describe("a watch over the network", () => {
   let cluster: ProcessCluster;
   let client: EtcdClient;
-  let doors: readonly WatchDoor[];
+  let server: readonly WatchApi[];
   let writer: Writer;
 
   beforeAll(async () => {
@@ -42,7 +42,7 @@ describe("a watch over the network", () => {
     await cluster.healthy();
     const { endpoints } = cluster;
     client = new EtcdClient(endpoints[0] ?? "");
-    doors = [new GrpcDoor(endpoints), new GatewayDoor(endpoints), new RestDoor(endpoints), new SessionDoor(endpoints)];
+    server = [new GrpcApi(endpoints), new GatewayApi(endpoints), new RestApi(endpoints), new SessionApi(endpoints)];
     writer = {
       put: async (key) => Number(await client.put(key, "1", TIMEOUT_MS)),
       putAll: async (keys) =>
@@ -59,20 +59,20 @@ describe("a watch over the network", () => {
     await cluster.stop();
   });
 
-  test("continues when history is compacted up to the newest change", async () => outlivesCompaction(doors, writer));
+  test("continues when history is compacted up to the newest change", async () => outlivesCompaction(server, writer));
 
   test("gets a revision of any size in one message, and holds nobody up", async () => {
-    const ask = async (): Promise<unknown> => client.status(TIMEOUT_MS);
-    const { during, messages } = await getsHugeRevision(doors, writer, ask);
+    const request = async (): Promise<unknown> => client.status(TIMEOUT_MS);
+    const { during, messages } = await getsHugeRevision(server, writer, request);
     expect(during).toBeGreaterThan(DELETES / 10_000);
-    expect(messages).toEqual(doors.map(() => 1));
+    expect(messages).toEqual(server.map(() => 1));
   });
 });
 
 describe("a watch in process", () => {
   let store: Store;
   let writer: Writer;
-  let door: WatchDoor;
+  let api: WatchApi;
 
   beforeAll(async () => {
     store = await Concord.open({ memory: true });
@@ -83,7 +83,7 @@ describe("a watch in process", () => {
       compact: async (revision) => store.compact(revision, { timeoutMs: TIMEOUT_MS }),
       deleteAll: async () => store.delete({ prefix: WATCHED_PREFIX }, { timeoutMs: TIMEOUT_MS }),
     };
-    door = {
+    api = {
       name: "in process",
       open: async function* (fromRevision) {
         for await (const { revision, key } of store.watch({ prefix: WATCHED_PREFIX }, { fromRevision }))
@@ -93,10 +93,10 @@ describe("a watch in process", () => {
   });
   afterAll(async () => store.close());
 
-  test("continues when history is compacted up to the newest change", async () => outlivesCompaction([door], writer));
+  test("continues when history is compacted up to the newest change", async () => outlivesCompaction([api], writer));
 
   test("gets a revision of any size, and holds nobody up", async () => {
-    const { during } = await getsHugeRevision([door], writer, async () => turn());
+    const { during } = await getsHugeRevision([api], writer, async () => turn());
     expect(during).toBeGreaterThan(DELETES / 10_000);
   });
 });
@@ -119,19 +119,19 @@ describe("progress that is asked for with the watch itself is told behind its ch
     const client = new EtcdClient(cluster.endpoints[0] ?? "");
     const range = { key: Buffer.from("key"), range_end: Buffer.from("kez"), start_revision: "2" };
     for (let round = 0; round < ROUNDS; round += 1) {
-      const stream = client.stream<object, WatchAnswer>("Watch", "Watch");
+      const stream = client.stream<object, WatchResponse>("Watch", "Watch");
       stream.on("error", () => undefined);
       stream.write({ create_request: range });
       stream.write({ progress_request: {} });
-      const told: number[] = [];
-      for await (const { created, header, events } of stream as AsyncIterable<WatchAnswer>) {
+      const reported: number[] = [];
+      for await (const { created, header, events } of stream as AsyncIterable<WatchResponse>) {
         if (created === true) continue;
-        told.push(...events.map(({ kv }) => Number(kv.mod_revision)));
+        reported.push(...events.map(({ kv }) => Number(kv.mod_revision)));
         if (events.length > 0) continue;
         expect(Number(header.revision)).toBe(newest);
         break;
       }
-      expect(told.slice(-3)).toEqual([newest - 2, newest - 1, newest]);
+      expect(reported.slice(-3)).toEqual([newest - 2, newest - 1, newest]);
       stream.cancel();
     }
     client.close();
@@ -158,36 +158,36 @@ describe("progress is told behind changes that wait for room", () => {
   /** Together more than a response buffers, so that changes wait while progress is due. */
   const VALUE = "v".repeat(200_000);
   const revisions: number[] = [];
-  let doors: OpenDoors;
+  let server: TestServer;
 
   beforeAll(async () => {
-    doors = await openDoors({ watchProgressNotifyIntervalMs: 1 });
-    const client = new EtcdClient(doors.url);
+    server = await startTestServer({ watchProgressNotifyIntervalMs: 1 });
+    const client = new EtcdClient(server.url);
     for (let count = 0; count < 12; count += 1)
       revisions.push(Number(await client.put(`${WATCHED_PREFIX}${count}`, VALUE, TIMEOUT_MS)));
     client.close();
   });
-  afterAll(async () => doors.close());
+  afterAll(async () => server.close());
 
   test.each([
     [
       "the JSON gateway, asked with the watch itself",
-      (url: string) => new GatewayDoor([url], [{ progress_request: {} }]),
+      (url: string) => new GatewayApi([url], [{ progress_request: {} }]),
     ],
-    ["REST events, which tell it unasked: at the start and when idle", (url: string) => new RestDoor([url])],
-    ["a session, which tells it unasked when idle", (url: string) => new SessionDoor([url])],
-    ["gRPC with progress_notify", (url: string) => new GrpcDoor([url], WATCHED_PREFIX, { progress_notify: true })],
-    ["a watch in process, which durable watches ask", () => askingInProcess(doors.node)],
-  ])("over %s", async (_, doorAt) => {
+    ["REST events, which tell it unasked: at the start and when idle", (url: string) => new RestApi([url])],
+    ["a session, which tells it unasked when idle", (url: string) => new SessionApi([url])],
+    ["gRPC with progress_notify", (url: string) => new GrpcApi([url], WATCHED_PREFIX, { progress_notify: true })],
+    ["a watch in process, which durable watches ask", () => requestingInProcess(server.node)],
+  ])("over %s", async (_, apiAt) => {
     for (let round = 0; round < ROUNDS; round += 1) {
-      const told: number[] = [];
+      const reported: number[] = [];
       let progress = 0;
-      for await (const message of doorAt(doors.url).open(revisions[0] ?? 0, 0)) {
-        if (message.type === "changes") told.push(...message.events.map(({ revision }) => revision));
+      for await (const message of apiAt(server.url).open(revisions[0] ?? 0, 0)) {
+        if (message.type === "changes") reported.push(...message.events.map(({ revision }) => revision));
         if (message.type !== "progress") continue;
-        expect(told).toEqual(revisions.filter((revision) => revision <= message.revision));
+        expect(reported).toEqual(revisions.filter((revision) => revision <= message.revision));
         progress = message.revision;
-        if (told.length === revisions.length) break;
+        if (reported.length === revisions.length) break;
       }
       expect(progress).toBe(revisions.at(-1));
     }
@@ -195,7 +195,7 @@ describe("progress is told behind changes that wait for room", () => {
 });
 
 /** Asks for progress before each batch that it takes. */
-function askingInProcess(node: OpenDoors["node"]): WatchDoor {
+function requestingInProcess(node: TestServer["node"]): WatchApi {
   return {
     name: "in process",
     open: async function* (startRevision) {
@@ -217,17 +217,17 @@ function askingInProcess(node: OpenDoors["node"]): WatchDoor {
   };
 }
 
-interface WatchAnswer {
+interface WatchResponse {
   readonly created?: boolean;
   readonly header: { readonly revision: string };
   readonly events: readonly { readonly kv: { readonly mod_revision: string } }[];
 }
 
 /** What is compacted in the moment of the writes was never seen by anybody when it goes. */
-async function outlivesCompaction(doors: readonly WatchDoor[], writer: Writer): Promise<void> {
+async function outlivesCompaction(server: readonly WatchApi[], writer: Writer): Promise<void> {
   const ROUNDS = 50;
   const first = await writer.put(`${WATCHED_PREFIX}first`);
-  const watches = doors.map((door) => watchChanges(door, first, 1 + 4 * ROUNDS));
+  const watches = server.map((api) => watchChanges(api, first, 1 + 4 * ROUNDS));
   await Promise.all(watches.map(async ({ begun }) => begun));
   let compactions = 0;
   for (let round = 0; round < ROUNDS; round += 1) {
@@ -248,9 +248,9 @@ async function outlivesCompaction(doors: readonly WatchDoor[], writer: Writer): 
 
 /** @returns how many others had their turn while the revision was on its way, and in how many messages it came */
 async function getsHugeRevision(
-  doors: readonly WatchDoor[],
+  server: readonly WatchApi[],
   writer: Writer,
-  ask: () => Promise<unknown>,
+  request: () => Promise<unknown>,
 ): Promise<{ readonly during: number; readonly messages: readonly number[] }> {
   await writer.deleteAll();
   const keys = Array.from({ length: DELETES }, (_, at) => `${WATCHED_PREFIX}${String(at).padStart(KEY_DIGITS, "0")}`);
@@ -259,14 +259,14 @@ async function getsHugeRevision(
     await Promise.all(begins.map(async (begin) => writer.putAll(keys.slice(begin, begin + PUTS_PER_TXN))));
   }
   const from = (await writer.put("other")) + 1;
-  const watches = doors.map((door) => watchChanges(door, from, DELETES).seen);
+  const watches = server.map((api) => watchChanges(api, from, DELETES).seen);
   let isOver = false as boolean;
   const all = Promise.all(watches).finally(() => (isOver = true));
   // To apply it may take longer than a request has. What the watches are told says that it was done.
   const deleted = writer.deleteAll().catch(() => undefined);
   let during = 0;
   while (!isOver) {
-    await ask();
+    await request();
     during += 1;
   }
   await deleted;
@@ -283,7 +283,7 @@ interface Seen {
 
 /** Takes so many changes from a revision on. `begun`: the first one is here. */
 function watchChanges(
-  door: WatchDoor,
+  api: WatchApi,
   from: number,
   count: number,
 ): { readonly begun: Promise<unknown>; readonly seen: Promise<Seen> } {
@@ -292,15 +292,15 @@ function watchChanges(
   const take = async (): Promise<Seen> => {
     const events: WatchedEvent[] = [];
     let messages = 0;
-    for await (const message of door.open(from, 0)) {
-      if (message.type === "compacted") throw new Error(`${door.name}: compacted after ${events.length} changes`);
+    for await (const message of api.open(from, 0)) {
+      if (message.type === "compacted") throw new Error(`${api.name}: compacted after ${events.length} changes`);
       if (message.type !== "changes") continue;
       begin();
       messages += 1;
       for (const event of message.events) events.push(event);
       if (events.length >= count) return { events, messages };
     }
-    throw new Error(`${door.name}: ended after ${events.length} changes`);
+    throw new Error(`${api.name}: ended after ${events.length} changes`);
   };
   const seen = take();
   return { begun: Promise.race([begun, seen]), seen };

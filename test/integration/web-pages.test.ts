@@ -28,7 +28,7 @@ const HANDSHAKE = [
   "Sec-WebSocket-Version: 13",
   "Sec-WebSocket-Protocol: concord.v1",
 ];
-const DOORS: readonly (readonly [string, Question])[] = [
+const APIS: readonly (readonly [string, Question])[] = [
   ["a read over REST", { head: "GET /api/v1/kv?limit=1" }],
   ["a write over REST", { head: "PUT /api/v1/kv/k", body: "v" }],
   ["the status over REST", { head: "GET /api/v1/status" }],
@@ -47,7 +47,7 @@ const PUBLIC: readonly (readonly [string, Question])[] = [
 ];
 
 /** @returns The status and everything else that came with the first bytes. */
-async function ask(question: Question, ...headers: string[]): Promise<{ status: number; text: string }> {
+async function query(question: Question, ...headers: string[]): Promise<{ status: number; text: string }> {
   const { head, headers: own = [], body = "" } = question;
   const length = body === "" ? [] : [`Content-Length: ${body.length}`];
   const request = [`${head} HTTP/1.1`, ...headers, ...own, ...length, "", body].join("\r\n");
@@ -61,46 +61,50 @@ async function ask(question: Question, ...headers: string[]): Promise<{ status: 
   return { status: Number(text.slice(9, 12)), text };
 }
 
-describe.each([...DOORS, ...GATEWAY])("%s", (name, question) => {
+describe.each([...APIS, ...GATEWAY])("%s", (name, question) => {
   const { status = 200, withoutRights = status } = question;
   const isGateway = GATEWAY.some(([each]) => each === name);
 
   test("is there for programs on this machine, and for those that name it otherwise", async () => {
     for (const host of ["localhost", "127.0.0.1", "[::1]"])
-      expect(await ask(question, `Host: ${host}:${server.port}`)).toMatchObject({ status });
+      expect(await query(question, `Host: ${host}:${server.port}`)).toMatchObject({ status });
     for (const host of ["laptop", "shop-client.default.svc:2379", "10.0.0.7"])
-      expect(await ask(question, `Host: ${host}`)).toMatchObject({ status: withoutRights });
+      expect(await query(question, `Host: ${host}`)).toMatchObject({ status: withoutRights });
   });
 
   test("gives nobody the rights of this machine for coming through a proxy on it", async () => {
-    expect(await ask(question, "Host: localhost", "X-Forwarded-For: 10.0.0.9")).toMatchObject({
+    expect(await query(question, "Host: localhost", "X-Forwarded-For: 10.0.0.9")).toMatchObject({
       status: withoutRights,
     });
-    expect(await ask(question, "Host: localhost", "Forwarded: for=10.0.0.9")).toMatchObject({ status: withoutRights });
+    expect(await query(question, "Host: localhost", "Forwarded: for=10.0.0.9")).toMatchObject({
+      status: withoutRights,
+    });
   });
 
   test("is closed to a page whose name was made to point here [C74]", async () => {
     const host = `pages.example:${server.port}`;
-    const reads = await ask(question, `Host: ${host}`);
+    const reads = await query(question, `Host: ${host}`);
     expect(reads.status).toBe(403);
     expect(reads.text).toContain(`http://${host} may not use this member. To allow it, add it to --console-origins`);
-    expect((await ask(question, `Host: ${host}`, `Origin: http://${host}`)).status).toBe(403);
+    expect((await query(question, `Host: ${host}`, `Origin: http://${host}`)).status).toBe(403);
   });
 
   test("is closed to pages of other sites [C74]", async () => {
     for (const origin of ["http://pages.example", "https://pages.example", "http://localhost:1", "null"])
-      expect(await ask(question, `Host: localhost:${server.port}`, `Origin: ${origin}`)).toMatchObject({ status: 403 });
+      expect(await query(question, `Host: localhost:${server.port}`, `Origin: ${origin}`)).toMatchObject({
+        status: 403,
+      });
   });
 
   test(isGateway ? "is closed to this member's own pages" : "is open to this member's own pages", async () => {
     const host = `localhost:${server.port}`;
-    const answer = await ask(question, `Host: ${host}`, `Origin: http://${host}`);
-    expect(answer.status).toBe(isGateway ? 403 : status);
+    const response = await query(question, `Host: ${host}`, `Origin: http://${host}`);
+    expect(response.status).toBe(isGateway ? 403 : status);
   });
 });
 
 test.each(PUBLIC)("%s: there for everybody, under any name", async (_name, question) => {
   const host = `pages.example:${server.port}`;
-  expect(await ask(question, `Host: ${host}`)).toMatchObject({ status: 200 });
-  expect(await ask(question, `Host: ${host}`, `Origin: http://${host}`)).toMatchObject({ status: 200 });
+  expect(await query(question, `Host: ${host}`)).toMatchObject({ status: 200 });
+  expect(await query(question, `Host: ${host}`, `Origin: http://${host}`)).toMatchObject({ status: 200 });
 });

@@ -11,7 +11,7 @@ import type {
 } from "../../node/contract/operations.ts";
 import { rangeOf } from "../../node/machine/operations.ts";
 import { decompressValue } from "../../node/codec/value.ts";
-import type { Command, FoundCommand, Member, Outcome, ReadOperation } from "../../node/machine/commands.ts";
+import type { Command, BootstrapCommand, Member, Outcome, ReadOperation } from "../../node/machine/commands.ts";
 import {
   type Changes,
   type FrozenState,
@@ -74,7 +74,7 @@ export function memberOf(n: number, more: Partial<Member> = {}): Member {
   return { id, name: `m${n}`, peerUrls: [`http://m${n}:2380`], clientUrls: [], learner: false, joined: false, ...more };
 }
 
-export const FOUND: FoundCommand = {
+export const BOOTSTRAP: BootstrapCommand = {
   type: "found",
   clusterId: "00000000000000c1",
   clusterUid: "uid",
@@ -83,7 +83,10 @@ export const FOUND: FoundCommand = {
   awaited: [],
 };
 
-export const FOUND_NEWEST: FoundCommand = { ...FOUND, initial: { version: Machine.versionMax, access: [] } };
+export const BOOTSTRAP_NEWEST: BootstrapCommand = {
+  ...BOOTSTRAP,
+  initial: { version: Machine.versionMax, access: [] },
+};
 
 /** All changes from a revision on, with the rows before them. */
 export function changesFrom(machine: Machine, revision: number, touched: KeyRange = ALL): Changes {
@@ -94,7 +97,7 @@ export function changesFrom(machine: Machine, revision: number, touched: KeyRang
 export class Fixture {
   machine: Machine;
 
-  constructor(options: MachineOptions = OPTIONS, found: Command | "none" = FOUND) {
+  constructor(options: MachineOptions = OPTIONS, found: Command | "none" = BOOTSTRAP) {
     this.machine = new Machine(options);
     if (found !== "none") this.apply(found);
   }

@@ -13,7 +13,16 @@ import {
   type ReadTask,
 } from "../../node/machine/machine.ts";
 import { isPart } from "../../node/machine/pages/page-parts.ts";
-import { add as addOf, bytes, changesFrom, count, FOUND_NEWEST, named, put as putOf, txn } from "./machine-fixture.ts";
+import {
+  add as addOf,
+  bytes,
+  changesFrom,
+  count,
+  BOOTSTRAP_NEWEST,
+  named,
+  put as putOf,
+  txn,
+} from "./machine-fixture.ts";
 import { NaiveMachine, plain, text } from "./naive-machine.ts";
 import { sized } from "../support/depth.ts";
 
@@ -274,7 +283,7 @@ class Pair {
   constructor(pageBytesMax: number | undefined) {
     this.#options = { ...OPTIONS, pageBytesMax };
     this.machine = new Machine(this.#options);
-    expect(this.machine.apply(this.#context(), FOUND_NEWEST).ok).toBe(true);
+    expect(this.machine.apply(this.#context(), BOOTSTRAP_NEWEST).ok).toBe(true);
   }
 
   run(step: Step): void {
@@ -400,13 +409,13 @@ class Pair {
     for (let revision = Math.max(1, machine.compactRevision); revision <= machine.revision; revision += 1) {
       const result = machine.read({ ...PLAIN_RANGE, ...ALL, revision }).advance(1e9);
       // A frozen state is of a time that the model has left behind.
-      const shown = machine === this.machine ? (value: unknown) => value : withoutEnds;
+      const format = machine === this.machine ? (value: unknown) => value : withoutEnds;
       const expected = this.model.range(
         { ...PLAIN_RANGE, ...ALL },
         machine.clusterTimeMs,
         this.model.states[revision],
       ) as object;
-      expect(shown(plain(result))).toEqual(shown({ ok: true, revision: this.model.revision, reply: expected }));
+      expect(format(plain(result))).toEqual(format({ ok: true, revision: this.model.revision, reply: expected }));
     }
     expect(machine.stats().keys).toBe(this.model.states[this.model.revision]!.size);
     const from = Math.max(1, machine.compactRevision);
@@ -426,13 +435,13 @@ class Pair {
   #apply(command: Command, slice: number, idempotency?: Idempotency): void {
     const before = this.machine.revision;
     const probe = "key" in command ? command.key : Uint8Array.of(97);
-    const shown = blurred(this.machine.get(probe));
+    const displayed = blurred(this.machine.get(probe));
     this.machine.start({ ...this.#context(), idempotency }, command);
     let outcome: Outcome | undefined;
     while ((outcome = this.machine.advance(slice)) === undefined) {
       // Readers see the state before the command until it is finished.
       expect(this.machine.revision).toBe(before);
-      expect(blurred(this.machine.get(probe))).toEqual(shown);
+      expect(blurred(this.machine.get(probe))).toEqual(displayed);
       expect(this.machine.sweep(1)).toBe(false);
     }
     const expected =

@@ -51,7 +51,7 @@ function isCompressed(value: unknown): value is KeyValue {
   return typeof value === "object" && value !== null && "compressed" in value && value.compressed === true;
 }
 
-class Refused extends Error {
+class Rejected extends Error {
   readonly reason: string;
   constructor(reason: string) {
     super(reason);
@@ -78,7 +78,7 @@ export class NaiveMachine {
       this.ends = this.#workingEnds;
       return done;
     } catch (error) {
-      if (!(error instanceof Refused)) throw error;
+      if (!(error instanceof Rejected)) throw error;
       const { revision, compactRevision } = this;
       return { ok: false, revision, reason: error.reason, compactRevision };
     }
@@ -86,7 +86,7 @@ export class NaiveMachine {
 
   /** A write of a client that numbers its writes. */
   applyNumbered(command: Command, nowMs: number, { key, request, inSession, ttlMs, budgetBytes }: Idempotency): Plain {
-    const refused = (reason: string): Plain => ({
+    const rejected = (reason: string): Plain => ({
       ok: false,
       revision: this.revision,
       reason,
@@ -99,11 +99,11 @@ export class NaiveMachine {
     const session: Session = isOver ? { acknowledgedBelow: 0, expiresAtMs: 0, writes: new Map() } : known;
     session.acknowledgedBelow = Math.max(session.acknowledgedBelow, acknowledgedBelow);
     session.expiresAtMs = Math.max(session.expiresAtMs, whole(nowMs + ttlMs, Math.ceil));
-    if (sequence < session.acknowledgedBelow) return refused("writeAcknowledged");
+    if (sequence < session.acknowledgedBelow) return rejected("writeAcknowledged");
     const write = session.writes.get(sequence);
     if (write !== undefined)
-      return write.request === text(request) ? { ...write.done, replayed: true } : refused("idempotencyConflict");
-    if (isOver && budgetBytes === 0) return refused("tooManyRecords");
+      return write.request === text(request) ? { ...write.done, replayed: true } : rejected("idempotencyConflict");
+    if (isOver && budgetBytes === 0) return rejected("tooManyRecords");
     const done = this.apply(command, nowMs) as { readonly ok: boolean };
     if (!done.ok) return done;
     session.writes.set(sequence, { request: text(request), done });
@@ -131,10 +131,10 @@ export class NaiveMachine {
   /** All rows that a key had, the newest first: those since the compaction, and the one that it left. */
   history({ key, fromRevision, toRevision, limit }: HistoryOperation): Plain {
     const { revision, compactRevision } = this;
-    const refused = [fromRevision, toRevision].map((bound) =>
+    const rejected = [fromRevision, toRevision].map((bound) =>
       bound > revision ? "futureRevision" : bound > 0 && bound < compactRevision ? "compacted" : undefined,
     );
-    const reason = refused[0] ?? refused[1];
+    const reason = rejected[0] ?? rejected[1];
     if (reason !== undefined) return { ok: false, revision, reason, compactRevision };
     const oldest = Math.max(1, compactRevision);
     const changed = this.changes.slice(oldest).flatMap((changes) => changes.map(({ row }) => row));
@@ -150,8 +150,8 @@ export class NaiveMachine {
 
   #apply(command: Command, nowMs: number): { revision: number; reply: Plain } {
     if (command.type === "compact") {
-      if (command.revision > this.revision) throw new Refused("futureRevision");
-      if (command.revision <= this.compactRevision) throw new Refused("compacted");
+      if (command.revision > this.revision) throw new Rejected("futureRevision");
+      if (command.revision <= this.compactRevision) throw new Rejected("compacted");
       this.compactRevision = command.revision;
       return { revision: this.revision, reply: { type: "compact" } };
     }
@@ -166,7 +166,7 @@ export class NaiveMachine {
       return { revision: this.revision, reply: { type: "delete", deleted, previous: [] } };
     }
     if (!isOperation(command)) throw new Error("Not in this model");
-    if (command.type === "txn" && conflicts(command)) throw new Refused("duplicateKey");
+    if (command.type === "txn" && conflicts(command)) throw new Rejected("duplicateKey");
     const before = this.states[this.revision]!;
     const working = new Map(before);
     const changes: Change[] = [];
@@ -184,13 +184,13 @@ export class NaiveMachine {
     switch (command.type) {
       case "leaseGrant": {
         const { id } = command;
-        if (this.leases.has(id)) throw new Refused("leaseExists");
+        if (this.leases.has(id)) throw new Rejected("leaseExists");
         const ttlSeconds = Math.max(2, command.ttlSeconds);
         this.leases.set(id, { ttlSeconds, deadlineMs: nowMs + 1 + ttlSeconds * 1000 });
         return { type: "leaseGrant", id, ttlSeconds };
       }
       case "leaseRevoke":
-        if (!this.leases.has(command.id)) throw new Refused("leaseNotFound");
+        if (!this.leases.has(command.id)) throw new Rejected("leaseNotFound");
         return { type: "leaseRevoke", deleted: this.#revoke(command.id) };
       case "leaseExpire": {
         const lease = this.leases.get(command.id);
@@ -256,15 +256,15 @@ export class NaiveMachine {
     switch (operation.type) {
       case "put":
         if ((operation.ignoreValue || operation.ignoreLease) && !before.has(text(operation.key)))
-          throw new Refused("keyNotFound");
-        if (operation.lease !== 0n && !this.leases.has(operation.lease)) throw new Refused("leaseNotFound");
+          throw new Rejected("keyNotFound");
+        if (operation.lease !== 0n && !this.leases.has(operation.lease)) throw new Rejected("leaseNotFound");
         return;
       case "add":
         sumOf(before.get(text(operation.key)), operation.delta);
         return;
       case "range":
-        if (operation.revision > this.revision) throw new Refused("futureRevision");
-        if (operation.revision > 0 && operation.revision < this.compactRevision) throw new Refused("compacted");
+        if (operation.revision > this.revision) throw new Rejected("futureRevision");
+        if (operation.revision > 0 && operation.revision < this.compactRevision) throw new Rejected("compacted");
         return;
       case "txn":
         for (const inner of this.#chosen(operation, before)) this.#validate(inner, before);
@@ -396,8 +396,8 @@ function sumOf(row: Pick<Row, "value"> | undefined, delta: bigint): bigint {
   const fits = (number: bigint): boolean => number >= -(2n ** 63n) && number < 2n ** 63n;
   const value = row?.value ?? "0";
   if (!/^-?\d+$/.test(value) || String(BigInt(value)) !== value || !fits(BigInt(value)))
-    throw new Refused("notCounter");
-  if (!fits(BigInt(value) + delta)) throw new Refused("counterOverflow");
+    throw new Rejected("notCounter");
+  if (!fits(BigInt(value) + delta)) throw new Rejected("counterOverflow");
   return BigInt(value) + delta;
 }
 

@@ -1,25 +1,25 @@
-import type { IssueAuthorityAction, IssueLeavesAction } from "../../operator/plan/actions.ts";
-import type { CertificateFacts, MemberReport } from "../../operator/plan/observed.ts";
-import { authoritySecretName, memberSecretName } from "../../operator/resources/names.ts";
+import type { IssueCaAction, IssueLeavesAction } from "../../operator/plan/actions.ts";
+import type { CertificateInfo, MemberReport } from "../../operator/plan/observed.ts";
+import { caSecretName, memberSecretName } from "../../operator/resources/names.ts";
 import { CLUSTER, type World } from "./operator-world.ts";
 
-type Certificates = Record<string, CertificateFacts>;
+type Certificates = Record<string, CertificateInfo>;
 
 /** Facts of what the executor would put into a Secret. Keys are names that are never used twice. */
-export function issue(world: World, action: IssueAuthorityAction | IssueLeavesAction): Certificates {
+export function issue(world: World, action: IssueCaAction | IssueLeavesAction): Certificates {
   const present = world.certificates.get(action.secret.metadata.name) ?? {};
   return action.type === "issueAuthority" ? changed(world, action, present) : leaves(world, action);
 }
 
 function changed(
   world: World,
-  { change, authority, durationSeconds }: IssueAuthorityAction,
+  { change, authority, durationSeconds }: IssueCaAction,
   present: Certificates,
 ): Certificates {
   const { "tls.crt": signing, "ca.crt": bundle, "next.crt": next } = present;
   const make = (key: string) => fact(world, `${key}/${world.next()}`, { key, issuer: key, seconds: durationSeconds });
-  const only = (pair: CertificateFacts) => ({ "tls.crt": pair, "ca.crt": pair });
-  const trusting = (...certificates: (CertificateFacts | undefined)[]) => ({
+  const only = (pair: CertificateInfo) => ({ "tls.crt": pair, "ca.crt": pair });
+  const trusting = (...certificates: (CertificateInfo | undefined)[]) => ({
     ...(bundle ?? make("")),
     fingerprints: certificates.flatMap((each) => each?.fingerprints ?? []),
   });
@@ -34,11 +34,11 @@ function changed(
 }
 
 function leaves(world: World, action: IssueLeavesAction): Certificates {
-  const authority = (name: "client" | "peer") => world.certificates.get(authoritySecretName(CLUSTER, name)) ?? {};
-  const trust = action.trust.map(({ key, authority: name }) => [key, authority(name)["ca.crt"]!] as const);
+  const ca = (name: "client" | "peer") => world.certificates.get(caSecretName(CLUSTER, name)) ?? {};
+  const trust = action.trust.map(({ key, authority: name }) => [key, ca(name)["ca.crt"]!] as const);
   const issued = action.leaves.map(
     ({ authority: name, certificateKey, durationSeconds, dnsNames, ipAddresses, uris }) => {
-      const issuer = authority(name)["tls.crt"]?.publicKeyFingerprint ?? "";
+      const issuer = ca(name)["tls.crt"]?.publicKeyFingerprint ?? "";
       const leaf = fact(world, `leaf/${world.next()}`, { key: "leaf", issuer, seconds: durationSeconds });
       return [certificateKey, { ...leaf, dnsNames, ipAddresses, uris }] as const;
     },
@@ -50,7 +50,7 @@ function fact(
   world: World,
   fingerprint: string,
   { key, issuer, seconds }: { readonly key: string; readonly issuer: string; readonly seconds: number },
-): CertificateFacts {
+): CertificateInfo {
   return {
     ...{ notBefore: world.now, notAfter: world.now + seconds * 1000, commonName: "" },
     ...{ dnsNames: [], ipAddresses: [], uris: [], isAuthority: key !== "leaf" },
@@ -61,7 +61,7 @@ function fact(
 /** What a member shows and trusts: it reads its Secret at once. */
 export function tlsOf(world: World, member: string): MemberReport["tls"] {
   const { "server.crt": server, "peer.crt": peer, ...trust } = world.certificates.get(memberSecretName(member)) ?? {};
-  const side = (leaf: CertificateFacts | undefined, authorities: CertificateFacts | undefined) => ({
+  const side = (leaf: CertificateInfo | undefined, authorities: CertificateInfo | undefined) => ({
     certificate: leaf?.fingerprints[0] ?? "",
     trusted: authorities?.fingerprints ?? [],
   });

@@ -147,8 +147,8 @@ describe("a node that never comes back", () => {
     const pod = world.podOf(victim)!;
     world.loseNode(pod);
     const lostAt = world.now;
-    const isWhole = () => world.voters().length === 3 && world.voters().every((voter) => world.alive(voter));
-    for (let passes = 0; !isWhole(); passes++) {
+    const isComplete = () => world.voters().length === 3 && world.voters().every((voter) => world.alive(voter));
+    for (let passes = 0; !isComplete(); passes++) {
       expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
       operator.pass(FAIR);
       world.tick();

@@ -1,7 +1,7 @@
 import { ANNOTATION } from "../../operator/resources/labels.ts";
 import { isDecisive, type Action, type DecisiveAction } from "../../operator/plan/actions.ts";
 import { isDeepStrictEqual } from "node:util";
-import type { CertificateFacts, MemberReport, ObjectFacts, Observed, PodFacts } from "../../operator/plan/observed.ts";
+import type { CertificateInfo, MemberReport, ObjectInfo, Observed, PodInfo } from "../../operator/plan/observed.ts";
 import { plan, type Plan } from "../../operator/plan/plan.ts";
 import { checkTrust, issue } from "./operator-certificates.ts";
 import { CLUSTER, WorldError, type World, type Pod, type StoredObject } from "./operator-world.ts";
@@ -21,7 +21,7 @@ export const FAIR: Weather = { stale: 0, unanswered: 0, crash: 0 };
 interface Caches {
   readonly objects: readonly StoredObject[];
   readonly pods: readonly Pod[];
-  readonly certificates: ReadonlyMap<string, Record<string, CertificateFacts>>;
+  readonly certificates: ReadonlyMap<string, Record<string, CertificateInfo>>;
   readonly cluster: Observed["cluster"];
   readonly operations: Observed["operations"];
 }
@@ -110,16 +110,16 @@ export class OperatorProcess {
       cluster,
       settings: { defaultImage: "concord:1", clusterDomain: "cluster.local", assignsUserIds: false },
       objects: ofKinds("ConfigMap", "Service", "ServiceAccount", "PodDisruptionBudget").map((object) =>
-        this.#facts(object),
+        this.#info(object),
       ),
       statefulSets: ofKinds("StatefulSet").map((object) => ({
-        ...this.#facts(object),
-        ...templateFacts(object),
+        ...this.#info(object),
+        ...templateInfo(object),
         settled: true,
         replicas: (object.manifest["spec"] as { replicas: number }).replicas,
         readyReplicas: 1,
       })),
-      pods: pods.map((pod) => podFacts(pod, this.#world.isOverdue(pod))),
+      pods: pods.map((pod) => podInfo(pod, this.#world.isOverdue(pod))),
       nodes: this.#world.nodes.map((name) => {
         const lostAt = pods.find((pod) => pod.nodeName === name && pod.lostAt !== undefined)?.lostAt;
         const silentMs = lostAt === undefined ? 0 : this.#world.now - lostAt;
@@ -127,7 +127,7 @@ export class OperatorProcess {
       }),
       incidents: [],
       volumeClaims: ofKinds("PersistentVolumeClaim").map((object) => ({
-        ...this.#facts(object),
+        ...this.#info(object),
         phase: "Bound",
         requestedSize: "1Gi",
         storageClassName: undefined,
@@ -135,7 +135,7 @@ export class OperatorProcess {
         restartWantedSince: object.resizePendingSince,
       })),
       secrets: ofKinds("Secret").map((object) => ({
-        ...this.#facts(object),
+        ...this.#info(object),
         certificates: certificates.get(object.name) ?? {},
         keys: [],
       })),
@@ -185,7 +185,7 @@ export class OperatorProcess {
       .map((report) => ({ ...report, ageMs: random.below(3000) }));
   }
 
-  #facts(object: StoredObject): ObjectFacts {
+  #info(object: StoredObject): ObjectInfo {
     const { metadata } = object.manifest;
     return {
       kind: object.kind,
@@ -317,7 +317,7 @@ export class OperatorProcess {
   }
 }
 
-function templateFacts(set: StoredObject): { templateHash: string | undefined; image: string | undefined } {
+function templateInfo(set: StoredObject): { templateHash: string | undefined; image: string | undefined } {
   const { template } = set.manifest["spec"] as {
     template: { metadata: { annotations: Record<string, string> }; spec: { containers: { image: string }[] } };
   };
@@ -327,7 +327,7 @@ function templateFacts(set: StoredObject): { templateHash: string | undefined; i
   };
 }
 
-function podFacts(pod: Pod, overdue: boolean): PodFacts {
+function podInfo(pod: Pod, overdue: boolean): PodInfo {
   return {
     name: pod.name,
     uid: pod.uid,

@@ -3,7 +3,7 @@ import { memberOfPod, memberSecretName, podName } from "../../operator/resources
 import type { KubernetesObject } from "../../operator/resources/object.ts";
 import type { ConcordClusterSpec } from "../../operator/api/v1alpha1/cluster.ts";
 import type { ConcordClusterStatus } from "../../operator/api/v1alpha1/cluster-status.ts";
-import type { CertificateFacts, MemberReport, OperationFacts } from "../../operator/plan/observed.ts";
+import type { CertificateInfo, MemberReport, OperationInfo } from "../../operator/plan/observed.ts";
 import { tlsOf } from "./operator-certificates.ts";
 import type { Prng } from "../support/prng.ts";
 
@@ -94,10 +94,10 @@ export class World {
   nodes: readonly string[] = NODES;
   readonly disks = new Map<string, Disk>();
   /** Certificates in each Secret, by key. */
-  readonly certificates = new Map<string, Record<string, CertificateFacts>>();
+  readonly certificates = new Map<string, Record<string, CertificateInfo>>();
   group: RaftGroup | undefined;
   /** What people asked for, in order. */
-  operations: OperationFacts[] = [];
+  operations: OperationInfo[] = [];
   foundings = 0;
   /** How often people asked to begin anew. */
   renewals = 0;
@@ -279,10 +279,10 @@ export class World {
   #nodeForNext(): string {
     const pods = [...this.pods.values()];
     const crowd = (node: string) => pods.filter(({ nodeName }) => nodeName === node).length;
-    const answering = this.nodes.filter(
+    const responding = this.nodes.filter(
       (node) => !pods.some((pod) => pod.nodeName === node && pod.lostAt !== undefined),
     );
-    return answering.toSorted((a, b) => crowd(a) - crowd(b))[0] ?? "";
+    return responding.toSorted((a, b) => crowd(a) - crowd(b))[0] ?? "";
   }
 
   #start(pod: Pod): void {

@@ -18,8 +18,8 @@ test(`queries and diffs answer as a plain filter does, in ${SCAN_RUNS} runs`, as
 });
 
 test(`indexes that build, lag and disappear change no answer, in ${INDEX_RUNS} runs`, async () => {
-  const wanted = [...kindsOf("lookup"), "compaction during a build", "compaction during a lag"];
-  expect(Object.keys(await check(INDEX_RUNS, true))).toEqual(expect.arrayContaining(wanted));
+  const expected = [...kindsOf("lookup"), "compaction during a build", "compaction during a lag"];
+  expect(Object.keys(await check(INDEX_RUNS, true))).toEqual(expect.arrayContaining(expected));
 });
 
 test.each(IS_DEEP ? MUTANTS : [])("finds the mutant in which $name", async (mutant) => {

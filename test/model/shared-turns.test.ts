@@ -11,7 +11,7 @@ const MUTANTS = [
     replace: "while (!work(slice));",
   },
   { name: "slices are not counted", find: "left -= slice;", replace: "" },
-  { name: "the clock ends no turn", find: "now() + TURN_MS", replace: "now() + Infinity" },
+  { name: "the clock ends no turn", find: "now() + ITERATION_MS", replace: "now() + Infinity" },
   {
     name: "builds wait for all reads",
     find: "this.#serve(background",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { ReadTurns } from "../../node/runtime/read-turns.ts";
+import { ReadScheduler } from "../../node/runtime/read-turns.ts";
 
 export const RUNS = 300;
 
@@ -17,7 +17,7 @@ export function checkSharedTurns(): void {
     let now = 0;
     let spent = 0;
     const deferred: (() => void)[] = [];
-    const turns = new ReadTurns({ now: () => now, defer: (turn) => deferred.push(turn) });
+    const turns = new ReadScheduler({ now: () => now, defer: (turn) => deferred.push(turn) });
     const jobs = given.map((each) => ({ ...each, slices: 0 }));
     const waiting = (priority: string) => jobs.filter((each) => each.units > 0 && each.priority === priority);
     const background = (): number => waiting("background").reduce((sum, { units }) => sum + units, 0);

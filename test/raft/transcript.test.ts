@@ -9,9 +9,9 @@ describe("transcripts: command in, exact log out", () => {
   const files = readdirSync(FOLDER).filter((name) => name.endsWith(".txt"));
   test.each(files)("%s", (name) => {
     const file = new URL(name, FOLDER);
-    const wanted = readFileSync(file, "utf8");
-    const found = replay(wanted);
+    const expected = readFileSync(file, "utf8");
+    const found = replay(expected);
     if (UPDATE) writeFileSync(file, found);
-    else expect(found).toBe(wanted);
+    else expect(found).toBe(expected);
   });
 });

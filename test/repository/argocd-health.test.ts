@@ -29,9 +29,9 @@ function healthOf(object: object): string {
   lualib.luaL_openlibs(state);
   const text = `obj=${literal(object)}\nlocal health=(function()\n${SCRIPT}\nend)()\nreturn health.status`;
   const failed = lauxlib.luaL_dostring(state, to_luastring(text));
-  const answer = lua.lua_tojsstring(state, -1);
-  if (failed) throw new Error(answer);
-  return answer;
+  const response = lua.lua_tojsstring(state, -1);
+  if (failed) throw new Error(response);
+  return response;
 }
 
 const planned = (observed: Observed): object => {

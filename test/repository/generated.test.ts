@@ -49,16 +49,16 @@ describe("examples", () => {
   );
 
   it("show every kind", () => {
-    const shown = new Set(examples.map(([, { apiVersion, kind }]) => `${apiVersion} ${kind}`));
-    expect([...validators.keys()].filter((kind) => !shown.has(kind))).toEqual([]);
+    const displayed = new Set(examples.map(([, { apiVersion, kind }]) => `${apiVersion} ${kind}`));
+    expect([...validators.keys()].filter((kind) => !displayed.has(kind))).toEqual([]);
   });
 
   it.each(examples)("%s has only fields and values that exist", (_, { apiVersion, kind, spec }) => {
     const isOurs = apiVersion.startsWith("concord.io/");
     const validate = isOurs ? validators.get(`${apiVersion} ${kind}`) : validateValues;
     // Of others' kinds, the values that they give to the chart.
-    const judged = isOurs ? spec : (spec?.values ?? spec?.source?.helm?.valuesObject ?? {});
-    expect(validate?.(judged), JSON.stringify(validate?.errors)).toBe(true);
+    const evaluated = isOurs ? spec : (spec?.values ?? spec?.source?.helm?.valuesObject ?? {});
+    expect(validate?.(evaluated), JSON.stringify(validate?.errors)).toBe(true);
   });
 });
 

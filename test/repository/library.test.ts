@@ -54,11 +54,11 @@ test("every option is in the manual, by its name", async () => {
   ];
   for (const call of calls) {
     // The warning or the error about an unknown option lists the known ones.
-    const said = await Promise.resolve()
+    const reported = await Promise.resolve()
       .then(call)
       .then(String, (error: unknown) => (error as Error).message);
-    const options = /does not accept "\?".* expected (.*)$/i.exec(warnings.take()[0] ?? said)?.[1]?.split(", ") ?? [
-      said,
+    const options = /does not accept "\?".* expected (.*)$/i.exec(warnings.take()[0] ?? reported)?.[1]?.split(", ") ?? [
+      reported,
     ];
     expect(options.filter((name) => !NAMED.has(name))).toEqual([]);
   }

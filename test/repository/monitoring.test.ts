@@ -27,9 +27,9 @@ describe("monitoring", () => {
     ["dashboard", () => JSON.stringify(buildDashboard())],
   ])("dashboards-queries-valid, metrics-names-stable: %s ask for metrics that exist", async (_, text) => {
     const names = await metricNames();
-    const asked = used(text());
-    expect(asked.length).toBeGreaterThan(5);
-    expect(asked.filter((name) => !names.has(name))).toEqual([]);
+    const requested = used(text());
+    expect(requested.length).toBeGreaterThan(5);
+    expect(requested.filter((name) => !names.has(name))).toEqual([]);
   });
 
   it("no metric has a label that Prometheus writes itself, but for the namespace of the operator's", () => {

@@ -26,10 +26,10 @@ test("the executable asks for no package that is not installed with it", () => {
   const directory = join(ROOT, "dist/program");
   const code = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
   // A call right after a backtick is text: ajv has templates for the code that it can export.
-  const asked = code.flatMap((text) =>
+  const requested = code.flatMap((text) =>
     [...text.matchAll(/(?:(?<!`)(?:require|import)\(|^import .* from )"([^"./][^"]*)"/gm)].map(([, name = ""]) => name),
   );
-  const outside = new Set(asked.filter((name) => !isBuiltin(name) && !OPTIONAL.includes(name)));
+  const outside = new Set(requested.filter((name) => !isBuiltin(name) && !OPTIONAL.includes(name)));
   expect([...outside].toSorted()).toEqual(OUTSIDE.toSorted());
 });
 

@@ -7,7 +7,7 @@ import { MUTANTS as ACCESS_MUTANTS } from "../model/access/mutants.ts";
 import { MUTANTS as QUERY_MUTANTS } from "../model/query/mutants.ts";
 import { MUTANTS } from "../simulation/mutants.ts";
 import { DOCUMENTS, fencedExamples } from "./documents.ts";
-import { importedPath, mayImport, ROOMS } from "../../tools/lint/import-table.ts";
+import { importedPath, mayImport, MODULES } from "../../tools/lint/import-table.ts";
 import { STARTED_FILE } from "../../tools/build/bundle.ts";
 
 /** The rules of this repository that no compiler knows. Each failure lists the offenders. */
@@ -86,7 +86,7 @@ test("the import table refuses what goes up, and packages that a room does not n
 });
 
 test("every room of the import table has files", () => {
-  expect(ROOMS.filter(({ folder }) => !SOURCES.some((path) => path.startsWith(folder)))).toEqual([]);
+  expect(MODULES.filter(({ folder }) => !SOURCES.some((path) => path.startsWith(folder)))).toEqual([]);
 });
 
 test("no file imports itself by way of others", () => {

@@ -10,7 +10,7 @@ import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
-import { Authority } from "../../node/service/access/authority.ts";
+import { Authorizer } from "../../node/service/access/authority.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
 import { LocalNode } from "../support/local-node.ts";
 import { ServerCluster, STEADY_LEADER } from "../support/server-cluster.ts";
@@ -84,12 +84,12 @@ describe("the audit log of a cluster with default settings", () => {
     for (let tries = 0; tries < 3; tries += 1) await expect(store.put("other", "v")).rejects.toThrow("denied");
     await expect(store.get("other")).rejects.toThrow("denied");
     await store.close();
-    const refusal = { event: "refusal", door: "session", outcome: "denied", keys: [hash("sha256", "other")] };
+    const rejection = { event: "refusal", door: "session", outcome: "denied", keys: [hash("sha256", "other")] };
     await expect
       .poll(() => query("--by=web"))
       .toMatchObject([
-        { ...refusal, operation: "write" },
-        { ...refusal, operation: "read" },
+        { ...rejection, operation: "write" },
+        { ...rejection, operation: "read" },
       ]);
     expect(await query("--for-key=other", "--since=1h", "--limit=1")).toMatchObject([{ operation: "read" }]);
     expect(await query("--until=2020-01-01T00:00:00Z")).toEqual([]);
@@ -141,9 +141,9 @@ it("records txns, leases and watches at the level all", async () => {
   onTestFinished(() => cluster.stop());
   await using admin = new AdminClient(cluster.urls[0]!, { timeoutMs: 60_000 });
   const post = async (path: string, body: object): Promise<void> => {
-    const answer = await fetch(`${admin.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
+    const response = await fetch(`${admin.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
     // Only its first message shows that a watch has begun.
-    const reader = answer.body!.getReader();
+    const reader = response.body!.getReader();
     await reader.read();
     await reader.cancel();
   };
@@ -217,10 +217,13 @@ it("says of a write whose answer never came that its outcome is unknown", async 
   const directory = mkdtempSync(join(tmpdir(), "concord-audit-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const log = new AuditLog("a", new FileSink(directory, { bytesMax: 1 << 20, reserveBytes: 0 }), SILENT_LOGGER);
-  const authority = new Authority(new LocalNode(), false, { log, settings: { audit: "access", auditKeys: "hashed" } });
+  const authorizer = new Authorizer(new LocalNode(), false, {
+    log,
+    settings: { audit: "access", auditKeys: "hashed" },
+  });
   const lost = (): Promise<never> => Promise.reject(new ConcordError("CONCORD_OUTCOME_UNKNOWN"));
   await expect(
-    authority.writing({ kind: "admin", name: "ops" }, { type: "compact", revision: 1 }, lost),
+    authorizer.writing({ kind: "admin", name: "ops" }, { type: "compact", revision: 1 }, lost),
   ).rejects.toThrow();
   await log.close(120_000);
   const [, line] = (await log.read({})).lines.map(readLine);

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { placeOf } from "../../node/backup/places.ts";
+import { locationOf } from "../../node/backup/places.ts";
 import { awsVariables } from "../support/aws-variables.ts";
 import { FakeBucket } from "../support/fake-bucket.ts";
 
@@ -16,7 +16,7 @@ const directory = mkdtempSync(join(tmpdir(), "concord-places-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
 const save = async (name: string, env = {}): Promise<unknown> =>
-  (await placeOf(name, env)).write(Readable.from([Buffer.from("backup")]));
+  (await locationOf(name, env)).write(Readable.from([Buffer.from("backup")]));
 
 test("links that somebody has put in the way of a backup are not followed [C99] [C101]", async () => {
   const [backup, other] = [join(directory, "backup"), join(directory, "other")];

@@ -3,7 +3,7 @@ import { connect, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { IS_DEEP, sized } from "../support/depth.ts";
-import { etcdClient, openDoors, type OpenDoors, rawExchange } from "../support/open-doors.ts";
+import { etcdClient, startTestServer, type TestServer, rawExchange } from "../support/open-doors.ts";
 import { get, put, SessionTester } from "../support/session-tester.ts";
 
 // Clients that try to make a member hold connections, memory or its processor.
@@ -11,60 +11,60 @@ import { get, put, SessionTester } from "../support/session-tester.ts";
 const LIVE = "GET /livez HTTP/1.1\r\nHost: x\r\n";
 const UPGRADE = "GET /api/v1/session HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n";
 
-async function open(...options: Parameters<typeof openDoors>): Promise<OpenDoors> {
-  const doors = await openDoors(...options);
-  onTestFinished(() => doors.close());
-  return doors;
+async function open(...options: Parameters<typeof startTestServer>): Promise<TestServer> {
+  const server = await startTestServer(...options);
+  onTestFinished(() => server.close());
+  return server;
 }
 
 /** A client that keeps its half of the connection open, whatever it is told. */
-function stubborn({ port }: OpenDoors, bytes: string): Socket {
+function stubborn({ port }: TestServer, bytes: string): Socket {
   const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
   onTestFinished(() => void socket.destroy());
   socket.write(bytes);
   return socket.resume();
 }
 
-const askLive = ({ port }: OpenDoors): Promise<string> => rawExchange(port, `${LIVE}Connection: close\r\n\r\n`);
+const requestLive = ({ port }: TestServer): Promise<string> => rawExchange(port, `${LIVE}Connection: close\r\n\r\n`);
 
 /** Where there is room for one connection, another one is served only once the first has gone. */
-const expectRoom = (doors: OpenDoors): Promise<void> => expect.poll(() => askLive(doors)).toContain("200 OK");
+const expectSpace = (server: TestServer): Promise<void> => expect.poll(() => requestLive(server)).toContain("200 OK");
 
 test("a WebSocket handshake behind an unanswered request is refused, and the member lives on [C72] [C90]", async () => {
-  const doors = await open();
-  const answer = await rawExchange(doors.port, `${LIVE}\r\n${UPGRADE.replace("Upgrade", "Upgrade, close")}`);
-  expect(answer.match(/HTTP\/1\.1 \d+/g)).toEqual(["HTTP/1.1 200", "HTTP/1.1 426"]);
-  expect(await rawExchange(doors.port, `GET /livez HTTP/1.1\r\n\r\n${UPGRADE}`)).toMatch(/^HTTP\/1\.1 400 /);
-  expect(await askLive(doors)).toContain("200 OK");
+  const server = await open();
+  const response = await rawExchange(server.port, `${LIVE}\r\n${UPGRADE.replace("Upgrade", "Upgrade, close")}`);
+  expect(response.match(/HTTP\/1\.1 \d+/g)).toEqual(["HTTP/1.1 200", "HTTP/1.1 426"]);
+  expect(await rawExchange(server.port, `GET /livez HTTP/1.1\r\n\r\n${UPGRADE}`)).toMatch(/^HTTP\/1\.1 400 /);
+  expect(await requestLive(server)).toContain("200 OK");
 });
 
 test("a client whose handshake was refused cannot keep its connection [C89] [C90]", async () => {
-  const doors = await open({ maxConnections: 1 });
-  await once(stubborn(doors, UPGRADE), "end");
-  await expectRoom(doors);
+  const server = await open({ maxConnections: 1 });
+  await once(stubborn(server, UPGRADE), "end");
+  await expectSpace(server);
 });
 
 test("connections beyond the limit do not fill the log [C96]", async () => {
   const warnings: string[] = [];
-  const doors = await open({ maxConnections: 1, logger: { ...SILENT_LOGGER, warn: (text) => warnings.push(text) } });
-  await once(stubborn(doors, `${LIVE}\r\n`), "data");
-  for (let count = 0; count < 20; count += 1) await rawExchange(doors.port, "");
+  const server = await open({ maxConnections: 1, logger: { ...SILENT_LOGGER, warn: (text) => warnings.push(text) } });
+  await once(stubborn(server, `${LIVE}\r\n`), "data");
+  for (let count = 0; count < 20; count += 1) await rawExchange(server.port, "");
   expect(warnings).toHaveLength(1);
 });
 
 // These wait for the real time limit of 10 seconds.
 describe.runIf(IS_DEEP)("a slow client", () => {
   test("that never ends its headers cannot keep its connection [C87]", async () => {
-    const doors = await open({ maxConnections: 1 });
+    const server = await open({ maxConnections: 1 });
     // After a whole request it does not give way, so only the time limit makes room.
-    await once(stubborn(doors, `${LIVE}\r\n${LIVE}`), "end");
-    await expectRoom(doors);
+    await once(stubborn(server, `${LIVE}\r\n${LIVE}`), "end");
+    await expectSpace(server);
   });
 
   test("is cut off with hundreds of its kind, and others are served meanwhile [C87]", async () => {
-    const doors = await open();
-    const ends = Array.from({ length: 400 }, (_, at) => once(stubborn(doors, at % 2 === 0 ? LIVE : ""), "end"));
-    expect(await askLive(doors)).toContain("200 OK");
+    const server = await open();
+    const ends = Array.from({ length: 400 }, (_, at) => once(stubborn(server, at % 2 === 0 ? LIVE : ""), "end"));
+    expect(await requestLive(server)).toContain("200 OK");
     await Promise.all(ends);
   });
 });

@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { authSetting, newToken, newUser, putting } from "../../node/service/access/changes.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/open-doors.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { get, SessionTester } from "../support/session-tester.ts";
 
@@ -15,14 +15,14 @@ const request = (path: string, token?: string): string =>
   `GET ${path} HTTP/1.1\r\nHost: x\r\n${token === undefined ? "" : `Authorization: Bearer ${token}\r\n`}\r\n`;
 const LIVE = request("/livez");
 
-async function open(auth: "on" | "off", options: Parameters<typeof openDoors>[0]): Promise<OpenDoors> {
-  const doors = await openDoors(options);
-  onTestFinished(() => doors.close());
-  if (auth === "off") return doors;
-  await doors.node.raiseVersion();
+async function open(auth: "on" | "off", options: Parameters<typeof startTestServer>[0]): Promise<TestServer> {
+  const server = await startTestServer(options);
+  onTestFinished(() => server.close());
+  if (auth === "off") return server;
+  await server.node.raiseVersion();
   const change = putting(newUser("root", ["root"]), ROOT.token, authSetting("on"));
-  await doors.node.propose({ type: "access", epoch: 0, ...change });
-  return doors;
+  await server.node.propose({ type: "access", epoch: 0, ...change });
+  return server;
 }
 
 /** One connection of HTTP/1.1. */
@@ -49,16 +49,16 @@ class Client {
   }
 }
 
-async function plain({ port }: OpenDoors): Promise<Client> {
+async function plain({ port }: TestServer): Promise<Client> {
   const socket = connect(port, "127.0.0.1");
   await once(socket, "connect");
   return new Client(socket);
 }
 
-const askAnew = async (doors: OpenDoors): Promise<string> => (await plain(doors)).ask(LIVE);
+const requestAnew = async (server: TestServer): Promise<string> => (await plain(server)).ask(LIVE);
 
 /** A connection of HTTP/2 that the member has greeted. */
-async function http2({ url }: OpenDoors) {
+async function http2({ url }: TestServer) {
   const session = connectHttp2(url).on("error", () => undefined);
   onTestFinished(() => session.destroy());
   const closed = new Promise((resolve) => session.once("close", resolve));
@@ -74,15 +74,15 @@ async function http2({ url }: OpenDoors) {
 
 describe("at the limit of connections, with auth off", () => {
   test("one that has never sent a request gives way, and those that have stay [C89]", async () => {
-    const doors = await open("off", { maxConnections: 4 });
-    const [rest, grpc] = [await plain(doors), await http2(doors)];
+    const server = await open("off", { maxConnections: 4 });
+    const [rest, grpc] = [await plain(server), await http2(server)];
     await rest.ask(LIVE);
     await once(grpc.call("/grpc.health.v1.Health/Check"), "close");
-    const session = await SessionTester.connect(doors.url);
-    const silent = await http2(doors);
-    expect(await askAnew(doors)).toBe("200");
+    const session = await SessionTester.connect(server.url);
+    const silent = await http2(server);
+    expect(await requestAnew(server)).toBe("200");
     await silent.closed;
-    expect(await askAnew(doors)).toBe("closed");
+    expect(await requestAnew(server)).toBe("closed");
     await session.answer(get("k"));
     await session.close();
   });
@@ -90,51 +90,51 @@ describe("at the limit of connections, with auth off", () => {
 
 describe("at the limit of connections, with auth on", () => {
   test("those that have proven no user give way, the oldest first [C89]", async () => {
-    const doors = await open("on", { maxConnections: 3 });
-    const [user, first, second] = [await plain(doors), await plain(doors), await plain(doors)];
+    const server = await open("on", { maxConnections: 3 });
+    const [user, first, second] = [await plain(server), await plain(server), await plain(server)];
     expect(await user.ask(request("/api/v1/me", ROOT.text))).toBe("200");
     expect(await first.ask(request("/api/v1/kv/k", "wrong"))).toBe("401");
     expect(await second.ask(LIVE)).toBe("200");
-    expect(await askAnew(doors)).toBe("200");
+    expect(await requestAnew(server)).toBe("200");
     expect(await first.ask(LIVE)).toBe("closed");
     expect(await second.ask(LIVE)).toBe("200");
     expect(await user.ask(LIVE)).toBe("200");
   });
 
   test("a user stays, by whichever door it was proven [C89]", async () => {
-    const doors = await open("on", { maxConnections: 4 });
+    const server = await open("on", { maxConnections: 4 });
     const post = (path: string, body: object, headers = ""): string =>
       `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n${headers}` +
       `Content-Length: ${JSON.stringify(body).length}\r\n\r\n${JSON.stringify(body)}`;
     const login = post("/v3/auth/authenticate", { name: "root", password: ROOT.text });
-    expect(await (await plain(doors)).ask(login)).toBe("200");
+    expect(await (await plain(server)).ask(login)).toBe("200");
     const range = post("/v3/kv/range", { key: "YQ==" }, `Authorization: ${ROOT.text}\r\n`);
-    expect(await (await plain(doors)).ask(range)).toBe("200");
-    await once((await http2(doors)).call("/etcdserverpb.Auth/UserList", { token: ROOT.text }), "close");
-    const session = await SessionTester.connect(doors.url, { headers: { authorization: `Bearer ${ROOT.text}` } });
+    expect(await (await plain(server)).ask(range)).toBe("200");
+    await once((await http2(server)).call("/etcdserverpb.Auth/UserList", { token: ROOT.text }), "close");
+    const session = await SessionTester.connect(server.url, { headers: { authorization: `Bearer ${ROOT.text}` } });
     await session.answer(get("k"));
-    expect(await askAnew(doors)).toBe("closed");
+    expect(await requestAnew(server)).toBe("closed");
     await session.close();
   });
 
   test("a request that is kept open holds no place without a user [C89]", async () => {
-    const doors = await open("on", { maxConnections: 2 });
-    const streaming = await http2(doors);
+    const server = await open("on", { maxConnections: 2 });
+    const streaming = await http2(server);
     await once(streaming.call("/grpc.health.v1.Health/Watch"), "data");
-    const uploading = await plain(doors);
+    const uploading = await plain(server);
     const head = "POST /v3/auth/status HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n";
     expect(await uploading.ask(head)).toBe("100");
-    expect(await askAnew(doors)).toBe("200");
+    expect(await requestAnew(server)).toBe("200");
     await streaming.closed;
-    expect(await askAnew(doors)).toBe("200");
+    expect(await requestAnew(server)).toBe("200");
     expect(await uploading.ask("{}")).toBe("closed");
   });
 
   test("behind TLS a token or a trusted certificate keeps the place [C89]", async () => {
     const { tls, ca, client } = await serverTls();
-    const doors = await open("on", { maxConnections: 3, tls, clientCertOptional: true });
+    const server = await open("on", { maxConnections: 3, tls, clientCertOptional: true });
     const secure = (certificate = {}): Client =>
-      new Client(connectTls({ port: doors.port, host: "127.0.0.1", servername: "localhost", ca, ...certificate }));
+      new Client(connectTls({ port: server.port, host: "127.0.0.1", servername: "localhost", ca, ...certificate }));
     const byCertificate = secure(client);
     expect(await byCertificate.ask(LIVE)).toBe("200");
     const byToken = secure();
@@ -142,7 +142,7 @@ describe("at the limit of connections, with auth on", () => {
     const stranger = secure();
     expect(await stranger.ask(LIVE)).toBe("200");
     expect(await secure().ask(LIVE)).toBe("200");
-    const answers = await Promise.all([byCertificate, byToken, stranger].map((each) => each.ask(LIVE)));
-    expect(answers).toEqual(["200", "200", "closed"]);
+    const responses = await Promise.all([byCertificate, byToken, stranger].map((each) => each.ask(LIVE)));
+    expect(responses).toEqual(["200", "200", "closed"]);
   });
 });

@@ -143,8 +143,8 @@ test("a JWT that is bound to a certificate works with that certificate only", as
   const { first } = await cluster();
   const token = await jwt({ groups: ["a"], cnf: { "x5t#S256": "own" } });
   const putWith = (thumbprint: string) => {
-    const facts = { local: false, secure: true, certificate: { subject: "x", identity: undefined, thumbprint } };
-    return codeOf(first.kv.put(first.principalOf(facts, { token }), putAt("a1")));
+    const info = { local: false, secure: true, certificate: { subject: "x", identity: undefined, thumbprint } };
+    return codeOf(first.kv.put(first.principalOf(info, { token }), putAt("a1")));
   };
   expect([await putWith("own"), await putWith("other")]).toEqual(["ok", "CONCORD_TOKEN_INVALID"]);
 });

@@ -11,7 +11,7 @@ import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } fro
 import { connect } from "../../node/client/index.ts";
 import { KEY_REFRESH_LIMITS } from "../../node/service/access/key-refresh.ts";
 import { runCommand } from "../support/command.ts";
-import { etcdClient, type EtcdTestClient, openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient, startTestServer, type TestServer } from "../support/open-doors.ts";
 
 const PAIRS = { old: generateKeyPairSync("ed25519"), next: generateKeyPairSync("ed25519") };
 type Kid = keyof typeof PAIRS;
@@ -20,7 +20,7 @@ const directory = mkdtempSync(join(tmpdir(), "concord-jwt-"));
 let published: Kid[];
 let isDown: boolean;
 let downloads: number;
-let doors: OpenDoors;
+let server: TestServer;
 let etcd: EtcdTestClient;
 let env: Record<string, string>;
 
@@ -44,9 +44,9 @@ const jwt = (claims = {}, kid: Kid = "old") =>
   new SignJWT({ iss: url, aud: "concord", sub: "build", exp: (Date.now() + HOUR_MS) / 1000, ...claims })
     .setProtectedHeader({ alg: "EdDSA", kid })
     .sign(PAIRS[kid].privateKey);
-const concord = (line: string) => runCommand([...line.split(" "), "--timeout=60000"], { endpoints: doors.url, env });
+const concord = (line: string) => runCommand([...line.split(" "), "--timeout=60000"], { endpoints: server.url, env });
 const put = (token: string, key = "ci/a") =>
-  fetch(`${doors.url}/api/v1/kv/${key}`, { method: "PUT", body: "1", headers: { authorization: `Bearer ${token}` } });
+  fetch(`${server.url}/api/v1/kv/${key}`, { method: "PUT", body: "1", headers: { authorization: `Bearer ${token}` } });
 
 async function ok(line: string): Promise<string> {
   const { status, out, err } = await concord(line);
@@ -68,8 +68,8 @@ beforeEach(async () => {
   published = ["old"];
   isDown = false;
   downloads = 0;
-  doors = await openDoors();
-  etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  server = await startTestServer();
+  etcd = etcdClient(`127.0.0.1:${server.port}`);
   env = {};
   await ok("user add root --no-password");
   env = { CONCORD_TOKEN_FILE: saved("root", await ok("token create root")) };
@@ -84,7 +84,7 @@ beforeEach(async () => {
 afterEach(async () => {
   vi.restoreAllMocks();
   etcd.close();
-  await doors.close();
+  await server.close();
 });
 
 afterAll(() => {
@@ -101,7 +101,7 @@ test("a JWT has the rights of its user, also as the password of a client of etcd
   await etcd.call("KV", "Put", { key: Buffer.from("ci/b") }, { token });
   await etcd.call("KV", "Put", { key: Buffer.from("ci/b") }, { token: `Bearer ${token}` });
   const headers = { "grpc-metadata-token": `bEARER ${token}`, authorization: "Bearer of-a-proxy" };
-  expect((await fetch(`${doors.url}/v3/kv/put`, { method: "POST", body: '{"key":"Y2kvYg=="}', headers })).ok).toBe(
+  expect((await fetch(`${server.url}/v3/kv/put`, { method: "POST", body: '{"key":"Y2kvYg=="}', headers })).ok).toBe(
     true,
   );
   await expect(etcd.call("KV", "Put", { key: Buffer.from("b") }, { token })).rejects.toThrow("permission denied");
@@ -125,8 +125,8 @@ test("[C14] the rejection of a JWT names its cause", async () => {
     [(await jwt({ sub: "x" })).replace(/[^.]+$/, (await jwt()).split(".")[2]!), "signature does not match"],
     [await new SignJWT({ iss: url }).setProtectedHeader({ alg: "HS256" }).sign(Buffer.alloc(32)), "not supported"],
   ] as const) {
-    const answer = await put(token);
-    expect([answer.status, await answer.text()]).toEqual([401, expect.stringContaining(why)]);
+    const response = await put(token);
+    expect([response.status, await response.text()]).toEqual([401, expect.stringContaining(why)]);
   }
   expect((await concord(`get ci/a --user ci:${await jwt({ exp: 1 })}`)).err).toContain("expired at 1970");
   expect((await put(await jwt({ padding: "x".repeat(13_000) }))).status).toBe(431);
@@ -152,7 +152,7 @@ test.each<[string, () => unknown]>([
 
 test.each(["session", "rest"] as const)("a %s client goes on through new keys and a new token", async (transport) => {
   const credentials = { tokenFile: saved("jwt", await jwt()) };
-  const store = await connect({ endpoints: [doors.url], transport, credentials, timeoutMs: 60_000 });
+  const store = await connect({ endpoints: [server.url], transport, credentials, timeoutMs: 60_000 });
   onTestFinished(() => store.close());
   const changes = store.watch({ prefix: "ci/" }, { fromRevision: 1 })[Symbol.asyncIterator]();
   const passes = async (key: string): Promise<void> => {
@@ -190,7 +190,7 @@ test("a member refreshes keys periodically, and keeps them and reports it while 
   await ok(`issuer set id --url ${url} --audiences concord --refresh-every 1s --keys-url ${url}/keys`);
   isDown = true;
   await soon("issuer list").toMatch(/Cannot refresh the keys of id: .* status 503/);
-  expect(await (await fetch(`${doors.metricsUrl}/metrics`)).text()).toMatch(/refresh_failures\{issuer="id"\} [1-9]/);
+  expect(await (await fetch(`${server.metricsUrl}/metrics`)).text()).toMatch(/refresh_failures\{issuer="id"\} [1-9]/);
   expect((await put(await jwt())).status).toBe(200);
   [isDown, published] = [false, ["next"]];
   await soon("issuer list --output json").toMatch(/"kid":"next".*"failures":0/);

@@ -26,11 +26,11 @@ import {
 // Who may do what, found out by doing it: every operation of every door, as everybody who can connect. The result is
 // node/api/ACCESS.md: a right that changes shows there, and an operation without a sample fails.
 
-type Verdict = "allowed" | "refused";
+type Result = "allowed" | "refused";
 /** An operation, and what each caller gets, in their order. */
 interface Row {
   readonly operation: string;
-  readonly verdicts: readonly Verdict[];
+  readonly verdicts: readonly Result[];
 }
 
 /** Each caller keeps its connection: a TLS handshake costs far more than a request. */
@@ -64,15 +64,15 @@ async function ask(
   all: readonly Caller[],
   operation: string,
   once: (caller: Caller) => Promise<string>,
-  refusedAs = "",
+  rejectedAs = "",
 ): Promise<Row> {
-  const verdicts: Verdict[] = [];
+  const verdicts: Result[] = [];
   for (const caller of all) {
     await membersOf.get(caller)!.reset();
     let code = await once(caller);
     // After a pause of the machine, a member ends connections that were silent for too long.
     for (let tries = 0; LOST.includes(code) && tries < TRIES_MAX; tries++) code = await once(caller);
-    if (code !== refusedAs)
+    if (code !== rejectedAs)
       expect.soft(INVALID, `${operation} as ${caller.role}: the sample is wrong`).not.toContain(code);
     verdicts.push(DENIED.includes(code) ? "refused" : "allowed");
   }
@@ -174,22 +174,22 @@ async function sessionRows(all: readonly Caller[]): Promise<readonly Row[]> {
   for (const caller of all) {
     const session = await SessionTester.connect(caller.url, { ...caller.tls, headers: caller.headers, hello: false });
     session.send({ type: "hello", id: 0, version: 1 });
-    const answer = await session.take(0, "welcome", "error");
-    sessions.set(caller, answer.type === "error" ? answer.code : session);
+    const response = await session.take(0, "welcome", "error");
+    sessions.set(caller, response.type === "error" ? response.code : session);
   }
-  const askSessions = async (operation: string, send: (session: SessionTester) => Promise<ServerMessage>) =>
+  const requestSessions = async (operation: string, send: (session: SessionTester) => Promise<ServerMessage>) =>
     ask(all, operation, async (caller) => {
       const session = sessions.get(caller)!;
       if (typeof session === "string") return session;
-      const answer = await send(session);
-      return answer.type === "error" ? answer.code : answer.type;
+      const response = await send(session);
+      return response.type === "error" ? response.code : response.type;
     });
   const rows: Row[] = [];
   for (const sample of Object.values(SESSION_SAMPLES))
-    rows.push(await askSessions(sample.type, async (session) => session.request(sample)));
+    rows.push(await requestSessions(sample.type, async (session) => session.request(sample)));
   for (const [name, filter] of Object.entries({ watch: {}, "watch (where)": { where: WHERE } }))
     rows.push(
-      await askSessions(name, async (session) => {
+      await requestSessions(name, async (session) => {
         const id = session.id();
         session.send({ type: "watch", id, watch: { ...watchOf("k"), ...filter } });
         return session.take(id, "watching", "error");
@@ -262,7 +262,7 @@ async function etcdRows(all: readonly Caller[]): Promise<readonly Row[]> {
 /** Operations that the same callers may use share an item. */
 function part(title: string, rows: readonly Row[]): string {
   const groups = Map.groupBy(rows, ({ verdicts }) => {
-    const allowed = verdicts.flatMap((verdict, at) => (verdict === "allowed" ? letter(at) : []));
+    const allowed = verdicts.flatMap((result, at) => (result === "allowed" ? letter(at) : []));
     return allowed.length === verdicts.length ? "Everybody who can connect" : allowed.join(" ") || "None of them";
   });
   const items = [...groups].map(([who, some]) =>

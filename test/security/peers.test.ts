@@ -85,11 +85,11 @@ test("a snapshot that is damaged, out of order or of an old term replaces nothin
 
 test("the leader refuses writes beyond 64 MiB that are not committed [C94]", () => {
   const large = put("k", new Uint8Array(1 << 20));
-  const refusals: string[] = [];
+  const rejections: string[] = [];
   a.holds = () => true;
   for (let count = 0; count < 70; count += 1) {
-    a.replica.propose(large, 10_000, (result) => refusals.push(result.ok ? "ok" : result.error.code));
+    a.replica.propose(large, 10_000, (result) => rejections.push(result.ok ? "ok" : result.error.code));
     clock.step();
   }
-  expect(new Set(refusals)).toEqual(new Set(["CONCORD_TOO_MANY_REQUESTS"]));
+  expect(new Set(rejections)).toEqual(new Set(["CONCORD_TOO_MANY_REQUESTS"]));
 });

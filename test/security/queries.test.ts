@@ -17,11 +17,11 @@ const INVALID = { code: "CONCORD_INVALID_ARGUMENT" };
 
 describe("a user who may read one prefix", () => {
   const FILTER = `where=${encodeURIComponent(WHERE)}`;
-  const doors = serverForAll();
+  const server = serverForAll();
   let connection: HttpConnection;
 
   /** @param line - the method, and the address below /api/v1 */
-  function ask(heading: string, line: string, json?: object): Promise<QueryPage> {
+  function request(heading: string, line: string, json?: object): Promise<QueryPage> {
     const [method, path] = line.split(" ") as ["GET", string];
     const headers = { authorization: `Bearer ${TOKENS.find((each) => each.heading === heading)!.text}` };
     return restCall(connection, method, `/api/v1${path}`, { headers, json });
@@ -31,15 +31,15 @@ describe("a user who may read one prefix", () => {
   const USER = "user of the tenant";
 
   beforeAll(async () => {
-    connection = new HttpConnection(doors.url);
+    connection = new HttpConnection(server.url);
     await (
-      await keepUsers(doors.node, "on")
+      await keepUsers(server.node, "on")
     )();
-    for (const key of ["hidden", "k", "secret"]) await ask(ROOT, `PUT /kv/${key}`, { a: 1 });
-    await ask(ROOT, "PUT /kv/unreadable", { a: Array<number>(10_001).fill(1) });
+    for (const key of ["hidden", "k", "secret"]) await request(ROOT, `PUT /kv/${key}`, { a: 1 });
+    await request(ROOT, "PUT /kv/unreadable", { a: Array<number>(10_001).fill(1) });
     // So many that an index is better than a scan.
     const items = Array.from({ length: 40 }, (_, at) => ({ keyText: `k${at}`, valueText: "{}" }));
-    await ask(ROOT, "POST /bulk/put", { items });
+    await request(ROOT, "POST /bulk/put", { items });
   });
 
   afterAll(async () => {
@@ -51,26 +51,26 @@ describe("a user who may read one prefix", () => {
     const reads = ["GET /kv?", "GET /kv?countOnly=true", "GET /kv?sortBy=/a", "GET /watch?", "GET /diff?from=1"];
     for (const line of [...reads, "DELETE /kv?", "POST /revert?revision=1"])
       for (const keys of ["prefix=", "key=k&rangeEnd=l%00", "key=secret", "key=missing"])
-        await expect(ask(USER, `${line}&${keys}&${own}`), `${line} ${keys}`).rejects.toMatchObject(DENIED);
+        await expect(request(USER, `${line}&${keys}&${own}`), `${line} ${keys}`).rejects.toMatchObject(DENIED);
     const compare = [{ keyText: "k", rangeEndText: "z", target: "count", count: 1 }];
-    await expect(ask(USER, "POST /txn", { compare })).rejects.toMatchObject(DENIED);
+    await expect(request(USER, "POST /txn", { compare })).rejects.toMatchObject(DENIED);
   });
 
   test("browses to it from the root, and learns nothing of other keys", async () => {
-    const own = await ask(ROOT, "GET /kv?prefix=k&separator=e");
-    expect(await ask(USER, "GET /kv?prefix=&separator=e")).toEqual(own);
-    expect(await ask(USER, "GET /kv?prefix=&separator=e&startAt=l")).toEqual({ ...own, entries: [] });
-    expect(await ask(USER, "GET /kv?prefix=&separator=k&limit=1")).toEqual({
+    const own = await request(ROOT, "GET /kv?prefix=k&separator=e");
+    expect(await request(USER, "GET /kv?prefix=&separator=e")).toEqual(own);
+    expect(await request(USER, "GET /kv?prefix=&separator=e&startAt=l")).toEqual({ ...own, entries: [] });
+    expect(await request(USER, "GET /kv?prefix=&separator=k&limit=1")).toEqual({
       ...own,
       entries: [expect.objectContaining({ prefixText: "k", keys: 41 })],
     });
     for (const prefix of ["secret", "missing"])
-      await expect(ask(USER, `GET /kv?prefix=${prefix}&separator=/`)).rejects.toMatchObject(DENIED);
+      await expect(request(USER, `GET /kv?prefix=${prefix}&separator=/`)).rejects.toMatchObject(DENIED);
   });
 
   test("cannot leave it with a forged cursor [C43] [C76]", async () => {
     const { query, deleteWhere, diff, revert } = SESSION_SAMPLES;
-    const { revision } = doors.node.machine;
+    const { revision } = server.node.machine;
     for (const [line, sample, lastKey] of [
       ["GET /kv?", query, "a"],
       ["GET /kv?sortOrder=descend", { ...query, descending: true }, "z"],
@@ -82,20 +82,23 @@ describe("a user who may read one prefix", () => {
         { ...sample, rangeEnd: Buffer.from("l") },
         { revision, lastKey: Buffer.from(lastKey) },
       );
-      await expect(ask(USER, `${line}&prefix=k&${FILTER}&cursor=${cursor}`), line).rejects.toThrow(/outside/);
+      await expect(request(USER, `${line}&prefix=k&${FILTER}&cursor=${cursor}`), line).rejects.toThrow(/outside/);
     }
   });
 
   test("gets neither rows nor counts of other keys from an index over all keys [C42]", async () => {
-    await ask(ROOT, "PUT /kv/.concord/index/all", { prefix: "", path: "/a" });
-    await expect.poll(() => ask(ROOT, "GET /indexes")).toMatchObject({ items: [{ state: "ready" }] });
+    await request(ROOT, "PUT /kv/.concord/index/all", { prefix: "", path: "/a" });
+    await expect.poll(() => request(ROOT, "GET /indexes")).toMatchObject({ items: [{ state: "ready" }] });
     const line = `GET /kv?prefix=k&${FILTER}&explain=true`;
-    expect((await ask(ROOT, line)).explanation).toMatchObject({ index: "all", entries: expect.any(Number) as number });
-    const page = await ask(USER, line);
+    expect((await request(ROOT, line)).explanation).toMatchObject({
+      index: "all",
+      entries: expect.any(Number) as number,
+    });
+    const page = await request(USER, line);
     expect(page).toMatchObject({ items: [{ keyText: "k" }], count: 1, unread: 0, explanation: { looked: 1 } });
     expect(page.explanation).not.toHaveProperty("entries");
-    expect(await ask(USER, "GET /indexes")).toMatchObject({ items: [] });
-    await expect(ask(USER, "PUT /kv/.concord/index/own", { prefix: "", path: "" })).rejects.toMatchObject(DENIED);
+    expect(await request(USER, "GET /indexes")).toMatchObject({ items: [] });
+    await expect(request(USER, "PUT /kv/.concord/index/own", { prefix: "", path: "" })).rejects.toMatchObject(DENIED);
   });
 });
 

@@ -7,14 +7,14 @@ import { etcdClient } from "../support/open-doors.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 const LIMITED = 429;
-const doors = serverForEach();
+const server = serverForEach();
 let admin: AdminClient;
 let token: string;
 
 const hex = (id: bigint): string => id.toString(16).padStart(16, "0");
 const status = async (method: string, path: string, body?: object): Promise<number> => {
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-  const response = await fetch(`${doors.url}/api/v1/${path}`, { method, headers, body: JSON.stringify(body) });
+  const response = await fetch(`${server.url}/api/v1/${path}`, { method, headers, body: JSON.stringify(body) });
   await response.arrayBuffer();
   return response.status;
 };
@@ -27,20 +27,20 @@ async function exhaust(): Promise<void> {
   expect(await status("GET", "kv/shop/a")).toBe(LIMITED);
 }
 
-async function client(transport: "session" | "rest", url = doors.url) {
+async function client(transport: "session" | "rest", url = server.url) {
   const store = await connect({ endpoints: [url], transport, credentials: { token }, timeoutMs: 60_000 });
   onTestFinished(() => store.close());
   return store;
 }
 
 beforeEach(async () => {
-  await using local = new AdminClient(doors.url, { timeoutMs: 60_000 });
+  await using local = new AdminClient(server.url, { timeoutMs: 60_000 });
   await local.access.putUser("root", { roles: ["root"] });
   await local.access.putTenant("shop", { prefix: "shop/" });
   await local.access.putUser("shop/web", { roles: ["shop"] });
   ({ token } = await local.access.tokens.create({ user: "shop/web" }));
   const root = await local.access.tokens.create({ user: "root" });
-  admin = new AdminClient(doors.url, { credentials: { token: root.token }, timeoutMs: 60_000 });
+  admin = new AdminClient(server.url, { credentials: { token: root.token }, timeoutMs: 60_000 });
   await local.access.setAuth({ mode: "on" });
 });
 
@@ -66,7 +66,7 @@ test.each(["session", "rest"] as const)("a %s client connects, renews, resumes a
 });
 
 test("a watch that is rejected after a reconnect resumes when the limit allows", async () => {
-  const proxy = await FaultProxy.open(() => doors.port);
+  const proxy = await FaultProxy.open(() => server.port);
   onTestFinished(() => proxy.close());
   const store = await client("session", proxy.url);
   const changes = store.watch({ prefix: "shop/" }, { fromRevision: 1 })[Symbol.asyncIterator]();
@@ -83,13 +83,13 @@ test("a watch that is rejected after a reconnect resumes when the limit allows",
 });
 
 test("a client of etcd renews, resumes a watch, and releases as the concurrency package does", async () => {
-  const etcd = etcdClient(`127.0.0.1:${doors.port}`);
+  const etcd = etcdClient(`127.0.0.1:${server.port}`);
   onTestFinished(() => etcd.close());
   const [lock, leader] = [Buffer.from("shop/job/7"), Buffer.from("shop/leader/7")];
   await etcd.call("Lease", "LeaseGrant", { ID: 7, TTL: 600 }, { token });
   for (const key of [lock, leader]) await etcd.call("KV", "Put", { key, lease: 7 }, { token });
   await exhaust();
-  const renewal = await fetch(`${doors.url}/v3/lease/keepalive`, {
+  const renewal = await fetch(`${server.url}/v3/lease/keepalive`, {
     method: "POST",
     headers: { authorization: token },
     body: '{"ID":7}',

@@ -17,7 +17,7 @@ const directory = mkdtempSync(join(tmpdir(), "concord-requests-"));
 const port = await freePort();
 const url = `http://127.0.0.1:${port}`;
 /** The log, and the answer to every request that was refused. */
-const said: string[] = [];
+const reported: string[] = [];
 let server: NodeServer;
 let root: string;
 /** May use the prefixes `app/` and `é/`, and the key `one`. */
@@ -25,20 +25,24 @@ let web: string;
 
 const bearing = (token: string): string[] => [`Authorization: Bearer ${token}`];
 
-async function ask(line: string, headers: readonly string[], json?: object): Promise<{ status: number; body: string }> {
+async function send(
+  line: string,
+  headers: readonly string[],
+  json?: object,
+): Promise<{ status: number; body: string }> {
   const body = json === undefined ? "" : JSON.stringify(json);
   const usual = ["Host: localhost", "Content-Type: application/json", `Content-Length: ${Buffer.byteLength(body)}`];
   // HTTP/1.0 ends the connection, and sends no chunks.
-  const answer = await rawExchange(port, [`${line} HTTP/1.0`, ...usual, ...headers, "", body].join("\r\n"));
-  const status = Number(answer.split(" ", 2)[1]);
-  if (status >= 400) said.push(answer);
-  return { status, body: answer.slice(answer.indexOf("\r\n\r\n") + 4) };
+  const response = await rawExchange(port, [`${line} HTTP/1.0`, ...usual, ...headers, "", body].join("\r\n"));
+  const status = Number(response.split(" ", 2)[1]);
+  if (status >= 400) reported.push(response);
+  return { status, body: response.slice(response.indexOf("\r\n\r\n") + 4) };
 }
 
-const statusOf = async (...request: Parameters<typeof ask>): Promise<number> => (await ask(...request)).status;
+const statusOf = async (...request: Parameters<typeof send>): Promise<number> => (await send(...request)).status;
 
 async function asRoot(line: string, json?: object): Promise<Record<string, string>> {
-  const { status, body } = await ask(line, bearing(root), json);
+  const { status, body } = await send(line, bearing(root), json);
   expect(status, body).toBe(200);
   return JSON.parse(body) as Record<string, string>;
 }
@@ -51,7 +55,7 @@ beforeAll(async () => {
     "--auth=on",
     "--audit=all",
   ];
-  const log = (...line: unknown[]): void => void said.push(inspect(line, { depth: null }));
+  const log = (...line: unknown[]): void => void reported.push(inspect(line, { depth: null }));
   const logger = { debug: log, info: log, warn: log, error: log };
   server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), logger);
   await server.start();
@@ -91,7 +95,7 @@ describe("credentials", () => {
   test("a token in the address proves nobody [C6]", async () => {
     for (const query of [`token=${web}`, `access_token=${web}`]) {
       expect(await statusOf(`GET /api/v1/kv/app/1?${query}`, [])).toBe(400);
-      expect((await ask(`POST /v3/kv/range?${query}`, [], { key: btoa("app/1") })).body).toContain(
+      expect((await send(`POST /v3/kv/range?${query}`, [], { key: btoa("app/1") })).body).toContain(
         "user name is empty",
       );
     }
@@ -105,7 +109,7 @@ describe("credentials", () => {
     for (const odd of ["\0", "\r", "\n", "\r\n ", "\x1b"]) expect(await read(...bearing(`${web}${odd}x`))).toBe(400);
     for (const odd of ["é", "\u010d\u010aInjected:1", "%0d%0aInjected:1"])
       expect(await read(...bearing(web + odd))).toBe(401);
-    expect(said.join()).not.toContain("Injected");
+    expect(reported.join()).not.toContain("Injected");
   });
 
   test("wrong tokens in a flood all get 401, and the right one works among them [C15] [C86]", async () => {
@@ -132,7 +136,7 @@ describe("credentials", () => {
 });
 
 describe("a user with a right to some keys", () => {
-  const asWeb = (line: string, json?: object): ReturnType<typeof ask> => ask(line, bearing(web), json);
+  const asWeb = (line: string, json?: object): ReturnType<typeof send> => send(line, bearing(web), json);
 
   test("can neither list nor watch all keys, or a shorter prefix [C34] [C36]", async () => {
     for (const route of ["kv", "watch"])
@@ -174,11 +178,11 @@ describe("a user with a right to some keys", () => {
   test("gets the same refusal whether or not another key exists [C44]", async () => {
     const key = "/api/v1/kv/hidden/3";
     const lines = [`GET ${key}`, `PUT ${key}`, `DELETE ${key}`, `PATCH ${key}?ttlSeconds=1`];
-    const answers = () => Promise.all(lines.map((line) => asWeb(line)));
-    const before = await answers();
+    const responses = () => Promise.all(lines.map((line) => asWeb(line)));
+    const before = await responses();
     expect(before).toMatchObject(lines.map(() => ({ status: 403 })));
     await asRoot(`PUT ${key}`, {});
-    expect(await answers()).toEqual(before);
+    expect(await responses()).toEqual(before);
   });
 
   test("reaches no other key by another spelling [C45] [C46]", async () => {
@@ -211,8 +215,8 @@ describe("a user with a right to some keys", () => {
 test("no file, backup, metric, log line or refusal holds a token or a password [C6] [C16] [C50]", async () => {
   const login = (await asRoot("POST /api/v1/login", { name: "web", password: PASSWORD }))["token"]!;
   expect(await statusOf("GET /api/v1/kv/app/1", bearing(login))).toBe(200);
-  const backup = await ask("GET /admin/v1/snapshot", bearing(root));
-  const metrics = await ask("GET /metrics", []);
+  const backup = await send("GET /admin/v1/snapshot", bearing(root));
+  const metrics = await send("GET /metrics", []);
   expect(metrics.status).toBe(200);
   expect(metrics.body).not.toMatch(/hidden\/|"web"/);
   await server.stop();
@@ -222,6 +226,6 @@ test("no file, backup, metric, log line or refusal holds a token or a password [
     .join();
   // What is there can be found in this way.
   expect([files, backup.body].map((text) => text.includes("hidden/1"))).toEqual([true, true]);
-  const everything = [files, backup.body, metrics.body, ...said].join();
+  const everything = [files, backup.body, metrics.body, ...reported].join();
   expect([PASSWORD, root, web, login].filter((secret) => everything.includes(secret.slice(-16)))).toEqual([]);
 });

@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createAuthority, issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
+import { createCa, issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { roleUri } from "../../node/security/identity.ts";
 import { TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "../support/local-node.ts";
-import { openDoors, type OpenDoors } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/open-doors.ts";
 import { keepUsers, TOKENS } from "./users.ts";
 
 /** How somebody reaches a member: its address, and what the connection shows. */
@@ -33,7 +33,7 @@ const UID = "test-uid";
 /** Members with and without a cluster uid, with TLS and without, and everybody who can connect to them. */
 export async function openCallers(): Promise<Callers> {
   const directory = mkdtempSync(join(tmpdir(), "concord-roles-"));
-  const authority = await createAuthority({ commonName: "clients", days: 1 });
+  const authority = await createCa({ commonName: "clients", days: 1 });
   const leaf = (uris: readonly string[], commonName = "test"): Promise<KeyPair> =>
     issueCertificate(authority, {
       commonName,
@@ -53,17 +53,17 @@ export async function openCallers(): Promise<Callers> {
   );
   tls.open();
 
-  const opened: OpenDoors[] = [];
+  const opened: TestServer[] = [];
   const resets: (() => Promise<void>)[] = [];
   const open = async (clusterUid: string, isSecure: boolean, mode: "off" | "on" = "off"): Promise<string> => {
     const node = new LocalNode({ clusterUid });
-    const doors = await openDoors({ node, clusterUid, clientCertOptional: true, ...(isSecure ? { tls } : {}) });
+    const server = await startTestServer({ node, clusterUid, clientCertOptional: true, ...(isSecure ? { tls } : {}) });
     resets.push(await keepUsers(node, mode));
-    opened.push(doors);
-    return doors.url;
+    opened.push(server);
+    return server.url;
   };
   const ca = authority.certificate;
-  const shown = async (uris: readonly string[], name?: string): Promise<Caller["tls"]> => {
+  const format = async (uris: readonly string[], name?: string): Promise<Caller["tls"]> => {
     const { certificate: cert, privateKey: key } = await leaf(uris, name);
     return { ca, cert, key };
   };
@@ -71,18 +71,18 @@ export async function openCallers(): Promise<Callers> {
   const guarded = { secure: await open(UID, true, "on"), plain: await open(UID, false, "on") };
   const bearing = (token: string) => ({ url: guarded.plain, headers: { authorization: `Bearer ${token}` } });
   const certificates = [
-    { role: "administrator's certificate", url: secure, tls: await shown([roleUri(UID, "admin")]) },
-    { role: "certificate for backups", url: secure, tls: await shown([roleUri(UID, "backup")]) },
-    { role: "certificate for monitoring", url: secure, tls: await shown([roleUri(UID, "monitor")]) },
-    { role: "any other certificate", url: secure, tls: await shown([]) },
-    { role: "administrator of another cluster", url: secure, tls: await shown([roleUri("another", "admin")]) },
+    { role: "administrator's certificate", url: secure, tls: await format([roleUri(UID, "admin")]) },
+    { role: "certificate for backups", url: secure, tls: await format([roleUri(UID, "backup")]) },
+    { role: "certificate for monitoring", url: secure, tls: await format([roleUri(UID, "monitor")]) },
+    { role: "any other certificate", url: secure, tls: await format([]) },
+    { role: "administrator of another cluster", url: secure, tls: await format([roleUri("another", "admin")]) },
   ];
   return {
     reset: async () => Promise.all(resets.map(async (reset) => reset())),
     on: [
       ...TOKENS.map(({ text, heading }) => ({ role: heading, ...bearing(text) })),
       ...certificates.map((caller) => ({ ...caller, url: guarded.secure })),
-      { role: "certificate with the name of a user who may read", url: guarded.secure, tls: await shown([], "read") },
+      { role: "certificate with the name of a user who may read", url: guarded.secure, tls: await format([], "read") },
       { role: "wrong token", ...bearing("wrong") },
       { role: "no credentials, same machine", url: guarded.plain },
     ],
@@ -94,7 +94,7 @@ export async function openCallers(): Promise<Callers> {
       { role: "no cluster uid, same machine", url: await open("", false) },
     ],
     close: async () => {
-      await Promise.all(opened.map((doors) => doors.close()));
+      await Promise.all(opened.map((server) => server.close()));
       tls.close();
       rmSync(directory, { recursive: true, force: true });
     },

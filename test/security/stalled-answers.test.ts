@@ -9,9 +9,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { randomBytes } from "node:crypto";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { STALLED_ANSWER_MS, STALLED_ANSWERS_MAX } from "../../node/api/http/stalled-answers.ts";
+import { STALLED_RESPONSE_MS, STALLED_RESPONSES_MAX } from "../../node/api/http/stalled-answers.ts";
 import { Http2Client } from "../support/http2-client.ts";
-import { openDoors } from "../support/open-doors.ts";
+import { startTestServer } from "../support/open-doors.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { put } from "../support/session-tester.ts";
 
@@ -22,29 +22,29 @@ const MIB = 1 << 20;
 const ROWS = 8;
 const ALL = { key: "AA==", range_end: "AA==" };
 
-type Answer = Readable & { readonly headers: IncomingHttpHeaders };
-type Ask = (path: string, body?: object) => Promise<Answer>;
+type Reply = Readable & { readonly headers: IncomingHttpHeaders };
+type Query = (path: string, body?: object) => Promise<Reply>;
 type Protocol = "HTTP/1.1" | "HTTP/1.1 with TLS" | "HTTP/2";
 
 /** @returns How to get an answer that has begun, and is not read. */
-async function openFull(protocol: Protocol): Promise<Ask> {
+async function openFull(protocol: Protocol): Promise<Query> {
   const scheme = protocol === "HTTP/1.1 with TLS" ? "unixs" : "unix";
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const directory = mkdtempSync(join(tmpdir(), "concord-stall-"));
   const socketPath = join(directory, "s");
   const secure = scheme === "unixs" ? await serverTls() : undefined;
-  const doors = await openDoors({
+  const server = await startTestServer({
     listenClientUrls: [`${scheme}://${socketPath}`],
     clusterUid: "",
     watchProgressNotifyIntervalMs: 600_000,
     ...(secure === undefined ? {} : { tls: secure.tls }),
   });
   onTestFinished(async () => {
-    await doors.close();
+    await server.close();
     vi.useRealTimers();
     rmSync(directory, { recursive: true, force: true });
   });
-  for (let at = 0; at < ROWS; at += 1) await doors.node.propose(put(`k${at}`, randomBytes(MIB)));
+  for (let at = 0; at < ROWS; at += 1) await server.node.propose(put(`k${at}`, randomBytes(MIB)));
   if (protocol === "HTTP/2") return overHttp2(socketPath);
   return async (path, body) => {
     const options = { socketPath, path, method: body === undefined ? "GET" : "POST", agent: false };
@@ -58,7 +58,7 @@ async function openFull(protocol: Protocol): Promise<Ask> {
   };
 }
 
-function overHttp2(socketPath: string): Ask {
+function overHttp2(socketPath: string): Query {
   const client = new Http2Client("http://localhost", { createConnection: () => connect(socketPath) });
   return async (path, body) => {
     const stream =
@@ -70,9 +70,9 @@ function overHttp2(socketPath: string): Ask {
 }
 
 /** Reads at least so many bytes, or what is left. Rejects when the answer was cut. */
-async function read(answer: Answer, bytes = Number.POSITIVE_INFINITY): Promise<number> {
+async function read(response: Reply, bytes = Number.POSITIVE_INFINITY): Promise<number> {
   let count = 0;
-  for await (const chunk of answer.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+  for await (const chunk of response.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     count += chunk.length;
     if (count >= bytes) break;
   }
@@ -80,44 +80,44 @@ async function read(answer: Answer, bytes = Number.POSITIVE_INFINITY): Promise<n
 }
 
 /** Starts as many responses as may stay stalled. */
-function stallFew(ask: Ask): Promise<Answer[]> {
-  return Promise.all(Array.from({ length: STALLED_ANSWERS_MAX }, async () => ask("/api/v1/kv/k0")));
+function stallFew(request: Query): Promise<Reply[]> {
+  return Promise.all(Array.from({ length: STALLED_RESPONSES_MAX }, async () => request("/api/v1/kv/k0")));
 }
 
 describe.each(["HTTP/1.1", "HTTP/1.1 with TLS", "HTTP/2"] as const)("a response over %s", (protocol) => {
   test("that is not read is aborted, except for the newest few [C88]", async () => {
-    const ask = await openFull(protocol);
-    const oldest = [await ask("/api/v1/kv?prefix=k"), await ask("/v3/kv/range", ALL)];
-    const newest = await stallFew(ask);
-    await vi.advanceTimersByTimeAsync(2 * STALLED_ANSWER_MS);
-    for (const answer of oldest) await expect(read(answer)).rejects.toThrow(/aborted|NGHTTP2_INTERNAL_ERROR/);
-    for (const answer of newest) expect(await read(answer)).toBeGreaterThan(MIB);
+    const request = await openFull(protocol);
+    const oldest = [await request("/api/v1/kv?prefix=k"), await request("/v3/kv/range", ALL)];
+    const newest = await stallFew(request);
+    await vi.advanceTimersByTimeAsync(2 * STALLED_RESPONSE_MS);
+    for (const response of oldest) await expect(read(response)).rejects.toThrow(/aborted|NGHTTP2_INTERNAL_ERROR/);
+    for (const response of newest) expect(await read(response)).toBeGreaterThan(MIB);
   });
 
   test("that is read slowly may take longer than the limit, also if it is one write [C88]", async () => {
-    const ask = await openFull(protocol);
-    const answer = await ask("/v3/kv/range", ALL);
-    await stallFew(ask);
+    const request = await openFull(protocol);
+    const response = await request("/v3/kv/range", ALL);
+    await stallFew(request);
     let count = 0;
     for (let pauses = 0; pauses < 4; pauses += 1) {
-      await vi.advanceTimersByTimeAsync(STALLED_ANSWER_MS * 0.9);
-      count += await read(answer, MIB);
+      await vi.advanceTimersByTimeAsync(STALLED_RESPONSE_MS * 0.9);
+      count += await read(response, MIB);
     }
-    expect(count + (await read(answer))).toBe(Number(answer.headers["content-length"]));
+    expect(count + (await read(response))).toBe(Number(response.headers["content-length"]));
   });
 });
 
 test.each(["HTTP/1.1", "HTTP/2"] as const)(
   "watches and backups over %s wait for their reader [C88]",
   async (protocol) => {
-    const ask = await openFull(protocol);
-    const answers = [
-      await ask("/api/v1/watch?prefix=k&revision=1"),
-      await ask("/v3/watch", { create_request: { ...ALL, start_revision: 1 } }),
-      await ask("/admin/v1/snapshot"),
+    const request = await openFull(protocol);
+    const responses = [
+      await request("/api/v1/watch?prefix=k&revision=1"),
+      await request("/v3/watch", { create_request: { ...ALL, start_revision: 1 } }),
+      await request("/admin/v1/snapshot"),
     ];
-    await stallFew(ask);
-    await vi.advanceTimersByTimeAsync(3 * STALLED_ANSWER_MS);
-    for (const answer of answers) expect(await read(answer, ROWS * MIB)).toBeGreaterThanOrEqual(ROWS * MIB);
+    await stallFew(request);
+    await vi.advanceTimersByTimeAsync(3 * STALLED_RESPONSE_MS);
+    for (const response of responses) expect(await read(response, ROWS * MIB)).toBeGreaterThanOrEqual(ROWS * MIB);
   },
 );

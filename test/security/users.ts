@@ -10,7 +10,7 @@ import type { LocalNode } from "../support/local-node.ts";
 const ELSEWHERE = { key: Buffer.from("~/"), rangeEnd: Buffer.from("~0") };
 
 /** Each becomes a role, a user and a token of that name. */
-const RIGHTS: Readonly<Record<string, Partial<Role>>> = {
+const PERMISSIONS: Readonly<Record<string, Partial<Role>>> = {
   root: {},
   "read, write and delete": { permissions: [{ ...ALL_KEYS, verbs: VERBS }] },
   read: { permissions: [{ ...ALL_KEYS, verbs: ["read"] }] },
@@ -29,7 +29,7 @@ const OF_TENANTS = {
 };
 
 export const TOKENS = [
-  ...Object.keys(RIGHTS).map((name) => ({ heading: `token with ${name}`, ...newToken(name) })),
+  ...Object.keys(PERMISSIONS).map((name) => ({ heading: `token with ${name}`, ...newToken(name) })),
   ...Object.entries(OF_TENANTS).map(([heading, { name }]) => ({ heading, ...newToken(name) })),
 ];
 /** Of the user that the samples change. */
@@ -41,13 +41,13 @@ export const SAMPLE_ISSUER = {
 };
 export const SAMPLE_LEASE = 0xa7n;
 
-const role = (name: string, rights: Partial<Role> = {}): Role => ({
+const role = (name: string, permissions: Partial<Role> = {}): Role => ({
   ...{ kind: "role", name, permissions: [], capabilities: [] },
-  ...rights,
+  ...permissions,
 });
 
 const OBJECTS: readonly AccessObject[] = [
-  ...Object.entries(RIGHTS).flatMap(([name, rights]) => [role(name, rights), newUser(name, [name])]),
+  ...Object.entries(PERMISSIONS).flatMap(([name, rights]) => [role(name, rights), newUser(name, [name])]),
   ...TOKENS.map(({ token }) => token),
   tenant("shop", "k"),
   tenant("blog", "~/"),

@@ -112,7 +112,7 @@ export class Administrator {
 
   #request(view: Replica, request: Parameters<Replica["membership"]["request"]>[0]): boolean {
     const up = this.#simulation.nodes.flatMap(({ replica }) => (replica === undefined ? [] : [replica]));
-    const asked = this.#random.chance(0.5) ? view : this.#random.pick(up);
+    const requested = this.#random.chance(0.5) ? view : this.#random.pick(up);
     this.#requests += 1;
     let open = true;
     const finish = (): void => {
@@ -121,7 +121,7 @@ export class Administrator {
     };
     // A killed process does not answer.
     this.#simulation.clock.schedule(REQUEST_TIMEOUT_MS * 2, finish);
-    asked.membership.request(request, REQUEST_TIMEOUT_MS, (result) => {
+    requested.membership.request(request, REQUEST_TIMEOUT_MS, (result) => {
       const what = "id" in request ? request.id : "name" in request ? request.name : "";
       this.#simulation.note(`administrator: ${request.type} ${what}: ${result.ok ? "done" : result.error.message}`);
       finish();

@@ -15,7 +15,7 @@ const REQUEST_MS = 500;
 const PREFIX = `${LEASE_PREFIX}rights/`;
 
 /** A user writes through all members, while its right comes and goes, and members lose power and get snapshots. */
-export const changingRights: Scenario = {
+export const changingPermissions: Scenario = {
   name: "changing-rights",
   settings: { nodes: 3, spares: 0, checkpointEntries: 10, logEntriesKept: 10 },
   *play(stage) {
@@ -27,8 +27,8 @@ export const changingRights: Scenario = {
     yield* stage.until(() => machine.version >= ACCESS_VERSION);
     yield* switchAuth(stage, "on", [...AUTH_ON, role("writer"), user("web", ["writer"])]);
 
-    const judge = new Judge(machine);
-    stage.onApplied = (entry, applier) => judge.check(entry, applier);
+    const check = new Checker(machine);
+    stage.onApplied = (entry, applier) => check.check(entry, applier);
     for (let round = 0; round < ROUNDS; round += 1) {
       if (random.chance(0.2)) change(random.pick(nodes), [role("writer", random.pick([[], [allow(PREFIX, "\0")]]))]);
       const write = put(`${PREFIX}${random.next()}-${round}`, "");
@@ -44,7 +44,7 @@ export const changingRights: Scenario = {
     stage.onApplied = undefined;
     // The client that ends every run has no credentials.
     yield* switchAuth(stage, "off", [auth("off")]);
-    return judge.hasSeenBoth;
+    return check.hasSeenBoth;
   },
 };
 
@@ -64,7 +64,7 @@ function* switchAuth(stage: Stage, mode: string, puts: readonly AccessObject[]):
 }
 
 /** Reads from the log alone whether the user has the right at an index, and holds every member to it, also in a replay. */
-class Judge {
+class Checker {
   readonly #allowed = new Map<Index, boolean>();
   #lastIndex: Index;
   #epoch: number;

@@ -13,7 +13,7 @@ const TIMEOUT_MS = 1_000;
 const IDEMPOTENCY_TTL_MS = 3_600_000;
 const IDEMPOTENCY_BUDGET_BYTES = 64 * 1024 * 1024;
 /** Mean time after which a client that numbers its writes sends one again, to another node. */
-const PATIENCE_MS = 50;
+const GRACE_PERIOD_MS = 50;
 /** Puts that it has under way at once. */
 const LANES = 2;
 const EMPTY = new Uint8Array(0);
@@ -119,7 +119,7 @@ export class Client {
       this.#attempt(operation, { ...idempotency, key: session, inSession }, (result) => {
         if (open && result.type === "ok") end(result);
       });
-      this.#simulation.clock.schedule(PATIENCE_MS * 2 * this.#random.float(), attempt);
+      this.#simulation.clock.schedule(GRACE_PERIOD_MS * 2 * this.#random.float(), attempt);
     };
     attempt();
   }

@@ -8,20 +8,20 @@ import type { Replica } from "../../node/runtime/replica/replica.ts";
 import { ifUnchanged } from "../../node/service/conditional/guard.ts";
 import { batchesOf, deletionOf, missedOf, txnOf } from "../../node/service/conditional/many-rows.ts";
 import { attemptOn, parseRowWrite, resultOf, type RowWrite } from "../../node/service/conditional/one-row.ts";
-import { answerOf } from "../../node/service/refusals.ts";
+import { responseOf } from "../../node/service/refusals.ts";
 import type { Done, Settled } from "../../node/runtime/settled.ts";
 import { add, bytes, named, put, range } from "../model/machine-fixture.ts";
 import { text } from "../model/naive-machine.ts";
 import type { Prng } from "../support/prng.ts";
-import { CONDITIONAL_PREFIX, COUNTER, DONE, type Told, type Write } from "./conditional-history.ts";
+import { CONDITIONAL_PREFIX, COUNTER, DONE, type Reported, type Write } from "./conditional-history.ts";
 import type { Simulation } from "./simulation.ts";
 
 const TIMEOUT_MS = 1_000;
 /** After at most so long a client tries again, or goes on, whatever is still under way. */
-const PATIENCE_MS = 100;
+const GRACE_PERIOD_MS = 100;
 /** The longest that a member takes between reading a row and proposing its change. */
 const HESITATION_MS = 20;
-const ANSWERS_LOST = 0.2;
+const RESPONSES_LOST = 0.2;
 const LIMITS = { machineVersion: Machine.versionMax, valueBytesMax: 1024 };
 const JOBS = `${CONDITIONAL_PREFIX}job`;
 /** A circle: a job can fit a `where` again when a late attempt comes, and cease to be done while it is being deleted. */
@@ -34,7 +34,7 @@ const HANDOVERS = [
 
 /** What a member does for a request. It yields where a service awaits, and throws what a service rejects with. */
 type Work<T> = Generator<(resume: () => void) => void, T, void>;
-type Request = (replica: Replica, idempotency: Idempotency | undefined) => Work<Told>;
+type Request = (replica: Replica, idempotency: Idempotency | undefined) => Work<Reported>;
 
 /**
  * Counts with `add` and `update`, hands jobs from state to state with `merge`, and deletes those that are done. Services
@@ -110,7 +110,7 @@ export class ConditionalClient {
   #send(write: Write, request: Request): void {
     const retries = this.#random.pick(["never", "keyed", "numbered"]);
     const sequence = this.#session.begin();
-    let isAnswered = false;
+    let isResponded = false;
     const attempt = (): void => {
       const { session, ...inSession } = this.#session.attempt(sequence);
       const idempotency =
@@ -120,11 +120,11 @@ export class ConditionalClient {
         (result) => {
           if (!result.ok && !isFinal(result.error, idempotency)) return;
           write.told.push(result.ok ? result.value : "failed");
-          isAnswered ||= !this.#random.chance(ANSWERS_LOST);
+          isResponded ||= !this.#random.chance(RESPONSES_LOST);
         },
       );
       this.#later(() => {
-        if (this.#running && !isAnswered && retries !== "never") attempt();
+        if (this.#running && !isResponded && retries !== "never") attempt();
         else {
           this.#session.end(sequence);
           this.#next();
@@ -154,7 +154,7 @@ export class ConditionalClient {
     resume();
   }
 
-  #later(run: () => void, withinMs = PATIENCE_MS): void {
+  #later(run: () => void, withinMs = GRACE_PERIOD_MS): void {
     this.#simulation.clock.schedule(withinMs * this.#random.float(), run);
   }
 }
@@ -164,25 +164,30 @@ function isFinal({ code, outcome }: ConcordError, idempotency: Idempotency | und
   return idempotency === undefined ? outcome === "failed" : code === "CONCORD_CONDITION_FAILED";
 }
 
-function* adding(replica: Replica, { id }: Write, idempotency?: Idempotency): Work<Told> {
-  const { revision, reply } = answerOf(yield* propose(replica, add(COUNTER, BigInt(id)), idempotency), "add");
+function* adding(replica: Replica, { id }: Write, idempotency?: Idempotency): Work<Reported> {
+  const { revision, reply } = responseOf(yield* propose(replica, add(COUNTER, BigInt(id)), idempotency), "add");
   return { revision, sum: reply.sum };
 }
 
-function* updating(replica: Replica, { id }: Write, row: KeyValue | undefined, idempotency?: Idempotency): Work<Told> {
+function* updating(
+  replica: Replica,
+  { id }: Write,
+  row: KeyValue | undefined,
+  idempotency?: Idempotency,
+): Work<Reported> {
   const sum = BigInt(row === undefined ? 0 : text(row.value)) + BigInt(id);
   const txn = ifUnchanged(row?.modRevision ?? 0, put(COUNTER, String(sum), { keepTtl: true }));
-  const { revision, reply } = answerOf(yield* propose(replica, txn, idempotency), "txn");
+  const { revision, reply } = responseOf(yield* propose(replica, txn, idempotency), "txn");
   return reply.succeeded ? { revision, sum } : "failed";
 }
 
-function* merging(replica: Replica, write: RowWrite, idempotency?: Idempotency): Work<Told> {
+function* merging(replica: Replica, write: RowWrite, idempotency?: Idempotency): Work<Reported> {
   for (;;) {
     const [row] = yield* read(replica, range(text(write.put.key)));
     const attempt = attemptOn(write, row, LIMITS);
     if (attempt.refusal !== undefined && idempotency === undefined) throw attempt.refusal;
-    const answer = resultOf(attempt, yield* propose(replica, attempt.txn, idempotency));
-    if (answer !== undefined) return { revision: answer.revision };
+    const response = resultOf(attempt, yield* propose(replica, attempt.txn, idempotency));
+    if (response !== undefined) return { revision: response.revision };
   }
 }
 
@@ -202,7 +207,7 @@ function* read(replica: Replica, operation: RangeOperation): Work<readonly KeyVa
   if (result === undefined) throw new Error("The read was not finished");
   // Other writers get their chance before the rows are used.
   yield (resume) => resume();
-  return answerOf(result, "range").reply.rows;
+  return responseOf(result, "range").reply.rows;
 }
 
 function propose(replica: Replica, command: Command, idempotency?: Idempotency): Work<Outcome> {

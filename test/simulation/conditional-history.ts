@@ -10,14 +10,14 @@ export const DONE = "done";
 export type Kind = "add" | "update" | "merge" | "delete";
 
 /** What a client was told for certain. */
-export type Told = "failed" | { readonly revision: number; readonly sum?: bigint; readonly deleted?: number };
+export type Reported = "failed" | { readonly revision: number; readonly sum?: bigint; readonly deleted?: number };
 
 /** Its effect shows its id: a counter grows by it, and a job has it in `by`. */
 export interface Write {
   readonly id: number;
   readonly kind: Kind;
   /** By any of its attempts. */
-  readonly told: Told[];
+  readonly told: Reported[];
   /** `from`: the state that its `where` asks for, if it has one. */
   merge?: { readonly from: string | undefined; readonly patch: object };
 }
@@ -30,7 +30,7 @@ interface Job {
 /** Holds what conditional clients asked and were told against the changes of the store. It uses no code of the product. */
 export class ConditionalHistory {
   readonly #writes = new Map<number, Write>();
-  readonly #effects = new Map<Write, Told>();
+  readonly #effects = new Map<Write, Reported>();
   readonly #jobs = new Map<string, Job>();
   /** Rows by revision. */
   readonly #deleted = new Map<number, number>();
@@ -44,8 +44,8 @@ export class ConditionalHistory {
 
   /** Such as "merge failed", for each write that was answered. */
   get outcomes(): string[] {
-    const answered = [...this.#writes.values()].filter(({ told }) => told.length > 0);
-    return answered.map(({ kind, told }) => `${kind} ${told[0] === "failed" ? "failed" : "ok"}`);
+    const responded = [...this.#writes.values()].filter(({ told }) => told.length > 0);
+    return responded.map(({ kind, told }) => `${kind} ${told[0] === "failed" ? "failed" : "ok"}`);
   }
 
   /** Is given every change below the prefix, in order. A delete has no value. */
@@ -71,16 +71,16 @@ export class ConditionalHistory {
   /** At the end of a run. */
   check(): void {
     for (const write of this.#writes.values())
-      for (const told of write.told) {
+      for (const reported of write.told) {
         const isTrue =
-          told !== "failed" && write.kind === "delete"
-            ? told.deleted === this.#deleted.get(told.revision)
-            : isDeepStrictEqual(told, this.#effects.get(write) ?? "failed");
-        if (!isTrue) fail(`${write.kind} ${write.id} was wrongly answered with ${inspect(told)}`);
+          reported !== "failed" && write.kind === "delete"
+            ? reported.deleted === this.#deleted.get(reported.revision)
+            : isDeepStrictEqual(reported, this.#effects.get(write) ?? "failed");
+        if (!isTrue) fail(`${write.kind} ${write.id} was wrongly answered with ${inspect(reported)}`);
       }
   }
 
-  #tookEffect(id: number, effect: Told): Write {
+  #tookEffect(id: number, effect: Reported): Write {
     const write = this.#writes.get(id);
     if (write === undefined) fail(`nobody asked for ${inspect(effect)}`);
     if (this.#effects.has(write)) fail(`${write.kind} ${id} took effect twice`);

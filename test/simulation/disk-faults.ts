@@ -2,7 +2,7 @@ import type { Prng } from "../support/prng.ts";
 import type { SimNode } from "./node.ts";
 import type { Simulation } from "./simulation.ts";
 
-const TROUBLE_MAX_MS = 1_000;
+const PROBLEM_MAX_MS = 1_000;
 
 type Loss = "log" | "checkpoint" | "disk";
 
@@ -34,7 +34,7 @@ export class DiskFaults {
   }
 
   get troubleMs(): number {
-    return this.#random.float() * TROUBLE_MAX_MS;
+    return this.#random.float() * PROBLEM_MAX_MS;
   }
 
   /** @returns the machine to start again, or undefined when no loss can be borne now */

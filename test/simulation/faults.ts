@@ -48,7 +48,7 @@ export class Faults {
     this.#every(settings.compactEveryMs, () => this.#compact());
     this.#every(settings.transferEveryMs, () => this.#transfer());
     this.#every(settings.blackoutEveryMs, () => this.#blackout());
-    this.#every(settings.diskFaultEveryMs, () => this.#troubleDisk());
+    this.#every(settings.diskFaultEveryMs, () => this.#problemDisk());
     this.#every(settings.lossEveryMs, () => this.#lose());
     this.#every(settings.membershipEveryMs, () => this.#changeMembership());
     this.#every(settings.wallClockEveryMs, () => this.#jumpWallClock());
@@ -180,7 +180,7 @@ export class Faults {
     leader?.membership.request({ type: "transfer", to: "" }, 1_000, () => undefined);
   }
 
-  #troubleDisk(): void {
+  #problemDisk(): void {
     const node = this.#anyUp();
     if (node === undefined) return;
     const end = this.#disks.trouble(node);

@@ -111,10 +111,10 @@ export class LeaseHolder {
     clock.schedule(2 * TIMEOUT_MS, () => finish(false));
     if (up.length === 0) return;
     const replica = this.#random.pick(up);
-    const answered = (result: Settled<Outcome>): void => finish(result.ok && isDone(result.value));
+    const responded = (result: Settled<Outcome>): void => finish(result.ok && isDone(result.value));
     const renewed = command.type === "leaseKeepAlive" ? command.ids[0] : undefined;
-    if (renewed === undefined) replica.propose(command, TIMEOUT_MS, answered);
-    else replica.renewals.renew(renewed, TIMEOUT_MS, answered);
+    if (renewed === undefined) replica.propose(command, TIMEOUT_MS, responded);
+    else replica.renewals.renew(renewed, TIMEOUT_MS, responded);
   }
 
   #later(meanMs: number, run: () => void): void {

@@ -1,4 +1,4 @@
-import { CONDITIONAL_WRITES, RESTLESS_FOUNDING, type Settings, SPLIT_PAGES } from "./settings.ts";
+import { CONDITIONAL_WRITES, RESTLESS_BOOTSTRAP, type Settings, SPLIT_PAGES } from "./settings.ts";
 
 /** Never, as JSON can say it. */
 const NEVER = 1e12;
@@ -47,7 +47,7 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "",
     why: "A write is acknowledged by fewer copies than the cluster was founded for",
     seed: 1,
-    settings: RESTLESS_FOUNDING,
+    settings: RESTLESS_BOOTSTRAP,
   },
   {
     name: "recovered-tail-not-synced",
@@ -196,7 +196,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "acknowledged-write-done-again",
     file: "node/machine/tables/write-sessions.ts",
-    find: "    return sequence < (this.#page(slot).acknowledgedBelow[placeOf(slot)] as number);\n",
+    find: "    return sequence < (this.#page(slot).acknowledgedBelow[positionOf(slot)] as number);\n",
     replace: "    return false;\n",
     why: "A late attempt at a write whose answer its client has is done once more",
     settings: { clients: 3, keyedClients: 0, numberingClients: 3 },
@@ -205,8 +205,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "open-write-forgotten",
     file: "node/machine/tables/write-sessions.ts",
-    find: "    this.#drop(page, place, page.acknowledgedBelow[place]);\n",
-    replace: "    this.#drop(page, place, page.acknowledgedBelow[place] + 1);\n",
+    find: "    this.#drop(page, position, page.acknowledgedBelow[position]);\n",
+    replace: "    this.#drop(page, position, page.acknowledgedBelow[position] + 1);\n",
     why: "A session forgets the oldest write that its client still waits for, and its retry is done again",
     settings: { clients: 3, keyedClients: 0, numberingClients: 3 },
     seed: 1,
@@ -238,8 +238,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "founding-lists-compared-for-ever",
     file: "node/transport/admission.ts",
-    find: `const founded = identity.clusterId !== "" || asked.clusterId !== "";`,
-    replace: `const founded = identity.clusterId !== "";`,
+    find: `const bootstrapped = identity.clusterId !== "" || requested.clusterId !== "";`,
+    replace: `const bootstrapped = identity.clusterId !== "";`,
     why: "A member with another founding list cannot be added to a founded cluster",
     seed: 5,
   },

@@ -11,7 +11,7 @@ const SIMULATED_TIMEOUT_MS = 300_000;
 
 export type SourceChange = Pick<Mutant, "name" | "file" | "find" | "replace">;
 
-export interface Verdict {
+export interface Result {
   /** The seed that found it, or undefined. */
   readonly seed: number | undefined;
   /** What the simulator said. */
@@ -19,7 +19,7 @@ export interface Verdict {
 }
 
 /** Runs seeds from `first` on against a copy of the product that the mutant broke, until one finds it. */
-export async function hunt(mutant: Mutant, first: number, count: number): Promise<Verdict> {
+export async function hunt(mutant: Mutant, first: number, count: number): Promise<Result> {
   const options = ["--seeds", String(count), "--seed", String(first), "--workers", "1", "--first-violation"];
   options.push("--settings", JSON.stringify(mutant.settings ?? {}));
   if (mutant.scenario !== undefined) options.push("--scenario", mutant.scenario);
@@ -50,8 +50,8 @@ export async function runMutant(
 function applyMutant(directory: string, { name, file, find, replace }: SourceChange): void {
   const path = join(directory, file);
   const source = readFileSync(path, "utf8");
-  const places = source.split(find).length - 1;
-  if (places !== 1) throw new Error(`Mutant "${name}" finds its text ${places} times in ${file}, wanted once`);
+  const positions = source.split(find).length - 1;
+  if (positions !== 1) throw new Error(`Mutant "${name}" finds its text ${positions} times in ${file}, wanted once`);
   writeFileSync(
     path,
     source.replace(find, () => replace),

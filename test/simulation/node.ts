@@ -2,7 +2,7 @@ import { decompressValue } from "../../node/codec/value.ts";
 import type { Entry } from "../../node/raft/types.ts";
 import type { Machine } from "../../node/machine/machine.ts";
 import { Member } from "../../node/runtime/member/member.ts";
-import type { FoundingPeer } from "../../node/runtime/member/member-options.ts";
+import type { BootstrapPeer } from "../../node/runtime/member/member-options.ts";
 import type { Replica } from "../../node/runtime/replica/replica.ts";
 import { type MemberId, NONE } from "../../node/raft/types.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
@@ -55,7 +55,7 @@ export class SimNode {
   readonly #random: Prng;
   readonly #settings: Settings;
   readonly #events: NodeEvents;
-  readonly #founding: readonly FoundingPeer[];
+  readonly #bootstrap: readonly BootstrapPeer[];
   readonly #spare: boolean;
   #memberId: MemberId = NONE;
   #process: SimProcess;
@@ -72,13 +72,13 @@ export class SimNode {
       readonly settings: Settings;
       readonly events: NodeEvents;
       /** The list that the cluster is founded by. Who is not in it waits to be added. */
-      readonly founding: readonly FoundingPeer[];
+      readonly founding: readonly BootstrapPeer[];
     },
     random: Prng,
   ) {
     this.name = name;
     this.address = addressOf(name);
-    this.#founding = world.founding;
+    this.#bootstrap = world.founding;
     this.#spare = !world.founding.some((peer) => peer.name === name);
     this.#clock = world.clock;
     this.#network = world.network;
@@ -168,7 +168,9 @@ export class SimNode {
       clientUrls: [],
       token: "simulation",
       clusterUid: "",
-      initialCluster: this.#spare ? [...this.#founding, { name: this.name, peerUrls: [this.address] }] : this.#founding,
+      initialCluster: this.#spare
+        ? [...this.#bootstrap, { name: this.name, peerUrls: [this.address] }]
+        : this.#bootstrap,
       initialClusterState: this.#spare ? "existing" : "new",
       machine: {
         limits: LIMITS,

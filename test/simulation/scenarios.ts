@@ -1,8 +1,8 @@
-import { changingRights } from "./changing-rights.ts";
+import { changingPermissions } from "./changing-rights.ts";
 import { holds, lastIndexOf, type Scenario, type Script, termOf } from "./stage.ts";
 
 /** Long enough for an answer that is under way, too short for an election. */
-const ANSWER_MS = 60;
+const RESPONSE_MS = 60;
 
 /**
  * Figure 8 of the paper: a leader brings an entry of an older term to a majority and falls before one of its own follows
@@ -45,7 +45,7 @@ const figure8: Scenario = {
     if (!(yield* stage.until(() => lastIndexOf(third) >= index))) return false;
     stage.cut(again, third);
     const spread = yield* stage.until(() => holds(third, index, term));
-    yield* stage.pause(ANSWER_MS);
+    yield* stage.pause(RESPONSE_MS);
     first.kill("kill");
     keeper.kill("kill");
 
@@ -125,4 +125,4 @@ const lag: Scenario = {
   },
 };
 
-export const SCENARIOS: readonly Scenario[] = [figure8, changeBeforeCommit, lag, changingRights];
+export const SCENARIOS: readonly Scenario[] = [figure8, changeBeforeCommit, lag, changingPermissions];

@@ -72,7 +72,7 @@ export const CALM: Partial<Settings> = {
 };
 
 /** Little more than the founding, with everybody at work from the first moment on. */
-export const RESTLESS_FOUNDING: Partial<Settings> = {
+export const RESTLESS_BOOTSTRAP: Partial<Settings> = {
   nodes: 3,
   clients: 6,
   keys: 2,

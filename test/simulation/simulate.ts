@@ -108,8 +108,8 @@ async function huntMutants(first: number, seeds: number, workers: number, only: 
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const { seed, violation } = await hunt(mutant, first, seeds);
       if (seed === undefined) process.exitCode = 1;
-      const verdict = seed === undefined ? `not found by ${seeds} seeds` : `found by seed ${seed}: ${violation}`;
-      process.stdout.write(`${mutant.name}: ${verdict}\n`);
+      const result = seed === undefined ? `not found by ${seeds} seeds` : `found by seed ${seed}: ${violation}`;
+      process.stdout.write(`${mutant.name}: ${result}\n`);
     }
   };
   await Promise.all(Array.from({ length: workers }, next));

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { readFileSync } from "node:fs";
 import { SCENARIOS } from "./scenarios.ts";
-import { CONDITIONAL_WRITES, RESTLESS_FOUNDING, type Settings, SPLIT_PAGES } from "./settings.ts";
+import { CONDITIONAL_WRITES, RESTLESS_BOOTSTRAP, type Settings, SPLIT_PAGES } from "./settings.ts";
 import { Simulation } from "./simulation.ts";
 import { sized } from "../support/depth.ts";
 
@@ -13,14 +13,14 @@ interface Regression {
 
 const FIXED_SEEDS = sized(3, 200);
 const FRESH_SEEDS = sized(2, 40);
-const FOUNDING_SEEDS = sized(2, 400);
+const BOOTSTRAP_SEEDS = sized(2, 400);
 const CONDITIONAL_SEEDS = sized(3, 100);
 const SCENARIO_SEEDS = sized(1, 20);
 
 const regressions = JSON.parse(readFileSync(new URL("seeds.json", import.meta.url), "utf8")) as readonly Regression[];
 
 /** As it was when these seeds were found: nobody got a snapshot for lagging. */
-const WHOLE_LOG: Partial<Settings> = { logEntriesKept: 10_000 };
+const FULL_LOG: Partial<Settings> = { logEntriesKept: 10_000 };
 
 function run(seed: string, settings: Partial<Settings> = {}): void {
   const result = new Simulation(seed, { settings }).run();
@@ -35,15 +35,15 @@ test("a seed is a run: the same one gives the same events at the same times", ()
 });
 
 describe("seeds that found something once", () => {
-  test.each(regressions)("$seed: $found", ({ seed }) => run(seed, WHOLE_LOG));
+  test.each(regressions)("$seed: $found", ({ seed }) => run(seed, FULL_LOG));
 });
 
 test(`seeds 1 to ${FIXED_SEEDS}`, () => {
   for (let seed = 1; seed <= FIXED_SEEDS; seed += 1) run(String(seed));
 });
 
-test(`${FOUNDING_SEEDS} foundings of members that begin late, stand still and are killed, asked from the first moment on`, () => {
-  for (let seed = 1; seed <= FOUNDING_SEEDS; seed += 1) run(String(seed), RESTLESS_FOUNDING);
+test(`${BOOTSTRAP_SEEDS} foundings of members that begin late, stand still and are killed, asked from the first moment on`, () => {
+  for (let seed = 1; seed <= BOOTSTRAP_SEEDS; seed += 1) run(String(seed), RESTLESS_BOOTSTRAP);
 });
 
 test(`conditional writes take effect once and only on rows that fit, seeds 1 to ${CONDITIONAL_SEEDS}`, () => {

@@ -61,7 +61,7 @@ export class SimulationFailure extends Error {
 
 /** The cluster must be whole and agree this long after the last fault, simulated ms. */
 const LIVENESS_MS = 60_000;
-const FOUNDING_MS = 60_000;
+const BOOTSTRAP_MS = 60_000;
 const TRACE_LINES = 400;
 /** Calls of each key for which an order is searched. */
 const SAMPLE_CALLS = 40;
@@ -143,7 +143,7 @@ export class Simulation {
       } else {
         network.faults = { ...bad, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
       }
-      this.#until("the cluster is founded", FOUNDING_MS, () =>
+      this.#until("the cluster is founded", BOOTSTRAP_MS, () =>
         [...administrator.wanted].every((node) => node.member?.state === "running"),
       );
       network.faults = bad;

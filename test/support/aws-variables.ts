@@ -1,7 +1,7 @@
 const isOfAws = (name: string): boolean => name.startsWith("AWS_");
 
 /** Gives this process no variables of AWS but these and those that keep tests from credentials of others. @returns the way back */
-export function awsVariables(wanted: Readonly<Record<string, string>>): () => void {
+export function awsVariables(expected: Readonly<Record<string, string>>): () => void {
   const before = Object.entries(process.env).filter(([name]) => isOfAws(name));
   const clear = (): void => {
     for (const name of Object.keys(process.env)) if (isOfAws(name)) Reflect.deleteProperty(process.env, name);
@@ -10,7 +10,7 @@ export function awsVariables(wanted: Readonly<Record<string, string>>): () => vo
   Object.assign(
     process.env,
     { AWS_EC2_METADATA_DISABLED: "true", AWS_CONFIG_FILE: "/dev/null", AWS_SHARED_CREDENTIALS_FILE: "/dev/null" },
-    wanted,
+    expected,
   );
   return () => {
     clear();

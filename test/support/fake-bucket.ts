@@ -11,7 +11,7 @@ const PAGE_KEYS = 1000;
 const SKEW_MAX_MS = 900_000;
 const KEYS = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
 
-export type Answer = readonly [status: number, body?: string | Buffer, headers?: Readonly<Record<string, string>>];
+export type Reply = readonly [status: number, body?: string | Buffer, headers?: Readonly<Record<string, string>>];
 
 interface Upload {
   readonly key: string;
@@ -27,7 +27,7 @@ export class FakeBucket {
   /** Looks at each request before it is carried out or, with `isDone`, answered. True: the connection breaks. */
   breaks: (request: string, isDone: boolean) => boolean = () => false;
   /** Answers in place of the bucket. */
-  answers: (request: string) => Answer | undefined = () => undefined;
+  answers: (request: string) => Reply | undefined = () => undefined;
   /** Sends the body of an object; the default at once. */
   sends: (response: ServerResponse, body: string | Buffer) => void = (response, body) => void response.end(body);
   /** Who may use it, by access key. */
@@ -97,7 +97,7 @@ export class FakeBucket {
     }
     const [status, answer = "", headers] =
       this.answers(what) ??
-      this.#refusal(request, verb, signedBy(request, body), body) ??
+      this.#rejection(request, verb, signedBy(request, body), body) ??
       this.#failedCondition(verb, key, request) ??
       this.#carryOut(verb, key, query, request, body);
     response.writeHead(status, { ...headers, date: new Date(Date.now() + this.aheadMs).toUTCString() });
@@ -106,26 +106,26 @@ export class FakeBucket {
   }
 
   /** What S3 looks at before anything else. */
-  #refusal(request: IncomingMessage, verb: string, signed: Signed | undefined, body: Buffer): Answer | undefined {
-    const refuse = (status: number, code: string, more = ""): Answer => [
+  #rejection(request: IncomingMessage, verb: string, signed: Signed | undefined, body: Buffer): Reply | undefined {
+    const reject = (status: number, code: string, more = ""): Reply => [
       status,
       `<?xml version="1.0"?><Error><Code>${code}</Code><Message>of the test</Message>${more}</Error>`,
     ];
     const known = this.keys.get(signed?.keyId ?? "");
-    if (signed === undefined) return refuse(403, "AccessDenied");
+    if (signed === undefined) return reject(403, "AccessDenied");
     if (signed.region !== this.region)
-      return refuse(400, "AuthorizationHeaderMalformed", `<Region>${this.region}</Region>`);
-    if (known === undefined) return refuse(403, "InvalidAccessKeyId");
-    if (signed.token !== known.token) return refuse(400, "InvalidToken");
-    if (!signed.isBy(known.secret)) return refuse(403, "SignatureDoesNotMatch");
-    if (Math.abs(signed.timeMs - Date.now() - this.aheadMs) > SKEW_MAX_MS) return refuse(403, "RequestTimeTooSkewed");
+      return reject(400, "AuthorizationHeaderMalformed", `<Region>${this.region}</Region>`);
+    if (known === undefined) return reject(403, "InvalidAccessKeyId");
+    if (signed.token !== known.token) return reject(400, "InvalidToken");
+    if (!signed.isBy(known.secret)) return reject(403, "SignatureDoesNotMatch");
+    if (Math.abs(signed.timeMs - Date.now() - this.aheadMs) > SKEW_MAX_MS) return reject(403, "RequestTimeTooSkewed");
     if (verb !== "PUT") return undefined;
     const md5 = request.headers["content-md5"];
-    if (md5 === undefined) return this.isLocked ? refuse(400, "InvalidRequest") : undefined;
-    return md5 === createHash("md5").update(body).digest("base64") ? undefined : refuse(400, "BadDigest");
+    if (md5 === undefined) return this.isLocked ? reject(400, "InvalidRequest") : undefined;
+    return md5 === createHash("md5").update(body).digest("base64") ? undefined : reject(400, "BadDigest");
   }
 
-  #failedCondition(verb: string, key: string, { headers }: IncomingMessage): Answer | undefined {
+  #failedCondition(verb: string, key: string, { headers }: IncomingMessage): Reply | undefined {
     const { "if-match": match, "if-none-match": noneMatch } = headers;
     if (verb === "GET" || (match ?? noneMatch) === undefined || this.conditions === "ignored") return undefined;
     if (this.conditions === "rejected") return [501, "<Error><Code>NotImplemented</Code></Error>"];
@@ -135,7 +135,7 @@ export class FakeBucket {
     return isMatch ? undefined : [412, "<Error><Code>PreconditionFailed</Code></Error>"];
   }
 
-  #carryOut(verb: string, key: string, query: URLSearchParams, request: IncomingMessage, body: Buffer): Answer {
+  #carryOut(verb: string, key: string, query: URLSearchParams, request: IncomingMessage, body: Buffer): Reply {
     const uploadId = query.get("uploadId") ?? "";
     const found = this.objects.get(key);
     const etag = etagOf(body);
@@ -185,7 +185,7 @@ export class FakeBucket {
 }
 
 /** The whole object, or the end of it that is asked for. */
-function contentOf(object: Buffer, { headers }: IncomingMessage): Answer {
+function contentOf(object: Buffer, { headers }: IncomingMessage): Reply {
   const etag = etagOf(object);
   if (headers["if-match"] !== undefined && headers["if-match"] !== etag)
     return [412, "<Error><Code>PreconditionFailed</Code></Error>"];

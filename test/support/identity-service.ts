@@ -25,7 +25,7 @@ export class IdentityService {
   private constructor(tls: KeyPair | undefined) {
     const serve: RequestListener = (request, response) => {
       void buffer(request).then((body) => {
-        const [status, text] = this.#answer(request, new URLSearchParams(body.toString()));
+        const [status, text] = this.#respond(request, new URLSearchParams(body.toString()));
         response.writeHead(status).end(text);
       });
     };
@@ -51,7 +51,7 @@ export class IdentityService {
     await once(this.#server, "close");
   }
 
-  #answer({ method = "", url = "", headers }: IncomingMessage, form: URLSearchParams): [status: number, text: string] {
+  #respond({ method = "", url = "", headers }: IncomingMessage, form: URLSearchParams): [status: number, text: string] {
     const [path = ""] = url.split("?");
     const session = headers["x-aws-ec2-metadata-token"];
     const proof =

@@ -6,7 +6,7 @@ import { homedir, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { Admin } from "@platformatic/kafka";
-import { createAuthority, issueCertificate } from "../../node/certificates/pki.ts";
+import { createCa, issueCertificate } from "../../node/certificates/pki.ts";
 import { freePort } from "./free-port.ts";
 
 // Real Kafka brokers for tests. `node test/support/kafka.ts` installs them, which needs Java 17 and Maven.
@@ -241,8 +241,8 @@ export class KafkaCluster implements AsyncDisposable {
   }
 
   async #securityProperties(): Promise<Record<string, string>> {
-    const authority = await createAuthority({ commonName: "kafka", days: 1 });
-    const { certificate, privateKey } = await issueCertificate(authority, {
+    const ca = await createCa({ commonName: "kafka", days: 1 });
+    const { certificate, privateKey } = await issueCertificate(ca, {
       commonName: "admin",
       days: 1,
       ipAddresses: ["127.0.0.1"],
@@ -250,7 +250,7 @@ export class KafkaCluster implements AsyncDisposable {
     });
     const keystore = join(this.#folder, "keystore.pem");
     writeFileSync(keystore, `${privateKey}\n${certificate}`);
-    writeFileSync(this.files.ca, authority.certificate);
+    writeFileSync(this.files.ca, ca.certificate);
     writeFileSync(this.files.cert, certificate);
     writeFileSync(this.files.key, privateKey, { mode: 0o600 });
     const users = Object.entries(KAFKA_USERS).map(([name, password]) => `user_${name}="${password}"`);

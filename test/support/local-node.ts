@@ -22,9 +22,9 @@ import type {
   NodeHeader,
   NodeInfo,
   ProposeOptions,
-  QueryAnswer,
+  QueryResponse,
   QueryOptions,
-  ReadAnswer,
+  ReadResponse,
   ReadLevel,
   ReadOptions,
   Watch,
@@ -39,7 +39,7 @@ import { RunningWatch } from "../../node/runtime/watches/running-watch.ts";
 import { snapshotChunks } from "../../node/runtime/replica/snapshot-chunks.ts";
 import { systemEnvironment } from "../../node/runtime/system-environment.ts";
 import { ValueCompression } from "../../node/runtime/value-compression.ts";
-import { ReadTurns } from "../../node/runtime/read-turns.ts";
+import { ReadScheduler } from "../../node/runtime/read-turns.ts";
 import { WatchHub } from "../../node/runtime/watches/watch-hub.ts";
 
 const QUERY_TIMEOUT_MS = 60_000;
@@ -86,7 +86,7 @@ export class LocalNode implements NodeApi {
       return { ...(await run()), freshness: { level, term: 2, stalenessMs: 0 } };
     },
   );
-  readonly #turns = new ReadTurns(systemEnvironment);
+  readonly #turns = new ReadScheduler(systemEnvironment);
   readonly #queries: Queries;
   #hub: WatchHub;
   readonly #quotaBytes: number;
@@ -232,7 +232,7 @@ export class LocalNode implements NodeApi {
     operation: RangeOperation | TxnOperation,
     level: ReadLevel,
     { minRevision = 0 }: ReadOptions = {},
-  ): Promise<ReadAnswer> {
+  ): Promise<ReadResponse> {
     if (level !== "eventual") await this.barrier();
     const freshness = { level, term: 2, stalenessMs: 0 };
     const { revision, compactRevision } = this.machine;
@@ -244,21 +244,21 @@ export class LocalNode implements NodeApi {
     }
   }
 
-  async query(request: QueryRequest, level: ReadLevel, options: QueryOptions = {}): Promise<QueryAnswer<QueryReply>> {
+  async query(request: QueryRequest, level: ReadLevel, options: QueryOptions = {}): Promise<QueryResponse<QueryReply>> {
     const query = parseQuery(request, this.machine);
     if (level !== "eventual") await this.barrier();
-    const answer = await this.#queries.query(query, { ...options, timeoutMs: QUERY_TIMEOUT_MS });
-    return { ...answer, freshness: { level, term: 2, stalenessMs: 0 } };
+    const response = await this.#queries.query(query, { ...options, timeoutMs: QUERY_TIMEOUT_MS });
+    return { ...response, freshness: { level, term: 2, stalenessMs: 0 } };
   }
 
-  async diff(request: DiffRequest, level: ReadLevel, options: ReadOptions = {}): Promise<QueryAnswer<DiffReply>> {
+  async diff(request: DiffRequest, level: ReadLevel, options: ReadOptions = {}): Promise<QueryResponse<DiffReply>> {
     const parsed = parseDiff(request, this.machine);
     if (level !== "eventual") await this.barrier();
-    const answer = await this.#queries.diff(parsed, { ...options, timeoutMs: QUERY_TIMEOUT_MS });
-    return { ...answer, freshness: { level, term: 2, stalenessMs: 0 } };
+    const response = await this.#queries.diff(parsed, { ...options, timeoutMs: QUERY_TIMEOUT_MS });
+    return { ...response, freshness: { level, term: 2, stalenessMs: 0 } };
   }
 
-  async folder(request: FolderRequest, level: ReadLevel, options: FolderOptions): Promise<QueryAnswer<FolderReply>> {
+  async folder(request: FolderRequest, level: ReadLevel, options: FolderOptions): Promise<QueryResponse<FolderReply>> {
     if (level !== "eventual") await this.barrier();
     return { ...this.#queries.folder(request, options), freshness: { level, term: 2, stalenessMs: 0 } };
   }

@@ -158,9 +158,9 @@ export class LogHistory {
         this.issue(store, drawOperation(prng, this.model));
         issued += 1;
       }
-      const wanted = this.states.length - 1;
-      while (this.acknowledged < wanted && schedule.pending > 0) schedule.run(prng.below(schedule.pending));
-      if (this.acknowledged < wanted) return;
+      const expected = this.states.length - 1;
+      while (this.acknowledged < expected && schedule.pending > 0) schedule.run(prng.below(schedule.pending));
+      if (this.acknowledged < expected) return;
     }
   }
 }

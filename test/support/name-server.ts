@@ -20,7 +20,7 @@ export class NameServer {
   private constructor(socket: Socket, zone: Zone) {
     this.#socket = socket;
     socket.on("message", (query, from) => {
-      const { name, answer } = answerTo(query, zone);
+      const { name, answer } = responseTo(query, zone);
       this.asked.push(name);
       socket.send(answer, from.port, from.address);
     });
@@ -43,7 +43,7 @@ export class NameServer {
   }
 }
 
-function answerTo(query: Buffer, { addresses = {}, services = {} }: Zone): { name: string; answer: Buffer } {
+function responseTo(query: Buffer, { addresses = {}, services = {} }: Zone): { name: string; answer: Buffer } {
   const labels: string[] = [];
   let at = 12;
   for (let length = query[at]!; length > 0; length = query[at]!) {

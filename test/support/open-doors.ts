@@ -9,31 +9,31 @@ import {
   type ServiceError,
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { Doors, type DoorsConfiguration, type DoorsOptions } from "../../node/api/doors.ts";
+import { ApiServer, type ApiServerConfiguration, type ApiServerOptions } from "../../node/api/doors.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import type { TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "./local-node.ts";
 
-export interface OpenDoors {
+export interface TestServer {
   readonly node: LocalNode;
   /** http://127.0.0.1:port */
   readonly url: string;
   readonly metricsUrl: string;
   readonly port: number;
-  readonly leave: Doors["leave"];
-  readonly drain: Doors["drain"];
+  readonly leave: ApiServer["leave"];
+  readonly drain: ApiServer["drain"];
   close(): Promise<void>;
 }
 
 /** The real doors on real sockets, in front of a member of one. */
-export async function openDoors(
-  options: Partial<DoorsConfiguration> &
-    Pick<DoorsOptions, "peerTls" | "consoleFolder" | "sessionPingMs" | "sessionSlowMs"> & {
+export async function startTestServer(
+  options: Partial<ApiServerConfiguration> &
+    Pick<ApiServerOptions, "peerTls" | "consoleFolder" | "sessionPingMs" | "sessionSlowMs"> & {
       readonly tls?: TlsSource;
       readonly node?: LocalNode;
-      readonly logger?: DoorsOptions["logger"];
+      readonly logger?: ApiServerOptions["logger"];
     } = {},
-): Promise<OpenDoors> {
+): Promise<TestServer> {
   const {
     tls,
     peerTls,
@@ -44,7 +44,7 @@ export async function openDoors(
     consoleFolder,
     ...settings
   } = options;
-  const doors = new Doors(
+  const server = new ApiServer(
     node,
     {
       name: "a",
@@ -78,18 +78,18 @@ export async function openDoors(
     },
     { logger, tls, peerTls, version: "0.0.0-test", sessionPingMs, sessionSlowMs, consoleFolder },
   );
-  const { clientUrls, metricsUrls } = await doors.open();
+  const { clientUrls, metricsUrls } = await server.open();
   const url = clientUrls[0]!;
   return {
     node,
     url,
     metricsUrl: metricsUrls[0]!,
     port: Number(new URL(url).port),
-    leave: () => doors.leave(),
-    drain: (graceMs) => doors.drain(graceMs),
+    leave: () => server.leave(),
+    drain: (graceMs) => server.drain(graceMs),
     async close() {
       node.endWatches();
-      await doors.close();
+      await server.close();
     },
   };
 }

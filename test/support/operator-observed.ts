@@ -3,9 +3,9 @@ import type { ConcordClusterStatus } from "../../operator/api/v1alpha1/cluster-s
 import type {
   MemberReport,
   Observed,
-  PodFacts,
-  StatefulSetFacts,
-  VolumeClaimFacts,
+  PodInfo,
+  StatefulSetInfo,
+  VolumeClaimInfo,
 } from "../../operator/plan/observed.ts";
 import { buildView } from "../../operator/plan/view.ts";
 import { ANNOTATION } from "../../operator/resources/labels.ts";
@@ -71,8 +71,8 @@ const object = (kind: string, name: string) => ({
 
 /** What one member looks like; a test overrides what it is about. */
 export interface MemberOverrides {
-  readonly pod?: Partial<PodFacts>;
-  readonly claim?: Partial<VolumeClaimFacts> | undefined;
+  readonly pod?: Partial<PodInfo>;
+  readonly claim?: Partial<VolumeClaimInfo> | undefined;
   readonly report?: Partial<MemberReport>;
   readonly silent?: boolean;
   readonly inactive?: boolean;
@@ -133,7 +133,7 @@ export function withStopped(observed: Observed, serial: number): Observed {
   };
 }
 
-export function statefulSet(serial: number): StatefulSetFacts {
+export function statefulSet(serial: number): StatefulSetInfo {
   return {
     ...object("StatefulSet", memberName(CLUSTER, serial)),
     templateHash: undefined,
@@ -144,7 +144,7 @@ export function statefulSet(serial: number): StatefulSetFacts {
   };
 }
 
-export function pod(serial: number, templateHash: string): PodFacts {
+export function pod(serial: number, templateHash: string): PodInfo {
   const name = podName(memberName(CLUSTER, serial));
   return {
     name,
@@ -168,7 +168,7 @@ export function pod(serial: number, templateHash: string): PodFacts {
   };
 }
 
-export function claim(serial: number): VolumeClaimFacts {
+export function claim(serial: number): VolumeClaimInfo {
   return {
     ...object("PersistentVolumeClaim", volumeClaimName(CLUSTER, serial)),
     phase: "Bound",

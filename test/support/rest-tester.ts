@@ -21,13 +21,13 @@ export class RestTester {
 
   /** A text is sent as it is, anything else as JSON. */
   async send<T = unknown>(method: Method, path: string, body?: unknown): Promise<T> {
-    const answer = await this.connection.call({
+    const response = await this.connection.call({
       method,
       path,
       headers: { "content-type": "application/json" },
       body: body === undefined || typeof body === "string" ? body : JSON.stringify(body),
     });
-    return JSON.parse(answer.body.toString("utf8")) as T;
+    return JSON.parse(response.body.toString("utf8")) as T;
   }
 
   /** @throws Error when the request was answered. */

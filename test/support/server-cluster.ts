@@ -61,9 +61,9 @@ export class ServerCluster {
   async #published(): Promise<void> {
     for (const url of this.urls) {
       const admin = new AdminClient(url);
-      const told = async (): Promise<number | undefined> =>
+      const reported = async (): Promise<number | undefined> =>
         (await admin.storeStatus().catch(() => undefined))?.health?.members.flatMap((each) => each.clientUrls).length;
-      for (const deadline = performance.now() + 60_000; (await told()) !== this.urls.length;) {
+      for (const deadline = performance.now() + 60_000; (await reported()) !== this.urls.length;) {
         if (performance.now() > deadline) throw new Error(`${url} does not know the client URLs of all members`);
         await delay(20);
       }

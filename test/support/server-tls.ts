@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { createAuthority, issueCertificate } from "../../node/certificates/pki.ts";
+import { createCa, issueCertificate } from "../../node/certificates/pki.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { TlsSource } from "../../node/security/tls.ts";
 
@@ -21,8 +21,8 @@ export async function serverTls(): Promise<ServerTls> {
     writeFileSync(join(directory, name), text, { mode: 0o600 });
     return join(directory, name);
   };
-  const authority = await createAuthority({ commonName: "clients", days: 1 });
-  const { certificate, privateKey } = await issueCertificate(authority, {
+  const ca = await createCa({ commonName: "clients", days: 1 });
+  const { certificate, privateKey } = await issueCertificate(ca, {
     commonName: "test",
     days: 1,
     dnsNames: ["localhost"],
@@ -31,7 +31,7 @@ export async function serverTls(): Promise<ServerTls> {
   const files = {
     certificateFile: file("tls.crt", certificate),
     privateKeyFile: file("tls.key", privateKey),
-    trustedCaFile: file("ca.crt", authority.certificate),
+    trustedCaFile: file("ca.crt", ca.certificate),
   };
   const tls = new TlsSource(files, { logger: SILENT_LOGGER });
   tls.open();
@@ -39,5 +39,5 @@ export async function serverTls(): Promise<ServerTls> {
     tls.close();
     rmSync(directory, { recursive: true, force: true });
   });
-  return { tls, ca: authority.certificate, client: { cert: certificate, key: privateKey } };
+  return { tls, ca: ca.certificate, client: { cert: certificate, key: privateKey } };
 }

@@ -3,7 +3,7 @@ import { WebSocket, type ClientOptions } from "ws";
 import { decodeServerMessages } from "../../node/contract/wire/answers.ts";
 import { encodeClientMessages, SUBPROTOCOL } from "../../node/contract/wire/requests.ts";
 import type {
-  AnswerMessage,
+  ResponseMessage,
   ClientMessage,
   ErrorMessage,
   RequestSettings,
@@ -91,23 +91,23 @@ export class SessionTester {
     }
   }
 
-  request(request: SessionRequest, settings: RequestSettings = {}): Promise<AnswerMessage | ErrorMessage> {
+  request(request: SessionRequest, settings: RequestSettings = {}): Promise<ResponseMessage | ErrorMessage> {
     const id = this.id();
     this.send({ type: "request", id, request, settings });
     return this.take(id, "answer", "error");
   }
 
   /** @throws Error when the request was refused. */
-  async answer(request: SessionRequest, settings?: RequestSettings): Promise<AnswerMessage> {
-    const answer = await this.request(request, settings);
-    if (answer.type === "answer") return answer;
-    throw new Error(`${request.type} was refused: ${answer.code} ${answer.message}`);
+  async answer(request: SessionRequest, settings?: RequestSettings): Promise<ResponseMessage> {
+    const response = await this.request(request, settings);
+    if (response.type === "answer") return response;
+    throw new Error(`${request.type} was refused: ${response.code} ${response.message}`);
   }
 
   /** @throws Error when the request was answered. */
   async refusal(request: SessionRequest, settings?: RequestSettings): Promise<ErrorMessage> {
-    const answer = await this.request(request, settings);
-    if (answer.type === "error") return answer;
+    const response = await this.request(request, settings);
+    if (response.type === "error") return response;
     throw new Error(`${request.type} was answered`);
   }
 

@@ -80,7 +80,7 @@ export class SimClock {
 const before = (a: SimEvent, b: SimEvent): boolean => a.at < b.at || (a.at === b.at && a.order < b.order);
 
 /** Most time that one turn of the event loop takes, ms. */
-const TURN_MS = 0.2;
+const ITERATION_MS = 0.2;
 
 /**
  * The environment of one process: its clock has an offset and a drift of its own, it can be paused, and when it is
@@ -137,7 +137,7 @@ export class SimProcess implements Environment {
   }
 
   defer(callback: () => void): void {
-    this.#schedule(this.#random.float() * TURN_MS, callback);
+    this.#schedule(this.#random.float() * ITERATION_MS, callback);
   }
 
   /** For disks and networks: a completion that reaches this process after `delayMs`. */

@@ -3,7 +3,7 @@ import { decompressValue } from "../../node/codec/value.ts";
 import { type MemberId, NONE } from "../../node/raft/types.ts";
 import type { AutoCompactionPolicy } from "../../node/runtime/member/auto-compaction.ts";
 import { Member } from "../../node/runtime/member/member.ts";
-import type { FoundingPeer } from "../../node/runtime/member/member-options.ts";
+import type { BootstrapPeer } from "../../node/runtime/member/member-options.ts";
 import type { Replica } from "../../node/runtime/replica/replica.ts";
 import { MemoryCheckpoints } from "../../node/storage/memory/checkpoint-store.ts";
 import { createLog, openLog } from "../../node/storage/wal/open.ts";
@@ -24,13 +24,13 @@ export interface SimWorld {
   readonly clock: SimClock;
   readonly network: SimNetwork;
   readonly prng: Prng;
-  readonly founding: readonly FoundingPeer[];
+  readonly founding: readonly BootstrapPeer[];
 }
 
 /** A member in simulated time whose messages a test can hold back, and whose process it can replace by another one. */
 export class SimMember {
   readonly #world: SimWorld;
-  readonly #peer: FoundingPeer;
+  readonly #peer: BootstrapPeer;
   readonly #disk: SimDisk;
   readonly #checkpoints: MemoryCheckpoints;
   #process: SimProcess;
@@ -44,7 +44,7 @@ export class SimMember {
   /** Frames that were kept, oldest first. */
   readonly held: { readonly to: MemberId; readonly frame: Uint8Array }[] = [];
 
-  constructor(world: SimWorld, peer: FoundingPeer) {
+  constructor(world: SimWorld, peer: BootstrapPeer) {
     this.#world = world;
     this.#peer = peer;
     const later = (delayMs: number, action: () => void): void => this.#process.later(delayMs, action);
@@ -162,7 +162,7 @@ export class SimMember {
         return true;
       },
       connected: (member) => inner.connected(member),
-      probe: (...asked) => inner.probe(...asked),
+      probe: (...requested) => inner.probe(...requested),
       close: (done) => inner.close(done),
     };
   }

@@ -1,9 +1,9 @@
-import { answerHello, judgeAnswer, probeHello, sessionHello } from "../../node/transport/admission.ts";
+import { respondToHello, checkResponse, probeHello, sessionHello } from "../../node/transport/admission.ts";
 import { decodeMessage } from "../../node/codec/message.ts";
 import type { Hello } from "../../node/codec/handshake.ts";
 import type {
   Peer,
-  ProbeAnswer,
+  ProbeResponse,
   Transport,
   TransportHandler,
   TransportIdentity,
@@ -170,7 +170,7 @@ export class SimTransport implements Transport {
     const sender = this.identity;
     let hello = this.#hellos.get(to);
     if (hello === undefined) this.#hellos.set(to, (hello = sessionHello(sender, peer)));
-    const asked = hello;
+    const requested = hello;
     this.#network.carry(
       this.address,
       address,
@@ -178,10 +178,10 @@ export class SimTransport implements Transport {
         receiver.#process.later(0, () => {
           const handler = receiver.#handler;
           if (handler === undefined) return;
-          const answer = answerHello(receiver.identity, handler, asked, undefined);
-          const verdict = judgeAnswer(sender, peer, answer, undefined);
-          if (verdict.type === "removed") this.#process.later(this.#network.delay(), () => this.#handler?.onRemoved());
-          if (verdict.type !== "accepted") return;
+          const response = respondToHello(receiver.identity, handler, requested, undefined);
+          const result = checkResponse(sender, peer, response, undefined);
+          if (result.type === "removed") this.#process.later(this.#network.delay(), () => this.#handler?.onRemoved());
+          if (result.type !== "accepted") return;
           receiver.#heardFrom.set(sender.memberId, this.address);
           handler.onFrame(sender.memberId, frame);
         });
@@ -199,24 +199,29 @@ export class SimTransport implements Transport {
 
   probe(
     urls: readonly string[],
-    done: (error: Error | undefined, answer: ProbeAnswer | undefined) => void,
+    done: (error: Error | undefined, response: ProbeResponse | undefined) => void,
     minimumVersion?: number,
   ): void {
     const to = urls[0] ?? "";
     let open = true;
-    const end = (error: Error | undefined, answer: ProbeAnswer | undefined): void => {
+    const end = (error: Error | undefined, response: ProbeResponse | undefined): void => {
       if (!open) return;
       open = false;
-      done(error, answer);
+      done(error, response);
     };
     this.#process.later(PROBE_TIMEOUT_MS, () => end(new Error("Nobody answers"), undefined));
     this.#network.carry(this.address, to, (receiver) => {
       receiver.#process.later(0, () => {
         const handler = receiver.#handler;
         if (handler === undefined) return;
-        const answer = answerHello(receiver.identity, handler, probeHello(this.identity, minimumVersion), undefined);
-        if (answer.type !== "probed") return;
-        this.#network.carry(to, this.address, () => this.#process.later(0, () => end(undefined, answer.reply)));
+        const response = respondToHello(
+          receiver.identity,
+          handler,
+          probeHello(this.identity, minimumVersion),
+          undefined,
+        );
+        if (response.type !== "probed") return;
+        this.#network.carry(to, this.address, () => this.#process.later(0, () => end(undefined, response.reply)));
       });
     });
   }

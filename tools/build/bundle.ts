@@ -21,7 +21,7 @@ const LAZY_SPAWN = "\0lazy-spawn";
  * that nobody here uses, 100 ms of each start, and those of `node:process` open the standard streams. So only what is used
  * is read.
  */
-let asked = 0;
+let importCount = 0;
 const quickBuiltins: Plugin = {
   name: "quick-builtins",
   resolveId(id, importer, { kind }) {
@@ -30,7 +30,7 @@ const quickBuiltins: Plugin = {
     // What rolldown adds for packages with `require` needs this one before anything else is read.
     if (kind === "require-call" || id === "node:module") return { id, external: true };
     // One for each file that asks: what another one reads is not read for it.
-    return `${BUILTIN}${id.replace(/^node:/, "")}?${(asked += 1)}`;
+    return `${BUILTIN}${id.replace(/^node:/, "")}?${(importCount += 1)}`;
   },
   load(id) {
     if (id === LAZY_SPAWN)
@@ -81,7 +81,7 @@ const startedFiles: Plugin = {
 };
 
 /** What leads nowhere would else be left as it is, and found by those who run it. */
-const whole: Plugin = {
+const strictResolution: Plugin = {
   name: "whole",
   async resolveId(id, importer) {
     if (!id.startsWith(".") || importer === undefined) return null;
@@ -138,7 +138,7 @@ async function bundle(
     // This variant contains its WebAssembly, which the other one reads from the package's folder.
     resolve: { alias: { "@platformatic/wasm-utils": "@platformatic/wasm-utils/bundled" } },
     treeshake: { moduleSideEffects: (id) => !WITHOUT_SIDE_EFFECTS.test(id) },
-    plugins: [quickBuiltins, followedRequires, startedFiles, whole],
+    plugins: [quickBuiltins, followedRequires, startedFiles, strictResolution],
     // Node.js 20 has to be able to read it, up to the sentence that says which one is needed.
     transform: { target: "es2023" },
     output: {

@@ -210,6 +210,6 @@ function errorItem(each: ErrorCode, more: string): string {
   const { message, http, grpc, retryable } = ERROR_TABLE[each];
   const advice = adviceFor(each);
   const meaning = [`"${message}".`, more, advice === undefined ? "" : sentence(advice)].filter((part) => part !== "");
-  const facts = `HTTP ${http}, gRPC ${grpc} (${GRPC_CODES[grpc]}), exit status ${exitStatus(each)}`;
-  return item([`${code(each)}: ${meaning.join(" ")}`, `${facts}${retryable ? "; **retry**" : ""}.`]);
+  const info = `HTTP ${http}, gRPC ${grpc} (${GRPC_CODES[grpc]}), exit status ${exitStatus(each)}`;
+  return item([`${code(each)}: ${meaning.join(" ")}`, `${info}${retryable ? "; **retry**" : ""}.`]);
 }

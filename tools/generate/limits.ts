@@ -1,6 +1,6 @@
-import { ANSWER_BYTES_MAX } from "../../node/api/calls.ts";
+import { RESPONSE_BYTES_MAX } from "../../node/api/calls.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, URL_BYTES_MAX } from "../../node/api/http/exchange.ts";
-import { STALLED_ANSWER_MS } from "../../node/api/http/stalled-answers.ts";
+import { STALLED_RESPONSE_MS } from "../../node/api/http/stalled-answers.ts";
 import type { SettingName } from "../../node/config/schema.ts";
 import {
   BULK_ITEMS_MAX,
@@ -46,7 +46,7 @@ export interface LimitReference {
   readonly metrics: readonly string[];
 }
 
-const REFUSED = "concord_writes_not_done_total";
+const REJECTED = "concord_writes_not_done_total";
 const SESSION_HITS = "concord_session_limit_hits_total";
 const LOAD = "concord_request_memory_bytes";
 const REQUESTS = "concord_requests_total";
@@ -68,7 +68,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
       },
       {
         what: "Time in which an HTTP client reads nothing of its response",
-        bound: `${STALLED_ANSWER_MS / 1000} seconds`,
+        bound: `${STALLED_RESPONSE_MS / 1000} seconds`,
         beyond:
           "The newest 4 such responses keep waiting, and older ones are aborted. Watches, other streams and downloads of backups wait without a limit.",
         metrics: ["concord_connections_open"],
@@ -119,7 +119,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Request, and value",
         bound: ["maxRequestBytes"],
         beyond: "Refused with `CONCORD_REQUEST_TOO_LARGE`.",
-        metrics: [REFUSED],
+        metrics: [REJECTED],
       },
       {
         what: "Fields of a request",
@@ -149,7 +149,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Key of an etcd client",
         bound: ["maxKeyBytes"],
         beyond: "The default is `--max-request-bytes`. A longer key is refused with `CONCORD_REQUEST_TOO_LARGE`.",
-        metrics: [REFUSED],
+        metrics: [REJECTED],
       },
       {
         what: "Key over REST, in a session and in the library",
@@ -161,7 +161,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Operations in one branch of a transaction of an etcd client",
         bound: ["maxTxnOps"],
         beyond: "Refused with `CONCORD_TOO_MANY_OPERATIONS`.",
-        metrics: [REFUSED],
+        metrics: [REJECTED],
       },
       {
         what: "Operations in one branch of a transaction over REST, in a session and in the library",
@@ -169,13 +169,13 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         beyond:
           "The same holds for the items of a bulk request. Refused with `CONCORD_TOO_MANY_OPERATIONS`, over REST with " +
           "`CONCORD_INVALID_ARGUMENT`.",
-        metrics: [REFUSED],
+        metrics: [REJECTED],
       },
       {
         what: "Transactions inside transactions",
         bound: `${LIMIT_CEILINGS.nestingMax} levels`,
         beyond: "Refused with `CONCORD_TOO_MANY_OPERATIONS`.",
-        metrics: [REFUSED],
+        metrics: [REJECTED],
       },
       {
         what: "Address of an HTTP request",
@@ -191,7 +191,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
       },
       {
         what: "Keys and values of one answer over REST and in a session",
-        bound: `${ANSWER_BYTES_MAX / MIB} MiB`,
+        bound: `${RESPONSE_BYTES_MAX / MIB} MiB`,
         beyond: "Refused with `CONCORD_REQUEST_TOO_LARGE`. Read fewer keys at a time.",
         metrics: ["concord_requests_total"],
       },
@@ -205,13 +205,13 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Writes in the log that are not committed yet",
         bound: `${CORE_DEFAULTS.uncommittedBytesMax / MIB} MiB, or ${CORE_DEFAULTS.uncommittedEntriesMax} writes`,
         beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`.",
-        metrics: ["concord_writes_pending", REFUSED],
+        metrics: ["concord_writes_pending", REJECTED],
       },
       {
         what: "Writes that wait for a leader",
         bound: "20000",
         beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`.",
-        metrics: ["concord_writes_pending", REFUSED],
+        metrics: ["concord_writes_pending", REJECTED],
       },
     ],
   },
@@ -336,7 +336,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Leases",
         bound: String(LEASES_MAX),
         beyond: "Further ones are refused with `CONCORD_TOO_MANY_LEASES`.",
-        metrics: ["concord_store_leases", REFUSED],
+        metrics: ["concord_store_leases", REJECTED],
       },
       {
         what: "Keys with a time to live",
@@ -350,7 +350,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         beyond:
           "They are forgotten after that time. While there is no room, which is half of the quota by default, writes with " +
           "new ones are refused with `CONCORD_IDEMPOTENCY_FULL`.",
-        metrics: ["concord_idempotency_bytes", "concord_idempotency_bytes_max", REFUSED],
+        metrics: ["concord_idempotency_bytes", "concord_idempotency_bytes_max", REJECTED],
       },
       {
         what: "Writes of a write session, counted from its oldest unanswered one",
@@ -367,7 +367,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Users, roles and tokens",
         bound: `${ACCESS_LIMITS.objects.user}, ${ACCESS_LIMITS.objects.role} and ${ACCESS_LIMITS.objects.token}, together ${ACCESS_LIMITS.bytes / MIB} MiB`,
         beyond: `A user has at most ${ACCESS_LIMITS.tokensOfUser} tokens. Further ones are refused with \`CONCORD_ACCESS_FULL\`.`,
-        metrics: [REFUSED],
+        metrics: [REJECTED],
       },
       {
         what: "Permissions of a role, roles of a user, and characters of a name",
@@ -379,7 +379,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Tenants, and the users, roles and tokens of one",
         bound: `${ACCESS_LIMITS.objects.tenant}, and ${ACCESS_LIMITS.objectsOfTenant} of together ${ACCESS_LIMITS.bytesOfTenant / MIB} MiB`,
         beyond: "Further ones are refused with `CONCORD_ACCESS_FULL`.",
-        metrics: [REFUSED],
+        metrics: [REJECTED],
       },
       {
         what: "Issuers of JWTs, characters of one with its keys, and subjects of a user",

@@ -10,7 +10,7 @@ import {
   type SettingName,
   type SettingSchema,
 } from "../../node/config/schema.ts";
-import { FLAGS_WITHOUT_EFFECT, REFUSED_FLAGS } from "../../node/config/etcd-flags.ts";
+import { FLAGS_WITHOUT_EFFECT, REJECTED_FLAGS } from "../../node/config/etcd-flags.ts";
 import { PROCESS_COMMANDS } from "../../node/main.ts";
 import { type MetricDescription, NodeMetrics } from "../../node/observability/metrics.ts";
 import { HUB_COMMANDS } from "../../hub/cli/hub.ts";
@@ -32,16 +32,16 @@ export function nodeSettings(): string {
 
 function settingItem(name: SettingName): string {
   const schema = settingSchema(name);
-  const facts = [defaultOf(schema), rangeOf(schema), isReloadable(name) ? "reloadable" : ""];
+  const info = [defaultOf(schema), rangeOf(schema), isReloadable(name) ? "reloadable" : ""];
   return item([
     `${code(`--${flagName(name)} <${schema.placeholder}>`)}: ${sentence(schema.description, schema.enum)}`,
-    joined(facts),
+    joined(info),
   ]);
 }
 
 /** Facts about one thing as a sentence; empty ones are left out. */
-function joined(facts: readonly string[]): string {
-  const known = facts.filter((fact) => fact !== "").join("; ");
+function joined(info: readonly string[]): string {
+  const known = info.filter((fact) => fact !== "").join("; ");
   return known === "" ? "" : `${known.charAt(0).toUpperCase()}${known.slice(1)}.`;
 }
 
@@ -56,8 +56,8 @@ function defaultOf({ default: value, placeholder }: SettingSchema): string {
 function rangeOf({ type, placeholder, minimum = 0, maximum, maxItems }: SettingSchema): string {
   if (type === "array") return `at most ${maxItems ?? 8}`;
   if (type !== "integer" || maximum === undefined || maximum === Number.MAX_SAFE_INTEGER) return "";
-  const shown = (value: number): string => (placeholder === "size" ? bytesText(value) : String(value));
-  return minimum === 0 ? `at most ${shown(maximum)}` : `from ${shown(minimum)} to ${shown(maximum)}`;
+  const format = (value: number): string => (placeholder === "size" ? bytesText(value) : String(value));
+  return minimum === 0 ? `at most ${format(maximum)}` : `from ${format(minimum)} to ${format(maximum)}`;
 }
 
 /** `1572864` -> `1.5 MiB` */
@@ -76,7 +76,7 @@ function etcdFlags(): string {
       paragraph(`Accepted without effect, with a warning in the log: ${list(FLAGS_WITHOUT_EFFECT)}.`),
       paragraph(
         "Refused if they ask for something, because a member that ignored them would admit other clients or found " +
-          `another cluster: ${list(Object.keys(REFUSED_FLAGS))}.`,
+          `another cluster: ${list(Object.keys(REJECTED_FLAGS))}.`,
       ),
     ].join("\n"),
   );
@@ -102,12 +102,12 @@ function flagItem(option: Option, description: string, depth = 0): string {
   const { flags, defaultValue, defaultValueDescription, argChoices } = option;
   const isAbsent = defaultValue === undefined || defaultValue === false;
   const given = defaultValueDescription ?? (isAbsent ? "" : String(defaultValue));
-  const facts = [
+  const info = [
     option.mandatory ? "required" : "",
     argChoices === undefined ? "" : `one of ${argChoices.map(code).join(", ")}`,
     given === "" ? "" : `default ${code(given)}`,
   ];
-  return item([`${code(flags)}: ${[sentence(description, argChoices), joined(facts)].join(" ").trim()}`], depth);
+  return item([`${code(flags)}: ${[sentence(description, argChoices), joined(info)].join(" ").trim()}`], depth);
 }
 
 /** Programs of their own, with pages of their own. */
@@ -229,9 +229,9 @@ export function nodeMetrics(): string {
 }
 
 function metricItem({ name, type, labels, help }: MetricDescription): string {
-  const facts = [type === "gauge" ? "" : type, labels.length === 0 ? "" : `by ${labels.map(code).join(", ")}`];
-  const shown = facts.filter((fact) => fact !== "").join(" ");
-  return item([`${code(name)}${shown === "" ? "" : ` (${shown})`}: ${sentence(help)}`]);
+  const info = [type === "gauge" ? "" : type, labels.length === 0 ? "" : `by ${labels.map(code).join(", ")}`];
+  const displayed = info.filter((fact) => fact !== "").join(" ");
+  return item([`${code(name)}${displayed === "" ? "" : ` (${displayed})`}: ${sentence(help)}`]);
 }
 
 /** Every limit of a member. */
@@ -240,15 +240,15 @@ export function nodeLimits(): string {
 }
 
 function limitItem({ what, bound, beyond, metrics }: LimitReference): string {
-  const shown = typeof bound === "string" ? bound : bound.map(boundingSetting).join(", ");
-  return item([`**${what}**: ${shown}.`, beyond, `Metrics: ${metrics.map(code).join(", ")}.`]);
+  const displayed = typeof bound === "string" ? bound : bound.map(boundingSetting).join(", ");
+  return item([`**${what}**: ${displayed}.`, beyond, `Metrics: ${metrics.map(code).join(", ")}.`]);
 }
 
 function boundingSetting(name: SettingName): string {
   const { default: value, placeholder } = settingSchema(name);
   // An empty text and 0 are defaults that follow from something else.
-  const shown = placeholder === "size" && typeof value === "number" ? bytesText(value) : String(value);
-  return `${code(`--${flagName(name)}`)}${value === "" || value === 0 ? "" : ` (default ${shown})`}`;
+  const displayed = placeholder === "size" && typeof value === "number" ? bytesText(value) : String(value);
+  return `${code(`--${flagName(name)}`)}${value === "" || value === 0 ? "" : ` (default ${displayed})`}`;
 }
 
 /** Every channel of a member. */

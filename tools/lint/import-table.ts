@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import type { Rule } from "eslint";
 
 /** A folder of sources: what it is for, and where its imports may lead. Its own files are always among them. */
-export interface Room {
+export interface Module {
   readonly folder: string;
   /** One sentence for the map in ARCHITECTURE.md. */
   readonly what: string;
@@ -28,7 +28,7 @@ const HUB_BASE = [
 ];
 
 /** The only import table: ESLint and `tidy.test.ts` check it, and the map in each ARCHITECTURE.md is made from it. */
-export const ROOMS: readonly Room[] = [
+export const MODULES: readonly Module[] = [
   {
     folder: "node/raft/",
     what: "The consensus core: `RaftCore.step(input)` and `RaftCore.ready()`, one file for each role.",
@@ -414,15 +414,15 @@ export const ROOMS: readonly Room[] = [
 ];
 
 /** The room of a source file: the innermost one that it lies in. */
-export const roomOf = (path: string): Room | undefined =>
-  ROOMS.filter(({ folder }) => path.startsWith(folder)).sort((a, b) => b.folder.length - a.folder.length)[0];
+export const moduleOf = (path: string): Module | undefined =>
+  MODULES.filter(({ folder }) => path.startsWith(folder)).sort((a, b) => b.folder.length - a.folder.length)[0];
 
 /** @param to - a path from the top of the repository, or the name of a package */
 export function mayImport(from: string, to: string): boolean {
-  const room = roomOf(from);
-  if (room === undefined) return true;
-  if (!/^(node|operator|hub|test|tools)\//.test(to)) return room.packages.some((name) => to.startsWith(name));
-  return [room.folder, ...room.imports].some((place) =>
+  const module = moduleOf(from);
+  if (module === undefined) return true;
+  if (!/^(node|operator|hub|test|tools)\//.test(to)) return module.packages.some((name) => to.startsWith(name));
+  return [module.folder, ...module.imports].some((place) =>
     place.endsWith("/*") ? `${posix.dirname(to)}/*` === place : to.startsWith(place),
   );
 }
@@ -443,7 +443,7 @@ export const importTable: Rule.RuleModule = {
       if (typeof source !== "string") return;
       const to = importedPath(from, source);
       if (!mayImport(from, to))
-        context.report({ node, messageId: "wrong", data: { room: roomOf(from)?.folder ?? "", to } });
+        context.report({ node, messageId: "wrong", data: { room: moduleOf(from)?.folder ?? "", to } });
     };
     return {
       ImportDeclaration: check,
@@ -457,7 +457,7 @@ export const importTable: Rule.RuleModule = {
 /** The map of a top-level folder in its ARCHITECTURE.md. */
 export function mapOf(top: "node" | "operator" | "hub"): string {
   const name = (place: string): string => `\`${place.replace(`${top}/`, "").replace(/\/$/, "")}\``;
-  return ROOMS.filter(({ folder }) => folder.startsWith(`${top}/`))
+  return MODULES.filter(({ folder }) => folder.startsWith(`${top}/`))
     .map(({ folder, what, pure, imports, packages }) => {
       const title = folder === `${top}/` ? "the files on top" : name(folder);
       const all = imports.includes(`${top}/`) || folder === `${top}/`;

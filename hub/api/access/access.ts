@@ -1,7 +1,7 @@
 import type { KeyObject } from "node:crypto";
 import { ConcordError } from "../../../node/contract/errors.ts";
 import type { Logger } from "../../../node/observability/log.ts";
-import { isAuthRefusal } from "../../../node/service/access/denials.ts";
+import { isAuthRejection } from "../../../node/service/access/denials.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
 import type { Message } from "../../history/schema.ts";
 import { type Action, Audit } from "./audit.ts";
@@ -165,7 +165,7 @@ export class Access {
 
   #identify(request: Omit<Admission, "caller">): Promise<Caller> {
     return this.#authenticate(request).catch((error: unknown) => {
-      if (isAuthRefusal(error)) this.audit.denied(request, error);
+      if (isAuthRejection(error)) this.audit.denied(request, error);
       throw error;
     });
   }

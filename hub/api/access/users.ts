@@ -3,7 +3,7 @@ import { LRUCache } from "lru-cache";
 import { prefixRange } from "../../../node/client/store/prefix-range.ts";
 import { Caller as Me, type Permission } from "../../../node/contract/access.ts";
 import { ConcordError } from "../../../node/contract/errors.ts";
-import { Rights, rightsOfRole } from "../../../node/machine/access/rights.ts";
+import { Permissions, permissionsOfRole } from "../../../node/machine/access/rights.ts";
 import { type Caller, personKey } from "./caller.ts";
 import { Members, type StoreAddress } from "./members.ts";
 
@@ -37,21 +37,21 @@ export class Users {
   }
 }
 
-export function rightsOf({ permissions }: Me): Rights {
+export function permissionsOf({ permissions }: Me): Permissions {
   const ranges = permissions.map((permission) => ({ verbs: permission.verbs, ...rangeOf(permission) }));
-  return new Rights([rightsOfRole({ kind: "role", name: "", permissions: ranges, capabilities: [] })]);
+  return new Permissions([permissionsOfRole({ kind: "role", name: "", permissions: ranges, capabilities: [] })]);
 }
 
 function callerOf(me: Me, prefix: string): Caller {
   const { user, tokenId } = me;
   // A store whose authentication was switched off responds to every token, but that must not open the hub.
   if (user === undefined) throw new ConcordError("CONCORD_TOKEN_INVALID", "The token is unknown, expired or revoked");
-  const rights = rightsOf(me);
+  const permissions = permissionsOf(me);
   return {
     user,
     tokenId,
-    readsAll: rights.covers("read", prefixRange(Buffer.from(prefix + personKey("")))),
-    may: (verb, key) => rights.rangeAround(verb, Buffer.from(prefix + key)) !== undefined,
+    readsAll: permissions.covers("read", prefixRange(Buffer.from(prefix + personKey("")))),
+    may: (verb, key) => permissions.rangeAround(verb, Buffer.from(prefix + key)) !== undefined,
   };
 }
 

@@ -1,5 +1,5 @@
 import { type Static, Type } from "typebox";
-import { cutText } from "../../../node/text/cut-text.ts";
+import { truncateText } from "../../../node/text/cut-text.ts";
 import type { Account, FormFile, HttpRequest, HttpResponse, Rejected, Retry } from "../connector.ts";
 import { type Fields, fieldsOf, numberOf, present, textOf } from "../content.ts";
 
@@ -30,7 +30,7 @@ export const isOk = ({ json }: HttpResponse): boolean => fieldsOf(json)["ok"] ==
 export const resultOf = ({ json }: HttpResponse): Fields => fieldsOf(fieldsOf(json)["result"]);
 export const parametersOf = ({ json }: HttpResponse): Fields => fieldsOf(fieldsOf(json)["parameters"]);
 export const descriptionOf = ({ json, status }: HttpResponse): string =>
-  cutText(textOf(fieldsOf(json)["description"]) ?? `status ${status}`, 500);
+  truncateText(textOf(fieldsOf(json)["description"]) ?? `status ${status}`, 500);
 
 export function failureOf(response: HttpResponse): Retry | Rejected {
   const status = numberOf(fieldsOf(response.json)["error_code"]) ?? response.status;

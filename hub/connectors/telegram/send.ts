@@ -52,10 +52,10 @@ export function* send(message: Outgoing, bot: Bot): Exchange<Sent | Retry | Reje
 /** The text comes last, so that the buttons are below it. If it fits, it is the caption of the last file. */
 function partsOf({ text = "", files = [], location }: Outgoing): Part[] {
   const isCaption = files.length > 0 && location === undefined && characters(text) <= 1024;
-  const shown = isBlank(text) ? undefined : text;
+  const displayed = isBlank(text) ? undefined : text;
   const parts = files.map((file, at): Part => ({
     file,
-    fields: { caption: isCaption && at === files.length - 1 ? shown : undefined },
+    fields: { caption: isCaption && at === files.length - 1 ? displayed : undefined },
   }));
   if (location !== undefined) {
     const { latitude, longitude } = location;
@@ -63,7 +63,7 @@ function partsOf({ text = "", files = [], location }: Outgoing): Part[] {
     const venue = title && { title, address: textOf(location.address?.trim()) ?? `${latitude}, ${longitude}` };
     parts.push({ method: venue ? "sendVenue" : "sendLocation", fields: { latitude, longitude, ...fieldsOf(venue) } });
   }
-  if (parts.length === 0 || (shown && !isCaption)) parts.push({ method: "sendMessage", fields: { text } });
+  if (parts.length === 0 || (displayed && !isCaption)) parts.push({ method: "sendMessage", fields: { text } });
   return parts;
 }
 

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { opendir } from "node:fs/promises";
 import { targetOfPartial } from "../../../node/backup/file-place.ts";
-import { type Folder, isMissing, type Place } from "../../../node/backup/place.ts";
+import { type Folder, isMissing, type BackupLocation } from "../../../node/backup/place.ts";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { Row } from "../../../node/client/store/row.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
@@ -91,10 +91,10 @@ async function* filesBelow(root: string, below: string): AsyncGenerator<string> 
     else if (targetOfPartial(entry.name) === undefined) yield below + entry.name;
 }
 
-async function digestOfFile(place: Place): Promise<{ readonly digest: string; readonly bytes: number }> {
+async function digestOfFile(location: BackupLocation): Promise<{ readonly digest: string; readonly bytes: number }> {
   const hash = createHash("sha256");
   let bytes = 0;
-  for await (const chunk of await place.read()) {
+  for await (const chunk of await location.read()) {
     hash.update(chunk);
     bytes += chunk.length;
   }

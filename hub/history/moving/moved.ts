@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ReadableStream } from "node:stream/web";
-import { filePlace } from "../../../node/backup/file-place.ts";
+import { fileLocation } from "../../../node/backup/file-place.ts";
 import { invalidConfiguration } from "../../../node/contract/errors.ts";
 
 // After a migration, both copies have the waiting messages. This file keeps the old one from sending them too.
@@ -16,7 +16,7 @@ interface Move {
 export const movedFile = (dataDir: string): string => join(dataDir, "moved.json");
 
 export const recordMove = (dataDir: string, move: Move): Promise<void> =>
-  filePlace(movedFile(dataDir)).write(ReadableStream.from([Buffer.from(`${JSON.stringify(move)}\n`)]));
+  fileLocation(movedFile(dataDir)).write(ReadableStream.from([Buffer.from(`${JSON.stringify(move)}\n`)]));
 
 export const readMove = async (dataDir: string): Promise<Move | undefined> =>
   existsSync(movedFile(dataDir)) ? (JSON.parse(await readFile(movedFile(dataDir), "utf8")) as Move) : undefined;

@@ -131,6 +131,6 @@ function textOf(bytes: Uint8Array | undefined): string | undefined {
 }
 
 function arrayBufferOf(bytes: Buffer): ArrayBuffer {
-  const isWhole = bytes.byteOffset === 0 && bytes.length === bytes.buffer.byteLength;
-  return (isWhole ? bytes : new Uint8Array(bytes)).buffer as ArrayBuffer;
+  const isComplete = bytes.byteOffset === 0 && bytes.length === bytes.buffer.byteLength;
+  return (isComplete ? bytes : new Uint8Array(bytes)).buffer as ArrayBuffer;
 }

@@ -1,4 +1,4 @@
-import { cutText } from "../../../node/text/cut-text.ts";
+import { truncateText } from "../../../node/text/cut-text.ts";
 
 export interface ImportProblem {
   /** The line or entry, counted from 1, such as `line 7` or `chat 2, message 15`. */
@@ -24,7 +24,7 @@ export interface ImportCounts {
 }
 
 /** Causes quote the file, and end up in terminals. */
-const printable = (text: string): string => cutText(text, 400).replace(/[\p{Cc}\p{Cs}]/gu, "\ufffd");
+const printable = (text: string): string => truncateText(text, 400).replace(/[\p{Cc}\p{Cs}]/gu, "\ufffd");
 
 export class Tally {
   readonly counts: ImportCounts = { added: 0, known: 0, skipped: 0, problems: [], unlisted: 0, notes: [] };

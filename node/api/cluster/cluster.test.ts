@@ -3,7 +3,7 @@ import { loadConfiguration } from "../../config/load.ts";
 import { Contacts, silentSince } from "./contacts.ts";
 import { History } from "./history.ts";
 import type { MemberStep } from "./report.ts";
-import { compareSettings, settingsHash, shownSettings, withoutSecrets } from "./settings.ts";
+import { compareSettings, settingsHash, formatSettings, withoutSecrets } from "./settings.ts";
 import { fullInMs, lastingSince } from "./trends.ts";
 
 const step = (at: number, more: Partial<MemberStep> = {}): MemberStep => ({
@@ -22,7 +22,7 @@ test("a member that hangs is silent since its last sign of life", () => {
   expect(look(false, 14_000)).toEqual([{ id: "b", answers: false, atMs: 2_000 }]);
   expect(contacts.behindMs(1_000, 20_000)).toBe(6_000);
   // A member that started later knows less.
-  expect(silentSince([...contacts.silences, { id: "b", sinceMs: 90_000, wasHeard: false }])).toBe(2_000);
+  expect(silentSince([...contacts.silences, { id: "b", sinceMs: 90_000, hasResponded: false }])).toBe(2_000);
   expect(look(true, 21_000)).toEqual([{ id: "b", answers: true, atMs: 21_000 }]);
 });
 
@@ -62,7 +62,7 @@ test("settings tell where they come from and where they differ", () => {
   const a = loadConfiguration(["--name=a", "--log-level=info"], {});
   const readFile = () => Buffer.from("log-level: debug");
   const b = loadConfiguration(["--config-file=b.yaml"], { CONCORD_NAME: "b" }, { readFile });
-  const settings = compareSettings([a, b].map((each) => [each.name, shownSettings(each)]));
+  const settings = compareSettings([a, b].map((each) => [each.name, formatSettings(each)]));
   expect(settings.filter(({ differs }) => differs)).toMatchObject([
     { name: "log-level", values: [{ from: "flag" }, { member: "b", from: "file", value: "debug" }] },
   ]);

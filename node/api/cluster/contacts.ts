@@ -7,7 +7,7 @@ const HUNG_MS = 5_000;
 const COMMITS_MAX = 600;
 
 interface Contact {
-  wasHeard: boolean;
+  hasResponded: boolean;
   silentSinceMs: number | undefined;
   lastPing?: { readonly atMs: number; readonly durationMs: number };
 }
@@ -31,19 +31,19 @@ export class Contacts {
     if (this.#commits.length > COMMITS_MAX) this.#commits.shift();
     for (const id of this.#contacts.keys()) if (!members.some((each) => each.id === id)) this.#contacts.delete(id);
     return members.flatMap(({ id, answers }) => {
-      const contact = this.#contacts.get(id) ?? { wasHeard: false, silentSinceMs: nowMs };
+      const contact = this.#contacts.get(id) ?? { hasResponded: false, silentSinceMs: nowMs };
       this.#contacts.set(id, contact);
       if (answers === (contact.silentSinceMs === undefined)) return [];
-      const { wasHeard, lastPing: { atMs: pingedAtMs = nowMs } = {} } = contact;
+      const { hasResponded, lastPing: { atMs: pingedAtMs = nowMs } = {} } = contact;
       const atMs = !answers && nowMs - pingedAtMs > HUNG_MS ? pingedAtMs : nowMs;
-      this.#contacts.set(id, { wasHeard: true, silentSinceMs: answers ? undefined : atMs });
-      return wasHeard ? [{ id, answers, atMs }] : [];
+      this.#contacts.set(id, { hasResponded: true, silentSinceMs: answers ? undefined : atMs });
+      return hasResponded ? [{ id, answers, atMs }] : [];
     });
   }
 
   get silences(): Silence[] {
-    return [...this.#contacts].flatMap(([id, { silentSinceMs: sinceMs, wasHeard }]) =>
-      sinceMs === undefined ? [] : [{ id, sinceMs, wasHeard }],
+    return [...this.#contacts].flatMap(([id, { silentSinceMs: sinceMs, hasResponded }]) =>
+      sinceMs === undefined ? [] : [{ id, sinceMs, hasResponded }],
     );
   }
 
@@ -59,7 +59,7 @@ export class Contacts {
 
 /** Uses the latest contact that any member had. If none had any, uses the member that has been running longest. */
 export function silentSince(silences: readonly Silence[]): number | undefined {
-  const heard = silences.filter(({ wasHeard }) => wasHeard);
+  const heard = silences.filter(({ hasResponded }) => hasResponded);
   if (heard.length > 0) return Math.max(...heard.map(({ sinceMs }) => sinceMs));
   return silences.length === 0 ? undefined : Math.min(...silences.map(({ sinceMs }) => sinceMs));
 }

@@ -9,7 +9,7 @@ import { flagsOf } from "../health.ts";
 import { silentSince } from "./contacts.ts";
 import { History } from "./history.ts";
 import { type Report, REPORT } from "./report.ts";
-import { oncePerSecond, PATIENCE_MS, patiently } from "./rounds.ts";
+import { oncePerSecond, GRACE_PERIOD_MS, patiently } from "./rounds.ts";
 import { rounded } from "./sampler.ts";
 
 /** How long a reply that missed its round can be used in later rounds. */
@@ -27,7 +27,7 @@ export interface GathererOptions {
   readonly absentFounders: () => readonly string[];
 }
 
-interface Heard {
+interface ReceivedReport {
   readonly report: Omit<Report, "events" | "steps">;
   /** Monotonic time of receipt. */
   readonly at: number;
@@ -40,9 +40,9 @@ export class Gatherer {
   readonly #options: GathererOptions;
   readonly #history = new History();
   /** The last report of each member, however old. */
-  readonly #heard = new Map<string, Heard>();
+  readonly #heard = new Map<string, ReceivedReport>();
   /** Members with a pending request. They are not queried again, and later rounds do not wait for them. */
-  readonly #asked = new Set<string>();
+  readonly #requested = new Set<string>();
   readonly #older = new Set<string>();
   readonly #round = oncePerSecond(async () => ({ status: await this.#gather(), encoded: new Map<string, Buffer>() }));
   #ownCursor = "";
@@ -58,18 +58,18 @@ export class Gatherer {
     const key = mayMonitor ? String(position) : "public";
     const known = encoded.get(key);
     if (known !== undefined) return known;
-    const shown: ClusterStatus = mayMonitor
+    const displayed: ClusterStatus = mayMonitor
       ? { ...status, history: this.#history.after(position) }
       : { ...status, members: status.members.map(withoutDetails) };
-    const bytes = Buffer.from(JSON.stringify(shown));
+    const bytes = Buffer.from(JSON.stringify(displayed));
     if (encoded.size < ENCODINGS_MAX) encoded.set(key, bytes);
     return bytes;
   }
 
   async #gather(): Promise<ClusterStatus> {
     const { memberId, members } = this.#options.info();
-    const others = members.filter(({ id }) => id !== memberId && !this.#asked.has(id));
-    await patiently(others.map(async ({ id, name }) => this.#ask(id, name)));
+    const others = members.filter(({ id }) => id !== memberId && !this.#requested.has(id));
+    await patiently(others.map(async ({ id, name }) => this.#request(id, name)));
     const info = this.#options.info();
     for (const id of this.#heard.keys()) if (!info.members.some((each) => each.id === id)) this.#heard.delete(id);
     const own = this.#options.report(this.#ownCursor);
@@ -78,18 +78,19 @@ export class Gatherer {
     return this.#statusOf(info, own);
   }
 
-  async #ask(id: string, name: string): Promise<void> {
+  async #request(id: string, name: string): Promise<void> {
     const before = this.#heard.get(id);
-    const askedAtMs = Date.now();
-    this.#asked.add(id);
+    const requestedAtMs = Date.now();
+    this.#requested.add(id);
     const reply = await this.#options.peers?.ask(id, REPORT, { since: before?.report.cursor ?? "" }, FRESH_MS);
-    this.#asked.delete(id);
+    this.#requested.delete(id);
     if (reply?.type === "unsupported") this.#older.add(id);
     else this.#older.delete(id);
     if (reply?.type !== "replied") return;
-    const tookMs = Date.now() - askedAtMs;
+    const tookMs = Date.now() - requestedAtMs;
     // A slow reply says little about the clock.
-    const clockMs = tookMs > PATIENCE_MS ? (before?.clockMs ?? 0) : reply.body.details.atMs - askedAtMs - tookMs / 2;
+    const clockMs =
+      tookMs > GRACE_PERIOD_MS ? (before?.clockMs ?? 0) : reply.body.details.atMs - requestedAtMs - tookMs / 2;
     this.#take(id, name, reply.body, clockMs);
   }
 
@@ -107,8 +108,8 @@ export class Gatherer {
       .filter(([id, { at }]) => id === memberId || (isConnected(id) && performance.now() - at < FRESH_MS))
       .sort(([, a], [, b]) => b.report.term - a.report.term);
     const reports = fresh.map(([, { report }]) => report);
-    const facts = mergeViews(fresh.map(([id, { report, clockMs }]) => ({ ...report, memberId: id, clockMs })));
-    const health = assess({ ...facts, flags: flagsOf(facts.members, memberId), now: atMs });
+    const state = mergeViews(fresh.map(([id, { report, clockMs }]) => ({ ...report, memberId: id, clockMs })));
+    const health = assess({ ...state, flags: flagsOf(state.members, memberId), now: atMs });
     const silences = reports.flatMap((report) => report.silences);
     const members = health.members.map(({ id, name, answers }): ClusterMember => {
       const report = this.#heard.get(id)?.report;

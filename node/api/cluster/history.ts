@@ -8,7 +8,7 @@ import { rounded } from "./sampler.ts";
 /** Members notice a lost connection up to 10 s apart. */
 const SAME_EVENT_MS = 15_000;
 
-interface Heard {
+interface ReceivedEvent {
   readonly atMs: number;
   readonly event: ClusterEvent;
   /** Members that reported the event. A second report from the same member is a separate event. */
@@ -23,7 +23,7 @@ interface Steps {
 /** Merges the events and steps of all members into one history. */
 export class History {
   readonly #cursors = new Cursors();
-  readonly #events = new Journal<Heard>(this.#cursors, EVENTS_MAX);
+  readonly #events = new Journal<ReceivedEvent>(this.#cursors, EVENTS_MAX);
   readonly #steps = new Journal<Steps>(this.#cursors, STEPS_MAX);
 
   add(member: string, { events, steps }: Pick<Report, "events" | "steps">): void {

@@ -10,15 +10,15 @@ import type { Logger } from "../../observability/log.ts";
 import type { NodeApi, NodeInfo } from "../../runtime/node-api.ts";
 import type { TlsSource } from "../../security/tls.ts";
 import type { AuditOptions } from "../../service/audit/auditor.ts";
-import { roomAt } from "../../storage/volume.ts";
+import { capacityAt } from "../../storage/volume.ts";
 import { healthOf, historyBytesOf } from "../health.ts";
 import { auditPageOf, serveAuditPages } from "./audit-pages.ts";
 import { Gatherer } from "./gatherer.ts";
 import { Recorder } from "./recorder.ts";
 import { type KnownRenewer, Renewers } from "./renewers.ts";
 import { type Report, REPORT, SETTINGS } from "./report.ts";
-import { oncePerSecond, PATIENCE_MS } from "./rounds.ts";
-import { compareSettings, settingsHash, type ShownSettings, shownSettings, withoutSecrets } from "./settings.ts";
+import { oncePerSecond, GRACE_PERIOD_MS } from "./rounds.ts";
+import { compareSettings, settingsHash, type DisplayedSettings, formatSettings, withoutSecrets } from "./settings.ts";
 
 /** Dependencies that exist only when `concord node` runs the member. */
 export interface MemberProcess {
@@ -112,7 +112,7 @@ export class ClusterMonitor {
 
   #attend({ peers, source }: MemberProcess): void {
     peers.answer(REPORT, ({ since }) => this.#report(since));
-    peers.answer(SETTINGS, () => shownSettings(source.configuration));
+    peers.answer(SETTINGS, () => formatSettings(source.configuration));
     if (this.#options.audit !== undefined) serveAuditPages(peers, this.#options.audit.log);
     let hash = source.configuration.configFile?.hash;
     source.on("changed", () => {
@@ -158,18 +158,18 @@ export class ClusterMonitor {
   async #gatherSettings(): Promise<ClusterSettings> {
     const { memberId, memberName, members } = this.#node.info();
     const { peers, source } = this.#options.process ?? {};
-    const told: (readonly [string, ShownSettings])[] = source
-      ? [[memberName, shownSettings(source.configuration)]]
+    const reported: (readonly [string, DisplayedSettings])[] = source
+      ? [[memberName, formatSettings(source.configuration)]]
       : [];
     const others = members.filter(({ id }) => id !== memberId);
-    const replies = await Promise.all(others.map(async ({ id }) => peers?.ask(id, SETTINGS, {}, PATIENCE_MS)));
+    const replies = await Promise.all(others.map(async ({ id }) => peers?.ask(id, SETTINGS, {}, GRACE_PERIOD_MS)));
     const missing: string[] = [];
     for (const [at, { name }] of others.entries()) {
       const reply = replies[at];
-      if (reply?.type === "replied") told.push([name, reply.body]);
+      if (reply?.type === "replied") reported.push([name, reply.body]);
       else missing.push(name);
     }
-    return { memberName, missing, settings: compareSettings(told) };
+    return { memberName, missing, settings: compareSettings(reported) };
   }
 }
 
@@ -192,7 +192,7 @@ function detailsOf({ source: { configuration, rejection }, lastError }: MemberPr
 /** A member that has lost its volume still reports its other details. */
 function diskOf(dataDir: string): Pick<MemberDetails, "disk"> {
   try {
-    return { disk: roomAt(dataDir) };
+    return { disk: capacityAt(dataDir) };
   } catch {
     return {};
   }

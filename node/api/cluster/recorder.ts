@@ -15,7 +15,7 @@ const LOOK_MS = 1_000;
 /** A normal election is faster than this, so only its result is recorded. */
 const LEADERLESS_MS = 2_000;
 const MEMBERSHIP = { addLearner: "memberAdded", promote: "memberPromoted", remove: "memberRemoved" } as const;
-const TROUBLES = [
+const PROBLEMS = [
   {
     fact: "slowDiskSince",
     begins: "diskSlow",
@@ -30,7 +30,7 @@ const TROUBLES = [
   },
 ] as const;
 
-type Trouble = (typeof TROUBLES)[number]["fact"];
+type Problem = (typeof PROBLEMS)[number]["fact"];
 type Happening = Omit<ClusterEvent, "atMs" | "seenBy"> & { readonly atMs?: number };
 
 /** Records this member's events and load since it started. It generates no network traffic. */
@@ -45,11 +45,11 @@ export class Recorder {
   readonly #sampler: Sampler;
   readonly #timer: NodeJS.Timeout;
   readonly #ends: readonly (() => void)[];
-  readonly #troubles = new Map<Trouble, number>();
+  readonly #problems = new Map<Problem, number>();
   /** State at the last poll. It still has the name of a member that was removed since. */
   #seen: NodeInfo;
   #stateSinceMs = this.startedAtMs;
-  #leaderless: { readonly sinceMs: number; isTold: boolean } | undefined;
+  #leaderless: { readonly sinceMs: number; isReported: boolean } | undefined;
   /** Until it has caught up, this member replays old entries, which must not be recorded as events. */
   #hasCaughtUp = false;
   #ledTerm = 0;
@@ -62,7 +62,7 @@ export class Recorder {
     this.#backups = backups;
     this.#seen = node.info();
     this.#sampler = new Sampler(node, this.startedAtMs);
-    if (this.#seen.leaderId === "") this.#leaderless = { sinceMs: this.startedAtMs, isTold: true };
+    if (this.#seen.leaderId === "") this.#leaderless = { sinceMs: this.startedAtMs, isReported: true };
     this.noteOwn({ type: "memberStarted" });
     this.#ends = [
       listen(CHANNELS.peer, handle, (ping) => this.contacts.pinged(ping.memberId, ping.durationMs, Date.now())),
@@ -84,9 +84,9 @@ export class Recorder {
   }
 
   /** Trends that the health findings depend on. */
-  get trends(): Pick<MemberHealth, Trouble | "fullInMs"> {
-    const troubles = [...this.#troubles].map(([fact, sinceMs]) => [fact, new Date(sinceMs).toISOString()] as const);
-    return { ...Object.fromEntries(troubles), ...(this.#fullInMs === undefined ? {} : { fullInMs: this.#fullInMs }) };
+  get trends(): Pick<MemberHealth, Problem | "fullInMs"> {
+    const problems = [...this.#problems].map(([fact, sinceMs]) => [fact, new Date(sinceMs).toISOString()] as const);
+    return { ...Object.fromEntries(problems), ...(this.#fullInMs === undefined ? {} : { fullInMs: this.#fullInMs }) };
   }
 
   /** Returns the recorder's part of a report. @param since - the cursor from an earlier report */
@@ -116,8 +116,8 @@ export class Recorder {
     this.#hasCaughtUp ||= info.leaderId !== "" && info.appliedIndex >= info.commitIndex;
     for (const { id, answers, atMs } of this.contacts.look(info, nowMs))
       this.#note({ type: answers ? "beganResponding" : "stoppedResponding", member: this.#nameOf(id), atMs });
-    if (this.#leaderless?.isTold === false && nowMs - this.#leaderless.sinceMs >= LEADERLESS_MS) {
-      this.#leaderless.isTold = true;
+    if (this.#leaderless?.isReported === false && nowMs - this.#leaderless.sinceMs >= LEADERLESS_MS) {
+      this.#leaderless.isReported = true;
       this.#note({ type: "leaderLost", atMs: this.#leaderless.sinceMs });
     }
     const { full } = this.#backups();
@@ -142,11 +142,11 @@ export class Recorder {
     this.#steps.add(step);
     const steps = this.#steps.after();
     this.#fullInMs = fullInMs(steps, this.#seen.quotaBytes);
-    for (const { fact, begins, ends, shows } of TROUBLES) {
-      const before = this.#troubles.get(fact);
+    for (const { fact, begins, ends, shows } of PROBLEMS) {
+      const before = this.#problems.get(fact);
       const sinceMs = lastingSince(steps, shows, before);
-      if (sinceMs === undefined) this.#troubles.delete(fact);
-      else this.#troubles.set(fact, sinceMs);
+      if (sinceMs === undefined) this.#problems.delete(fact);
+      else this.#problems.set(fact, sinceMs);
       if (before === undefined && sinceMs !== undefined) this.noteOwn({ type: begins, atMs: sinceMs });
       if (before !== undefined && sinceMs === undefined) {
         const atMs = steps.findLast(shows)?.atMs ?? nowMs;
@@ -157,7 +157,7 @@ export class Recorder {
 
   #leaderChanged(leaderId: string, term: number): void {
     if (leaderId === "") {
-      this.#leaderless ??= { sinceMs: Date.now(), isTold: false };
+      this.#leaderless ??= { sinceMs: Date.now(), isReported: false };
       return;
     }
     this.#leaderless = undefined;

@@ -24,9 +24,9 @@ test("the newest renewer wins, fifty viewers cause one question, and a silent me
   const a = start("a", { 1: 10, 2: 30 });
   start("b", { 1: 20, 2: 20, "-3": 20 });
   const look = async (viewers: number): Promise<unknown> => {
-    const answers = Promise.all(Array.from({ length: viewers }, async () => a.of([1n, 2n, -3n, 4n])));
+    const responses = Promise.all(Array.from({ length: viewers }, async () => a.of([1n, 2n, -3n, 4n])));
     await vi.advanceTimersByTimeAsync(1000);
-    return [...(await answers).at(-1)!];
+    return [...(await responses).at(-1)!];
   };
 
   expect(await look(50)).toEqual([

@@ -5,7 +5,7 @@ import type { LeaseState } from "../../contract/rest-inspection.ts";
 import { LIST_LIMIT_MAX } from "../../contract/rest-limits.ts";
 import { leaseOf, leaseText } from "../../contract/text.ts";
 import type { Renewer } from "../../runtime/inspection/provenance.ts";
-import { oncePerSecond, PATIENCE_MS } from "./rounds.ts";
+import { oncePerSecond, GRACE_PERIOD_MS } from "./rounds.ts";
 
 /** A member replies only for the leases that were granted or renewed through it. */
 const RENEWERS = peerQuestion(
@@ -53,32 +53,32 @@ export class Renewers {
 
   /** Sends each member at most one query, and skips members that do not reply promptly. */
   async of(ids: readonly bigint[]): Promise<ReadonlyMap<bigint, KnownRenewer>> {
-    const asked = await this.#round();
-    const fresh = [...new Set(ids)].filter((id) => !asked.has(id));
+    const requested = await this.#round();
+    const fresh = [...new Set(ids)].filter((id) => !requested.has(id));
     if (fresh.length > 0) {
-      const question = this.#ask(fresh);
-      for (const id of fresh) asked.set(id, question);
+      const question = this.#request(fresh);
+      for (const id of fresh) requested.set(id, question);
     }
     const member = this.#options.info().memberName;
     const newest: ByLease = new Map();
     for (const id of ids) {
       const own = this.#options.renewerOf(id);
       keepNewest(newest, id, own && { ...own, member });
-      keepNewest(newest, id, (await asked.get(id))?.get(id));
+      keepNewest(newest, id, (await requested.get(id))?.get(id));
     }
     return newest;
   }
 
-  async #ask(ids: readonly bigint[]): Promise<ByLease> {
+  async #request(ids: readonly bigint[]): Promise<ByLease> {
     const { memberId, members } = this.#options.info();
     const body = { ids: ids.map(leaseText) };
     const newest: ByLease = new Map();
-    const askOne = async (peer: (typeof members)[number]): Promise<void> => {
-      const reply = await this.#options.peers?.ask(peer.id, RENEWERS, body, PATIENCE_MS);
+    const requestOne = async (peer: (typeof members)[number]): Promise<void> => {
+      const reply = await this.#options.peers?.ask(peer.id, RENEWERS, body, GRACE_PERIOD_MS);
       for (const { id, ...renewer } of reply?.type === "replied" ? reply.body : [])
         keepNewest(newest, leaseOf(id), { ...renewer, member: peer.name });
     };
-    await Promise.all(members.filter(({ id }) => id !== memberId).map(askOne));
+    await Promise.all(members.filter(({ id }) => id !== memberId).map(requestOne));
     return newest;
   }
 }

@@ -14,7 +14,7 @@ const Silence = Type.Object({
   id: Type.String(),
   sinceMs: Type.Integer(),
   /** False if the member was already silent when the reporting member started. */
-  wasHeard: Type.Boolean(),
+  hasResponded: Type.Boolean(),
 });
 export type Silence = Readonly<Static<typeof Silence>>;
 

@@ -2,7 +2,7 @@ import { setTimeout } from "node:timers/promises";
 
 const ROUND_MS = 1_000;
 /** How long a response waits for other members. */
-export const PATIENCE_MS = 250;
+export const GRACE_PERIOD_MS = 250;
 
 /** Shares one result among all callers within a second. Nothing runs while there are no callers. */
 export function oncePerSecond<T>(gather: () => Promise<T>): () => Promise<T> {
@@ -16,5 +16,5 @@ export function oncePerSecond<T>(gather: () => Promise<T>): () => Promise<T> {
 
 /** Waits for the queries of a round, but not for a member that hangs. */
 export async function patiently(questions: readonly Promise<void>[]): Promise<void> {
-  await Promise.race([Promise.all(questions), setTimeout(PATIENCE_MS, undefined, { ref: false })]);
+  await Promise.race([Promise.all(questions), setTimeout(GRACE_PERIOD_MS, undefined, { ref: false })]);
 }

@@ -5,7 +5,7 @@ import type { SettingName } from "../../config/schema.ts";
 import type { ClusterSetting, SettingValue } from "../../contract/cluster/settings.ts";
 
 /** Settings by flag name. */
-export type ShownSettings = Readonly<Record<string, SettingValue>>;
+export type DisplayedSettings = Readonly<Record<string, SettingValue>>;
 
 /** A collector's URL may contain a password or a key. */
 const SECRET: readonly SettingName[] = ["initialClusterToken", "otlpEndpoint"];
@@ -22,7 +22,7 @@ const isPerMember = (name: SettingName): boolean =>
   PER_MEMBER.includes(name) || ["path", "url,..."].includes(settingSchema(name).placeholder);
 
 /** The settings of this member, without its secrets. */
-export function shownSettings(configuration: Configuration): ShownSettings {
+export function formatSettings(configuration: Configuration): DisplayedSettings {
   const inEffect: Partial<Record<SettingName, unknown>> = configuration;
   return Object.fromEntries(
     SETTING_NAMES.map((name) => {
@@ -51,7 +51,7 @@ export function withoutSecrets(message: string): string {
 }
 
 /** Lists each setting with its value on every member. */
-export function compareSettings(members: readonly (readonly [name: string, ShownSettings])[]): ClusterSetting[] {
+export function compareSettings(members: readonly (readonly [name: string, DisplayedSettings])[]): ClusterSetting[] {
   return SETTING_GROUPS.flatMap(({ title: group, properties }) =>
     (Object.keys(properties) as SettingName[]).map((setting) => {
       const name = flagName(setting);

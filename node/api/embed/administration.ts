@@ -1,9 +1,9 @@
 import { MEMBER } from "../../machine/access/objects.ts";
-import { checkedOptions, objectOf, textOf, unexpected, wholeNumber } from "../../client/store/checks.ts";
+import { checkedOptions, objectOf, textOf, unexpected, checkedInteger } from "../../client/store/checks.ts";
 import { type BackendOptions, REQUEST_OPTIONS, type RequestOptions } from "../../client/store/backend.ts";
 import { lenientOptions } from "../../client/store/lenient.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
-import { answerOf } from "../../service/refusals.ts";
+import { responseOf } from "../../service/refusals.ts";
 
 /** Changes the membership, the machine version and alarms, like the admin API. */
 export interface Administration extends Pick<
@@ -41,14 +41,14 @@ export function administration(node: NodeApi): Administration {
         alarm: "noSpace",
         member: textOf("memberId", memberId),
       } as const;
-      answerOf(await node.propose(command, { actor: MEMBER }), "ok");
+      responseOf(await node.propose(command, { actor: MEMBER }), "ok");
     },
     grant: async (request) => {
       const { clusterId, clusterUid, size } = objectOf("The grant", request);
       return node.grant({
         clusterId: textOf("clusterId", clusterId),
         clusterUid: textOf("clusterUid", clusterUid),
-        size: wholeNumber("size", size, 1),
+        size: checkedInteger("size", size, 1),
       });
     },
   };

@@ -1,4 +1,4 @@
-import { placeOf } from "../../backup/places.ts";
+import { locationOf } from "../../backup/places.ts";
 import { saveSnapshot } from "../../backup/save.ts";
 import { KeyFile } from "../../backup/seal-keys.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
@@ -11,7 +11,7 @@ export async function saveBackup(
   sealKeyFile?: string,
   overwrite?: boolean,
 ): Promise<SavedBackup> {
-  const sealing = sealKeyFile === undefined ? undefined : { file: await KeyFile.open(sealKeyFile) };
-  const place = await placeOf(name, process.env, sealing);
-  return saveSnapshot({ snapshot: () => Promise.resolve(node.snapshot()) }, () => place, { overwrite });
+  const encrypting = sealKeyFile === undefined ? undefined : { file: await KeyFile.open(sealKeyFile) };
+  const location = await locationOf(name, process.env, encrypting);
+  return saveSnapshot({ snapshot: () => Promise.resolve(node.snapshot()) }, () => location, { overwrite });
 }

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { type Names, oneOf, textOf, unexpected, wholeNumber } from "../../client/store/checks.ts";
+import { type Names, oneOf, textOf, unexpected, checkedInteger } from "../../client/store/checks.ts";
 import { warnOfOthers } from "../../client/store/lenient.ts";
 import { LIMIT_CEILINGS } from "../../machine/limits.ts";
 import { lenientOpenOptions } from "./lenient-options.ts";
@@ -21,12 +21,12 @@ const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: n
     for (const level of LEVELS)
       if (typeof logger[level] !== "function") throw unexpected(`logger.${level}`, logger[level], "a function");
   },
-  quotaBytes: (name, value: number) => wholeNumber(name, value, 1),
+  quotaBytes: (name, value: number) => checkedInteger(name, value, 1),
   maxRequestBytes: (name, value: number) => {
     const { valueBytesMax } = LIMIT_CEILINGS;
-    if (wholeNumber(name, value, 1) > valueBytesMax) throw unexpected(name, value, `at most ${valueBytesMax}`);
+    if (checkedInteger(name, value, 1) > valueBytesMax) throw unexpected(name, value, `at most ${valueBytesMax}`);
   },
-  compressValuesOver: (name, value: number) => wholeNumber(name, value),
+  compressValuesOver: (name, value: number) => checkedInteger(name, value),
   pooledBuffers: (name, value: unknown) => {
     if (typeof value !== "boolean") throw unexpected(name, value, "true or false");
   },

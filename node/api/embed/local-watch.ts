@@ -12,7 +12,7 @@ export class LocalWatch implements BackendWatch {
   isPartial = false;
   readonly #watch: Watch;
   readonly #open: OpenRequest;
-  readonly #warnOfUnread = watchWarning();
+  readonly #warnOfSkipped = watchWarning();
   #held: readonly Change[] = [];
   #wake: (() => void) | undefined;
   #over = false;
@@ -28,7 +28,7 @@ export class LocalWatch implements BackendWatch {
     for (;;) {
       const batch = this.#watch.take();
       if (batch !== undefined) {
-        this.#warnOfUnread(batch.unread);
+        this.#warnOfSkipped(batch.unread);
         const changes = [...this.#held, ...batch.events.map(wireChange)];
         this.isPartial = batch.partial;
         // The rest of the revision may have no changes for this watch, so hold one back to return as its last.
@@ -62,7 +62,13 @@ export class LocalWatch implements BackendWatch {
 }
 
 /** Reports an invalid `where` through the same methods as a remote watch. */
-export function refusedWatch(error: ConcordError): BackendWatch {
-  const refusal = Promise.reject(error);
-  return { started: refusal, isPartial: false, next: () => refusal, progress: () => refusal, cancel: () => undefined };
+export function rejectedWatch(error: ConcordError): BackendWatch {
+  const rejection = Promise.reject(error);
+  return {
+    started: rejection,
+    isPartial: false,
+    next: () => rejection,
+    progress: () => rejection,
+    cancel: () => undefined,
+  };
 }

@@ -8,7 +8,7 @@ import type { MetricsRegistry, StoreParts } from "./store.ts";
 const OTHERS = /^concord_(auth_|sessions?_|connections_|certificate_|config_|process_|event_loop_)/;
 
 /** An embedded member is connected only to its peers. */
-const NO_DOORS = {
+const NO_SERVER = {
   etcdVersion: "",
   auth: { mode: undefined, denied: 0, wouldDeny: 0 },
   watches: 0,
@@ -32,7 +32,7 @@ export class EmbeddedMetrics {
 
   constructor(node: NodeApi, { limits, peers }: StoreParts) {
     const snapshot = (): NodeSnapshot => ({
-      ...NO_DOORS,
+      ...NO_SERVER,
       ...memberNumbers(node.info()),
       activity: node.activity(),
       ...limits,

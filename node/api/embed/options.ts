@@ -87,7 +87,7 @@ export type OpenOptions = CommonOptions &
   ({ readonly dataDir: string; readonly memory?: false } | { readonly memory: true; readonly dataDir?: undefined });
 
 /** The initial members, configured or discovered; empty for a standalone store. */
-export interface FoundingList {
+export interface BootstrapList {
   /** This member's name. */
   readonly name: string;
   readonly members: readonly FoundingMember[];
@@ -119,7 +119,7 @@ export interface CheckedOptions extends Omit<AssemblyOptions, "logger" | "onFata
  *
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for inconsistent options.
  */
-export function checkOptions(options: OpenOptions, list: FoundingList): CheckedOptions {
+export function checkOptions(options: OpenOptions, list: BootstrapList): CheckedOptions {
   const { cluster, memory, dataDir } = options;
   const { name, members, readyTimeoutMs } = list;
   if (name === "") throw invalidConfiguration('name is "", expected a name');

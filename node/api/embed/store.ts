@@ -1,6 +1,6 @@
 import { ConcordError, STATUS_OK } from "../../contract/errors.ts";
 import {
-  type BackendAnswer,
+  type BackendResponse,
   type BackendOptions,
   type BackendWatch,
   REQUEST_OPTIONS,
@@ -16,7 +16,7 @@ import {
   optionsOf,
   textOf,
   unexpected,
-  wholeNumber,
+  checkedInteger,
 } from "../../client/store/checks.ts";
 import { bound, lenientOptions } from "../../client/store/lenient.ts";
 import { OWNED, Row, utf8Of } from "../../client/store/row.ts";
@@ -27,13 +27,13 @@ import type { ByteArena } from "../../machine/tables/byte-arena.ts";
 import type { NodeHandle } from "../../observability/events.ts";
 import type { NodeApi, NodeInfo } from "../../runtime/node-api.ts";
 import type { Principal } from "../../service/principal.ts";
-import { answerOf } from "../../service/refusals.ts";
+import { responseOf } from "../../service/refusals.ts";
 import type { Services } from "../../service/services.ts";
 import type { PeerStatistics } from "../../transport/tcp/statistics.ts";
 import { VERSION } from "../../package.ts";
 import { carryOut } from "../calls.ts";
 import { type Administration, administration } from "./administration.ts";
-import { LocalWatch, refusedWatch } from "./local-watch.ts";
+import { LocalWatch, rejectedWatch } from "./local-watch.ts";
 import type { EmbeddedMetrics } from "./metrics.ts";
 import { problemOf } from "../http/problem.ts";
 import { RequestEvents } from "../request-events.ts";
@@ -97,8 +97,8 @@ export class Store extends KeyValueStore {
       const { arena } = this.#parts;
       // The row keeps these bytes as its key.
       const bytes = typeof key === "string" ? utf8Of(key, arena) : new Uint8Array(bytesOf(key));
-      const result = this.#node.getLocal(bytes, wholeNumber("revision", revision ?? 0), arena);
-      const reply = result.ok && result.reply.type === "range" ? result.reply : answerOf(result, "range").reply;
+      const result = this.#node.getLocal(bytes, checkedInteger("revision", revision ?? 0), arena);
+      const reply = result.ok && result.reply.type === "range" ? result.reply : responseOf(result, "range").reply;
       const row = reply.rows[0];
       request.end(STATUS_OK);
       return row === undefined ? undefined : new Row(row, OWNED);
@@ -205,7 +205,7 @@ class LocalBackend implements StoreBackend {
     this.#close = close;
   }
 
-  async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer> {
+  async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendResponse> {
     const open = this.#events.begin("embed", request.type === "range" ? "read" : request.type);
     try {
       const checked = checkedOptions(options);
@@ -213,9 +213,9 @@ class LocalBackend implements StoreBackend {
         request.type === "range" || request.type === "query" ? { arena: this.#arena, ...checked } : checked;
       const signal = (): AbortSignal => settings.signal ?? new AbortController().signal;
       const context = { services: this.#services, principal: OWNER, version: VERSION, signal };
-      const answer = await open.run(() => carryOut(checkedRequest(request), settings, context));
+      const response = await open.run(() => carryOut(checkedRequest(request), settings, context));
       open.end(STATUS_OK);
-      return answer;
+      return response;
     } catch (error) {
       open.end(problemOf(error).status);
       throw error;
@@ -229,7 +229,7 @@ class LocalBackend implements StoreBackend {
       return new LocalWatch((onWake) => this.#services.watch.open(OWNER, checked, onWake), checked.startRevision, open);
     } catch (error) {
       open.end(problemOf(error).status);
-      if (ConcordError.is(error) && error.code === "CONCORD_INVALID_ARGUMENT") return refusedWatch(error);
+      if (ConcordError.is(error) && error.code === "CONCORD_INVALID_ARGUMENT") return rejectedWatch(error);
       throw error;
     }
   }

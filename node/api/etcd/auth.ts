@@ -13,7 +13,7 @@ export function authMethods(calls: EtcdCalls): UnaryHandlers {
   const { access, logins } = calls.services;
   return {
     AuthStatus: calls.unary(async () => {
-      calls.refuseLearner();
+      calls.rejectLearner();
       const { mode, authRevision } = await access.status();
       return { header: calls.header(), enabled: mode === "on", authRevision };
     }),
@@ -22,7 +22,7 @@ export function authMethods(calls: EtcdCalls): UnaryHandlers {
 
     // Scripts call this as a precaution, so it succeeds for every client if auth is already off.
     AuthDisable: calls.unary(async (_request, principal, options) => {
-      calls.refuseLearner();
+      calls.rejectLearner();
       const wasOff = await access.read(principal, isOff, { ...options, isOwn: (_self, view) => isOff(view) });
       if (!wasOff) await access.change(principal, plans.switchAuth("off"), options);
       return { header: calls.header() };
@@ -81,7 +81,7 @@ function changing(
   planOf: (request: never, principal: Principal) => Plan | Promise<Plan>,
 ): UnaryHandler {
   return calls.unary<never>(async (request, principal, options) => {
-    calls.refuseLearner();
+    calls.rejectLearner();
     await calls.services.access.change(principal, await planOf(request, principal), options);
     return { header: calls.header() };
   });
@@ -94,7 +94,7 @@ interface Query {
 
 function reading(calls: EtcdCalls, queryOf: (request: never) => Query): UnaryHandler {
   return calls.unary<never>(async (request, principal, options) => {
-    calls.refuseLearner();
+    calls.rejectLearner();
     const { look, isOwn } = queryOf(request);
     const found = await calls.services.access.read(principal, look, { ...options, isOwn });
     return { header: calls.header(), ...found };

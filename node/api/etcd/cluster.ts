@@ -8,39 +8,39 @@ import { memberMessage } from "./responses.ts";
 /** etcdserverpb.Cluster. Any member accepts a change, and responds once the leader has committed it. */
 export function clusterMethods(calls: EtcdCalls): UnaryHandlers {
   // As in etcd, these responses carry no revision.
-  const answer = (members: readonly Member[]): object => ({
+  const respond = (members: readonly Member[]): object => ({
     header: calls.header(0),
     members: members.map(memberMessage),
   });
   return {
     MemberList: calls.unary<MemberListRequest>(async (request, principal, options) => {
-      calls.refuseLearner();
-      return answer(await calls.services.cluster.members(principal, request.linearizable, options));
+      calls.rejectLearner();
+      return respond(await calls.services.cluster.members(principal, request.linearizable, options));
     }),
 
     MemberAdd: calls.unary<MemberAddRequest>(async ({ peerURLs, isLearner }, principal, options) => {
-      calls.refuseLearner();
+      calls.rejectLearner();
       const request = { learner: isLearner, peerUrls: [...peerURLs] };
       const members = await calls.services.cluster.add(principal, request, options);
       const added = members.find(({ peerUrls }) => peerUrls.includes(peerURLs[0] ?? ""));
       // etcd counts a voter before it has started. Here it votes once it has caught up (ADR 0021), but the response
       // already reports it as a voter.
-      return { ...answer(members), ...(added && { member: memberMessage({ ...added, learner: isLearner }) }) };
+      return { ...respond(members), ...(added && { member: memberMessage({ ...added, learner: isLearner }) }) };
     }),
 
     MemberUpdate: calls.unary<MemberUpdateRequest>(async ({ ID, peerURLs }, principal, options) => {
-      calls.refuseLearner();
-      return answer(await calls.services.cluster.update(principal, memberId(ID), [...peerURLs], options));
+      calls.rejectLearner();
+      return respond(await calls.services.cluster.update(principal, memberId(ID), [...peerURLs], options));
     }),
 
     MemberRemove: calls.unary<MemberIdRequest>(async ({ ID }, principal, options) => {
-      calls.refuseLearner();
-      return answer(await calls.services.cluster.remove(principal, memberId(ID), options));
+      calls.rejectLearner();
+      return respond(await calls.services.cluster.remove(principal, memberId(ID), options));
     }),
 
     MemberPromote: calls.unary<MemberIdRequest>(async ({ ID }, principal, options) => {
-      calls.refuseLearner();
-      return answer(await calls.services.cluster.promote(principal, memberId(ID), options));
+      calls.rejectLearner();
+      return respond(await calls.services.cluster.promote(principal, memberId(ID), options));
     }),
   };
 }

@@ -25,7 +25,7 @@ import { grpcStatus } from "./status.ts";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.ts";
 import { codecOf } from "./wire.ts";
 
-export type EtcdDoorConfiguration = Pick<
+export type EtcdApiConfiguration = Pick<
   Configuration,
   "maxRequestBytes" | "maxTxnOps" | "quotaBackendBytes" | "electionTimeout" | "watchProgressNotifyIntervalMs"
 >;
@@ -39,7 +39,7 @@ const REQUEST_TIMEOUT_MS = 5000;
  * etcd's gRPC API. Method paths, messages, statuses and texts are etcd's, so
  * that its clients work unchanged.
  */
-export class EtcdDoor {
+export class EtcdApi {
   /** All methods by path, for other transports. Their streams end when this server closes. */
   readonly methods: ReadonlyMap<string, Method>;
   /** Maximum size of a client message in bytes. */
@@ -56,7 +56,7 @@ export class EtcdDoor {
   readonly #leaderWatch: NodeJS.Timeout;
 
   /** @param events - notified of every request */
-  constructor(services: Services, configuration: EtcdDoorConfiguration, events: RequestEvents) {
+  constructor(services: Services, configuration: EtcdApiConfiguration, events: RequestEvents) {
     const messageBytesMax = (): number => configuration.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
     this.messageBytesMax = messageBytesMax;
     // Add two election timeouts, so that a write survives a leader change.
@@ -123,7 +123,7 @@ export class EtcdDoor {
       stream.look();
       stream.fail(new ConcordError("CONCORD_STOPPED"));
     }
-    for (const stream of this.#renewals) stream.failAnswered(new ConcordError("CONCORD_STOPPED"));
+    for (const stream of this.#renewals) stream.failAfterResponse(new ConcordError("CONCORD_STOPPED"));
   }
 
   /** Ends all streams. */
@@ -150,7 +150,7 @@ export class EtcdDoor {
   ): StreamOpener {
     return (call) => {
       this.#calls.requireLeader(call);
-      this.#calls.refuseLearner();
+      this.#calls.rejectLearner();
       const stream = make(call, () => open.delete(stream));
       open.add(stream);
       return stream;
@@ -202,7 +202,7 @@ function methodTable(
   calls: EtcdCalls,
   unary: Readonly<Record<keyof EtcdServices, UnaryHandlers>>,
   streams: StreamOpeners,
-  configuration: EtcdDoorConfiguration,
+  configuration: EtcdApiConfiguration,
 ): ReadonlyMap<string, Method> {
   const methods = new Map<string, Method>();
   for (const [service, definition] of Object.entries(loadEtcdServices())) {

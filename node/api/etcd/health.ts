@@ -4,7 +4,7 @@ import type { HealthCheckRequest, HealthCheckResponse } from "./messages.ts";
 import { ServerStream } from "./server-stream.ts";
 
 /** As in etcd, only the server as a whole has a health status. */
-const WHOLE_SERVER = "";
+const ALL_SERVICES = "";
 
 function healthOf(calls: EtcdCalls): HealthCheckResponse {
   const isServing = calls.info().state === "running" && !calls.services.leaving;
@@ -18,7 +18,7 @@ function healthOf(calls: EtcdCalls): HealthCheckResponse {
 export function healthMethods(calls: EtcdCalls): UnaryHandlers {
   return {
     Check: ({ service }: HealthCheckRequest) =>
-      service === WHOLE_SERVER
+      service === ALL_SERVICES
         ? Promise.resolve(healthOf(calls))
         : Promise.reject(new ConcordError("CONCORD_NOT_FOUND", "unknown service")),
   };
@@ -27,15 +27,15 @@ export function healthMethods(calls: EtcdCalls): UnaryHandlers {
 /** grpc.health.v1.Health.Watch: sends the current status, then every change. */
 export class HealthStream extends ServerStream<HealthCheckRequest, HealthCheckResponse> {
   #service: string | undefined;
-  #told: HealthCheckResponse["status"] | undefined;
+  #reported: HealthCheckResponse["status"] | undefined;
   #end: () => void = () => undefined;
 
   /** Sends the status if it has changed. */
   look(): void {
     if (this.#service === undefined || this.isClosed) return;
-    const health = this.#service === WHOLE_SERVER ? healthOf(this.calls) : { status: "SERVICE_UNKNOWN" as const };
-    if (health.status === this.#told) return;
-    this.#told = health.status;
+    const health = this.#service === ALL_SERVICES ? healthOf(this.calls) : { status: "SERVICE_UNKNOWN" as const };
+    if (health.status === this.#reported) return;
+    this.#reported = health.status;
     // These messages are small and rare, so backpressure is ignored.
     void this.write(health);
   }

@@ -5,7 +5,7 @@ import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "./messages.t
 import { StreamCredential } from "./stream-credential.ts";
 
 /** Maximum number of pending renewals per stream, at which the stream is paused. */
-const UNANSWERED_MAX = 1_000;
+const PENDING_MAX = 1_000;
 
 /**
  * One LeaseKeepAlive stream. Each request renews a lease and gets its response, in order, once the renewal is
@@ -17,8 +17,8 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   readonly #credential: StreamCredential;
   readonly #onClosed: () => void;
   /** Resolves when all requests received so far have a response. */
-  #answered: Promise<void> = Promise.resolve();
-  #unanswered = 0;
+  #responded: Promise<void> = Promise.resolve();
+  #pending = 0;
   #backlogged = false;
   #closed = false;
 
@@ -35,8 +35,8 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   }
 
   /** Fails the stream after responding to all requests received so far. */
-  failAnswered(error: ConcordError): void {
-    void this.#answered.then(() => this.fail(error));
+  failAfterResponse(error: ConcordError): void {
+    void this.#responded.then(() => this.fail(error));
   }
 
   fail(error: unknown): void {
@@ -44,18 +44,18 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   }
 
   receive(request: LeaseKeepAliveRequest): void {
-    this.#unanswered += 1;
+    this.#pending += 1;
     const renewed = this.#renew(request.ID);
     // A failure is reported in request order, and must not be an unhandled rejection until then.
     renewed.catch(() => undefined);
-    this.#answered = this.#answered.then(async () => {
+    this.#responded = this.#responded.then(async () => {
       try {
         const response = await renewed;
         if (!this.#closed && !this.#call.write(response)) this.#backlogged = true;
       } catch (error) {
         this.fail(error);
       }
-      this.#unanswered -= 1;
+      this.#pending -= 1;
       this.#regulate();
     });
     this.#regulate();
@@ -63,7 +63,7 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
 
   /** Pending renewals still get their responses after the client half-closes. */
   ended(): void {
-    void this.#answered.then(() => {
+    void this.#responded.then(() => {
       if (!this.#closed) this.#call.end();
     });
   }
@@ -79,7 +79,7 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   }
 
   async #renew(id: string): Promise<LeaseKeepAliveResponse> {
-    this.#calls.refuseLearner();
+    this.#calls.rejectLearner();
     const { timeoutMs } = this.#calls;
     const { principal } = this.#credential;
     const { revision, reply } = await this.#calls.services.lease.renew(principal, BigInt(id), { timeoutMs });
@@ -88,7 +88,7 @@ export class KeepAliveStream implements StreamListener<LeaseKeepAliveRequest> {
   }
 
   #regulate(): void {
-    if (this.#backlogged || this.#unanswered >= UNANSWERED_MAX) this.#call.pause();
+    if (this.#backlogged || this.#pending >= PENDING_MAX) this.#call.pause();
     else this.#call.resume();
   }
 }

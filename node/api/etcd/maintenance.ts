@@ -61,10 +61,10 @@ export function maintenanceMethods(
     }),
 
     HashKV: calls.unary<HashKvRequest>(async (request, principal, requestOptions) => {
-      const wanted = natural(request.revision);
+      const requested = natural(request.revision);
       const { hash, revision, compactRevision } = await calls.services.maintenance.hash(
         principal,
-        wanted,
+        requested,
         requestOptions,
       );
       return {
@@ -77,7 +77,7 @@ export function maintenanceMethods(
 
     // The storage format is not etcd's, so there is no version to downgrade to. CANCEL is a no-op.
     Downgrade: calls.unary<DowngradeRequest>(async (request, principal) => {
-      calls.refuseLearner();
+      calls.rejectLearner();
       await calls.services.cluster.details(principal);
       if (request.action !== "CANCEL") {
         const known = VERSION.test(request.version);
@@ -112,7 +112,7 @@ async function changeAlarms(
   options: RequestOptions,
 ): Promise<object> {
   const { authority, maintenance } = calls.services;
-  calls.refuseLearner();
+  calls.rejectLearner();
   const member = hexId(memberID);
   if (action === "ACTIVATE" && alarm === "NOSPACE") {
     // Every stored alarm belongs to a member, so the one that receives the request stands in for member 0.

@@ -125,11 +125,11 @@ function compareOf(request: CompareRequest): Compare {
   // An operand that is absent, or belongs to another target, counts as zero, as with etcd's getters.
   switch (request.target) {
     case "VERSION":
-      return { ...shared, target: "version", operand: whole(request.version ?? "0") };
+      return { ...shared, target: "version", operand: clampedInteger(request.version ?? "0") };
     case "CREATE":
-      return { ...shared, target: "create", operand: whole(request.create_revision ?? "0") };
+      return { ...shared, target: "create", operand: clampedInteger(request.create_revision ?? "0") };
     case "MOD":
-      return { ...shared, target: "mod", operand: whole(request.mod_revision ?? "0") };
+      return { ...shared, target: "mod", operand: clampedInteger(request.mod_revision ?? "0") };
     case "VALUE":
       return { ...shared, target: "value", operand: request.value ?? new Uint8Array(0) };
     case "LEASE":
@@ -153,11 +153,11 @@ export function watchRequest(request: WatchCreateRequest): WatchRequest {
 
 /** Negative numbers mean the same as zero: unset. Large numbers are clamped to 2^53 − 1, which no revision reaches. */
 export function natural(text: string): number {
-  return text === "0" ? 0 : Math.max(whole(text), 0);
+  return text === "0" ? 0 : Math.max(clampedInteger(text), 0);
 }
 
 /** Like `natural`, but keeps negative numbers. Clamping does not change a comparison with a revision or version. */
-function whole(text: string): number {
+function clampedInteger(text: string): number {
   return Math.min(Math.max(Number(text), Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
 }
 

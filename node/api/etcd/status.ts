@@ -43,7 +43,7 @@ export function grpcStatus(error: unknown): GrpcStatus {
   return { code: row.grpc, details: WITHOUT_PREFIX.has(error.code) ? text : PREFIX + text };
 }
 
-const REFUSAL_NAMES: Readonly<Partial<Record<ErrorCode, string>>> = {
+const REJECTION_NAMES: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_PERMISSION_DENIED: "PermissionDenied",
   CONCORD_TOKEN_INVALID: "Unauthenticated",
   CONCORD_CREDENTIALS_MISSING: "InvalidArgument",
@@ -52,6 +52,6 @@ const REFUSAL_NAMES: Readonly<Partial<Record<ErrorCode, string>>> = {
 /** Formats a watch's cancel reason. For auth errors etcd sends Go's status string, which clients match exactly. */
 export function cancelReason(error: unknown): string {
   const { details } = grpcStatus(error);
-  const name = ConcordError.is(error) ? REFUSAL_NAMES[error.code] : undefined;
+  const name = ConcordError.is(error) ? REJECTION_NAMES[error.code] : undefined;
   return name === undefined ? details : `rpc error: code = ${name} desc = ${details}`;
 }

@@ -1,6 +1,6 @@
-import { isAuthRefusal } from "../../service/access/denials.ts";
+import { isAuthRejection } from "../../service/access/denials.ts";
 import type { Principal } from "../../service/principal.ts";
-import type { CallFacts } from "../grpc/method.ts";
+import type { CallInfo } from "../grpc/method.ts";
 import { type GrpcStatus, STATUS } from "../grpc/status.ts";
 import type { EtcdCalls } from "./calls.ts";
 import { grpcStatus } from "./status.ts";
@@ -17,7 +17,7 @@ export class StreamCredential {
   readonly #predatesAuth: boolean;
   #hasWorked = false;
 
-  constructor(call: CallFacts, calls: EtcdCalls) {
+  constructor(call: CallInfo, calls: EtcdCalls) {
     this.principal = calls.principal(call);
     this.#calls = calls;
     this.#predatesAuth = calls.services.authority.mode !== "on" && this.principal.token === undefined;
@@ -30,7 +30,7 @@ export class StreamCredential {
 
   /** Returns whether a new stream with a fresh login might avoid the error. */
   isOutdated(error: unknown): boolean {
-    if (!isAuthRefusal(error) || this.#calls.services.authority.mode !== "on") return false;
+    if (!isAuthRejection(error) || this.#calls.services.authority.mode !== "on") return false;
     return this.#predatesAuth || (this.#hasWorked && error.code !== "CONCORD_PERMISSION_DENIED");
   }
 

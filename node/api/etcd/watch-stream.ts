@@ -1,6 +1,6 @@
 import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
 import type { Watch, WatchBatch, WatchRequest } from "../../runtime/node-api.ts";
-import { isAuthRefusal } from "../../service/access/denials.ts";
+import { isAuthRejection } from "../../service/access/denials.ts";
 import type { MessageStream, StreamListener } from "../grpc/method.ts";
 import { STATUS } from "../grpc/status.ts";
 import { WatchDelivery, type WatchWriter } from "../watch-delivery.ts";
@@ -41,7 +41,7 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   #nextId = 0;
   #closed = false;
   /** A progress request is pending, because a watch still has events to write. */
-  #isAsked = false;
+  #isRequested = false;
   /** The stream's write buffer is full. */
   #isFull = false;
   /**
@@ -115,33 +115,33 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
 
   #create(request: WatchCreateRequest): void {
     if (BigInt(request.start_revision) < 0n) {
-      this.#refuse(new ConcordError("CONCORD_COMPACTED"));
+      this.#reject(new ConcordError("CONCORD_COMPACTED"));
       return;
     }
     if (request.watch_id !== "0" && this.#watches.has(request.watch_id)) {
-      this.#refuse(undefined, "mvcc: duplicate watch ID provided on the WatchStream");
+      this.#reject(undefined, "mvcc: duplicate watch ID provided on the WatchStream");
       return;
     }
     if (this.#watches.size >= this.#options.watchesMax) {
-      this.#refuse(new ConcordError("CONCORD_TOO_MANY_REQUESTS"));
+      this.#reject(new ConcordError("CONCORD_TOO_MANY_REQUESTS"));
       return;
     }
-    const wanted = watchRequest(request);
+    const requested = watchRequest(request);
     try {
-      const admitted = this.#calls.services.watch.admit(this.#credential.principal, wanted);
-      if (admitted === undefined) this.#open(request, wanted);
-      else void this.#openAfter(admitted, request, wanted);
+      const admitted = this.#calls.services.watch.admit(this.#credential.principal, requested);
+      if (admitted === undefined) this.#open(request, requested);
+      else void this.#openAfter(admitted, request, requested);
     } catch (error) {
       this.#notOpened(error);
     }
   }
 
-  async #openAfter(admitted: Promise<unknown>, request: WatchCreateRequest, wanted: WatchRequest): Promise<void> {
+  async #openAfter(admitted: Promise<unknown>, request: WatchCreateRequest, requested: WatchRequest): Promise<void> {
     this.#isAdmitting = true;
     this.#call.pause();
     try {
       await admitted;
-      if (!this.#closed) this.#open(request, wanted);
+      if (!this.#closed) this.#open(request, requested);
     } catch (error) {
       if (grpcStatus(error).code !== STATUS.unavailable) this.#notOpened(error);
       // This member could not catch up, so the client should try again. After "no leader" clientv3 would not.
@@ -155,13 +155,13 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
     if (!this.#isFull && !this.#isAdmitting) this.#call.resume();
   }
 
-  #open(request: WatchCreateRequest, wanted: WatchRequest): void {
+  #open(request: WatchCreateRequest, requested: WatchRequest): void {
     const { services } = this.#calls;
     const id = request.watch_id === "0" ? this.#freeId() : request.watch_id;
     const delivery = new WatchDelivery(
-      (onWake) => services.watch.open(this.#credential.principal, wanted, onWake),
+      (onWake) => services.watch.open(this.#credential.principal, requested, onWake),
       this.#writer(id),
-      { startRevision: wanted.startRevision, inParts: request.fragment, revision: () => services.header().revision },
+      { startRevision: requested.startRevision, inParts: request.fragment, revision: () => services.header().revision },
     );
     this.#credential.worked();
     this.#watches.set(id, { delivery, progressNotify: request.progress_notify });
@@ -171,11 +171,11 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   /** Clients abandon a rejected watch, so fail the stream instead if a new stream may succeed. */
   #notOpened(error: unknown): void {
     if (this.#credential.statusOf(error).code === STATUS.unavailable) this.fail(error);
-    else this.#refuse(error);
+    else this.#reject(error);
   }
 
   /** A rejected watch is created and cancelled in one response. */
-  #refuse(error: unknown, reason = cancelReason(error)): void {
+  #reject(error: unknown, reason = cancelReason(error)): void {
     this.#write({
       header: this.#calls.header(),
       watch_id: NO_WATCH,
@@ -195,7 +195,7 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   }
 
   #watchRemoved(): void {
-    if (this.#isAsked) this.#announceProgress();
+    if (this.#isRequested) this.#announceProgress();
     this.#endIfIdle();
   }
 
@@ -208,15 +208,15 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
 
   #writer(id: string): WatchWriter {
     return {
-      hasRoom: () => !this.#isFull,
+      hasSpace: () => !this.#isFull,
       changes: (batches, partial) => this.#write(this.#changes(id, batches, partial)),
       prepare: (batch) => this.#call.prepare(this.#changes(id, [batch], false)),
       progress: () => {
-        if (this.#isAsked) this.#announceProgress();
+        if (this.#isRequested) this.#announceProgress();
       },
       ended: (end) => this.#ended(id, end),
       failed: (error) => {
-        if (isAuthRefusal(error) && !this.#credential.isOutdated(error)) this.#cancel(id, cancelReason(error));
+        if (isAuthRejection(error) && !this.#credential.isOutdated(error)) this.#cancel(id, cancelReason(error));
         else this.fail(error);
       },
     };
@@ -251,8 +251,8 @@ export class WatchStream implements StreamListener<WatchRequestMessage> {
   #announceProgress(): void {
     const all = [...this.#watches.values()].map(({ delivery }) => delivery);
     const late = all.find(({ isSynced }) => !isSynced);
-    this.#isAsked = late !== undefined;
-    if (late !== undefined) late.askProgress();
+    this.#isRequested = late !== undefined;
+    if (late !== undefined) late.requestProgress();
     else if (all.length > 0) {
       const revision = Math.min(...all.map(({ writtenRevision }) => writtenRevision));
       this.#write({ header: this.#calls.header(revision), watch_id: NO_WATCH });

@@ -2,7 +2,7 @@ import { STATUS_CODES } from "node:http";
 import type { GrpcStatus } from "../grpc/status.ts";
 
 /** Headers that etcd's gateway sends with every response. */
-export const ANSWER_HEADERS: Readonly<Record<string, string>> = {
+export const RESPONSE_HEADERS: Readonly<Record<string, string>> = {
   "content-type": "application/json",
   "grpc-metadata-content-type": "application/grpc",
 };

@@ -11,7 +11,7 @@ const read = (message: string, json: string): unknown =>
 const write = (message: string, value: object): string =>
   Buffer.concat(encodeMessage(messageSchema(`etcdserverpb.${message}`), value)).toString();
 
-function refusal(message: string, json: string): string {
+function rejection(message: string, json: string): string {
   try {
     read(message, json);
   } catch (error) {
@@ -62,12 +62,12 @@ describe("reading", () => {
     "[1]",
     `1${"0".repeat(100_000)}1`,
   ])("%s is no 64-bit number", (json) => {
-    expect(refusal("LeaseGrantRequest", `{"ID":${json}}`)).toMatch(/^ID is .*, expected a whole number of 64 bits$/);
+    expect(rejection("LeaseGrantRequest", `{"ID":${json}}`)).toMatch(/^ID is .*, expected a whole number of 64 bits$/);
   });
 
   test("uint64 has no sign", () => {
     expect(read("MemberRemoveRequest", '{"ID":"18446744073709551615"}')).toEqual({ ID: "18446744073709551615" });
-    expect(refusal("MemberRemoveRequest", '{"ID":-1}')).toContain("not negative");
+    expect(rejection("MemberRemoveRequest", '{"ID":-1}')).toContain("not negative");
   });
 
   test.each([
@@ -83,7 +83,7 @@ describe("reading", () => {
   });
 
   test.each(["Zg=", "Z", "Zm9v!", "_+8=", "====", "Zg==Zg==", "Zm 9v", "é"])("%j is no base64", (text) => {
-    expect(refusal("PutRequest", `{"key":"${text}"}`)).toContain("expected bytes in base64");
+    expect(rejection("PutRequest", `{"key":"${text}"}`)).toContain("expected bytes in base64");
   });
 
   test("enums by name or number; names that are not known are passed over, as etcd does", () => {
@@ -92,8 +92,8 @@ describe("reading", () => {
     expect(order("2")).toEqual({ sort_order: 2 });
     expect(order("77")).toEqual({ sort_order: 77 });
     expect(order('"descend"')).toEqual({});
-    expect(refusal("RangeRequest", '{"sort_order":1.5}')).toMatch(/^sort_order is 1.5/);
-    expect(refusal("RangeRequest", '{"sort_order":2147483648}')).toMatch(/^sort_order is/);
+    expect(rejection("RangeRequest", '{"sort_order":1.5}')).toMatch(/^sort_order is 1.5/);
+    expect(rejection("RangeRequest", '{"sort_order":2147483648}')).toMatch(/^sort_order is/);
     expect(read("WatchCreateRequest", '{"filters":["NOPUT","NOTHING",1]}')).toEqual({ filters: [0, 1] });
     expect(read("AlarmRequest", '{"alarm":"NOSPACE","action":"ACTIVATE"}')).toEqual({ alarm: 1, action: 1 });
   });
@@ -108,13 +108,13 @@ describe("reading", () => {
   });
 
   test("a field given twice, under any of its names, is refused", () => {
-    expect(refusal("RangeRequest", '{"key":"Zm9v","key":"Zm9w"}')).toBe("key is given twice");
-    expect(refusal("RangeRequest", '{"rangeEnd":"Zm9w","range_end":null}')).toBe("range_end is given twice");
+    expect(rejection("RangeRequest", '{"key":"Zm9v","key":"Zm9w"}')).toBe("key is given twice");
+    expect(rejection("RangeRequest", '{"rangeEnd":"Zm9w","range_end":null}')).toBe("range_end is given twice");
   });
 
   test("of a oneof there is one, and an empty one counts", () => {
     const two = '{"success":[{"request_put":{"key":"Zm9v"},"requestRange":{}}]}';
-    expect(refusal("TxnRequest", two)).toBe(
+    expect(rejection("TxnRequest", two)).toBe(
       "success[0].requestRange is given together with request_put, of which only one may be",
     );
     expect(read("RequestOp", '{"request_put":null,"request_range":{}}')).toEqual({ request_range: {} });
@@ -132,7 +132,7 @@ describe("reading", () => {
       cancel_request: { watch_id: "1" },
     });
     expect(read("RequestOp", '{"Request":null}')).toEqual({});
-    expect(refusal("RequestOp", '{"request_put":{},"Request":{"request_range":{}}}')).toContain("only one");
+    expect(rejection("RequestOp", '{"request_put":{},"Request":{"request_range":{}}}')).toContain("only one");
   });
 
   test.each([
@@ -146,7 +146,7 @@ describe("reading", () => {
     ],
     ['{"compare":[{"key":1}]}', "compare[0].key is 1, expected bytes in base64"],
   ])("%s: the sentence names the field", (json, sentence) => {
-    expect(refusal("TxnRequest", json)).toBe(sentence);
+    expect(rejection("TxnRequest", json)).toBe(sentence);
   });
 
   test.each([
@@ -168,19 +168,19 @@ describe("reading", () => {
     "",
     "NaN",
   ])("%j is no JSON", (json) => {
-    expect(refusal("TxnRequest", json)).toMatch(/^The body is not valid JSON/);
+    expect(rejection("TxnRequest", json)).toMatch(/^The body is not valid JSON/);
   });
 
   test("half a surrogate pair is refused, a whole one is not", () => {
-    expect(refusal("DowngradeRequest", '{"version":"\\ud800"}')).toContain("surrogate");
+    expect(rejection("DowngradeRequest", '{"version":"\\ud800"}')).toContain("surrogate");
     expect(read("DowngradeRequest", '{"version":"\\ud83d\\ude00"}')).toEqual({ version: "😀" });
   });
 
   test("nesting has a limit", () => {
     const nested = (levels: number): string => `{"x":${"[".repeat(levels - 1)}${"]".repeat(levels - 1)}}`;
     expect(read("TxnRequest", nested(JSON_NESTING_MAX))).toEqual({});
-    expect(refusal("TxnRequest", nested(JSON_NESTING_MAX + 1))).toContain("nested too deep");
-    expect(refusal("TxnRequest", `{"x":${"[".repeat(1_000_000)}`)).toContain("nested too deep");
+    expect(rejection("TxnRequest", nested(JSON_NESTING_MAX + 1))).toContain("nested too deep");
+    expect(rejection("TxnRequest", `{"x":${"[".repeat(1_000_000)}`)).toContain("nested too deep");
   });
 });
 

@@ -1,6 +1,6 @@
 import { invalidArgument } from "../../contract/errors.ts";
 import { noWhereInEtcd } from "../http/query/where.ts";
-import { JsonNumber, JsonObject, shown, type JsonValue } from "./json.ts";
+import { JsonNumber, JsonObject, format, type JsonValue } from "./json.ts";
 import type { Field, FieldType, MessageSchema } from "./schema.ts";
 
 /** A message as protobufjs serialises it: only the fields that were given. */
@@ -14,7 +14,7 @@ type Message = Record<string, unknown>;
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the field.
  */
 export function decodeMessage(schema: MessageSchema, value: JsonValue, path = ""): Message {
-  if (!(value instanceof JsonObject)) throw refused(path === "" ? "The body" : path, "an object", value);
+  if (!(value instanceof JsonObject)) throw rejected(path === "" ? "The body" : path, "an object", value);
   const message: Message = {};
   const given = new Set<Field>();
   readMembers(schema, value, path, { message, given });
@@ -39,21 +39,21 @@ function readMembers(schema: MessageSchema, object: JsonObject, path: string, re
     if (given.has(field)) throw invalidArgument(`${at} is given twice`);
     given.add(field);
     if (value === null) continue;
-    if (field.inOneof) refuseSecond(schema, message, at);
+    if (field.inOneof) rejectSecond(schema, message, at);
     const read = field.repeated ? readItems(field.type, value, at) : readValue(field.type, value, at);
     if (read !== undefined) message[field.name] = read;
   }
 }
 
 /** Only one field of a oneof may be set. */
-function refuseSecond(schema: MessageSchema, message: Message, at: string): void {
+function rejectSecond(schema: MessageSchema, message: Message, at: string): void {
   const first = schema.fields.find(({ inOneof, name }) => inOneof && Object.hasOwn(message, name));
   if (first !== undefined)
     throw invalidArgument(`${at} is given together with ${first.name}, of which only one may be`);
 }
 
 function readItems(type: FieldType, value: JsonValue, path: string): unknown[] {
-  if (!Array.isArray(value)) throw refused(path, "an array", value);
+  if (!Array.isArray(value)) throw rejected(path, "an array", value);
   return (value as readonly JsonValue[])
     .map((item, index) => readValue(type, item, `${path}[${index}]`))
     .filter((item) => item !== undefined);
@@ -68,10 +68,10 @@ function readValue(type: FieldType, value: JsonValue, path: string): unknown {
       return readBytes(value, path);
     case "string":
       if (typeof value === "string") return value;
-      throw refused(path, "a string", value);
+      throw rejected(path, "a string", value);
     case "bool":
       if (typeof value === "boolean") return value;
-      throw refused(path, "true or false", value);
+      throw rejected(path, "true or false", value);
     case "enum":
       if (typeof value === "string") return type.numbers.get(value);
       return Number(readInteger(INT32, value, path));
@@ -104,7 +104,7 @@ const NUMBER_LENGTH_MAX = 64;
 /** Returns the integer as a decimal string, without loss of precision. */
 function readInteger(range: Range, value: JsonValue, path: string): string {
   const integer = integerOf(value instanceof JsonNumber ? value.text : typeof value === "string" ? value : "");
-  if (integer === undefined || integer < range.from || integer > range.to) throw refused(path, range.name, value);
+  if (integer === undefined || integer < range.from || integer > range.to) throw rejected(path, range.name, value);
   return integer.toString();
 }
 
@@ -126,19 +126,19 @@ const URL_SAFE = /^[A-Za-z0-9_-]*={0,2}$/;
 
 /** Padding is optional. Line breaks are ignored, because some encoders insert them. */
 function readBytes(value: JsonValue, path: string): Buffer {
-  if (typeof value !== "string") throw refused(path, "bytes in base64", value);
+  if (typeof value !== "string") throw rejected(path, "bytes in base64", value);
   const bytes = Buffer.from(value, "base64");
   // Node.js skips invalid characters. Encoding again proves the usual form valid, faster than the patterns do.
   if (bytes.toString("base64") === value) return bytes;
   const text = /[\r\n]/.test(value) ? value.replace(/[\r\n]/g, "") : value;
   const padded = text.endsWith("=");
   const rightLength = padded ? text.length % 4 === 0 : text.length % 4 !== 1;
-  if (!rightLength || !(STANDARD.test(text) || URL_SAFE.test(text))) throw refused(path, "bytes in base64", value);
+  if (!rightLength || !(STANDARD.test(text) || URL_SAFE.test(text))) throw rejected(path, "bytes in base64", value);
   return Buffer.from(text, "base64");
 }
 
-function refused(path: string, expected: string, value: JsonValue): Error {
+function rejected(path: string, expected: string, value: JsonValue): Error {
   // A password of digits that lacks its quotes, or a login that was encoded twice, must not end up in the client's log.
   const isSecret = /password/i.test(path) || (typeof value === "string" && value.includes('"password"'));
-  return invalidArgument(`${path} is ${isSecret ? "of another type" : shown(value)}, expected ${expected}`);
+  return invalidArgument(`${path} is ${isSecret ? "of another type" : format(value)}, expected ${expected}`);
 }

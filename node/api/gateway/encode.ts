@@ -20,7 +20,7 @@ export function encodeMessage(schema: MessageSchema, message: object, before = "
 }
 
 /** Like `encodeMessage`, but returns one string, or one buffer if the result is long. */
-export function wholeMessage(schema: MessageSchema, message: object): string | Buffer {
+export function fullMessage(schema: MessageSchema, message: object): string | Buffer {
   const output = new Output();
   writeMessage(output, schema, message);
   return output.whole();

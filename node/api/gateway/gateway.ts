@@ -5,18 +5,18 @@ import type { Logger } from "../../observability/log.ts";
 import type { Eventually } from "../../runtime/eventually.ts";
 import { grpcStatus } from "../etcd/status.ts";
 import { parseTimeout } from "../grpc/headers.ts";
-import type { CallFacts, Method, MethodCodec, StreamMethod, UnaryMethod } from "../grpc/method.ts";
+import type { CallInfo, Method, MethodCodec, StreamMethod, UnaryMethod } from "../grpc/method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";
 import { printable, type Exchange } from "../http/exchange.ts";
 import type { HttpResponse } from "../http/messages.ts";
-import { type OwnPages, requestFacts } from "../http/own-page.ts";
+import { type OwnPages, requestInfo } from "../http/own-page.ts";
 import { admitJson } from "../http/request-body.ts";
 import { sendPieces } from "../http/row-answer.ts";
 import type { RequestEvents } from "../request-events.ts";
 import { UNSCREENED_BYTES_MAX } from "../screening.ts";
-import { ANSWER_HEADERS, errorBody, httpStatus } from "./answer.ts";
+import { RESPONSE_HEADERS, errorBody, httpStatus } from "./answer.ts";
 import { decodeMessage } from "./decode.ts";
-import { piecesOf, wholeMessage } from "./encode.ts";
+import { piecesOf, fullMessage } from "./encode.ts";
 import { parseJson } from "./json.ts";
 import { utf8Text } from "./json-splitter.ts";
 import { gatewayRoute, type GatewayRoute } from "./routes.ts";
@@ -82,41 +82,41 @@ export class Gateway {
     if (exchange.method !== "POST") throw exchange.methodNotAllowed(["POST"]);
     // etcd's clients send any content type, so unlike in REST, it cannot be used to block web pages.
     this.#options.pages.check(exchange.request, "none");
-    const facts = new GatewayCall(exchange);
+    const info = new GatewayCall(exchange);
     switch (method.type) {
       case "unary":
-        return this.#unary(exchange, route, method, facts);
+        return this.#unary(exchange, route, method, info);
       case "stream":
-        return this.#stream(exchange, route, method, facts);
+        return this.#stream(exchange, route, method, info);
     }
   }
 
-  async #unary(exchange: Exchange, route: GatewayRoute, method: UnaryMethod, facts: CallFacts): Promise<number> {
+  async #unary(exchange: Exchange, route: GatewayRoute, method: UnaryMethod, info: CallInfo): Promise<number> {
     const body = await exchange.body(this.#jsonBytesMax);
-    if (body.length > UNSCREENED_BYTES_MAX) await method.screen?.(facts);
-    const admitted = admitJson(body, facts.load);
+    if (body.length > UNSCREENED_BYTES_MAX) await method.screen?.(info);
+    const admitted = admitJson(body, info.load);
     if (admitted !== undefined) await admitted;
     const request = this.#read(route, method.codec, utf8Text(body));
     // Converting a large request takes as long as handling it, so yield between the two.
-    if (admitted !== undefined) await facts.load.turn();
-    const answer = await beforeDeadline(() => method.handle(request, facts), facts.deadlineAt);
-    if (answer === undefined) {
+    if (admitted !== undefined) await info.load.turn();
+    const response = await beforeDeadline(() => method.handle(request, info), info.deadlineAt);
+    if (response === undefined) {
       sendError(exchange, DEADLINE_EXCEEDED);
       return DEADLINE_EXCEEDED.code;
     }
-    if (facts.load.isResponseLarge)
-      await sendPieces(exchange, piecesOf(route.response, answer as object), ANSWER_HEADERS);
-    else exchange.sendBytes(wholeMessage(route.response, answer as object), ANSWER_HEADERS);
+    if (info.load.isResponseLarge)
+      await sendPieces(exchange, piecesOf(route.response, response as object), RESPONSE_HEADERS);
+    else exchange.sendBytes(fullMessage(route.response, response as object), RESPONSE_HEADERS);
     return STATUS.ok;
   }
 
-  #stream(exchange: Exchange, route: GatewayRoute, method: StreamMethod, facts: CallFacts): Promise<number> {
+  #stream(exchange: Exchange, route: GatewayRoute, method: StreamMethod, info: CallInfo): Promise<number> {
     return new Promise((resolve) => {
-      new GatewayStream(exchange, facts, {
+      new GatewayStream(exchange, info, {
         route,
         open: method.open,
         read: (text) => {
-          if (text.length > UNSCREENED_BYTES_MAX) method.screen?.(facts);
+          if (text.length > UNSCREENED_BYTES_MAX) method.screen?.(info);
           return this.#read(route, method.codec, text);
         },
         requestBytesMax: this.#jsonBytesMax,
@@ -160,11 +160,11 @@ function sendError(exchange: Exchange, status: GrpcStatus): void {
   );
 }
 
-class GatewayCall implements CallFacts {
-  readonly headers: CallFacts["headers"];
-  readonly connection: CallFacts["connection"];
+class GatewayCall implements CallInfo {
+  readonly headers: CallInfo["headers"];
+  readonly connection: CallInfo["connection"];
   readonly deadlineAt: number;
-  readonly load: CallFacts["load"];
+  readonly load: CallInfo["load"];
   readonly #response: HttpResponse;
   #signal: AbortSignal | undefined;
 
@@ -175,7 +175,7 @@ class GatewayCall implements CallFacts {
       throw invalidArgument(`The header Grpc-Timeout is "${printable(value ?? "")}", expected for example 500m or 5S`);
     }
     this.headers = metadataOf(request.headers);
-    this.connection = requestFacts(request, "gateway");
+    this.connection = requestInfo(request, "gateway");
     this.deadlineAt = Date.now() + timeoutMs;
     this.load = load;
     this.#response = response;
@@ -192,7 +192,7 @@ class GatewayCall implements CallFacts {
 }
 
 /** Extracts gRPC metadata from the prefixed headers and a few plain ones. */
-function metadataOf(headers: IncomingHttpHeaders): CallFacts["headers"] {
+function metadataOf(headers: IncomingHttpHeaders): CallInfo["headers"] {
   const metadata = Object.create(null) as Record<string, string | undefined>;
   for (const name in headers) {
     if (name.startsWith(METADATA_PREFIX)) metadata[name.slice(METADATA_PREFIX.length)] = headers[name]?.toString();
@@ -205,9 +205,9 @@ function metadataOf(headers: IncomingHttpHeaders): CallFacts["headers"] {
 function beforeDeadline<T>(start: () => Eventually<T>, deadlineAt: number): Eventually<T | undefined> {
   if (deadlineAt === Number.POSITIVE_INFINITY) return start();
   if (deadlineAt <= Date.now()) return undefined;
-  const answer = Promise.resolve(start());
+  const response = Promise.resolve(start());
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => resolve(undefined), Math.min(deadlineAt - Date.now(), TIMER_MS_MAX));
-    answer.finally(() => clearTimeout(timer)).then(resolve, reject);
+    response.finally(() => clearTimeout(timer)).then(resolve, reject);
   });
 }

@@ -41,7 +41,7 @@ export function parseJson(text: string, valuesMax = FIELDS_MAX): JsonValue {
 }
 
 /** Formats a value for an error message. */
-export function shown(value: JsonValue): string {
+export function format(value: JsonValue): string {
   if (value === null || typeof value === "boolean") return String(value);
   if (typeof value === "string") return `"${printable(value)}"`;
   if (value instanceof JsonNumber) return printable(value.text);

@@ -1,10 +1,10 @@
 import { invalidArgument } from "../../contract/errors.ts";
 import { TIMER_MS_MAX } from "../../contract/timing.ts";
-import type { CallFacts, MessageStream, StreamListener, StreamMethod } from "../grpc/method.ts";
+import type { CallInfo, MessageStream, StreamListener, StreamMethod } from "../grpc/method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";
 import type { Exchange } from "../http/exchange.ts";
 import { waitForReader } from "../http/stalled-answers.ts";
-import { ANSWER_HEADERS, errorBody, httpStatus, streamErrorBody } from "./answer.ts";
+import { RESPONSE_HEADERS, errorBody, httpStatus, streamErrorBody } from "./answer.ts";
 import { encodeMessage } from "./encode.ts";
 import { JsonSplitter } from "./json-splitter.ts";
 import type { GatewayRoute } from "./routes.ts";
@@ -33,11 +33,11 @@ const JOINED_BYTES_MAX = 1024 * 1024;
  * response message is one line of the HTTP response.
  */
 export class GatewayStream implements MessageStream<object> {
-  readonly headers: CallFacts["headers"];
-  readonly connection: CallFacts["connection"];
+  readonly headers: CallInfo["headers"];
+  readonly connection: CallInfo["connection"];
   readonly deadlineAt: number;
   readonly signal: AbortSignal;
-  readonly load: CallFacts["load"];
+  readonly load: CallInfo["load"];
   readonly #exchange: Exchange;
   readonly #options: GatewayStreamOptions;
   readonly #splitter: JsonSplitter;
@@ -56,12 +56,12 @@ export class GatewayStream implements MessageStream<object> {
   #over = false;
   #code: number = STATUS.ok;
 
-  constructor(exchange: Exchange, facts: CallFacts, options: GatewayStreamOptions) {
-    this.headers = facts.headers;
-    this.connection = facts.connection;
-    this.deadlineAt = facts.deadlineAt;
-    this.signal = facts.signal;
-    this.load = facts.load;
+  constructor(exchange: Exchange, info: CallInfo, options: GatewayStreamOptions) {
+    this.headers = info.headers;
+    this.connection = info.connection;
+    this.deadlineAt = info.deadlineAt;
+    this.signal = info.signal;
+    this.load = info.load;
     this.#exchange = exchange;
     this.#options = options;
     this.#splitter = new JsonSplitter(options.requestBytesMax);
@@ -83,7 +83,7 @@ export class GatewayStream implements MessageStream<object> {
       if (!this.#over) this.#listener?.drained();
     });
     try {
-      exchange.refuseEncoding();
+      exchange.rejectEncoding();
       this.#listener = options.open(this);
     } catch (error) {
       this.fail(options.statusOf(error));
@@ -158,7 +158,7 @@ export class GatewayStream implements MessageStream<object> {
     if (response.headersSent) return;
     // The connection can be reused only if this request's body is known to have ended.
     const connection = request.complete ? {} : { connection: "close" };
-    const headers = { "cache-control": "no-store", "x-content-type-options": "nosniff", ...ANSWER_HEADERS };
+    const headers = { "cache-control": "no-store", "x-content-type-options": "nosniff", ...RESPONSE_HEADERS };
     response.writeHead(status, { ...headers, ...connection });
   }
 

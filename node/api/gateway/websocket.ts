@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { Writable } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { cutText } from "../../text/cut-text.ts";
+import { truncateText } from "../../text/cut-text.ts";
 import { clientOf } from "../client-connection.ts";
 import type { Exchange } from "../http/exchange.ts";
 import type { HttpRequest, HttpResponse, RelayedResponse } from "../http/messages.ts";
@@ -83,7 +83,7 @@ function relay(exchange: Exchange, headers: IncomingHttpHeaders, webSocket: WebS
     response.destroy();
   };
   countPartialMessages(webSocket, socket, exchange.services.load.begin(clientOf(socket)), (error) => {
-    webSocket.close(TRY_AGAIN_LATER, cutText(error.message, REASON_BYTES_MAX));
+    webSocket.close(TRY_AGAIN_LATER, truncateText(error.message, REASON_BYTES_MAX));
     // Waiting for the client's close frame would keep the incomplete message in memory.
     webSocket.terminate();
   });

@@ -1,7 +1,7 @@
 import { TIMER_MS_MAX } from "../../contract/timing.ts";
 import { after, type Eventually } from "../../runtime/eventually.ts";
 import type { Client, Load, RequestLoad } from "../../service/load/load.ts";
-import type { ConnectionFacts } from "../../service/principal.ts";
+import type { ConnectionInfo } from "../../service/principal.ts";
 import { REASON } from "../http2/frames.ts";
 import type { HeaderText } from "../http2/headers.ts";
 import type { Receiver, Stream } from "../http2/stream.ts";
@@ -9,8 +9,8 @@ import type { OpenRequest } from "../request-events.ts";
 import { UNSCREENED_BYTES_MAX } from "../screening.ts";
 import { decompress } from "./compression.ts";
 import { MessageReader, type ReadResult, SMALL_MESSAGE_BYTES } from "./framing.ts";
-import { ACCEPTED_ENCODINGS, ANSWER_HEADERS, OK_TRAILERS, statusHeaders, trailersBlock } from "./headers.ts";
-import type { CallFacts, MessageStream, MethodName, StreamListener, StreamMethod, UnaryMethod } from "./method.ts";
+import { ACCEPTED_ENCODINGS, RESPONSE_HEADERS, OK_TRAILERS, statusHeaders, trailersBlock } from "./headers.ts";
+import type { CallInfo, MessageStream, MethodName, StreamListener, StreamMethod, UnaryMethod } from "./method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "./status.ts";
 import type { Traffic } from "./traffic.ts";
 
@@ -28,7 +28,7 @@ export interface CallOptions {
 export interface IncomingCall {
   readonly stream: Stream;
   readonly headers: HeaderText;
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
   readonly client: Client;
   /** Infinite when the client set no limit. */
   readonly timeoutMs: number;
@@ -41,9 +41,9 @@ const EXPANSION_MAX = 1032;
 const OK: GrpcStatus = { code: STATUS.ok, details: "" };
 
 /** Base class of unary and streaming calls. It handles incoming messages, the status, deadlines and cancellation. */
-abstract class Call implements CallFacts, Receiver {
+abstract class Call implements CallInfo, Receiver {
   readonly headers: HeaderText;
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
   readonly deadlineAt: number;
   readonly load: RequestLoad;
   protected readonly stream: Stream;
@@ -129,7 +129,7 @@ abstract class Call implements CallFacts, Receiver {
     if (this.#over) return;
     this.#finish(status.code);
     const { stream } = this;
-    if (stream.isAnswering) {
+    if (stream.isResponding) {
       stream.end(status.code === STATUS.ok ? OK_TRAILERS : trailersBlock(status));
       return;
     }
@@ -149,7 +149,7 @@ abstract class Call implements CallFacts, Receiver {
     this.#finish(STATUS.ok);
     const { stream } = this;
     this.traffic.sent(frame);
-    stream.respond(ANSWER_HEADERS);
+    stream.respond(RESPONSE_HEADERS);
     stream.write(frame);
     stream.end(OK_TRAILERS);
   }
@@ -295,7 +295,7 @@ export class UnaryCall<Request, Response> extends Call {
       if (steps === undefined) this.complete(codec.frame(response));
       else
         this.load
-          .inTurns(steps)
+          .inSlices(steps)
           .then((frame) => this.complete(frame))
           .catch((error: unknown) => this.abort(error));
     } catch (error) {
@@ -321,7 +321,7 @@ export class StreamCall<Request, Response> extends Call implements MessageStream
   write(response: Response): boolean {
     const { stream } = this;
     if (this.over) return true;
-    if (!stream.isAnswering) stream.respond(ANSWER_HEADERS);
+    if (!stream.isResponding) stream.respond(RESPONSE_HEADERS);
     const frame = this.#method.codec.frame(response);
     this.traffic.sent(frame);
     return stream.write(frame);

@@ -70,10 +70,10 @@ export class MessageReader {
     const prefix = this.#joined(PREFIX_BYTES);
     const flag = prefix[0] ?? 0;
     const length = prefix.readUInt32BE(1);
-    if (flag > 1) return refused(STATUS.internal, `grpc: received unexpected payload format ${flag}`);
+    if (flag > 1) return rejected(STATUS.internal, `grpc: received unexpected payload format ${flag}`);
     if (length > this.#bytesMax) {
       const sizes = `${length} vs. ${this.#bytesMax}`;
-      return refused(STATUS.resourceExhausted, `grpc: received message larger than max (${sizes})`);
+      return rejected(STATUS.resourceExhausted, `grpc: received message larger than max (${sizes})`);
     }
     const end = PREFIX_BYTES + length;
     if (this.#length < end) return undefined;
@@ -93,6 +93,6 @@ export class MessageReader {
   }
 }
 
-function refused(code: number, details: string): ReadResult {
+function rejected(code: number, details: string): ReadResult {
   return { type: "refused", status: { code, details } };
 }

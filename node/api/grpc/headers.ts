@@ -9,14 +9,14 @@ export const CONTENT_TYPE = "application/grpc";
 export const ACCEPTED_ENCODINGS = "identity,deflate,gzip";
 
 /** Response headers. */
-const ANSWER = { ":status": "200", "content-type": CONTENT_TYPE };
-export const ANSWER_HEADERS = encodeHeaders(ANSWER);
+const RESPONSE = { ":status": "200", "content-type": CONTENT_TYPE };
+export const RESPONSE_HEADERS = encodeHeaders(RESPONSE);
 /** Trailers of a successful call. */
 export const OK_TRAILERS = encodeHeaders({ "grpc-status": "0" });
 
 /** Encodes a Trailers-Only response, for a call without messages. */
 export function statusHeaders(status: GrpcStatus, more: Readonly<Record<string, string>> = {}): Buffer {
-  return encodeHeaders({ ...ANSWER, ...trailersOf(status), ...more });
+  return encodeHeaders({ ...RESPONSE, ...trailersOf(status), ...more });
 }
 
 /** Matches `application/grpc`, with an optional codec suffix or parameters. */

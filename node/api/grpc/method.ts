@@ -1,14 +1,14 @@
 import type { RequestKind } from "../../observability/events.ts";
 import type { RequestLoad } from "../../service/load/load.ts";
-import type { ConnectionFacts } from "../../service/principal.ts";
+import type { ConnectionInfo } from "../../service/principal.ts";
 import type { HeaderText } from "../http2/headers.ts";
 import type { GrpcStatus } from "./status.ts";
 
 /** The context of a call. */
-export interface CallFacts {
+export interface CallInfo {
   /** Metadata are HTTP/2 headers. */
   readonly headers: HeaderText;
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
   /** The client's deadline in Unix milliseconds; infinite if it set none. */
   readonly deadlineAt: number;
   /** Aborts when either side ends the call. */
@@ -46,9 +46,9 @@ export interface UnaryMethod<Request = never, Response = unknown> extends Method
   readonly type: "unary";
   readonly codec: MethodCodec<Request, Response>;
   /** Called before a large request is decoded. A rejection fails the call. */
-  readonly screen?: (call: CallFacts) => Promise<void>;
+  readonly screen?: (call: CallInfo) => Promise<void>;
   /** An error that it throws or rejects with becomes the call's status. */
-  readonly handle: (request: Request, call: CallFacts) => Response | Promise<Response>;
+  readonly handle: (request: Request, call: CallInfo) => Response | Promise<Response>;
 }
 
 /** Any number of requests and responses, in any order. */
@@ -56,7 +56,7 @@ export interface StreamMethod<Request = never, Response = unknown> extends Metho
   readonly type: "stream";
   readonly codec: MethodCodec<Request, Response>;
   /** Called before a large request is decoded. It throws to fail the call. */
-  readonly screen?: (call: CallFacts) => void;
+  readonly screen?: (call: CallInfo) => void;
   /** Begins a call. A thrown error becomes the call's status. */
   readonly open: (call: MessageStream<Response>) => StreamListener<Request>;
 }
@@ -64,7 +64,7 @@ export interface StreamMethod<Request = never, Response = unknown> extends Metho
 export type Method = UnaryMethod | StreamMethod;
 
 /** The server's side of a streaming call. All methods are no-ops once the call has ended. */
-export interface MessageStream<Response> extends CallFacts {
+export interface MessageStream<Response> extends CallInfo {
   /** @returns False if the caller should wait for `drained` before writing more. */
   write(response: Response): boolean;
   /** Pre-encodes part of a larger message that will be written later, to spread out the work. */

@@ -1,5 +1,5 @@
 import type { Client } from "../../service/load/load.ts";
-import type { ConnectionFacts } from "../../service/principal.ts";
+import type { ConnectionInfo } from "../../service/principal.ts";
 import type { HeaderText } from "../http2/headers.ts";
 import type { Stream } from "../http2/stream.ts";
 import { StreamCall, UnaryCall, type CallOptions } from "./call.ts";
@@ -25,24 +25,24 @@ export class GrpcServer {
     this.#options = options;
   }
 
-  begin(stream: Stream, headers: HeaderText, connection: ConnectionFacts, client: Client): void {
+  begin(stream: Stream, headers: HeaderText, connection: ConnectionInfo, client: Client): void {
     const path = headers[":path"] ?? "";
     const known = this.#methods.get(path);
     if (known === undefined) {
       const details = `The server does not implement the method ${path.slice(0, PATH_CHARACTERS_MAX)}`;
-      this.#refuse(stream, headers, undefined, { code: STATUS.unimplemented, details });
+      this.#reject(stream, headers, undefined, { code: STATUS.unimplemented, details });
       return;
     }
     const { method, traffic } = known;
     if (stream.headerBytes > HEADER_BYTES_MAX) {
       const details = `The metadata has ${stream.headerBytes} bytes; send at most ${HEADER_BYTES_MAX}`;
-      this.#refuse(stream, headers, method, { code: STATUS.resourceExhausted, details });
+      this.#reject(stream, headers, method, { code: STATUS.resourceExhausted, details });
       return;
     }
     const timeoutMs = parseTimeout(headers["grpc-timeout"]);
     if (timeoutMs === undefined) {
       const details = `Invalid grpc-timeout value "${headers["grpc-timeout"]}"`;
-      this.#refuse(stream, headers, method, { code: STATUS.internal, details });
+      this.#reject(stream, headers, method, { code: STATUS.internal, details });
       return;
     }
     const incoming = { stream, headers, connection, client, timeoutMs, traffic };
@@ -50,7 +50,7 @@ export class GrpcServer {
     else new StreamCall(method, incoming, this.#options);
   }
 
-  #refuse(stream: Stream, headers: HeaderText, method: Method | undefined, status: GrpcStatus): void {
+  #reject(stream: Stream, headers: HeaderText, method: Method | undefined, status: GrpcStatus): void {
     const request = this.#options.begin(method, headers);
     stream.respond(statusHeaders(status), true);
     request.end(status.code);

@@ -24,7 +24,7 @@ import type { Exchange } from "./exchange.ts";
 import {
   type BodyForm,
   BYTES,
-  type DoorContext,
+  type ApiContext,
   json,
   jsonBody,
   endpoint,
@@ -32,7 +32,7 @@ import {
   PROBLEMS_OF_CLUSTER,
   PROBLEMS_OF_READS,
 } from "./endpoint.ts";
-import { flag, HEX_ID_PATTERN, hexId, isHexId, text, wholeNumber } from "./parameters.ts";
+import { flag, HEX_ID_PATTERN, hexId, isHexId, text, integerParameter } from "./parameters.ts";
 import { waitForReader } from "./stalled-answers.ts";
 
 /** A transfer waits for the election of the next leader, a change for its commit. */
@@ -78,7 +78,7 @@ const SNAPSHOT_BODY: BodyForm<AsyncIterable<Uint8Array>> = {
   contentType: "application/octet-stream",
   schema: BYTES,
   read: (exchange) => {
-    exchange.refuseEncoding();
+    exchange.rejectEncoding();
     exchange.keepBodyOpen();
     return Promise.resolve(exchange.request as AsyncIterable<Uint8Array>);
   },
@@ -94,11 +94,11 @@ const restore = endpoint({
     memberName: { ...text("Name of this member"), required: true },
     clusterId: { ...hexId("Id of the new cluster"), required: true },
     clusterUid: text("Unique id of the new cluster in its environment"),
-    size: wholeNumber("Number of voting members required before the first write; default: 1", {
+    size: integerParameter("Number of voting members required before the first write; default: 1", {
       minimum: 1,
       maximum: 9,
     }),
-    revisionBump: wholeNumber(
+    revisionBump: integerParameter(
       "Added to every revision, which also discards history; 0 (the default) keeps revisions and history",
       {
         maximum: REVISION_BUMP_MAX,
@@ -230,7 +230,7 @@ const hash = endpoint({
   method: "GET",
   path: "/admin/v1/hash",
   summary: "Returns a hash of this member's store; all members have the same hash at the same revision",
-  query: { revision: wholeNumber("Revision to hash; 0: the newest") },
+  query: { revision: integerParameter("Revision to hash; 0: the newest") },
   answers: [json("The hash", HashAnswer)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query: { revision = 0 } }) {
@@ -255,7 +255,7 @@ const log = endpoint({
   isStream: true,
   summary: "Streams the log entries after an index, then follows new entries indefinitely",
   query: {
-    after: wholeNumber("Start after the entry with this index; default: 0"),
+    after: integerParameter("Start after the entry with this index; default: 0"),
     uncommitted: flag(
       "Includes entries not known to be committed, and stops at the end of the log. For a member whose cluster is " +
         "lost; a member that has a leader rejects it",
@@ -306,17 +306,17 @@ function memberId(segment: Buffer): string {
 
 function sendAlarms(exchange: Exchange, { members, alarms: set }: NodeInfo): void {
   const nameOf = (id: string): string => members.find((member) => member.id === id)?.name ?? "";
-  const answer = set
+  const response = set
     .map(({ member, alarm }) => ({ memberId: member, memberName: nameOf(member), alarm }))
     .sort((a, b) => (a.memberName < b.memberName ? -1 : 1));
-  exchange.send({ alarms: answer } satisfies AlarmsAnswer);
+  exchange.send({ alarms: response } satisfies AlarmsAnswer);
 }
 
 function sendMembers(exchange: Exchange, members: readonly Member[]): void {
   exchange.send({ members: members.map(memberInfo) } satisfies MembersAnswer);
 }
 
-function memberStatus({ services }: Exchange, info: NodeInfo, options: DoorContext): MemberStatus {
+function memberStatus({ services }: Exchange, info: NodeInfo, options: ApiContext): MemberStatus {
   const { access } = services.authority;
   return {
     state: info.state,

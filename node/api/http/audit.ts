@@ -1,6 +1,6 @@
 import { AuditPage, type AuditQuery } from "../../contract/audit.ts";
 import { endpoint, type EndpointGroup, json } from "./endpoint.ts";
-import { flag, text, wholeNumber } from "./parameters.ts";
+import { flag, text, integerParameter } from "./parameters.ts";
 
 const page = endpoint({
   id: "getAudit",
@@ -11,8 +11,10 @@ const page = endpoint({
     memberId: text("The member whose log is returned; default: this one. Each member has its own cursors"),
     cursor: text("The field next of the page before; default: from the oldest line; backward, from the newest"),
     backward: flag("Each page is older than the one before it"),
-    sinceMs: wholeNumber("Leaves out the files that ended before this time (unix ms); some older lines still come"),
-    untilMs: wholeNumber("Leaves out the files that began after this time (unix ms); some newer lines still come"),
+    sinceMs: integerParameter(
+      "Leaves out the files that ended before this time (unix ms); some older lines still come",
+    ),
+    untilMs: integerParameter("Leaves out the files that began after this time (unix ms); some newer lines still come"),
   },
   answers: [json("The lines", AuditPage)],
   problems: [
@@ -26,7 +28,7 @@ const page = endpoint({
   ],
   async handle(exchange, { query: { memberId = "", ...query } }, { monitor }) {
     const { services } = exchange;
-    const read = (wanted: AuditQuery): Promise<AuditPage> => monitor.auditPage(memberId, wanted);
+    const read = (requested: AuditQuery): Promise<AuditPage> => monitor.auditPage(memberId, requested);
     const remote = memberId === "" || memberId === services.header().memberId ? undefined : { member: memberId, read };
     exchange.send(await services.authority.audit.page(exchange.principal(), query, remote));
   },

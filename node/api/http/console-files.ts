@@ -38,7 +38,7 @@ export const CONSOLE_HEADERS = {
 /** Scripts, styles and images have a content hash in their names, so they are immutable. */
 const HASHED = /-[\w-]+\.(js|css|svg)$/;
 
-export interface FileAnswer {
+export interface FileResponse {
   readonly status: 200 | 304;
   readonly headers: Readonly<Record<string, string>>;
   /** Also set for 304, which reports its length without sending it. */
@@ -65,7 +65,7 @@ export class ConsoleFiles {
   }
 
   /** @throws ConcordError `CONCORD_NOT_FOUND` if the file or the build does not exist. */
-  async answer(name: string, request: IncomingHttpHeaders): Promise<FileAnswer> {
+  async answer(name: string, request: IncomingHttpHeaders): Promise<FileResponse> {
     const file = (await this.#read()).get(name);
     if (file === undefined) throw new ConcordError("CONCORD_NOT_FOUND", "The console has no such file");
     const gzipped = acceptsGzip(request["accept-encoding"]) ? file.gzipped : undefined;

@@ -5,7 +5,14 @@ import { linkOf } from "../../config/values.ts";
 import { About, CONSOLE_FEATURES } from "../../contract/console.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { CONSOLE_HEADERS, type ConsoleFiles, CONTENT_TYPES, PAGE } from "./console-files.ts";
-import { type Answer, type DoorContext, type Endpoint, endpoint, type EndpointGroup, json } from "./endpoint.ts";
+import {
+  type EndpointResponse,
+  type ApiContext,
+  type Endpoint,
+  endpoint,
+  type EndpointGroup,
+  json,
+} from "./endpoint.ts";
 import type { Exchange } from "./exchange.ts";
 
 export type ConsoleConfiguration = Pick<
@@ -18,7 +25,7 @@ export interface ConsoleContext {
   readonly configuration: ConsoleConfiguration;
 }
 
-const NOT_MODIFIED: Answer = { status: 304, description: "The browser has this file already", content: {} };
+const NOT_MODIFIED: EndpointResponse = { status: 304, description: "The browser has this file already", content: {} };
 
 const redirect = (id: string, path: "/" | "/console"): Endpoint =>
   endpoint({
@@ -82,12 +89,12 @@ const file = endpoint({
   handle: (exchange, { path }, context) => sendFile(exchange, path.file.toString("latin1"), context),
 });
 
-async function sendFile(exchange: Exchange, name: string, context: DoorContext): Promise<void> {
+async function sendFile(exchange: Exchange, name: string, context: ApiContext): Promise<void> {
   const { status, headers, body } = await enabled(context).files.answer(name, exchange.request.headers);
   exchange.sendBytes(body, headers, status);
 }
 
-function enabled(context: DoorContext): ConsoleContext {
+function enabled(context: ApiContext): ConsoleContext {
   if (context.console.configuration.enableConsole) return context.console;
   throw new ConcordError("CONCORD_NOT_FOUND", "This member serves no console: --enable-console is false");
 }

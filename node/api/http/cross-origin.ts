@@ -1,10 +1,10 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { isPreflight, setCorsHeaders } from "./cors.ts";
-import { ANSWER_HEADERS } from "./endpoint.ts";
+import { RESPONSE_HEADERS } from "./endpoint.ts";
 import type { Exchange } from "./exchange.ts";
 import type { OwnPages } from "./own-page.ts";
 
-const EXPOSED_HEADERS = [...Object.keys(ANSWER_HEADERS), "Retry-After", "Warning", "WWW-Authenticate"].join(", ");
+const EXPOSED_HEADERS = [...Object.keys(RESPONSE_HEADERS), "Retry-After", "Warning", "WWW-Authenticate"].join(", ");
 
 /**
  * A listed page can reach the same data through a WebSocket session, to which CORS does not apply. Administration and

@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { Type } from "typebox";
 import { ConcordError } from "../../contract/errors.ts";
 import { packagePath } from "../../package.ts";
-import { endpoint, type Answer, type Endpoint } from "./endpoint.ts";
+import { endpoint, type EndpointResponse, type Endpoint } from "./endpoint.ts";
 
 /**
  * The REST API reference: Swagger UI over `/api/openapi.json`. Its files come from the build, or from its package in a
@@ -63,7 +63,7 @@ export const docsFile: Endpoint = endpoint({
   parameters: {
     file: { description: "Name of the file", schema: Type.Enum(Object.keys(FILES)) },
   },
-  answers: [fileAnswer()],
+  answers: [fileResponse()],
   problems: ["CONCORD_NOT_FOUND"],
   handle(exchange, { path }) {
     const name = path.file.toString("latin1");
@@ -72,7 +72,7 @@ export const docsFile: Endpoint = endpoint({
   },
 });
 
-function fileAnswer(): Answer {
+function fileResponse(): EndpointResponse {
   return { description: "The file", content: { [SCRIPT]: Type.String(), [STYLE]: Type.String() } };
 }
 

@@ -12,9 +12,9 @@ import { gatewayRoute, isGatewayPath } from "../gateway/routes.ts";
 import type { GatewaySockets } from "../gateway/websocket.ts";
 import type { HeaderText } from "../http2/headers.ts";
 import type { Stream } from "../http2/stream.ts";
-import { placeOf } from "../places.ts";
+import { connectionStateOf } from "../places.ts";
 import type { RequestEvents } from "../request-events.ts";
-import { isSessionPath, type SessionDoor } from "../ws/door.ts";
+import { isSessionPath, type SessionApi } from "../ws/door.ts";
 import type { Upgrade } from "../ws/handshake.ts";
 import { admitListedOrigin } from "./cross-origin.ts";
 import { EventStream } from "./event-stream.ts";
@@ -23,17 +23,17 @@ import { PROBES } from "./health.ts";
 import { checkSyntax, Http2Request, http2Messages } from "./http2-messages.ts";
 import type { HttpRequest, HttpResponse } from "./messages.ts";
 import { openApiDocument } from "./openapi.ts";
-import type { DoorContext } from "./endpoint.ts";
+import type { ApiContext } from "./endpoint.ts";
 import { ENDPOINT_GROUPS } from "./endpoints.ts";
 import type { OwnPages } from "./own-page.ts";
 import { Pipeline } from "./pipelining.ts";
 import { sendProblem } from "./problem.ts";
-import { refuseWhereAtGateway } from "./query/where.ts";
-import { hangUp, Refusals } from "./refusals.ts";
+import { rejectWhereAtGateway } from "./query/where.ts";
+import { hangUp, Rejections } from "./refusals.ts";
 import { carryOut, Router } from "./router.ts";
-import { StalledAnswers } from "./stalled-answers.ts";
+import { StalledResponses } from "./stalled-answers.ts";
 
-export interface HttpDoorOptions extends Omit<DoorContext, "streams" | "openApiDocument"> {
+export interface HttpApiOptions extends Omit<ApiContext, "streams" | "openApiDocument"> {
   /** Serves only probes and metrics, for addresses that require no certificate. */
   readonly healthOnly: boolean;
   /** Undefined if the gateway is disabled. */
@@ -42,7 +42,7 @@ export interface HttpDoorOptions extends Omit<DoorContext, "streams" | "openApiD
   readonly gatewaySockets?: GatewaySockets | undefined;
   readonly pages: OwnPages;
   /** Accepts connections that upgrade to sessions. @default none is opened */
-  readonly sessions?: SessionDoor;
+  readonly sessions?: SessionApi;
   /** Time limit for receiving a request body. @default 60 s */
   readonly bodyTimeoutMs?: number;
   readonly logger: Logger;
@@ -61,22 +61,22 @@ const CHECK_INTERVAL_MS = 1000;
 const PARSER_HEADER_BYTES_MAX = 80 * 1024;
 
 /** REST, etcd's JSON gateway, admin and probes, on HTTP/1.1 connections and HTTP/2 streams. */
-export class HttpDoor {
+export class HttpApi {
   readonly #server: Server;
   readonly #services: Services;
-  readonly #options: HttpDoorOptions;
-  readonly #context: DoorContext;
+  readonly #options: HttpApiOptions;
+  readonly #context: ApiContext;
   readonly #router: Router;
-  readonly #refusals = new Refusals();
+  readonly #rejections = new Rejections();
   readonly #pipelines = new WeakMap<Socket, Pipeline>();
-  readonly #streams: DoorContext["streams"] = new Set();
-  readonly #unanswered = new InFlight<HttpResponse, true>();
-  readonly #stalled = new StalledAnswers(this.#unanswered);
+  readonly #streams: ApiContext["streams"] = new Set();
+  readonly #pending = new InFlight<HttpResponse, true>();
+  readonly #stalled = new StalledResponses(this.#pending);
   /** The HTTP/1.1 requests that were parsed in this iteration of the event loop. */
   readonly #parsed: Exchange[] = [];
   #draining = false;
 
-  constructor(services: Services, options: HttpDoorOptions) {
+  constructor(services: Services, options: HttpApiOptions) {
     this.#services = services;
     this.#options = options;
     let document: object | undefined;
@@ -97,7 +97,7 @@ export class HttpDoor {
       optimizeEmptyRequests: true,
       // Ignore upgrades to HTTP/2 or other protocols, as HTTP allows. Also ignore an upgrade that follows pending
       // requests, which still need the connection.
-      shouldUpgradeCallback: (request) => isWebSocket(request) && !this.#refusals.hasOpenRequests(request.socket),
+      shouldUpgradeCallback: (request) => isWebSocket(request) && !this.#rejections.hasOpenRequests(request.socket),
     });
     // Node.js silently drops headers beyond this count. Exchange counts them and rejects the request instead.
     this.#server.maxHeadersCount = 0;
@@ -105,7 +105,9 @@ export class HttpDoor {
     this.#server.on("request", handle).on("checkContinue", handle);
     this.#server.on("checkExpectation", handle);
     this.#server.on("upgrade", (request, socket, head) => this.#upgrade(request, socket, head));
-    this.#server.on("clientError", (error: Error & { code?: string }, socket) => this.#refusals.refuse(error, socket));
+    this.#server.on("clientError", (error: Error & { code?: string }, socket) =>
+      this.#rejections.refuse(error, socket),
+    );
     // Connections come from the ports, so the server never listens. This event starts its timeout checks.
     this.#server.emit("listening");
   }
@@ -127,7 +129,7 @@ export class HttpDoor {
   }
 
   get requestCount(): number {
-    return this.#unanswered.size;
+    return this.#pending.size;
   }
 
   /**
@@ -136,7 +138,7 @@ export class HttpDoor {
    */
   drain(): void {
     this.#draining = true;
-    for (const response of this.#unanswered.keys())
+    for (const response of this.#pending.keys())
       if (response instanceof ServerResponse) response.shouldKeepAlive = false;
   }
 
@@ -150,11 +152,11 @@ export class HttpDoor {
 
   #receive(request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request;
-    const isPipelined = this.#refusals.hasOpenRequests(socket);
-    this.#refusals.track(request, response);
+    const isPipelined = this.#rejections.hasOpenRequests(socket);
+    this.#rejections.track(request, response);
     const start = (): void => {
       if (this.#draining) response.shouldKeepAlive = false;
-      const isFirst = !placeOf(socket).hasAsked;
+      const isFirst = !connectionStateOf(socket).hasSentRequest;
       this.#parsed.push(this.#open(request, response));
       // Tools such as netcat half-close after one request, and Node.js then ends the connection in the next iteration.
       if (isFirst) queueMicrotask(this.#serveParsed);
@@ -181,9 +183,9 @@ export class HttpDoor {
   };
 
   #open(request: HttpRequest, response: HttpResponse): Exchange {
-    placeOf(request.socket).hasAsked = true;
-    this.#unanswered.set(response, true);
-    response.on("close", () => this.#unanswered.delete(response));
+    connectionStateOf(request.socket).hasSentRequest = true;
+    this.#pending.set(response, true);
+    response.on("close", () => this.#pending.delete(response));
     return new Exchange(request, response, this.#services);
   }
 
@@ -193,7 +195,7 @@ export class HttpDoor {
     if (gateway !== undefined && isGatewayPath(exchange.path)) {
       try {
         this.#accept(exchange);
-        refuseWhereAtGateway(exchange);
+        rejectWhereAtGateway(exchange);
         void gateway.handle(exchange);
       } catch (error) {
         this.#fail(exchange, "gateway", error);
@@ -240,7 +242,7 @@ export class HttpDoor {
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    placeOf(request.socket).hasAsked = true;
+    connectionStateOf(request.socket).hasSentRequest = true;
     const response = new ServerResponse(request);
     try {
       response.assignSocket(request.socket);
@@ -281,7 +283,7 @@ export class HttpDoor {
       if (request.complete || exchange.bodyStaysOpen) return;
       // Only over HTTP/1.1 does a late body end the whole connection.
       if (!(response instanceof ServerResponse)) sendProblem(response, new ConcordError("CONCORD_REQUEST_TOO_SLOW"));
-      else this.#refusals.refuse(Object.assign(new Error("The body is late"), LATE), request.socket);
+      else this.#rejections.refuse(Object.assign(new Error("The body is late"), LATE), request.socket);
     }, this.#options.bodyTimeoutMs ?? BODY_TIMEOUT_MS);
     timer.unref();
     request.once("close", () => clearTimeout(timer));

@@ -3,11 +3,11 @@ import { invalidArgument, ConcordError } from "../../contract/errors.ts";
 import { Campaign, Deleted, RowRead, Proclamation, WonElection, Written } from "../../contract/rest.ts";
 import { keyJson, rowJson } from "../../contract/rest-row.ts";
 import { leaseText } from "../../contract/text.ts";
-import { placeOf } from "../../service/contest.ts";
-import { contention, contestName, nameParameter, refuseIdempotencyKey, whileConnected } from "./contest.ts";
+import { queueEntryOf } from "../../service/contest.ts";
+import { contention, queueName, nameParameter, rejectIdempotencyKey, whileConnected } from "./contest.ts";
 import { quotedBytes } from "../../service/holder.ts";
 import { json, jsonBody, endpoint, type EndpointGroup, PROBLEMS_OF_CLUSTER, PROBLEMS_OF_WRITES } from "./endpoint.ts";
-import { LEASE_PARAMETER, leaseId, wholeNumber } from "./parameters.ts";
+import { LEASE_PARAMETER, leaseId, integerParameter } from "./parameters.ts";
 import { bytesOf, NO_BYTES } from "./row.ts";
 
 const NAME_PARAMETER = nameParameter("election");
@@ -36,13 +36,13 @@ const campaign = endpoint({
     ...PROBLEMS_OF_WRITES,
   ],
   async handle(exchange, { path, body }) {
-    const name = contestName("election", path.name);
-    refuseIdempotencyKey(exchange, "A campaign");
+    const name = queueName("election", path.name);
+    rejectIdempotencyKey(exchange, "A campaign");
     const wish = await body();
     const request = { name: Buffer.from(name, "utf8"), value: valueOf(wish), ...contention(wish) };
     const { election } = exchange.services;
-    const place = await whileConnected(exchange, (signal) => election.campaign(exchange.principal(), request, signal));
-    const { key, leaseId: id, createRevision: fencingToken } = place;
+    const entry = await whileConnected(exchange, (signal) => election.campaign(exchange.principal(), request, signal));
+    const { key, leaseId: id, createRevision: fencingToken } = entry;
     exchange.send({ name, ...keyJson(key), leaseId: leaseText(id), fencingToken } satisfies WonElection);
   },
 });
@@ -56,7 +56,7 @@ const leader = endpoint({
   answers: [json("The leader's row; its create revision is the fencing token", RowRead)],
   problems: ["CONCORD_KEY_EMPTY", "CONCORD_ELECTION_NO_LEADER", ...PROBLEMS_OF_CLUSTER],
   async handle(exchange, { path }) {
-    const name = Buffer.from(contestName("election", path.name), "utf8");
+    const name = Buffer.from(queueName("election", path.name), "utf8");
     const { revision, row } = await exchange.services.election.leader(exchange.principal(), name);
     if (row === undefined)
       throw new ConcordError("CONCORD_ELECTION_NO_LEADER", `The election ${quotedBytes(name)} has no leader`);
@@ -75,11 +75,11 @@ const proclaim = endpoint({
   problems: ["CONCORD_KEY_EMPTY", "CONCORD_ELECTION_NOT_LEADER", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { path, body }) {
     const news = await body();
-    const place = leading(path, news.fencingToken);
+    const entry = leading(path, news.fencingToken);
     const { election } = exchange.services;
     const options = exchange.writeOptions();
     const revision = await election
-      .proclaim(exchange.principal(), place, valueOf(news), options)
+      .proclaim(exchange.principal(), entry, valueOf(news), options)
       .catch((error: unknown) => rethrowWithElection(path.name.toString(), error));
     exchange.send({ revision } satisfies Written);
   },
@@ -91,12 +91,14 @@ const resign = endpoint({
   ...LEADER_PATH,
   summary: "Resigns the leadership, and keeps its lease",
   description: "Deletes nothing if the caller is not the leader.",
-  query: { fencingToken: { ...wholeNumber("The token from the campaign's response", { minimum: 1 }), required: true } },
+  query: {
+    fencingToken: { ...integerParameter("The token from the campaign's response", { minimum: 1 }), required: true },
+  },
   answers: [json("Resigned, or not the leader", Deleted)],
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { path, query }) {
-    const place = leading(path, query.fencingToken);
-    exchange.send((await exchange.services.election.resign(exchange.principal(), place)) satisfies Deleted);
+    const entry = leading(path, query.fencingToken);
+    exchange.send((await exchange.services.election.resign(exchange.principal(), entry)) satisfies Deleted);
   },
 });
 
@@ -114,8 +116,8 @@ function valueOf(fields: Pick<Campaign, "value" | "valueText">): Buffer | Uint8A
 function leading(
   path: { readonly name: Buffer; readonly leaseId: Buffer },
   fencingToken: number | undefined,
-): ReturnType<typeof placeOf> {
+): ReturnType<typeof queueEntryOf> {
   if (fencingToken === undefined) throw invalidArgument("Expected the fencingToken of the leader");
-  const name = Buffer.from(contestName("election", path.name), "utf8");
-  return placeOf(name, leaseId("The lease id", path.leaseId.toString("latin1")), fencingToken);
+  const name = Buffer.from(queueName("election", path.name), "utf8");
+  return queueEntryOf(name, leaseId("The lease id", path.leaseId.toString("latin1")), fencingToken);
 }

@@ -32,10 +32,10 @@ export interface Endpoint {
   /** The REQUEST_HEADERS that the endpoint reads. */
   readonly headers: readonly RequestHeader[];
   readonly body: BodyForm<unknown> | undefined;
-  readonly answers: readonly Answer[];
+  readonly answers: readonly EndpointResponse[];
   /** Error codes in addition to those that any request can get. */
   readonly problems: readonly ErrorCode[];
-  readonly handle: (exchange: Exchange, input: Input<string, Query, unknown>, context: DoorContext) => unknown;
+  readonly handle: (exchange: Exchange, input: Input<string, Query, unknown>, context: ApiContext) => unknown;
 }
 
 /** The endpoints for one kind of resource. */
@@ -53,8 +53,8 @@ export interface EndpointGroup {
 /** The part of a member's status that comes from its process rather than its replica. */
 export type ProcessStatus = Pick<MemberStatus, "certificateNotAfter" | "tls" | "configHash">;
 
-/** The context that `HttpDoor` passes to request handlers. */
-export interface DoorContext {
+/** The context that `HttpApi` passes to request handlers. */
+export interface ApiContext {
   /** Concord's version. */
   readonly version: string;
   readonly etcdVersion: string;
@@ -100,14 +100,14 @@ export type QueryValues<Q extends Query> = { readonly [N in keyof Q]?: ReturnTyp
 export interface BodyForm<T> {
   readonly contentType: "application/json" | "application/octet-stream";
   readonly schema: TSchema;
-  readonly read: (exchange: Exchange, context: DoorContext) => Promise<T>;
+  readonly read: (exchange: Exchange, context: ApiContext) => Promise<T>;
 }
 
-export interface Answer {
+export interface EndpointResponse {
   readonly status?: 101 | 200 | 302 | 304 | 503;
   readonly description: string;
   readonly content: Readonly<Record<string, TSchema>>;
-  readonly headers?: readonly AnswerHeader[];
+  readonly headers?: readonly ResponseHeader[];
   /** For an event stream, the data schema of each message type. */
   readonly messages?: Readonly<Record<string, TSchema>>;
 }
@@ -135,9 +135,9 @@ interface Definition<P extends string, Q extends Query, Body> {
   readonly query?: Q;
   readonly headers?: readonly RequestHeader[];
   readonly body?: BodyForm<Body>;
-  readonly answers: readonly Answer[];
+  readonly answers: readonly EndpointResponse[];
   readonly problems?: readonly ErrorCode[];
-  readonly handle: (exchange: Exchange, input: Input<PathNames<P>, Q, Body>, context: DoorContext) => unknown;
+  readonly handle: (exchange: Exchange, input: Input<PathNames<P>, Q, Body>, context: ApiContext) => unknown;
 }
 
 /** Defines an endpoint, and infers its handler's input types from the definition. */
@@ -193,7 +193,7 @@ export const VALUE_BODY: BodyForm<Buffer> = {
 };
 
 /** Describes a JSON response. */
-export function json(description: string, schema: TSchema, headers: readonly AnswerHeader[] = []): Answer {
+export function json(description: string, schema: TSchema, headers: readonly ResponseHeader[] = []): EndpointResponse {
   return { description, content: { "application/json": schema }, headers };
 }
 
@@ -226,9 +226,9 @@ export const REQUEST_HEADERS: Readonly<Record<RequestHeader, HeaderDescription>>
   },
 };
 
-export type AnswerHeader = keyof typeof ANSWER_HEADERS;
+export type ResponseHeader = keyof typeof RESPONSE_HEADERS;
 
-export const ANSWER_HEADERS = {
+export const RESPONSE_HEADERS = {
   ETag: {
     description: "In quotes: the mod revision of a row, or the epoch of a user, role or token",
     schema: Type.String({ pattern: '^"[0-9]+"$' }),

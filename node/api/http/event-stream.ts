@@ -1,7 +1,7 @@
 import type { WatchChange, WatchCompacted, WatchProgress } from "../../contract/rest.ts";
 import { keyJson, rowJson } from "../../contract/rest-row.ts";
 import type { Watch, WatchBatch, WatchedEvent } from "../../runtime/node-api.ts";
-import { isAuthRefusal } from "../../service/access/denials.ts";
+import { isAuthRejection } from "../../service/access/denials.ts";
 import { WatchDelivery } from "../watch-delivery.ts";
 import type { HttpResponse } from "./messages.ts";
 import { problemOf } from "./problem.ts";
@@ -34,11 +34,11 @@ export class EventStream {
     this.#response = response;
     this.#options = options;
     const writer = {
-      hasRoom: () => response.headersSent && !response.writableNeedDrain,
+      hasSpace: () => response.headersSent && !response.writableNeedDrain,
       changes: (batches: readonly WatchBatch[]) => batches.forEach((batch) => this.#changes(batch)),
       progress: (revision: number, unread?: number) => this.#progress(revision, unread),
       ended: (end: NonNullable<Watch["end"]>) => this.#ended(end),
-      failed: (error: unknown) => (isAuthRefusal(error) ? this.#refused(error) : this.#fail(error)),
+      failed: (error: unknown) => (isAuthRejection(error) ? this.#rejected(error) : this.#fail(error)),
     };
     this.#delivery = new WatchDelivery(open, writer, { ...options, inParts: true });
   }
@@ -92,8 +92,8 @@ export class EventStream {
     this.#settle();
   }
 
-  #refused(refusal: Error): void {
-    if (this.#openRevision === 0) this.#response.write(messageOf("refused", problemOf(refusal)));
+  #rejected(rejection: Error): void {
+    if (this.#openRevision === 0) this.#response.write(messageOf("refused", problemOf(rejection)));
     this.#settle();
   }
 
@@ -112,7 +112,7 @@ export class EventStream {
   /** A revision that is too large for one write is still one message, sent in several writes. */
   #changes(batch: WatchBatch): void {
     if (this.#openRevision === 0 && !batch.partial) {
-      this.#response.write(wholeText(batch));
+      this.#response.write(completeText(batch));
       return;
     }
     for (const { revision, events } of textsOf(batch)) {
@@ -145,14 +145,14 @@ function messageOf(event: string, data: object, id?: number): string {
 
 // Many clients get the same batch, so it is serialized only once.
 const texts = new WeakMap<WatchBatch, readonly RevisionText[]>();
-const wholeTexts = new WeakMap<WatchBatch, Buffer>();
+const completeTexts = new WeakMap<WatchBatch, Buffer>();
 
-function wholeText(batch: WatchBatch): Buffer {
-  const known = wholeTexts.get(batch);
+function completeText(batch: WatchBatch): Buffer {
+  const known = completeTexts.get(batch);
   if (known !== undefined) return known;
   const messages = textsOf(batch).map(({ revision, events }) => `${headOf(revision)}${events}${MESSAGE_END}`);
   const text = Buffer.from(messages.join(""));
-  wholeTexts.set(batch, text);
+  completeTexts.set(batch, text);
   return text;
 }
 

@@ -11,7 +11,7 @@ import { clientOf } from "../client-connection.ts";
 import { presentedToken } from "../presented-token.ts";
 import { screen, UNSCREENED_BYTES_MAX } from "../screening.ts";
 import type { HttpRequest, HttpResponse, ResponseHeaders } from "./messages.ts";
-import { requestFacts } from "./own-page.ts";
+import { requestInfo } from "./own-page.ts";
 import { admitJson, readBody } from "./request-body.ts";
 
 /** Room for a `where`, two keys and a cursor, even if every byte is escaped. */
@@ -81,7 +81,7 @@ export class Exchange {
 
   principal(): Principal {
     const { request } = this;
-    return this.services.principalOf(requestFacts(request, "http"), { token: presentedToken(request.headers) });
+    return this.services.principalOf(requestInfo(request, "http"), { token: presentedToken(request.headers) });
   }
 
   /**
@@ -99,9 +99,9 @@ export class Exchange {
   }
 
   /** Sets `Concord-Replayed` if an earlier request with the same idempotency key applied the write. */
-  written<T extends { readonly replayed: boolean }>(answer: T): T {
-    if (answer.replayed) this.response.setHeader("concord-replayed", "true");
-    return answer;
+  written<T extends { readonly replayed: boolean }>(response: T): T {
+    if (response.replayed) this.response.setHeader("concord-replayed", "true");
+    return response;
   }
 
   /**
@@ -109,16 +109,16 @@ export class Exchange {
    *
    * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` if its rows exceed the response size limit.
    */
-  read<T extends { readonly freshness: Freshness | undefined; readonly reply: Reply | SessionReply }>(answer: T): T {
-    const { freshness } = answer;
+  read<T extends { readonly freshness: Freshness | undefined; readonly reply: Reply | SessionReply }>(response: T): T {
+    const { freshness } = response;
     // A committed write always gets its response, however large.
-    if (freshness === undefined) return answer;
-    checkSize(answer);
-    this.tellFreshness(freshness);
-    return answer;
+    if (freshness === undefined) return response;
+    checkSize(response);
+    this.reportFreshness(freshness);
+    return response;
   }
 
-  tellFreshness(freshness: Freshness): void {
+  reportFreshness(freshness: Freshness): void {
     this.#freshness = freshness;
   }
 
@@ -212,7 +212,7 @@ export class Exchange {
    *
    * @throws ConcordError `CONCORD_UNSUPPORTED_MEDIA_TYPE`
    */
-  refuseEncoding(): void {
+  rejectEncoding(): void {
     const encoding = this.request.headers["content-encoding"] ?? "identity";
     if (encoding !== "identity") throw unsupported(`The content encoding "${printable(encoding)}" is not supported`);
     // Node.js removes the chunks of `gzip, chunked` and passes on the compressed bytes.
@@ -233,7 +233,7 @@ export class Exchange {
       new ConcordError("CONCORD_REQUEST_TOO_LARGE", `The body is larger than ${bytesMax} bytes`),
   ): Promise<Buffer> {
     const { headers } = this.request;
-    this.refuseEncoding();
+    this.rejectEncoding();
     if (Number(headers["content-length"] ?? 0) > bytesMax) throw tooLarge();
     if (headers.expect !== undefined) this.response.writeContinue();
     return this.hasBody ? readBody(this.request, this.load, bytesMax, tooLarge) : Promise.resolve(Buffer.alloc(0));

@@ -2,7 +2,7 @@ import { Type } from "typebox";
 import { ConcordError } from "../../contract/errors.ts";
 import type { NodeInfo } from "../../runtime/node-api.ts";
 import type { Exchange } from "./exchange.ts";
-import { type Answer, json, endpoint, type EndpointGroup, type QueryValues } from "./endpoint.ts";
+import { type EndpointResponse, json, endpoint, type EndpointGroup, type QueryValues } from "./endpoint.ts";
 import { text } from "./parameters.ts";
 
 /** Less than the second that Kubernetes gives a probe by default. */
@@ -19,7 +19,7 @@ const PROBE_QUERY = {
   exclude: text("Comma-separated checks to skip; unknown names are ignored, as in etcd"),
 };
 const PLAIN = { "text/plain": Type.String() };
-const CHECKS: readonly Answer[] = [
+const CHECKS: readonly EndpointResponse[] = [
   { description: "Healthy", content: PLAIN },
   { status: 503, description: "Not healthy; one line per check", content: PLAIN },
 ];

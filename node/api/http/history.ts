@@ -11,7 +11,7 @@ import {
   PROBLEMS_OF_WRITES,
   READ_HEADERS,
 } from "./endpoint.ts";
-import { CUT_QUERY, KEY_PARAMETER, READ_QUERY, readMode, wholeNumber } from "./parameters.ts";
+import { TRUNCATE_QUERY, KEY_PARAMETER, READ_QUERY, readMode, integerParameter } from "./parameters.ts";
 import { diff, revert } from "./query/differences.ts";
 import { pathKey } from "./row.ts";
 import { later, sendRows } from "./row-answer.ts";
@@ -27,16 +27,16 @@ const show = endpoint({
     "has no items.",
   parameters: { key: KEY_PARAMETER },
   query: {
-    from: wholeNumber("Oldest mod revision to return; 0: no lower bound"),
-    to: wholeNumber("Newest mod revision to return; 0: no upper bound"),
-    limit: wholeNumber(`Maximum number of items; 0: no limit; default: ${LIST_LIMIT_DEFAULT}`),
-    ...CUT_QUERY,
+    from: integerParameter("Oldest mod revision to return; 0: no lower bound"),
+    to: integerParameter("Newest mod revision to return; 0: no upper bound"),
+    limit: integerParameter(`Maximum number of items; 0: no limit; default: ${LIST_LIMIT_DEFAULT}`),
+    ...TRUNCATE_QUERY,
     ...READ_QUERY,
   },
   answers: [json("The history", History, READ_HEADERS)],
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_READS],
   async handle(exchange, { path, query }) {
-    const wanted = {
+    const requested = {
       type: "history",
       key: pathKey(path.key),
       fromRevision: query.from ?? 0,
@@ -45,7 +45,7 @@ const show = endpoint({
     } as const;
     const { level, options } = readMode(query);
     const { revision, reply } = exchange.read(
-      await exchange.services.kv.history(exchange.principal(), wanted, level, { ...options, memory: exchange.load }),
+      await exchange.services.kv.history(exchange.principal(), requested, level, { ...options, memory: exchange.load }),
     );
     const oldest = reply.rows.at(-1);
     await sendRows(exchange, {
@@ -68,8 +68,8 @@ const compact = endpoint({
   async handle(exchange, { body }) {
     const { kv } = exchange.services;
     const { revision: before } = await body();
-    const answer = await kv.compact(exchange.principal(), before, exchange.writeOptions());
-    const { revision } = exchange.written(answer);
+    const response = await kv.compact(exchange.principal(), before, exchange.writeOptions());
+    const { revision } = exchange.written(response);
     exchange.send({ revision } satisfies Written);
   },
 });

@@ -14,7 +14,7 @@ import { leaseText } from "../../contract/text.ts";
 import type { Origin } from "../../runtime/inspection/origins.ts";
 import type { LeaseReport } from "../../runtime/inspection/reports.ts";
 import {
-  type DoorContext,
+  type ApiContext,
   endpoint,
   type EndpointGroup,
   json,
@@ -23,11 +23,11 @@ import {
   READ_HEADERS,
 } from "./endpoint.ts";
 import type { Exchange } from "./exchange.ts";
-import { bytes, flag, LEASE_QUERY, leaseId, READ_QUERY, readMode, text, wholeNumber } from "./parameters.ts";
+import { bytes, flag, LEASE_QUERY, leaseId, READ_QUERY, readMode, text, integerParameter } from "./parameters.ts";
 import { keyOf, NO_BYTES } from "./row.ts";
 
 const PAGE_QUERY = {
-  limit: wholeNumber(`Maximum number of items; default: ${LIST_LIMIT_DEFAULT}`, {
+  limit: integerParameter(`Maximum number of items; default: ${LIST_LIMIT_DEFAULT}`, {
     minimum: 1,
     maximum: LIST_LIMIT_MAX,
   }),
@@ -66,7 +66,7 @@ const lookUpTime = endpoint({
   description:
     "Members record times to the second, and only from `oldest` on, so the response is an interval of revisions. " +
     "The read is linearizable.",
-  query: { timeMs: wholeNumber("Unix milliseconds, by the leader's clock; default: now") },
+  query: { timeMs: integerParameter("Unix milliseconds, by the leader's clock; default: now") },
   answers: [json("The bounds of the revision", RevisionsAtTime)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query: { timeMs = Infinity } }) {
@@ -99,7 +99,7 @@ const queues = endpoint({
       { prefix, from, limit },
       readMode(query),
     );
-    exchange.tellFreshness(freshness);
+    exchange.reportFreshness(freshness);
     const held = reply.queues.flatMap(({ contenders }) => contenders.map(({ lease }) => lease));
     const leaseJson = await leaseWriter(exchange, context, held);
     const items = reply.queues.map(({ name, length, contenders }) => ({
@@ -138,7 +138,7 @@ const leases = endpoint({
     const { revision, reply, freshness } = await (id === undefined
       ? inspection.leases(exchange.principal(), after, limit, readMode(query))
       : inspection.lease(exchange.principal(), id, readMode(query)));
-    exchange.tellFreshness(freshness);
+    exchange.reportFreshness(freshness);
     const leaseJson = await leaseWriter(exchange, context, reply.leases);
     const items = reply.leases.map((each) => ({
       ...leaseJson(each),
@@ -168,7 +168,7 @@ function originJson(origin: Origin | undefined): OriginJson {
 /** Returns a function that formats these leases with only the details that the caller may see. */
 async function leaseWriter(
   exchange: Exchange,
-  { monitor }: DoorContext,
+  { monitor }: ApiContext,
   reports: readonly LeaseReport[],
 ): Promise<(lease: LeaseReport) => LeaseState> {
   const renewers = await monitor.renewers(reports.map(({ id }) => id));

@@ -4,12 +4,12 @@ import { Prng } from "../../../test/support/prng.ts";
 import { RoleRequest } from "../../contract/access.ts";
 import { BulkPut, TxnRequest } from "../../contract/rest.ts";
 import { readJson } from "./json-body.ts";
-import { firstMismatch, fits } from "./schema-check.ts";
+import { firstMismatch, matches } from "./schema-check.ts";
 
 const times = <T>(count: number, item: T): T[] => Array<T>(count).fill(item);
 const GET = { get: { keyText: "k" } };
 
-function refusal(body: string): string | undefined {
+function rejection(body: string): string | undefined {
   try {
     readJson(TxnRequest, Buffer.from(body));
     return undefined;
@@ -30,22 +30,22 @@ describe("a large body is checked", () => {
     ["too long a list", { success: times(5000, GET) }, "/success has 5000 items; the limit is 500. Split the request"],
     ["an unknown field", { header: {} }, "/header is not a known field; expected compare, success, failure"],
   ])("%s", (_, value, mismatch) => {
-    expect(refusal(JSON.stringify(value))).toBe(mismatch && `The body is not as expected: ${mismatch}`);
+    expect(rejection(JSON.stringify(value))).toBe(mismatch && `The body is not as expected: ${mismatch}`);
   });
 
   test("values are counted before parsing, and punctuation in strings does not count", () => {
-    expect(refusal(JSON.stringify({ success: times(50_000, GET) }))).toMatch(/more than 32768 fields/);
+    expect(rejection(JSON.stringify({ success: times(50_000, GET) }))).toMatch(/more than 32768 fields/);
     const valueText = '{[,"\\'.repeat(50_000);
-    expect(refusal(JSON.stringify({ success: [{ put: { keyText: "k", valueText } }] }))).toBeUndefined();
+    expect(rejection(JSON.stringify({ success: [{ put: { keyText: "k", valueText } }] }))).toBeUndefined();
   });
 });
 
 test("a field that is given twice is rejected, unless both values are the same", () => {
   const compare = '"compare":[{"keyText":"k","target":"version","version":1}]';
-  expect(refusal(`{"success":[{"txn":{${compare},"compare":[]}}]}`)).toBe(
+  expect(rejection(`{"success":[{"txn":{${compare},"compare":[]}}]}`)).toBe(
     "The body has /success/0/txn/compare twice, with different values; give it once",
   );
-  expect(refusal(`{${compare},${compare}}`)).toBeUndefined();
+  expect(rejection(`{${compare},${compare}}`)).toBeUndefined();
 });
 
 describe("the place that is named is one that the interpreter of schemas finds, too", () => {
@@ -74,15 +74,15 @@ describe("the place that is named is one that the interpreter of schemas finds, 
     ["a bulk put", BulkPut, { items: [put, put] }],
     ["a role", RoleRequest, { permissions: [{ verbs: ["read"], keyText: "k" }], capabilities: ["monitor"] }],
   ])("%s", (name, schema, sample) => {
-    expect(fits(schema, sample)).toBe(true);
+    expect(matches(schema, sample)).toBe(true);
     const random = new Prng(name);
     const values = times(300, sample).map((each) => damaged(each, random));
     for (const value of values) {
       const places = Value.Errors(schema, value).map(({ instancePath }) => instancePath);
       const place = firstMismatch(schema, value)?.instancePath;
-      expect(fits(schema, value), JSON.stringify(value)).toBe(places.length === 0);
+      expect(matches(schema, value), JSON.stringify(value)).toBe(places.length === 0);
       expect(places.length === 0 ? [undefined] : places, JSON.stringify(value)).toContain(place);
     }
-    expect(new Set(values.map((value) => fits(schema, value)))).toEqual(new Set([true, false]));
+    expect(new Set(values.map((value) => matches(schema, value)))).toEqual(new Set([true, false]));
   });
 });

@@ -3,12 +3,12 @@ import type { Static, TSchema } from "typebox";
 import { invalidArgument } from "../../contract/errors.ts";
 import { FIELDS_MAX, tooManyFields } from "../../contract/load-limits.ts";
 import { parseJson } from "../../text/json-text.ts";
-import { shown } from "../../client/store/checks.ts";
+import { format } from "../../client/store/checks.ts";
 import { decodeText } from "../../text/file-text.ts";
 import { measureJson } from "../json-size.ts";
 import { printable } from "./exchange.ts";
 import { conflictingField } from "./repeated-field.ts";
-import { firstMismatch, fits, type Mismatch } from "./schema-check.ts";
+import { firstMismatch, matches, type Mismatch } from "./schema-check.ts";
 
 /** Maximum nesting depth. Each nested txn that the state machine allows takes three levels of JSON. */
 const JSON_NESTING_MAX = 64;
@@ -23,7 +23,7 @@ export function readJson<T extends TSchema>(schema: T, body: Buffer): Static<T> 
   return checked(
     schema,
     parse(body, (text) => parseJson(text, "The body", "CONCORD_INVALID_ARGUMENT")),
-    shown,
+    format,
   );
 }
 
@@ -36,7 +36,7 @@ export function readSecretJson<T extends TSchema>(schema: T, body: Buffer): Stat
       throw invalidArgument("The body is not JSON");
     }
   });
-  return checked(schema, parsed, (value) => (typeof value === "object" ? shown(value) : `a ${typeof value}`));
+  return checked(schema, parsed, (value) => (typeof value === "object" ? format(value) : `a ${typeof value}`));
 }
 
 function parse(body: Buffer, parseText: (text: string) => unknown): unknown {
@@ -52,8 +52,8 @@ function parse(body: Buffer, parseText: (text: string) => unknown): unknown {
   throw invalidArgument(`The body has ${printable(conflict)} twice, with different values; give it once`);
 }
 
-function checked<T extends TSchema>(schema: T, parsed: unknown, show: typeof shown): Static<T> {
-  if (fits(schema, parsed)) return parsed;
+function checked<T extends TSchema>(schema: T, parsed: unknown, show: typeof format): Static<T> {
+  if (matches(schema, parsed)) return parsed;
   const first = firstMismatch(schema, parsed);
   throw invalidArgument(
     `The body is not as expected${first === undefined ? "" : `: ${sentenceOf(first, parsed, show)}`}`,
@@ -72,7 +72,7 @@ function utf8Of(body: Buffer): string {
   );
 }
 
-function sentenceOf(error: Mismatch, body: unknown, show: typeof shown): string {
+function sentenceOf(error: Mismatch, body: unknown, show: typeof format): string {
   const { instancePath: path, message } = error;
   const value = path
     .split("/")

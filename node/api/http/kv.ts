@@ -20,7 +20,7 @@ import {
   VALUE_BODY,
 } from "./endpoint.ts";
 import {
-  CUT_QUERY,
+  TRUNCATE_QUERY,
   flag,
   KEY_PARAMETER,
   LEASE_QUERY,
@@ -31,10 +31,10 @@ import {
   WRITE_QUERY,
 } from "./parameters.ts";
 import { deleteWhere } from "./query/delete.ts";
-import { fittingRow, list } from "./query/list.ts";
+import { matchingRow, list } from "./query/list.ts";
 import { merge } from "./query/merge.ts";
 import { PAGES_QUERY } from "./query/pages.ts";
-import { refuseConditionHeaders, whereParameter } from "./query/where.ts";
+import { rejectConditionHeaders, whereParameter } from "./query/where.ts";
 import { queriedRange, RANGE_QUERY } from "./range-query.ts";
 import { NO_BYTES, pathKey } from "./row.ts";
 
@@ -48,7 +48,7 @@ const PROBLEMS_OF_KEY_WRITES = ["CONCORD_KEY_EMPTY", "CONCORD_CONDITION_FAILED",
 const GET_QUERY = {
   revision: REVISION_QUERY,
   where: whereParameter("A row that does not fit is not found"),
-  ...CUT_QUERY,
+  ...TRUNCATE_QUERY,
   ...READ_QUERY,
 };
 
@@ -72,7 +72,7 @@ const get = endpoint({
     const isRaw = exchange.request.headers.accept === OCTET_STREAM;
     if (isRaw && query.valueBytesMax !== undefined)
       throw invalidArgument("valueBytesMax needs an answer in JSON: a raw value could not tell that it is cut");
-    const read = query.where === undefined ? plainRow : fittingRow;
+    const read = query.where === undefined ? plainRow : matchingRow;
     const { revision, row } = await read(exchange, pathKey(path.key), query);
     const headers = { etag: `"${row.modRevision}"`, "concord-revision": String(revision) };
     if (isRaw) {
@@ -232,7 +232,7 @@ async function putWhere(
   where: string,
   compress: boolean | undefined,
 ): Promise<{ readonly revision: number; readonly reply: Reply }> {
-  refuseConditionHeaders(exchange);
+  rejectConditionHeaders(exchange);
   const request = { type: "putWhere", put, where } as const;
   const options = exchange.writeOptions(compress);
   return exchange.written(await exchange.services.conditional.put(exchange.principal(), request, options));

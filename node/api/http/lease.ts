@@ -19,10 +19,10 @@ const grant = endpoint({
   problems: ["CONCORD_LEASE_EXISTS", "CONCORD_LEASE_TTL_TOO_LARGE", "CONCORD_TOO_MANY_LEASES", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { body }) {
     const { ttlSeconds, id } = await body();
-    const wanted = id === undefined ? 0n : leaseId("id", id);
+    const requested = id === undefined ? 0n : leaseId("id", id);
     const { lease } = exchange.services;
     const { revision, reply } = exchange.written(
-      await lease.grant(exchange.principal(), wanted, ttlSeconds, exchange.writeOptions()),
+      await lease.grant(exchange.principal(), requested, ttlSeconds, exchange.writeOptions()),
     );
     exchange.send({ id: leaseText(reply.id), ttlSeconds: reply.ttlSeconds, revision } satisfies GrantedLease);
   },

@@ -1,7 +1,7 @@
 import { AcquiredLock, AcquireLock, Deleted } from "../../contract/rest.ts";
 import { keyJson } from "../../contract/rest-row.ts";
 import { leaseText } from "../../contract/text.ts";
-import { contention, contestName, nameParameter, refuseIdempotencyKey, whileConnected } from "./contest.ts";
+import { contention, queueName, nameParameter, rejectIdempotencyKey, whileConnected } from "./contest.ts";
 import { json, jsonBody, endpoint, type EndpointGroup, PROBLEMS_OF_WRITES } from "./endpoint.ts";
 import { LEASE_PARAMETER, leaseId } from "./parameters.ts";
 
@@ -27,8 +27,8 @@ const acquire = endpoint({
     ...PROBLEMS_OF_WRITES,
   ],
   async handle(exchange, { path, body }) {
-    const name = contestName("lock", path.name);
-    refuseIdempotencyKey(exchange, "A lock");
+    const name = queueName("lock", path.name);
+    rejectIdempotencyKey(exchange, "A lock");
     const fields = await body();
     const request = { name, holder: fields.holder, ...contention(fields) };
     const { lock } = exchange.services;
@@ -49,7 +49,7 @@ const release = endpoint({
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { path }) {
     const id = leaseId("The lease id", path.leaseId.toString("latin1"));
-    const name = contestName("lock", path.name);
+    const name = queueName("lock", path.name);
     exchange.send((await exchange.services.lock.release(exchange.principal(), name, id)) satisfies Deleted);
   },
 });

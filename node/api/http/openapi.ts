@@ -7,8 +7,8 @@ import * as rest from "../../contract/rest.ts";
 import * as restInspection from "../../contract/rest-inspection.ts";
 import * as restQuery from "../../contract/rest-query.ts";
 import {
-  ANSWER_HEADERS,
-  type Answer,
+  RESPONSE_HEADERS,
+  type EndpointResponse,
   type HeaderDescription,
   type Endpoint,
   type EndpointGroup,
@@ -66,7 +66,9 @@ export function openApiDocument(groups: readonly EndpointGroup[], version: strin
     components: {
       schemas: components.schemas(),
       responses: components.responses(),
-      headers: Object.fromEntries(Object.entries(ANSWER_HEADERS).map(([name, header]) => [name, headerObject(header)])),
+      headers: Object.fromEntries(
+        Object.entries(RESPONSE_HEADERS).map(([name, header]) => [name, headerObject(header)]),
+      ),
       securitySchemes: {
         bearer: { type: "http", scheme: "bearer", description: "An API token, or the token of a login" },
         apiKey: { type: "apiKey", in: "header", name: "X-API-Key", description: "The same tokens as with bearer" },
@@ -112,14 +114,17 @@ function operationObject(endpoint: Endpoint, group: EndpointGroup, components: C
         }),
     responses: {
       ...Object.fromEntries(
-        endpoint.answers.map((answer) => [String(answer.status ?? 200), answerObject(answer, components)]),
+        endpoint.answers.map((response) => [String(response.status ?? 200), responseObject(response, components)]),
       ),
       ...problemResponses(endpoint, needsCredentials, components),
     },
   };
 }
 
-function answerObject({ description, content, headers = [], messages }: Answer, components: Components): Json {
+function responseObject(
+  { description, content, headers = [], messages }: EndpointResponse,
+  components: Components,
+): Json {
   const media = Object.entries(content).map(([type, schema]) => [
     type,
     {

@@ -2,8 +2,8 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { describe, expect, test } from "vitest";
-import { connectionFacts } from "../connection.ts";
-import { OwnPages, requestFacts } from "./own-page.ts";
+import { connectionInfo } from "../connection.ts";
+import { OwnPages, requestInfo } from "./own-page.ts";
 
 const pages = new OwnPages({
   advertiseClientUrls: ["http://kv.example.org:2379"],
@@ -77,7 +77,7 @@ describe("a request without an origin", () => {
 });
 
 describe("a request with an origin", () => {
-  const refusal = (origin: string, host: string): (string | undefined)[] =>
+  const rejection = (origin: string, host: string): (string | undefined)[] =>
     [true, false].map((local) => pages.refusal({ host, origin, local }));
 
   test.each([
@@ -94,7 +94,7 @@ describe("a request with an origin", () => {
     ["HTTPS://OPS.example.org.:443", "10.0.0.7"],
     ["http://desk.example.net:8080", "whatever.example"],
   ])("of %s at %s is served", (origin, host) => {
-    expect(refusal(origin, host)).toEqual([undefined, undefined]);
+    expect(rejection(origin, host)).toEqual([undefined, undefined]);
   });
 
   test.each([
@@ -110,7 +110,7 @@ describe("a request with an origin", () => {
     ["http://desk.example.net", "127.0.0.1:2379"],
   ])("of %s at %j is refused, with what would allow it", (origin, host) => {
     const sentence = `${origin} may not use this member. To allow it, add it to --console-origins`;
-    expect(refusal(origin, host)).toEqual([sentence, sentence]);
+    expect(rejection(origin, host)).toEqual([sentence, sentence]);
   });
 
   test.each([
@@ -123,7 +123,7 @@ describe("a request with an origin", () => {
     "ftp://localhost",
   ])("of %j is refused", (origin) => {
     const sentence = "A web page without an address of its own may not use this member";
-    expect(refusal(origin, "localhost")).toEqual([sentence, sentence]);
+    expect(rejection(origin, "localhost")).toEqual([sentence, sentence]);
   });
 });
 
@@ -159,7 +159,7 @@ describe("what a request says", () => {
 
 describe("the rights of this machine", () => {
   const isLocal = (remoteAddress: string, tls: boolean, ...headers: (readonly [string, string])[]): boolean =>
-    requestFacts(requestOf(remoteAddress, headers, tls)).local;
+    requestInfo(requestOf(remoteAddress, headers, tls)).local;
 
   test.each(["localhost", "LOCALHOST.:2379", "127.0.0.1:2379", "[::1]:2379"])("are there for %s", (host) => {
     expect(isLocal("127.0.0.1", false, ["Host", host])).toBe(true);
@@ -185,7 +185,7 @@ describe("the rights of this machine", () => {
     ["127.0.0.1.evil.example", false],
     [undefined, false],
   ])("an address %s is one of this machine: %s", (remoteAddress, local) => {
-    expect(connectionFacts(Object.create(null, { remoteAddress: { value: remoteAddress } }) as Socket).local).toBe(
+    expect(connectionInfo(Object.create(null, { remoteAddress: { value: remoteAddress } }) as Socket).local).toBe(
       local,
     );
   });

@@ -4,12 +4,12 @@ import { ConcordError } from "../../contract/errors.ts";
 import { CONSOLE_USER_AGENT } from "../../contract/user-agents.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import { listenAddress, type Origin, originOf, originText } from "../../config/values.ts";
-import type { ConnectionFacts } from "../../service/principal.ts";
-import { connectionFacts } from "../connection.ts";
+import type { ConnectionInfo } from "../../service/principal.ts";
+import { connectionInfo } from "../connection.ts";
 import type { HttpRequest } from "./messages.ts";
 
 /** Request properties that identify the originating web page, if any. */
-export interface PageFacts {
+export interface PageInfo {
   /** The `Host` header; empty if it is missing or repeated. */
   readonly host: string;
   /** The `Origin` header. Browsers omit it for same-origin reads. */
@@ -46,14 +46,14 @@ export class OwnPages {
    */
   check(request: HttpRequest, pages: "own" | "none" = "own"): void {
     const { origin } = request.headers;
-    const { local } = factsOf(request.socket);
+    const { local } = infoOf(request.socket);
     // Most requests come from a program on another machine, which may use any host name.
     if (origin === undefined && !local) return;
-    const refusal =
+    const rejection =
       origin !== undefined && pages === "none"
         ? "Web pages may not use etcd's JSON gateway. The REST API under /api/v1/ is open to them"
         : this.refusal({ host: hostOf(request), origin, local });
-    if (refusal !== undefined) throw new ConcordError("CONCORD_PERMISSION_DENIED", refusal);
+    if (rejection !== undefined) throw new ConcordError("CONCORD_PERMISSION_DENIED", rejection);
   }
 
   /** Whether the operator has allowed this origin by name. */
@@ -63,12 +63,14 @@ export class OwnPages {
   }
 
   /** Why a request is rejected; undefined if it is allowed. */
-  refusal({ host, origin, local }: PageFacts): string | undefined {
+  refusal({ host, origin, local }: PageInfo): string | undefined {
     if (origin === undefined) {
       if (!local || THIS_MACHINE.test(host)) return undefined;
-      const asked = originOf(`http://${host}`);
-      if (asked !== undefined && this.#isKnown(asked.name)) return undefined;
-      return asked === undefined ? "Expected one header Host with the name of this machine" : stranger(asked);
+      const requested = originOf(`http://${host}`);
+      if (requested !== undefined && this.#isKnown(requested.name)) return undefined;
+      return requested === undefined
+        ? "Expected one header Host with the name of this machine"
+        : forbiddenOriginText(requested);
     }
     const page = originOf(origin);
     if (page === undefined) return "A web page without an address of its own may not use this member";
@@ -77,7 +79,7 @@ export class OwnPages {
     const asked = originOf(`${page.secure ? "https" : "http"}://${host}`);
     const isOwn = asked !== undefined && originText(asked) === originText(page);
     // For an HTTPS page, the browser has verified the name against a certificate.
-    return isOwn && (page.secure || this.#isKnown(page.name)) ? undefined : stranger(page);
+    return isOwn && (page.secure || this.#isKnown(page.name)) ? undefined : forbiddenOriginText(page);
   }
 
   /** Whether a name is one that nobody on the internet can claim. */
@@ -95,21 +97,21 @@ export class OwnPages {
  * Describes the sender of an HTTP request. Local privileges are for programs on this machine that address it directly,
  * not for requests that a local proxy forwards.
  */
-export function requestFacts(request: HttpRequest, door?: ConnectionFacts["door"]): ConnectionFacts {
-  const { address, local, secure, certificate, place } = factsOf(request.socket);
+export function requestInfo(request: HttpRequest, door?: ConnectionInfo["door"]): ConnectionInfo {
+  const { address, local, secure, certificate, place } = infoOf(request.socket);
   const { headers } = request;
   // A page cannot set its User-Agent, so the console is recognized by a header that only it sends.
   const userAgent = headers[NO_CHALLENGE_HEADER] === undefined ? headers["user-agent"] : CONSOLE_USER_AGENT;
   return { door, address, local: local && isForThisMachine(request), secure, certificate, place, userAgent };
 }
 
-const factsBySocket = new WeakMap<Socket, ConnectionFacts>();
+const infoBySocket = new WeakMap<Socket, ConnectionInfo>();
 
 /** Cached, because these do not change once a connection has sent a request. */
-function factsOf(socket: Socket): ConnectionFacts {
-  let facts = factsBySocket.get(socket);
-  if (facts === undefined) factsBySocket.set(socket, (facts = connectionFacts(socket)));
-  return facts;
+function infoOf(socket: Socket): ConnectionInfo {
+  let info = infoBySocket.get(socket);
+  if (info === undefined) infoBySocket.set(socket, (info = connectionInfo(socket)));
+  return info;
 }
 
 function isForThisMachine(request: HttpRequest): boolean {
@@ -127,7 +129,7 @@ function hostOf({ headers, rawHeaders }: HttpRequest): string {
   return hosts === 1 ? (headers.host ?? "") : "";
 }
 
-function stranger(origin: Origin): string {
+function forbiddenOriginText(origin: Origin): string {
   return `${originText(origin)} may not use this member. To allow it, add it to --console-origins`;
 }
 

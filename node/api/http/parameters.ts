@@ -7,7 +7,7 @@ import { printable } from "./exchange.ts";
 import type { PathParameter, QueryParameter, QueryValues } from "./endpoint.ts";
 
 /** An integer parameter with inclusive bounds. */
-export function wholeNumber(
+export function integerParameter(
   description: string,
   { minimum = 0, maximum = Number.MAX_SAFE_INTEGER }: { readonly minimum?: number; readonly maximum?: number } = {},
 ): QueryParameter<number> {
@@ -110,18 +110,18 @@ export const READ_QUERY = {
     "`strong` (the default) and `leader` are linearizable; `eventual` is served from this member's memory",
     ["strong", "leader", "eventual"],
   ),
-  minRevision: wholeNumber("For an eventual read: the result is at least as new as this revision"),
-  maxStalenessMs: wholeNumber(
+  minRevision: integerParameter("For an eventual read: the result is at least as new as this revision"),
+  maxStalenessMs: integerParameter(
     "For an eventual read: the result includes every write acknowledged at least this many milliseconds ago",
   ),
 };
 
 /** Parameter of the reads and watches that can truncate values. */
-export const CUT_QUERY = {
-  valueBytesMax: wholeNumber("Returns at most this many bytes of each value; a row that is cut has `valueBytes`"),
+export const TRUNCATE_QUERY = {
+  valueBytesMax: integerParameter("Returns at most this many bytes of each value; a row that is cut has `valueBytes`"),
 };
 
-export const REVISION_QUERY = wholeNumber("Revision to read at; 0: the newest");
+export const REVISION_QUERY = integerParameter("Revision to read at; 0: the newest");
 
 /** Parameter of all requests that write values. */
 export const WRITE_QUERY = {
@@ -134,7 +134,7 @@ export interface ReadMode {
   readonly options: ReadOptions;
 }
 
-export function readMode(query: QueryValues<typeof READ_QUERY & typeof CUT_QUERY>): ReadMode {
+export function readMode(query: QueryValues<typeof READ_QUERY & typeof TRUNCATE_QUERY>): ReadMode {
   const { consistency, minRevision, maxStalenessMs, valueBytesMax } = query;
   return {
     level: consistency ?? "strong",

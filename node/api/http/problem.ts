@@ -44,8 +44,8 @@ export function problemOf(error: unknown): Problem {
 }
 
 /** Returns the raw HTTP/1.1 response for a rejected connection. */
-export function refusalText(refusal: ConcordError, title?: string): string {
-  const problem = titledProblem(refusal, title);
+export function rejectionText(rejection: ConcordError, title?: string): string {
+  const problem = titledProblem(rejection, title);
   const body = JSON.stringify(problem);
   return (
     `HTTP/1.1 ${problem.status} Refused\r\nContent-Type: application/problem+json\r\n` +

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { ConcordError } from "../../contract/errors.ts";
-import { refusalText, sendProblem } from "./problem.ts";
+import { rejectionText, sendProblem } from "./problem.ts";
 
 /** Time for a client to read its error. Destroying a connection while data still arrives would reset it. */
 const LINGER_MS = 1_000;
@@ -10,10 +10,10 @@ const LINGER_MS = 1_000;
  * A request that is not HTTP, too slow, or too large for the parser gets one response, and its connection is closed.
  * Responses stay in order: earlier complete requests get theirs first.
  */
-export class Refusals {
+export class Rejections {
   /** The response to the latest request of each connection, until it closes. Earlier ones close before it. */
   readonly #last = new WeakMap<Duplex, ServerResponse | undefined>();
-  readonly #refused = new WeakSet<Duplex>();
+  readonly #rejected = new WeakSet<Duplex>();
 
   /** Tracks a request while it is open. */
   track({ socket }: IncomingMessage, response: ServerResponse): void {
@@ -33,21 +33,21 @@ export class Refusals {
       return;
     }
     // The parser reports another error for every chunk after the first bad one.
-    if (this.#refused.has(socket)) return;
-    this.#refused.add(socket);
-    const refusal = refusalOf(error);
+    if (this.#rejected.has(socket)) return;
+    this.#rejected.add(socket);
+    const rejection = rejectionOf(error);
     const last = this.#last.get(socket);
-    if (last === undefined) answer(socket, refusal);
-    else if (last.req.complete) last.once("close", () => answer(socket, refusal));
+    if (last === undefined) respond(socket, rejection);
+    else if (last.req.complete) last.once("close", () => respond(socket, rejection));
     else {
       // This request's own body is malformed or late.
       if (!last.headersSent) last.setHeader("connection", "close");
-      sendProblem(last, refusal);
+      sendProblem(last, rejection);
     }
   }
 }
 
-function refusalOf({ code }: { readonly code?: string }): ConcordError {
+function rejectionOf({ code }: { readonly code?: string }): ConcordError {
   switch (code) {
     case "HPE_HEADER_OVERFLOW":
       return new ConcordError("CONCORD_HEADERS_TOO_LARGE");
@@ -59,12 +59,12 @@ function refusalOf({ code }: { readonly code?: string }): ConcordError {
 }
 
 /** Writes the error directly to the socket, when there is no request to respond to. */
-function answer(socket: Duplex, refusal: ConcordError): void {
+function respond(socket: Duplex, rejection: ConcordError): void {
   if (!socket.writable) {
     socket.destroy();
     return;
   }
-  socket.write(refusalText(refusal));
+  socket.write(rejectionText(rejection));
   hangUp(socket);
 }
 

@@ -1,10 +1,10 @@
 import { invalidArgument } from "../../contract/errors.ts";
 import { percentDecode, printable, type Exchange, type QuerySyntax } from "./exchange.ts";
-import type { DoorContext, Endpoint, EndpointGroup, Query } from "./endpoint.ts";
+import type { ApiContext, Endpoint, EndpointGroup, Query } from "./endpoint.ts";
 import { checkUnusedBody, checkUnusedHeaders, type UrlParameters } from "./ignored-input.ts";
 
 /** Endpoints at one path. */
-interface Place {
+interface PathRoutes {
   readonly pattern: RegExp;
   readonly group: EndpointGroup;
   readonly endpoints: Map<string, Endpoint>;
@@ -12,18 +12,18 @@ interface Place {
 
 /** A matched path and its parameters. */
 export interface Route {
-  readonly place: Place;
+  readonly place: PathRoutes;
   /** Still percent-encoded. */
   readonly segments: Readonly<Record<string, string>>;
 }
 
 /** Matches request paths to endpoints. */
 export class Router {
-  readonly #places: readonly Place[];
+  readonly #places: readonly PathRoutes[];
 
   /** @param groups - in priority order: the first matching path wins */
   constructor(groups: readonly EndpointGroup[]) {
-    const places = new Map<string, Place>();
+    const places = new Map<string, PathRoutes>();
     for (const group of groups) {
       for (const endpoint of group.endpoints) {
         const place = places.get(endpoint.path) ?? { pattern: patternOf(endpoint), group, endpoints: new Map() };
@@ -51,7 +51,7 @@ export class Router {
  * @returns The handler's result, usually a promise.
  * @throws ConcordError if the request is invalid or fails.
  */
-export function carryOut({ place, segments }: Route, exchange: Exchange, context: DoorContext): unknown {
+export function carryOut({ place, segments }: Route, exchange: Exchange, context: ApiContext): unknown {
   const endpoint = place.endpoints.get(exchange.method);
   if (endpoint === undefined) throw exchange.methodNotAllowed([...place.endpoints.keys()]);
   const given = exchange.query(querySyntaxOf(endpoint));

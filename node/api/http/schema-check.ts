@@ -18,12 +18,12 @@ interface Parts {
 
 type Named = Readonly<Record<string, Parts>>;
 
-const wholeChecks = new WeakMap<object, Validator>();
+const fullChecks = new WeakMap<object, Validator>();
 const surfaceChecks = new WeakMap<object, Validator>();
 
-export function fits<T extends TSchema>(schema: T, value: unknown): value is Static<T> {
-  let check = wholeChecks.get(schema);
-  if (check === undefined) wholeChecks.set(schema, (check = Compile(schema as object)));
+export function matches<T extends TSchema>(schema: T, value: unknown): value is Static<T> {
+  let check = fullChecks.get(schema);
+  if (check === undefined) fullChecks.set(schema, (check = Compile(schema as object)));
   return check.Check(value);
 }
 

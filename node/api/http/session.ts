@@ -11,7 +11,7 @@ const open = endpoint({
     "Supports many requests per frame, and watches with flow control. See `node/api/ws/PROTOCOL.md` for the messages.",
   answers: [{ status: 101, description: "The session is open", content: {} }],
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_UPGRADE_REQUIRED"],
-  // Upgrade requests never reach this handler, because `HttpDoor` passes them to `SessionDoor`.
+  // Upgrade requests never reach this handler, because `HttpApi` passes them to `SessionApi`.
   handle(exchange) {
     exchange.response.setHeader("upgrade", "websocket");
     throw new ConcordError("CONCORD_UPGRADE_REQUIRED");

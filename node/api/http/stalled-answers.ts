@@ -3,9 +3,9 @@ import { outputOf } from "../socket-internals.ts";
 import type { HttpResponse, RelayedResponse } from "./messages.ts";
 
 /** A response is stalled when its client has read nothing of it for this long. */
-export const STALLED_ANSWER_MS = 60_000;
+export const STALLED_RESPONSE_MS = 60_000;
 /** This many responses may stay stalled, because a program may pause in the middle of one, as a pager does. */
-export const STALLED_ANSWERS_MAX = 4;
+export const STALLED_RESPONSES_MAX = 4;
 /** Time is counted in steps, so that a pause of the machine uses up only one. */
 const STEP_MS = 5_000;
 
@@ -20,15 +20,17 @@ export function waitForReader(response: HttpResponse): void {
  * Bounds the memory held by responses that nobody reads: beyond a few, the oldest stalled ones are aborted. It checks
  * the open responses periodically, so a response that is read costs no timer.
  */
-export class StalledAnswers {
+export class StalledResponses {
   readonly #stalls = new WeakMap<HttpResponse, { readonly takenBytes: number; ms: number }>();
   readonly #timer: NodeJS.Timeout;
 
   /** @param open - the responses that are not complete, oldest first, kept current by the caller */
   constructor(open: { keys(): Iterable<HttpResponse> }) {
     this.#timer = setInterval(() => {
-      const stalled = [...open.keys()].filter((each) => !waitedFor.has(each) && this.#step(each) >= STALLED_ANSWER_MS);
-      for (const response of stalled.slice(0, -STALLED_ANSWERS_MAX)) response.destroy();
+      const stalled = [...open.keys()].filter(
+        (each) => !waitedFor.has(each) && this.#step(each) >= STALLED_RESPONSE_MS,
+      );
+      for (const response of stalled.slice(0, -STALLED_RESPONSES_MAX)) response.destroy();
     }, STEP_MS).unref();
   }
 

@@ -21,7 +21,7 @@ import {
   PROBLEMS_OF_WRITES,
   READ_HEADERS,
 } from "./endpoint.ts";
-import { CUT_QUERY, leaseId, READ_QUERY, readMode, WRITE_QUERY } from "./parameters.ts";
+import { TRUNCATE_QUERY, leaseId, READ_QUERY, readMode, WRITE_QUERY } from "./parameters.ts";
 import { putItem, touchItem } from "./put-item.ts";
 import { bytesOf, keyOf, keyRangeOf } from "./row.ts";
 import { rowsJson, sendRows } from "./row-answer.ts";
@@ -36,7 +36,7 @@ const carryOut = endpoint({
     "operand goes in the field named after its `target`; `exists` is true or false and supports only `equal`. The " +
     "response has one result for each operation of the branch that ran, in order. A transaction that contains no " +
     "writes is treated as a read, and only such a one takes `valueBytesMax`.",
-  query: { ...CUT_QUERY, ...READ_QUERY, ...WRITE_QUERY },
+  query: { ...TRUNCATE_QUERY, ...READ_QUERY, ...WRITE_QUERY },
   headers: ["Idempotency-Key"],
   body: jsonBody(TxnRequest, "value"),
   answers: [json("The results of the branch that ran", TxnAnswer, ["Concord-Replayed", ...READ_HEADERS])],

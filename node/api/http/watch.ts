@@ -3,7 +3,7 @@ import { WatchChanges, WatchCompacted, WatchProgress } from "../../contract/rest
 import type { Watch } from "../../runtime/node-api.ts";
 import { EventStream } from "./event-stream.ts";
 import { endpoint, type EndpointGroup, REQUEST_HEADERS } from "./endpoint.ts";
-import { choice, CUT_QUERY, flag, wholeNumber } from "./parameters.ts";
+import { choice, TRUNCATE_QUERY, flag, integerParameter } from "./parameters.ts";
 import { Problem } from "./problem.ts";
 import { whereParameter } from "./query/where.ts";
 import { queriedRange, RANGE_QUERY } from "./range-query.ts";
@@ -11,7 +11,7 @@ import { queriedRange, RANGE_QUERY } from "./range-query.ts";
 /** Proxies close idle connections, often after a minute. */
 const PROGRESS_INTERVAL_MAX_MS = 15_000;
 
-const LAST_EVENT_ID = wholeNumber(REQUEST_HEADERS["Last-Event-ID"].description, {
+const LAST_EVENT_ID = integerParameter(REQUEST_HEADERS["Last-Event-ID"].description, {
   maximum: Number.MAX_SAFE_INTEGER - 1,
 });
 
@@ -36,10 +36,10 @@ const watch = endpoint({
   query: {
     ...RANGE_QUERY,
     where: whereParameter("Reports only rows that fit before or after a change; `match` says which"),
-    revision: wholeNumber("Revision to start from; 0: the next change"),
+    revision: integerParameter("Revision to start from; 0: the next change"),
     previous: flag("Includes the previous row in each change"),
     filter: choice("Omits puts or deletes", ["noput", "nodelete"]),
-    ...CUT_QUERY,
+    ...TRUNCATE_QUERY,
   },
   headers: ["Last-Event-ID"],
   answers: [
@@ -57,7 +57,7 @@ const watch = endpoint({
       lastEventId === undefined
         ? (query.revision ?? 0)
         : LAST_EVENT_ID.read("Last-Event-ID", Buffer.from(String(lastEventId), "latin1")) + 1;
-    const wanted = {
+    const requested = {
       ...queriedRange(query),
       valueBytesMax: query.valueBytesMax,
       startRevision,
@@ -67,8 +67,8 @@ const watch = endpoint({
       ...(query.where === undefined ? {} : { where: query.where }),
     };
     const principal = exchange.principal();
-    await exchange.services.watch.admit(principal, wanted);
-    const open = (onWake: () => void): Watch => exchange.services.watch.open(principal, wanted, onWake);
+    await exchange.services.watch.admit(principal, requested);
+    const open = (onWake: () => void): Watch => exchange.services.watch.open(principal, requested, onWake);
     const stream = new EventStream(exchange.response, open, {
       startRevision,
       progressIntervalMs: Math.min(context.configuration.watchProgressNotifyIntervalMs, PROGRESS_INTERVAL_MAX_MS),

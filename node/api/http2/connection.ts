@@ -182,8 +182,8 @@ export class Connection {
   forget(stream: Stream): void {
     this.#streams.delete(stream.id);
     if (this.#waiting.size > 0) this.#waiting.delete(stream);
-    if (stream.isAnswering && stream.id <= this.#lastEarlierStream) this.#cancels.refund();
-    else if (stream.isAnswering) this.#cancels.refundAfterRead();
+    if (stream.isResponding && stream.id <= this.#lastEarlierStream) this.#cancels.refund();
+    else if (stream.isResponding) this.#cancels.refundAfterRead();
     this.#endIfIdle();
   }
 
@@ -331,7 +331,7 @@ export class Connection {
   #countCancel(id: number): void {
     const stream = this.#streams.get(id);
     if (id > this.#lastEarlierStream) this.#cancels.chargeImmediate(this.#readAt);
-    else if (stream?.isAnswering === false) this.#cancels.chargePending(stream.openedAt, this.#readAt);
+    else if (stream?.isResponding === false) this.#cancels.chargePending(stream.openedAt, this.#readAt);
     if (this.#cancels.isExhausted) this.close(REASON.calmDown);
   }
 

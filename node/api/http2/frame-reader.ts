@@ -82,11 +82,11 @@ export class FrameReader {
 
   #take(type: number, flags: number, stream: number, input: Buffer, start: number, end: number): void {
     if (this.#expects === "settings") {
-      if (type !== FRAME.settings || (flags & FLAG.ack) !== 0) refuse("The first frame has no settings");
+      if (type !== FRAME.settings || (flags & FLAG.ack) !== 0) reject("The first frame has no settings");
       this.#expects = "frames";
     }
     if (this.#block !== undefined && (type !== FRAME.continuation || stream !== this.#block.stream))
-      refuse("Headers are not whole");
+      reject("Headers are not whole");
     // Decode a plain, complete block in place, because creating a view costs as much as decoding it.
     if (type === FRAME.headers && stream !== 0 && (flags & ~FLAG.endStream) === FLAG.endHeaders)
       this.#listener.headers(stream, input, start, end, (flags & FLAG.endStream) !== 0);
@@ -105,7 +105,7 @@ export class FrameReader {
         this.#continue(flags, contentOf(flags, payload, (flags & FLAG.priority) === 0 ? 0 : PRIORITY_BYTES));
         return;
       case FRAME.continuation:
-        if (this.#block === undefined) refuse("There are no headers to continue");
+        if (this.#block === undefined) reject("There are no headers to continue");
         this.#continue(flags, payload);
         return;
       case FRAME.priority:
@@ -123,7 +123,7 @@ export class FrameReader {
         this.#takeSettings(flags, payload);
         return;
       case FRAME.pushPromise:
-        return refuse("Clients promise nothing");
+        return reject("Clients promise nothing");
       case FRAME.ping:
         expectConnection(stream);
         expectLength(payload, 8);
@@ -172,16 +172,16 @@ export class FrameReader {
   }
 }
 
-function refuse(message: string): never {
+function reject(message: string): never {
   throw new ConnectionFault(REASON.protocol, message);
 }
 
 function expectStream(stream: number): void {
-  if (stream === 0) refuse("Frame of a stream without one");
+  if (stream === 0) reject("Frame of a stream without one");
 }
 
 function expectConnection(stream: number): void {
-  if (stream !== 0) refuse("Frame of the connection with a stream");
+  if (stream !== 0) reject("Frame of the connection with a stream");
 }
 
 function expectLength(payload: Buffer, length: number): void {
@@ -194,15 +194,15 @@ function contentOf(flags: number, payload: Buffer, prefixBytes = 0): Buffer {
   const padded = (flags & FLAG.padded) !== 0;
   const from = prefixBytes + (padded ? 1 : 0);
   const to = payload.length - (padded ? (payload[0] ?? 0) : 0);
-  if (from > to) refuse("Padding is longer than its frame");
+  if (from > to) reject("Padding is longer than its frame");
   return payload.subarray(from, to);
 }
 
 /** Validates a setting (RFC 9113, section 6.5.2). */
 function checkSetting(setting: number, value: number): void {
-  if (setting === SETTING.enablePush && value > 1) refuse("Push is on or off");
+  if (setting === SETTING.enablePush && value > 1) reject("Push is on or off");
   if (setting === SETTING.frameBytesMax && (value < FRAME_BYTES_MAX || value >= 2 ** 24))
-    refuse("Frames cannot have that length");
+    reject("Frames cannot have that length");
   if (setting === SETTING.windowBytes && value > WINDOW_BYTES_MAX)
     throw new ConnectionFault(REASON.flowControl, "The window is too large");
 }

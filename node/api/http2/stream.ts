@@ -57,7 +57,7 @@ export class Stream {
   #ending = false;
   #trailers: Buffer | undefined;
   #linger: NodeJS.Timeout | undefined;
-  #answering = false;
+  #responding = false;
   #inputEnded = false;
   #outputEnded = false;
   #closed = false;
@@ -78,8 +78,8 @@ export class Stream {
   }
 
   /** Whether headers were sent. */
-  get isAnswering(): boolean {
-    return this.#answering;
+  get isResponding(): boolean {
+    return this.#responding;
   }
 
   /** Whether the client has finished sending. */
@@ -94,13 +94,13 @@ export class Stream {
 
   /** Sends the headers of an interim (1xx) response. */
   inform(headers: Buffer): void {
-    if (!this.#closed && !this.#answering) this.#connection.sendHeaders(this.id, headers, false);
+    if (!this.#closed && !this.#responding) this.#connection.sendHeaders(this.id, headers, false);
   }
 
   /** Sends a header block from `encodeHeaders`. `last` sets END_STREAM. */
   respond(headers: Buffer, last = false): void {
     if (this.#closed || this.#outputEnded) return;
-    this.#answering = true;
+    this.#responding = true;
     this.#connection.sendHeaders(this.id, headers, last);
     if (last) this.#endOutput();
   }

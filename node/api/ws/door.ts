@@ -3,13 +3,13 @@ import { ConcordError } from "../../contract/errors.ts";
 import { SESSION_PATH, SUBPROTOCOL } from "../../contract/wire/requests.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import type { Exchange } from "../http/exchange.ts";
-import { requestFacts } from "../http/own-page.ts";
+import { requestInfo } from "../http/own-page.ts";
 import { presentedToken } from "../presented-token.ts";
 import { until } from "../until.ts";
 import { checkHandshake, type Upgrade } from "./handshake.ts";
 import { Session, SESSION_LIMITS, type SessionLimit, type SessionOptions } from "./session.ts";
 
-export interface SessionDoorOptions extends Omit<
+export interface SessionApiOptions extends Omit<
   SessionOptions,
   "connection" | "onLimit" | "limits" | "progressIntervalMs"
 > {
@@ -43,14 +43,14 @@ export function isSessionPath(path: string): boolean {
 }
 
 /** Serves the native protocol (PROTOCOL.md) over WebSockets upgraded from HTTP/1.1. */
-export class SessionDoor {
+export class SessionApi {
   readonly #server: WebSocketServer;
-  readonly #options: SessionDoorOptions;
+  readonly #options: SessionApiOptions;
   readonly #sessions = new Set<Session>();
   #draining = false;
   readonly #limitHits = Object.fromEntries(SESSION_LIMITS.map((limit) => [limit, 0])) as Record<SessionLimit, number>;
 
-  constructor(options: SessionDoorOptions) {
+  constructor(options: SessionApiOptions) {
     this.#options = options;
     this.#server = new WebSocketServer({
       noServer: true,
@@ -104,10 +104,10 @@ export class SessionDoor {
   }
 
   #begin({ request, services }: Exchange, socket: WebSocket, ofHandshake: string | undefined): void {
-    const facts = requestFacts(request, "session");
+    const info = requestInfo(request, "session");
     const sinceMs = Date.now();
     const principal = (token = ofHandshake): ReturnType<typeof services.principalOf> =>
-      services.principalOf(facts, { token, sinceMs });
+      services.principalOf(info, { token, sinceMs });
     const onLimit = (limit: SessionLimit): void => void (this.#limitHits[limit] += 1);
     const { configuration, ...options } = this.#options;
     const session = new Session(socket, services, principal, {

@@ -30,19 +30,19 @@ export class Inbox {
   /**
    * Calls `start` once `admit` has succeeded: at once, unless that returns a promise. No later step overtakes it.
    *
-   * @param refuse - receives errors from `admit` or `start`
+   * @param reject - receives errors from `admit` or `start`
    */
-  admit(admit: () => unknown, start: () => void, refuse: (error: unknown) => void): void {
+  admit(admit: () => unknown, start: () => void, reject: (error: unknown) => void): void {
     try {
       const admission = admit();
-      if (admission instanceof Promise) this.#startAfter(admission, start, refuse).catch(this.#onBug);
+      if (admission instanceof Promise) this.#startAfter(admission, start, reject).catch(this.#onBug);
       else start();
     } catch (error) {
-      refuse(error);
+      reject(error);
     }
   }
 
-  async #startAfter(admission: Promise<unknown>, start: () => void, refuse: (error: unknown) => void): Promise<void> {
+  async #startAfter(admission: Promise<unknown>, start: () => void, reject: (error: unknown) => void): Promise<void> {
     const held: (() => void)[] = [];
     this.#hold(held);
     try {
@@ -50,7 +50,7 @@ export class Inbox {
       if (this.#closed) throw new ConcordError("CONCORD_CANCELLED");
       start();
     } catch (error) {
-      refuse(error);
+      reject(error);
     }
     if (this.#held === held) this.#hold(undefined);
     for (const step of held) this.run(step);

@@ -33,7 +33,7 @@ export class Outbox {
   #full = false;
   #slow = false;
   #slowTimer: NodeJS.Timeout | undefined;
-  #waiting: ((room: boolean) => void)[] = [];
+  #waiting: ((space: boolean) => void)[] = [];
   #closed = false;
 
   constructor(socket: WebSocket, options: OutboxOptions) {
@@ -142,11 +142,11 @@ export class Outbox {
     this.#release(true);
   }
 
-  #release(room: boolean): void {
+  #release(space: boolean): void {
     clearTimeout(this.#slowTimer);
     this.#slowTimer = undefined;
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const resolve of waiting) resolve(room);
+    for (const resolve of waiting) resolve(space);
   }
 }

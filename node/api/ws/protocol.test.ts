@@ -2,11 +2,11 @@ import type { KeyValue } from "../../contract/operations.ts";
 import { rangeOf } from "../../machine/operations.ts";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { decodeServerMessages, encodeServerMessages, ANSWER, ANSWER_KIND } from "../../contract/wire/answers.ts";
+import { decodeServerMessages, encodeServerMessages, RESPONSE, RESPONSE_KIND } from "../../contract/wire/answers.ts";
 import { decodeClientMessages, encodeClientMessages, REQUEST_KIND } from "../../contract/wire/requests.ts";
 import { SESSION_WINDOW as CLIENT_WINDOW, type ClientMessage, type ServerMessage } from "../../contract/wire/types.ts";
 import { SESSION_WINDOW } from "../../machine/tables/write-sessions.ts";
-import { ANSWER_BYTES_MAX } from "../calls.ts";
+import { RESPONSE_BYTES_MAX } from "../calls.ts";
 import { TIMEOUT_MAX_MS } from "./session.ts";
 
 // Checks PROTOCOL.md against the code, by encoding and decoding its examples and comparing its tables.
@@ -226,15 +226,17 @@ test("the tables name every kind", () => {
   const kinds = new Map<number, string>();
   for (const [name, kind] of Object.entries(REQUEST_KIND)) {
     kinds.set(kind, name);
-    if (!["hello", "watch", "cancel", "progress"].includes(name)) kinds.set(ANSWER + kind, name);
+    if (!["hello", "watch", "cancel", "progress"].includes(name)) kinds.set(RESPONSE + kind, name);
   }
-  for (const [name, kind] of Object.entries(ANSWER_KIND)) kinds.set(kind, name);
-  const described = [...kinds].filter(([kind]) => kind < ANSWER || Object.values<number>(ANSWER_KIND).includes(kind));
+  for (const [name, kind] of Object.entries(RESPONSE_KIND)) kinds.set(kind, name);
+  const described = [...kinds].filter(
+    ([kind]) => kind < RESPONSE || Object.values<number>(RESPONSE_KIND).includes(kind),
+  );
   expect([...documented].sort(([a], [b]) => a - b)).toEqual(described.sort(([a], [b]) => a - b));
 });
 
 test("the numbers it names are those of the server", () => {
-  expect(DOCUMENT).toContain(`at most ${ANSWER_BYTES_MAX / 1024 / 1024} MiB`);
+  expect(DOCUMENT).toContain(`at most ${RESPONSE_BYTES_MAX / 1024 / 1024} MiB`);
   expect(DOCUMENT).toContain(`1 to ${TIMEOUT_MAX_MS} ms`);
   expect(DOCUMENT).toContain(`at most ${SESSION_WINDOW - 1} ahead`);
   expect(CLIENT_WINDOW).toBe(SESSION_WINDOW);

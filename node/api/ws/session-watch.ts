@@ -22,7 +22,7 @@ export class SessionWatch {
   readonly #delivery: WatchDelivery;
   readonly #outbox: Outbox;
   readonly #options: SessionWatchOptions;
-  #waitsForRoom = false;
+  #waitsForSpace = false;
   #ended = false;
 
   constructor(open: (onWake: () => void) => Watch, outbox: Outbox, options: SessionWatchOptions) {
@@ -32,7 +32,7 @@ export class SessionWatch {
     this.#delivery = new WatchDelivery(
       open,
       {
-        hasRoom: () => this.#hasRoom(),
+        hasSpace: () => this.#hasSpace(),
         changes: (batches, fragment) => {
           const revision = batches.at(-1)?.revision ?? 0;
           outbox.pushChanges({ id, revision, fragment }, batches.map(encodedOnce));
@@ -67,12 +67,12 @@ export class SessionWatch {
 
   /** Reports progress as soon as the watch is synced. */
   progress(): void {
-    this.#delivery.askProgress();
+    this.#delivery.requestProgress();
   }
 
   /** Called periodically to report progress on an idle watch. */
   tick(): void {
-    if (this.#delivery.wasSilent() && this.#delivery.isSynced) this.#delivery.askProgress();
+    if (this.#delivery.wasSilent() && this.#delivery.isSynced) this.#delivery.requestProgress();
   }
 
   /** The revision from which a new watch resumes without a gap. A partly sent revision is repeated in full. */
@@ -80,13 +80,13 @@ export class SessionWatch {
     return Math.max(this.#options.startRevision, this.#delivery.writtenRevision + 1);
   }
 
-  #hasRoom(): boolean {
-    const room = this.#outbox.room();
-    if (room === true) return true;
-    if (this.#waitsForRoom) return false;
-    this.#waitsForRoom = true;
-    void room.then((isThere) => {
-      this.#waitsForRoom = false;
+  #hasSpace(): boolean {
+    const space = this.#outbox.room();
+    if (space === true) return true;
+    if (this.#waitsForSpace) return false;
+    this.#waitsForSpace = true;
+    void space.then((isThere) => {
+      this.#waitsForSpace = false;
       if (isThere) this.#delivery.resume();
       // A watch with nothing to deliver is not lagging, so it stays open.
       else if (!this.#delivery.isSynced) this.#end("slow", this.#nextRevision);

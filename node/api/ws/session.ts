@@ -1,20 +1,20 @@
 import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
-import { PatientTimeout } from "../../client/patient-timeout.ts";
+import { StallTolerantTimeout } from "../../client/patient-timeout.ts";
 import { ConcordError, ERROR_TABLE, STATUS_OK } from "../../contract/errors.ts";
 import { InFlight } from "../../contract/in-flight.ts";
 import { WireError } from "../../contract/wire/fields.ts";
-import { answerInSteps } from "../../contract/wire/large-answers.ts";
+import { encodeResponseInSteps } from "../../contract/wire/large-answers.ts";
 import { PROTOCOL_VERSION, readFrame, type WireRecord } from "../../contract/wire/requests.ts";
 import type { ClientMessage, SessionLimits, WatchEnd } from "../../contract/wire/types.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { Watch } from "../../runtime/node-api.ts";
-import { isAuthRefusal } from "../../service/access/denials.ts";
+import { isAuthRejection } from "../../service/access/denials.ts";
 import type { Guard } from "../../service/access/guards.ts";
 import type { Client, RequestLoad } from "../../service/load/load.ts";
 import type { Principal } from "../../service/principal.ts";
 import type { Services } from "../../service/services.ts";
-import { cutText } from "../../text/cut-text.ts";
+import { truncateText } from "../../text/cut-text.ts";
 import type { OpenRequest, RequestEvents } from "../request-events.ts";
 import { carryOut, checkRange } from "../calls.ts";
 import { clientOf } from "../client-connection.ts";
@@ -72,7 +72,7 @@ export class Session {
   readonly #frames: RequestLoad;
   readonly #loads = new InFlight<RequestLoad, true>();
   readonly #timers: readonly NodeJS.Timeout[];
-  readonly #helloTimeout: PatientTimeout;
+  readonly #helloTimeout: StallTolerantTimeout;
   /** The token from the hello, which takes precedence over the handshake's. */
   #token: string | undefined;
   #guard: Guard | undefined;
@@ -109,7 +109,7 @@ export class Session {
       onFull: (full) => this.#inbox.regulate(full),
       onProgress: () => (this.#heard = true),
     });
-    this.#helloTimeout = new PatientTimeout(() => socket.terminate(), options.pingIntervalMs);
+    this.#helloTimeout = new StallTolerantTimeout(() => socket.terminate(), options.pingIntervalMs);
     this.#timers = [
       setInterval(() => this.#checkAlive(), options.pingIntervalMs).unref(),
       setInterval(() => {
@@ -161,7 +161,7 @@ export class Session {
   #receive(frame: Buffer, isBinary: boolean): void {
     this.#heard = true;
     if (!isBinary) {
-      this.#refuse(CLOSE.notBinary, "The frame is text, expected binary");
+      this.#reject(CLOSE.notBinary, "The frame is text, expected binary");
       return;
     }
     const { requestsMax, watchesMax } = this.#options.limits;
@@ -170,7 +170,7 @@ export class Session {
       records = readFrame(frame, { recordsMax: requestsMax + watchesMax, tolerant: false });
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.#refuse(CLOSE.protocol, error.message);
+      this.#reject(CLOSE.protocol, error.message);
       return;
     }
     // The whole frame is checked before any of it is acted on.
@@ -178,7 +178,7 @@ export class Session {
     const usesId = (id: number): boolean => this.#requests.has(id) || this.#watches.has(id);
     const error = frameError(messages, { isGreeted: this.#greeted, usesId });
     if (error !== undefined) {
-      this.#refuse(CLOSE.protocol, error);
+      this.#reject(CLOSE.protocol, error);
       return;
     }
     for (const each of messages) this.#inbox.run(() => this.#carryOut(each));
@@ -207,7 +207,7 @@ export class Session {
       this.#loads.delete(load);
       load.close();
     };
-    const refuse = (error: unknown): void => {
+    const reject = (error: unknown): void => {
       this.#pushError(each.record.id, error);
       release();
     };
@@ -215,14 +215,14 @@ export class Session {
       const message = each.message ?? decodeRecord(each.record);
       if (message instanceof ConcordError) throw message;
       this.#checkCapacity();
-      this.#answer(message as RequestMessage, load, release).catch(this.#fail);
+      this.#respond(message as RequestMessage, load, release).catch(this.#fail);
     };
-    this.#inbox.admit(() => admitRecord(each, load), start, refuse);
+    this.#inbox.admit(() => admitRecord(each, load), start, reject);
   }
 
   #greet({ version, token }: HelloMessage): void {
     if (version < PROTOCOL_VERSION) {
-      this.#refuse(CLOSE.policy, `The hello has version ${version}, expected at least ${PROTOCOL_VERSION}`);
+      this.#reject(CLOSE.policy, `The hello has version ${version}, expected at least ${PROTOCOL_VERSION}`);
       return;
     }
     this.#greeted = true;
@@ -231,14 +231,14 @@ export class Session {
       this.#token = presentedToken({ token });
       return this.#services.authority.authorize(this.#principal(this.#token), []);
     };
-    const refuse = (error: unknown): void =>
+    const reject = (error: unknown): void =>
       ConcordError.is(error) ? this.#closeWith(CLOSE.policy, error) : this.#fail(error);
-    this.#inbox.admit(admit, () => this.#welcome(), refuse);
+    this.#inbox.admit(admit, () => this.#welcome(), reject);
   }
 
   #welcome(): void {
-    this.#guard = this.#services.guards.add(this.#principal(this.#token), [], (refusal) => {
-      this.#dismiss(refusal);
+    this.#guard = this.#services.guards.add(this.#principal(this.#token), [], (rejection) => {
+      this.#dismiss(rejection);
       this.#endIfDone();
     });
     const { clusterId, memberId, revision } = this.#services.header();
@@ -258,7 +258,7 @@ export class Session {
   }
 
   /** @param release - frees `load` once the response has left */
-  async #answer({ id, request, settings }: RequestMessage, load: RequestLoad, release: () => void): Promise<void> {
+  async #respond({ id, request, settings }: RequestMessage, load: RequestLoad, release: () => void): Promise<void> {
     const { version, events } = this.#options;
     const open = events.begin("session", request.type, { isRead: request.type === "range" });
     this.#requests.set(id, undefined);
@@ -277,10 +277,10 @@ export class Session {
       const context = { services: this.#services, principal: this.#principal(this.#token), version, signal };
       const done = await open.run(() => carryOut(request, callSettings(settings, load), context));
       const { revision, reply, replayed = false, freshness } = done;
-      const answer = { type: "answer", id, revision, reply, replayed, freshness } as const;
-      const pieces = load.isResponseLarge ? await load.inTurns(answerInSteps(answer)) : undefined;
+      const response = { type: "answer", id, revision, reply, replayed, freshness } as const;
+      const pieces = load.isResponseLarge ? await load.inSlices(encodeResponseInSteps(response)) : undefined;
       load.handled();
-      if (pieces === undefined) this.#outbox.push(answer, release);
+      if (pieces === undefined) this.#outbox.push(response, release);
       else this.#outbox.pushPieces(pieces, release);
     } catch (error) {
       status = this.#pushError(id, error);
@@ -302,7 +302,7 @@ export class Session {
     const open = events.begin("session", "watch", { kind: "serverStream" });
     const { fragment, ...wanted } = request;
     const principal = this.#principal(this.#token);
-    const refuse = (error: unknown): void => {
+    const reject = (error: unknown): void => {
       this.#watches.delete(id);
       open.end(this.#pushError(id, error));
     };
@@ -321,13 +321,13 @@ export class Session {
         revision: () => this.#services.header().revision,
         onEnded: (reason) => this.#watchEnded(id, reason, open),
         onFailed: (error) => {
-          if (!isAuthRefusal(error)) this.#fail(error);
-          refuse(error);
+          if (!isAuthRejection(error)) this.#fail(error);
+          reject(error);
         },
       });
       this.#watches.set(id, watch);
     };
-    this.#inbox.admit(admit, start, refuse);
+    this.#inbox.admit(admit, start, reject);
   }
 
   #watchEnded(id: number, reason: WatchEnd | undefined, open: OpenRequest): void {
@@ -337,9 +337,9 @@ export class Session {
   }
 
   /** Handles an expired or revoked credential. Requests in flight still finish, so no write has an unknown outcome. */
-  #dismiss(refusal: Error): void {
+  #dismiss(rejection: Error): void {
     if (this.#ending !== undefined) return;
-    this.#ending = refusal;
+    this.#ending = rejection;
     this.drain();
   }
 
@@ -348,14 +348,14 @@ export class Session {
     try {
       this.#guard?.check();
     } catch (error) {
-      if (!isAuthRefusal(error)) throw error;
+      if (!isAuthRejection(error)) throw error;
       this.#dismiss(error);
     }
   }
 
   /** @returns the HTTP status of the error. */
   #pushError(id: number, error: unknown): number {
-    if (isAuthRefusal(error)) this.#checkCredential();
+    if (isAuthRejection(error)) this.#checkCredential();
     if (!ConcordError.is(error)) this.#options.logger.error("Request failed by a bug", { door: "session", error });
     const known = ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL");
     // A store that was never compacted reports −1.
@@ -376,9 +376,9 @@ export class Session {
   #checkAlive(): void {
     const now = performance.now();
     // Data that the client sent while this process was stalled has not been read yet.
-    const stoodStill = now - this.#checkedAt > 2 * this.#options.pingIntervalMs;
+    const stalled = now - this.#checkedAt > 2 * this.#options.pingIntervalMs;
     this.#checkedAt = now;
-    if (!stoodStill && !this.#inbox.isHeld && !this.#heard) {
+    if (!stalled && !this.#inbox.isHeld && !this.#heard) {
       this.#socket.terminate();
       return;
     }
@@ -388,7 +388,7 @@ export class Session {
 
   #endIfDone(): void {
     if (this.#ending === undefined || this.#requests.size > 0) return;
-    if (isAuthRefusal(this.#ending)) this.#closeWith(CLOSE.policy, this.#ending);
+    if (isAuthRejection(this.#ending)) this.#closeWith(CLOSE.policy, this.#ending);
     else this.close();
   }
 
@@ -403,7 +403,7 @@ export class Session {
     this.#closeWith(CLOSE.internal, new ConcordError("CONCORD_INTERNAL"));
   };
 
-  #refuse(closeCode: number, sentence: string): void {
+  #reject(closeCode: number, sentence: string): void {
     this.#closeWith(closeCode, new ConcordError("CONCORD_INVALID_ARGUMENT", sentence));
   }
 
@@ -412,7 +412,7 @@ export class Session {
     if (this.#closed) return;
     this.#pushError(0, error);
     this.#outbox.flush();
-    this.#socket.close(closeCode, cutText(error.message, REASON_BYTES_MAX));
+    this.#socket.close(closeCode, truncateText(error.message, REASON_BYTES_MAX));
     this.#release();
   }
 

@@ -10,10 +10,10 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { awsVariables } from "../../../test/support/aws-variables.ts";
 import { FakeBucket } from "../../../test/support/fake-bucket.ts";
 import { freePort } from "../../../test/support/free-port.ts";
-import { createAuthority, issueCertificate } from "../../certificates/pki.ts";
+import { createCa, issueCertificate } from "../../certificates/pki.ts";
 import { Bucket } from "./bucket.ts";
 import { download } from "./download.ts";
-import { s3Folder, s3Place } from "./place.ts";
+import { s3Folder, s3Location } from "./place.ts";
 import { Retries } from "./retries.ts";
 
 const MIB = 1 << 20;
@@ -73,9 +73,9 @@ describe("time", () => {
   test("is left to a service that puts the parts of an object together", async () => {
     const send = vi.spyOn(Bucket.prototype, "send");
     await (await s3Folder("s3://bucket/f/", bucket.env)).place("large").write(bytes(17 * MIB));
-    const patience = send.mock.calls.find(([command]) => command instanceof CompleteMultipartUploadCommand)?.[1];
-    expect(patience?.silenceMs).toBeGreaterThanOrEqual(600_000);
-    expect(patience?.retryMs).toBeGreaterThanOrEqual(600_000);
+    const gracePeriod = send.mock.calls.find(([command]) => command instanceof CompleteMultipartUploadCommand)?.[1];
+    expect(gracePeriod?.silenceMs).toBeGreaterThanOrEqual(600_000);
+    expect(gracePeriod?.retryMs).toBeGreaterThanOrEqual(600_000);
     send.mockRestore();
   });
 
@@ -86,8 +86,8 @@ describe("time", () => {
       if (response.statusCode === 200) response.write(body.slice(0, 300), () => response.destroy());
       else response.end(body);
     };
-    const place = await s3Place("s3://bucket/replaced", bucket.env);
-    await expect(buffer(await place.read())).rejects.toMatchObject({
+    const location = await s3Location("s3://bucket/replaced", bucket.env);
+    await expect(buffer(await location.read())).rejects.toMatchObject({
       code: "CONCORD_FILE_FAILED",
       message: expect.stringContaining("PreconditionFailed (412)") as string,
     });
@@ -110,8 +110,8 @@ describe("a request is tried again", () => {
     // All requests share one retry policy, so two kinds of failure are enough for those of a multipart upload.
     const isMultipart = failure === 503 || failure === "cut";
     const length = isMultipart ? 17 * MIB : 100;
-    const place = await s3Place("s3://bucket/b", bucket.env);
-    await place.write(bytes(length));
+    const location = await s3Location("s3://bucket/b", bucket.env);
+    await location.write(bytes(length));
     expect(bucket.objects.get("b")).toHaveLength(length);
     expect([...failed]).toEqual(isMultipart ? ["UPLOADS ", "BEGIN b", "PUT b", "COMPLETE b"] : ["PUT b"]);
   });
@@ -119,9 +119,9 @@ describe("a request is tried again", () => {
   test("for some time, and for a short one when nothing ever answered", async () => {
     let now = 0;
     const failure = { errorType: "TRANSIENT" } as const;
-    const attempts = async (hasAnswered: boolean): Promise<{ readonly count: number; readonly ms: number }> => {
+    const attempts = async (hasSentResponse: boolean): Promise<{ readonly count: number; readonly ms: number }> => {
       now = 0;
-      const retries = new Retries(100_000, { hasAnswered }, () => now);
+      const retries = new Retries(100_000, { hasSentResponse }, () => now);
       let token = await retries.acquireInitialRetryToken();
       try {
         for (;;) {
@@ -142,7 +142,7 @@ describe("a request is tried again", () => {
 
   test("with the service's time when the clock of this machine is wrong", async () => {
     bucket.aheadMs = -3_600_000;
-    await (await s3Place("s3://bucket/a", bucket.env)).write(bytes(3));
+    await (await s3Location("s3://bucket/a", bucket.env)).write(bytes(3));
     expect(bucket.objects.get("a")).toHaveLength(3);
   });
 
@@ -157,8 +157,8 @@ describe("a request is tried again", () => {
 
 describe("a failure says what it was, where, with which credentials, and what helps", () => {
   const failureOf = async (env: Record<string, string>): Promise<string> => {
-    const place = await s3Place("s3://bucket/a", { ...bucket.env, ...env });
-    return place.write(bytes(3)).then(
+    const location = await s3Location("s3://bucket/a", { ...bucket.env, ...env });
+    return location.write(bytes(3)).then(
       () => "",
       (error: unknown) => (error as Error).message,
     );
@@ -170,7 +170,7 @@ describe("a failure says what it was, where, with which credentials, and what he
       `Cannot write "s3://bucket/a": SignatureDoesNotMatch (403): of the test ${place()}; the secret access key does not belong to the access key of AWS_ACCESS_KEY_ID`,
     );
     expect(await failureOf({ AWS_ACCESS_KEY_ID: "x" })).toContain("does not know the access key of AWS_ACCESS_KEY_ID");
-    await expect(s3Place("s3://bucket/a", { AWS_ACCESS_KEY_ID: "x" })).rejects.toMatchObject({
+    await expect(s3Location("s3://bucket/a", { AWS_ACCESS_KEY_ID: "x" })).rejects.toMatchObject({
       code: "CONCORD_USAGE",
       message: "AWS_ACCESS_KEY_ID is set and AWS_SECRET_ACCESS_KEY is not: a bucket needs both",
     });
@@ -197,29 +197,29 @@ describe("a failure says what it was, where, with which credentials, and what he
 });
 
 test("an endpoint with a certificate of a private authority is trusted with AWS_CA_BUNDLE or ca_bundle", async () => {
-  const authority = await createAuthority({ commonName: "storage", days: 1 });
+  const ca = await createCa({ commonName: "storage", days: 1 });
   const ipAddresses = ["127.0.0.1"];
-  const leaf = await issueCertificate(authority, { commonName: "s3", days: 1, ipAddresses, usages: ["serverAuth"] });
+  const leaf = await issueCertificate(ca, { commonName: "s3", days: 1, ipAddresses, usages: ["serverAuth"] });
   const directory = mkdtempSync(join(tmpdir(), "concord-ca-"));
   const path = join(directory, "ca.crt");
-  writeFileSync(path, authority.certificate);
+  writeFileSync(path, ca.certificate);
   const secure = await FakeBucket.open(leaf);
   try {
-    await (await s3Place("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: path })).write(bytes(3));
+    await (await s3Location("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: path })).write(bytes(3));
     expect(secure.objects.get("a")).toHaveLength(3);
-    const untrusted = await s3Place("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: "" });
+    const untrusted = await s3Location("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: "" });
     await expect(untrusted.write(bytes(3))).rejects.toThrow("not trusted: name it in AWS_CA_BUNDLE");
     const config = join(directory, "config");
     writeFileSync(config, `[profile private]\nca_bundle = ${path}\n`);
     const profile = { AWS_CONFIG_FILE: config, AWS_PROFILE: "private" };
-    await (await s3Place("s3://bucket/b", { ...secure.env, ...profile })).write(bytes(3));
+    await (await s3Location("s3://bucket/b", { ...secure.env, ...profile })).write(bytes(3));
     expect(secure.objects.get("b")).toHaveLength(3);
     writeFileSync(path, "nothing");
     const warning = vi.spyOn(process, "emitWarning").mockReturnValue();
-    await (await s3Place("s3://bucket/c", { ...bucket.env, ...profile })).write(bytes(3));
+    await (await s3Location("s3://bucket/c", { ...bucket.env, ...profile })).write(bytes(3));
     expect(warning).toHaveBeenCalledWith(expect.stringContaining("(ca_bundle in the AWS profile) holds no PEM"));
     warning.mockRestore();
-    await expect(s3Place("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: path })).rejects.toThrow(
+    await expect(s3Location("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: path })).rejects.toThrow(
       `The file "${path}" (AWS_CA_BUNDLE) holds no PEM certificate`,
     );
   } finally {
@@ -229,18 +229,18 @@ test("an endpoint with a certificate of a private authority is trusted with AWS_
 });
 
 test("an endpoint with https is reached through the proxy that HTTPS_PROXY names", async () => {
-  const asked: string[] = [];
+  const requested: string[] = [];
   const proxy = createServer().listen(0, "127.0.0.1");
   proxy.on("connect", ({ url = "" }, socket) => {
-    asked.push(url);
+    requested.push(url);
     socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
   });
   await new Promise((resolve) => proxy.once("listening", resolve));
   const closed = `127.0.0.1:${await freePort()}`;
   const { port } = proxy.address() as AddressInfo;
   const env = { ...bucket.env, AWS_ENDPOINT_URL: `https://${closed}`, HTTPS_PROXY: `http://127.0.0.1:${port}` };
-  const place = await s3Place("s3://bucket/a", env);
-  await expect(place.write(bytes(3))).rejects.toMatchObject({ code: "CONCORD_FILE_FAILED" });
-  expect(new Set(asked)).toEqual(new Set([closed]));
+  const location = await s3Location("s3://bucket/a", env);
+  await expect(location.write(bytes(3))).rejects.toMatchObject({ code: "CONCORD_FILE_FAILED" });
+  expect(new Set(requested)).toEqual(new Set([closed]));
   proxy.close();
 });

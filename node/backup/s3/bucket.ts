@@ -12,14 +12,14 @@ import { type Contact, Retries } from "./retries.ts";
 import { addressing, corrected, profileCaBundle, type Settings, settingsOf } from "./settings.ts";
 
 /** How long something is waited for. */
-export interface Patience {
+export interface Timeouts {
   /** In which not a byte comes or goes. However long a request takes as a whole, it ends by this alone. */
   readonly silenceMs: number;
   /** In which a request is tried again that failed on its way, or on a bad day of the service. */
   readonly retryMs: number;
 }
 
-const PATIENCE: Patience = { silenceMs: 300_000, retryMs: 180_000 };
+const TIMEOUTS: Timeouts = { silenceMs: 300_000, retryMs: 180_000 };
 const CONNECT_MS = 10_000;
 /** The region, and the form of addresses. */
 const CORRECTIONS_MAX = 2;
@@ -34,9 +34,9 @@ export class Bucket {
   readonly name: string;
   readonly #credentials: Credentials;
   readonly #agents: { readonly httpAgent: HttpAgent; readonly httpsAgent: HttpsAgent };
-  readonly #contact: Contact = { hasAnswered: false };
-  readonly #clients = new Map<Patience, S3Client>();
-  readonly #patience: Patience;
+  readonly #contact: Contact = { hasSentResponse: false };
+  readonly #clients = new Map<Timeouts, S3Client>();
+  readonly #gracePeriod: Timeouts;
   #settings: Settings;
 
   private constructor(
@@ -44,10 +44,10 @@ export class Bucket {
     settings: Settings,
     env: Environment,
     ca: string[] | undefined,
-    patience: Patience,
+    gracePeriod: Timeouts,
   ) {
     this.name = name;
-    this.#patience = patience;
+    this.#gracePeriod = gracePeriod;
     this.#settings = settings;
     this.#credentials = credentialsOf(env);
     this.#agents = {
@@ -57,11 +57,11 @@ export class Bucket {
   }
 
   /** @throws ConcordError `CONCORD_USAGE` when a variable is wrong */
-  static async open(name: string, env: Environment, patience = PATIENCE): Promise<Bucket> {
+  static async open(name: string, env: Environment, gracePeriod = TIMEOUTS): Promise<Bucket> {
     // The SDK reads the process's own, each time it renews credentials. These are the same, without line ends.
     for (const [variable, value] of Object.entries(env))
       if (variable.startsWith("AWS_") && value !== undefined) process.env[variable] = value;
-    return new Bucket(name, await settingsOf(name, env), env, await trustedCas(env), patience);
+    return new Bucket(name, await settingsOf(name, env), env, await trustedCas(env), gracePeriod);
   }
 
   /** The key under which an endpoint that names the bucket too once led to an object. */
@@ -72,12 +72,12 @@ export class Bucket {
   /** Rejects with an error that says what to do, and has the `status` of the answer, if there was one. */
   async send<Input extends ServiceInputTypes, Output extends ServiceOutputTypes>(
     command: Command<Input, Output>,
-    patience = this.#patience,
+    gracePeriod = this.#gracePeriod,
   ): Promise<Output> {
     for (let corrections = 0; ; corrections += 1) {
       const settings = this.#settings;
       try {
-        return await this.#client(patience).send(command);
+        return await this.#client(gracePeriod).send(command);
       } catch (error) {
         const better = corrections < CORRECTIONS_MAX ? corrected(settings, error) : undefined;
         if (better === undefined) throw explained(error, this.name, settings, this.#credentials.source);
@@ -88,8 +88,8 @@ export class Bucket {
     }
   }
 
-  #client(patience: Patience): S3Client {
-    const known = this.#clients.get(patience);
+  #client(gracePeriod: Timeouts): S3Client {
+    const known = this.#clients.get(gracePeriod);
     if (known !== undefined) return known;
     const client = new S3Client({
       ...addressing(this.#settings),
@@ -97,15 +97,15 @@ export class Bucket {
       requestHandler: new NodeHttpHandler({
         ...this.#agents,
         connectionTimeout: CONNECT_MS,
-        socketTimeout: patience.silenceMs,
+        socketTimeout: gracePeriod.silenceMs,
       }),
-      retryStrategy: new Retries(patience.retryMs, this.#contact),
+      retryStrategy: new Retries(gracePeriod.retryMs, this.#contact),
       // Not every service knows the newer checksums, and some refuse them. All know the MD5 that uploads have.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
       expectContinueHeader: false,
     });
-    this.#clients.set(patience, client);
+    this.#clients.set(gracePeriod, client);
     return client;
   }
 }

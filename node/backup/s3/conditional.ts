@@ -1,5 +1,5 @@
 import { GetObjectCommand, HeadObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
-import { type Guard, placeError } from "../place.ts";
+import { type Guard, locationError } from "../place.ts";
 import type { Bucket } from "./bucket.ts";
 import { bytesOf, cannotRead } from "./download.ts";
 import { BucketFailure } from "./failure.ts";
@@ -120,7 +120,7 @@ export class GuardedObject {
 
   /** Lets the guard phrase the error for an object that cannot be read. */
   async #reject(failure: BucketFailure): Promise<never> {
-    const error = placeError(cannotRead(this.#bucket, this.#key), failure);
+    const error = locationError(cannotRead(this.#bucket, this.#key), failure);
     await this.#guard.check(() => Promise.reject(error));
     throw error;
   }

@@ -7,8 +7,8 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "v
 import { awsVariables } from "../../../test/support/aws-variables.ts";
 import { FakeBucket } from "../../../test/support/fake-bucket.ts";
 import { IdentityService, type TemporaryKeys } from "../../../test/support/identity-service.ts";
-import { createAuthority, issueCertificate } from "../../certificates/pki.ts";
-import { s3Folder, s3Place } from "./place.ts";
+import { createCa, issueCertificate } from "../../certificates/pki.ts";
+import { s3Folder, s3Location } from "./place.ts";
 
 const HOUR = 3_600_000;
 /** Nothing listens there: whatever a test does not serve itself fails on this machine. */
@@ -45,8 +45,8 @@ function file(name: string, text: string): string {
 }
 
 const save = async (env: Record<string, string>): Promise<void> => {
-  const place = await s3Place("s3://bucket/a", { ...NOWHERE, AWS_ENDPOINT_URL_S3: bucket.url, ...env });
-  await place.write(Readable.from([Buffer.from("abc")]));
+  const location = await s3Location("s3://bucket/a", { ...NOWHERE, AWS_ENDPOINT_URL_S3: bucket.url, ...env });
+  await location.write(Readable.from([Buffer.from("abc")]));
 };
 
 /** By source: the variables, and what the identity service is asked. */
@@ -96,9 +96,9 @@ const SOURCES: Readonly<Record<string, () => readonly [env: Record<string, strin
 };
 
 test("a role is assumed at a service with a private authority, and without AWS_CA_BUNDLE the error names it", async () => {
-  const authority = await createAuthority({ commonName: "storage", days: 1 });
+  const ca = await createCa({ commonName: "storage", days: 1 });
   const options = { commonName: "sts", days: 1, ipAddresses: ["127.0.0.1"], usages: ["serverAuth"] } as const;
-  const sts = await IdentityService.open(await issueCertificate(authority, options));
+  const sts = await IdentityService.open(await issueCertificate(ca, options));
   onTestFinished(() => sts.close());
   sts.keys.push(allowed("role"));
   const env = {
@@ -108,7 +108,7 @@ test("a role is assumed at a service with a private authority, and without AWS_C
     NO_PROXY: "127.0.0.1",
   };
   await expect(save(env)).rejects.toThrow(/gives no credentials: [^;]*; .* not trusted: name it in AWS_CA_BUNDLE/);
-  await save({ ...env, AWS_CA_BUNDLE: file("ca.crt", authority.certificate) });
+  await save({ ...env, AWS_CA_BUNDLE: file("ca.crt", ca.certificate) });
   expect(bucket.objects.get("a")).toHaveLength(3);
 });
 

@@ -2,7 +2,7 @@ import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { GetObjectCommand, type GetObjectCommandOutput } from "@aws-sdk/client-s3";
 import { backoffMs, withJitter } from "../../contract/timing.ts";
-import { placeError } from "../place.ts";
+import { locationError } from "../place.ts";
 import type { Bucket } from "./bucket.ts";
 import { BucketFailure } from "./failure.ts";
 
@@ -23,7 +23,7 @@ export async function downloadEnd(bucket: Bucket, Key: string, bytes: number): P
     throw error;
   });
   const received = await buffer(body as AsyncIterable<Uint8Array>).catch((error: unknown) => {
-    throw placeError(cannotRead(bucket, Key), error);
+    throw locationError(cannotRead(bucket, Key), error);
   });
   return received.subarray(-bytes);
 }
@@ -35,7 +35,7 @@ export async function* bytesOf(bucket: Bucket, key: string, first: GetObjectComm
   try {
     yield* resumed(bucket, key, first);
   } catch (error) {
-    throw placeError(cannotRead(bucket, key), error);
+    throw locationError(cannotRead(bucket, key), error);
   }
 }
 

@@ -28,7 +28,7 @@ export class BucketFailure extends Error {
   }
 }
 
-interface Facts {
+interface FailureInfo {
   readonly bucket: string;
   /** Where requests go. */
   readonly address: string;
@@ -38,7 +38,7 @@ interface Facts {
 }
 
 /** By the code of S3's error, or of the failure of the connection. */
-const ADVICE: Readonly<Record<string, (facts: Facts) => string>> = {
+const ADVICE: Readonly<Record<string, (info: FailureInfo) => string>> = {
   AccessDenied: ({ source }) => `the credentials (${source}) may not do that: allow it in their policy`,
   InvalidObjectState: () => "the object is archived: restore it from its storage class first",
   NoSuchBucket: ({ bucket, address }) =>
@@ -75,14 +75,14 @@ export function explained(error: unknown, bucket: string, settings: Settings, so
   };
   const status = $metadata?.httpStatusCode;
   const address = endpoint ?? `Amazon S3 in ${region}`;
-  const facts = { bucket, address, region, source };
+  const info = { bucket, address, region, source };
   const reason =
     status === undefined
       ? connectionText(message === "" ? (code ?? name) : message)
-      : answerText(name, message, status);
-  const place = `bucket "${bucket}", ${address}, region ${region}, credentials: ${source}`;
-  const advice = adviceFor(code ?? name, status, message, facts);
-  return new BucketFailure(`${reason} (${place})${advice === undefined ? "" : `; ${advice}`}`, status, error);
+      : responseText(name, message, status);
+  const location = `bucket "${bucket}", ${address}, region ${region}, credentials: ${source}`;
+  const advice = adviceFor(code ?? name, status, message, info);
+  return new BucketFailure(`${reason} (${location})${advice === undefined ? "" : `; ${advice}`}`, status, error);
 }
 
 /** Without the places in the sources of OpenSSL and of the SDK that it names, and without flags of Node.js. */
@@ -93,7 +93,7 @@ const connectionText = (message: string): string =>
     .replace(/ \(configured by[^)]*\)\.?$/, "")
     .replace(/:\.\.?\/\S+:\s*$/, "");
 
-function answerText(name: string, message: string, status: number): string {
+function responseText(name: string, message: string, status: number): string {
   if (/^(Unknown|Error|NotFound|NoSuchKey)$/.test(name))
     return status === 404 ? "there is no such object" : `status ${status}`;
   return message === "UnknownError" || message === "" ? `${name} (${status})` : `${name} (${status}): ${message}`;
@@ -102,9 +102,9 @@ function answerText(name: string, message: string, status: number): string {
 const isUntrusted = (code = ""): boolean =>
   /CERT|SELF_SIGNED|ISSUER|UNABLE_TO_VERIFY/.test(code) && !/ALTNAME|EXPIRED|NOT_YET/.test(code);
 
-function adviceFor(code: string, status: number | undefined, message: string, facts: Facts): string | undefined {
+function adviceFor(code: string, status: number | undefined, message: string, info: FailureInfo): string | undefined {
   const advice = ADVICE[code] ?? (status === 403 ? ADVICE["AccessDenied"] : undefined);
-  if (advice !== undefined) return advice(facts);
+  if (advice !== undefined) return advice(info);
   if (isUntrusted(code)) return UNTRUSTED;
   return message.includes("XML parse error") ? NO_S3 : undefined;
 }

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { BackupDestination } from "../../../operator/api/v1alpha1/backup.ts";
 import { FakeBucket } from "../../../test/support/fake-bucket.ts";
 import { Bucket } from "./bucket.ts";
-import { s3Folder, s3Place } from "./place.ts";
+import { s3Folder, s3Location } from "./place.ts";
 
 const MIB = 1 << 20;
 let bucket: FakeBucket;
@@ -34,23 +34,23 @@ describe("an object of a bucket", () => {
       [33 * MIB, 6],
     ] as const) {
       bucket.requests.length = 0;
-      const place = await s3Place("s3://bucket/a/b.snap", bucket.env);
-      await place.write(bytes(length));
+      const location = await s3Location("s3://bucket/a/b.snap", bucket.env);
+      await location.write(bytes(length));
       expect(bucket.requests).toHaveLength(requests);
-      expect((await buffer(await place.read())).equals(await whole(length))).toBe(true);
-      await place.remove();
-      await place.remove();
-      await expect(place.read()).rejects.toMatchObject({ code: "CONCORD_FILE_FAILED" });
+      expect((await buffer(await location.read())).equals(await whole(length))).toBe(true);
+      await location.remove();
+      await location.remove();
+      await expect(location.read()).rejects.toMatchObject({ code: "CONCORD_FILE_FAILED" });
     }
   });
 
   test("is there when the answer to the last request of its upload was lost", async () => {
     let lost = 0;
     bucket.breaks = (request, isDone) => isDone && request.startsWith("COMPLETE") && (lost += 1) === 1;
-    const place = await s3Place("s3://bucket/large", bucket.env);
-    await place.write(bytes(17 * MIB));
+    const location = await s3Location("s3://bucket/large", bucket.env);
+    await location.write(bytes(17 * MIB));
     expect(lost).toBe(2);
-    expect((await buffer(await place.read())).equals(await whole(17 * MIB))).toBe(true);
+    expect((await buffer(await location.read())).equals(await whole(17 * MIB))).toBe(true);
   });
 
   test("is there when its parts were put together only after an error behind the status of a success", async () => {
@@ -58,8 +58,8 @@ describe("an object of a bucket", () => {
     let failures = 0;
     bucket.answers = (request) =>
       request.startsWith("COMPLETE") && (failures += 1) === 1 ? [200, `\n \n${error}`] : undefined;
-    const place = await s3Place("s3://bucket/large", bucket.env);
-    await place.write(bytes(17 * MIB));
+    const location = await s3Location("s3://bucket/large", bucket.env);
+    await location.write(bytes(17 * MIB));
     expect(failures).toBe(2);
     expect(bucket.objects.get("large")).toHaveLength(17 * MIB);
   });
@@ -70,8 +70,8 @@ describe("an object of a bucket", () => {
       if (request.startsWith("COMPLETE") && !isDone) bucket.endUploads();
       return false;
     };
-    const place = await s3Place("s3://bucket/large", bucket.env);
-    await expect(place.write(bytes(17 * MIB))).rejects.toMatchObject({ code: "CONCORD_FILE_FAILED" });
+    const location = await s3Location("s3://bucket/large", bucket.env);
+    await expect(location.write(bytes(17 * MIB))).rejects.toMatchObject({ code: "CONCORD_FILE_FAILED" });
   });
 
   test("leaves nothing when its bytes break off", async () => {
@@ -79,7 +79,7 @@ describe("an object of a bucket", () => {
       yield* bytes(17 * MIB);
       throw new Error("no more");
     }
-    await expect((await s3Place("s3://bucket/large", bucket.env)).write(broken())).rejects.toThrow("no more");
+    await expect((await s3Location("s3://bucket/large", bucket.env)).write(broken())).rejects.toThrow("no more");
     expect(bucket.objects.size).toBe(0);
     expect(bucket.uploads.size).toBe(0);
   });
@@ -91,7 +91,7 @@ describe("an object of a bucket", () => {
     left("old", "p/00000000000000ab/b0.snap.zst", day + 60_000);
     left("young", "p/00000000000000ab/b1.snap.zst", day / 2);
     left("other", "p/films/film.mp4", 9 * day);
-    await (await s3Place("s3://bucket/p/00000000000000ab/b2.snap.zst", bucket.env)).write(bytes(17 * MIB));
+    await (await s3Location("s3://bucket/p/00000000000000ab/b2.snap.zst", bucket.env)).write(bytes(17 * MIB));
     expect([...bucket.uploads.keys()]).toEqual(["young", "other"]);
   });
 });
@@ -102,11 +102,11 @@ test("what an endpoint that names the bucket too once led to is found and remove
   const former = vi.spyOn(Bucket.prototype, "formerKey").mockImplementation((key) => `former/${key}`);
   try {
     bucket.objects.set("former/a", Buffer.from("old"));
-    const place = await s3Place("s3://bucket/a", bucket.env);
-    expect((await buffer(await place.read())).toString()).toBe("old");
-    await place.write(bytes(5));
-    expect(await buffer(await place.read())).toHaveLength(5);
-    await place.remove();
+    const location = await s3Location("s3://bucket/a", bucket.env);
+    expect((await buffer(await location.read())).toString()).toBe("old");
+    await location.write(bytes(5));
+    expect(await buffer(await location.read())).toHaveLength(5);
+    await location.remove();
     expect(bucket.objects.size).toBe(0);
   } finally {
     former.mockRestore();
@@ -129,7 +129,7 @@ test("a bucket as a whole is a folder, and no object", async () => {
   const folder = await s3Folder("s3://bucket/", bucket.env);
   await folder.place("a/b").write(bytes(3));
   expect(await folder.list()).toEqual(["a/b"]);
-  await expect(s3Place("s3://bucket/", bucket.env)).rejects.toThrow("names no object, expected s3://<bucket>/<key>");
+  await expect(s3Location("s3://bucket/", bucket.env)).rejects.toThrow("names no object, expected s3://<bucket>/<key>");
 });
 
 test("names may have every character that people use", async () => {
@@ -142,17 +142,17 @@ test("names may have every character that people use", async () => {
 });
 
 test("deleting succeeds if the service reports a missing key, but not a missing bucket", async () => {
-  const place = await s3Place("s3://bucket/a", bucket.env);
+  const location = await s3Location("s3://bucket/a", bucket.env);
   bucket.answers = () => [404, "<Error><Code>NoSuchKey</Code></Error>"];
-  await place.remove();
+  await location.remove();
   bucket.answers = () => [404, "<Error><Code>NoSuchBucket</Code></Error>"];
-  await expect(place.remove()).rejects.toThrow("create the bucket");
+  await expect(location.remove()).rejects.toThrow("create the bucket");
 });
 
 test.each(["my_backups", "Legacy-Bucket", `${"a".repeat(60)}.example.com`])(
   "the bucket name %s is accepted by commands and by custom resources",
   async (name) => {
-    await (await s3Place(`s3://${name}/a`, bucket.env)).write(bytes(3));
+    await (await s3Location(`s3://${name}/a`, bucket.env)).write(bytes(3));
     expect(bucket.requests).toEqual([`PUT /${name}/a`]);
     expect(Value.Check(BackupDestination, { s3: { bucket: name } })).toBe(true);
   },

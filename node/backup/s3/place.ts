@@ -1,7 +1,7 @@
 import { DeleteObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
 import { ConcordError } from "../../contract/errors.ts";
-import { type Folder, type Guard, isMissing, type Place, placeError } from "../place.ts";
-import { Bucket, type Patience } from "./bucket.ts";
+import { type Folder, type Guard, isMissing, type BackupLocation, locationError } from "../place.ts";
+import { Bucket, type Timeouts } from "./bucket.ts";
 import { type Condition, GuardedObject } from "./conditional.ts";
 import type { Environment } from "./credentials.ts";
 import { download, downloadEnd } from "./download.ts";
@@ -9,7 +9,7 @@ import { BucketFailure } from "./failure.ts";
 import { upload } from "./upload.ts";
 
 /** Where many small objects follow each other, who writes them tries again itself, and tells meanwhile how far it is. */
-const SMALL_OBJECT: Patience = { silenceMs: 30_000, retryMs: 20_000 };
+const SMALL_OBJECT: Timeouts = { silenceMs: 30_000, retryMs: 20_000 };
 /** Wider than Amazon's current rules: other services, and old Amazon buckets, allow underscores, capitals and long names. */
 const LOCATION = /^s3:\/\/([A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9])(?:\/+(.*))?$/;
 
@@ -20,10 +20,10 @@ const LOCATION = /^s3:\/\/([A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9])(?:\/+(.*
  * @param env - the variables that the tools of AWS know
  * @throws ConcordError `CONCORD_USAGE`
  */
-export async function s3Place(name: string, env: Environment): Promise<Place> {
+export async function s3Location(name: string, env: Environment): Promise<BackupLocation> {
   const { bucket, key } = await bucketOf(name, env);
   if (key === "") throw new ConcordError("CONCORD_USAGE", `"${name}" names no object, expected s3://<bucket>/<key>`);
-  return objectPlace(bucket, name, key);
+  return objectLocation(bucket, name, key);
 }
 
 /** Objects whose names begin in the same way. @param name - with a slash at its end */
@@ -34,7 +34,7 @@ export async function s3Folder(name: string, env: Environment): Promise<Folder> 
     list: (below = "") => guarded(`Cannot list "${name}${below}"`, () => list(bucket, `${prefix}${below}`)),
     readEnd: (rest, bytes) =>
       guarded(`Cannot read "${name}${rest}"`, () => downloadEnd(bucket, `${prefix}${rest}`, bytes)),
-    place: (rest) => objectPlace(bucket, `${name}${rest}`, `${prefix}${rest}`, SMALL_OBJECT),
+    place: (rest) => objectLocation(bucket, `${name}${rest}`, `${prefix}${rest}`, SMALL_OBJECT),
   };
 }
 
@@ -45,7 +45,7 @@ async function bucketOf(name: string, env: Environment): Promise<{ readonly buck
   return { bucket: await Bucket.open(bucket, env), key };
 }
 
-function objectPlace(bucket: Bucket, name: string, key: string, small?: Patience): Place {
+function objectLocation(bucket: Bucket, name: string, key: string, small?: Timeouts): BackupLocation {
   const formerKey = bucket.formerKey(key);
   const guardedObject = (at: string, guard?: Guard): GuardedObject | undefined =>
     guard && new GuardedObject(bucket, at, guard);
@@ -97,6 +97,6 @@ async function guarded<T>(what: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
-    throw error instanceof BucketFailure ? placeError(what, error) : error;
+    throw error instanceof BucketFailure ? locationError(what, error) : error;
   }
 }

@@ -8,7 +8,7 @@ type Failure = Parameters<Strategy["refreshRetryTokenForRetry"]>[1];
 const PAUSE_MS = 200;
 const PAUSE_MAX_MS = 20_000;
 /** For an address that never answered: it is more likely wrong than busy, and somebody waits for the reason. */
-const FIRST_ANSWER_MS = 5_000;
+const FIRST_RESPONSE_MS = 5_000;
 
 interface Attempt extends Token {
   /** Of the first attempt. */
@@ -17,7 +17,7 @@ interface Attempt extends Token {
 
 /** Whether a service has ever answered, known to all clients of a bucket. */
 export interface Contact {
-  hasAnswered: boolean;
+  hasSentResponse: boolean;
 }
 
 /**
@@ -45,18 +45,18 @@ export class Retries implements Strategy {
     const { startedMs } = token as Attempt;
     const count = token.getRetryCount();
     const status = failure.error?.$metadata?.httpStatusCode;
-    if (status !== undefined) this.#contact.hasAnswered = true;
+    if (status !== undefined) this.#contact.hasSentResponse = true;
     const pauseMs = withJitter(backoffMs(count, PAUSE_MS, PAUSE_MAX_MS));
-    const askedForMs = (failure.retryAfterHint?.getTime() ?? 0) - this.#now();
-    const delayMs = Math.max(pauseMs, Math.min(askedForMs, PAUSE_MAX_MS));
-    const limitMs = this.#contact.hasAnswered ? this.#limitMs : Math.min(this.#limitMs, FIRST_ANSWER_MS);
+    const requestedForMs = (failure.retryAfterHint?.getTime() ?? 0) - this.#now();
+    const delayMs = Math.max(pauseMs, Math.min(requestedForMs, PAUSE_MAX_MS));
+    const limitMs = this.#contact.hasSentResponse ? this.#limitMs : Math.min(this.#limitMs, FIRST_RESPONSE_MS);
     if (!isPassing(failure, status) || this.#now() + delayMs > startedMs + limitMs)
       return Promise.reject(new Error("The failure is final"));
     return Promise.resolve(attempt(count + 1, delayMs, startedMs));
   }
 
   recordSuccess(): void {
-    this.#contact.hasAnswered = true;
+    this.#contact.hasSentResponse = true;
   }
 }
 

@@ -51,10 +51,10 @@ test("requests go to the host of their region, or to the endpoint that is given"
 
 test("a service that wants the bucket in the host gets it there", async () => {
   const env = { AWS_ENDPOINT_URL: "https://oss-cn-hangzhou.aliyuncs.example" };
-  const refusal = { name: "SecondLevelDomainForbidden", $metadata: { httpStatusCode: 403 } };
-  const change = (settings: Settings): Settings => corrected(settings, refusal) ?? settings;
+  const rejection = { name: "SecondLevelDomainForbidden", $metadata: { httpStatusCode: 403 } };
+  const change = (settings: Settings): Settings => corrected(settings, rejection) ?? settings;
   expect(await addressOf(env, change)).toBe("https://backups.oss-cn-hangzhou.aliyuncs.example/key");
-  expect(corrected(change(await settingsOf("backups", env)), refusal)).toBeUndefined();
+  expect(corrected(change(await settingsOf("backups", env)), rejection)).toBeUndefined();
 });
 
 test("region and endpoint may stand in the profile", async () => {

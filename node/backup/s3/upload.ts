@@ -9,7 +9,7 @@ import {
   PutObjectCommand,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
-import type { Bucket, Patience } from "./bucket.ts";
+import type { Bucket, Timeouts } from "./bucket.ts";
 import type { Condition, GuardedObject } from "./conditional.ts";
 import { BucketFailure } from "./failure.ts";
 
@@ -17,7 +17,7 @@ import { BucketFailure } from "./failure.ts";
 const PART_BYTES = 16 << 20;
 const CONTENT_TYPE = "application/octet-stream";
 /** To put the parts together takes some services minutes, in which they say nothing. */
-const COMPLETION: Patience = { silenceMs: 900_000, retryMs: 900_000 };
+const COMPLETION: Timeouts = { silenceMs: 900_000, retryMs: 900_000 };
 /** No upload takes so long: who began it has ended. */
 const ABANDONED_MS = 86_400_000;
 /** A folder that only backups of one cluster are in: it has the cluster's id. */
@@ -25,7 +25,7 @@ const CLUSTER_FOLDER = /^(?:.*\/)?[0-9a-f]{16}\//;
 
 export interface UploadOptions {
   /** Timeouts for an object that fits into one request. */
-  readonly small: Patience | undefined;
+  readonly small: Timeouts | undefined;
   /** Undefined replaces whatever has the key. */
   readonly existing: GuardedObject | undefined;
 }

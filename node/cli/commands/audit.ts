@@ -1,10 +1,10 @@
 import { type Command, Option } from "commander";
 import type { Found } from "../../audit/copies.ts";
 import { Coverage, memberOf, type Warnings } from "../../audit/coverage.ts";
-import { asciiJson, type AuditLine, EVENTS, OUTCOMES, shownKey } from "../../audit/line.ts";
+import { asciiJson, type AuditLine, EVENTS, OUTCOMES, formatKey } from "../../audit/line.ts";
 import { type Verification, verify } from "../../audit/verify.ts";
 import { actionsOf, concernsKey, isHash, type KeyTest, keyTestOf } from "../../client/audit-keys.ts";
-import { addClientOptions, type ClientOptions, wholeNumber } from "../context.ts";
+import { addClientOptions, type ClientOptions, parseInteger } from "../context.ts";
 import { pastTimeMs } from "../flag-units.ts";
 import { print, table } from "../output.ts";
 import type { StreamingIo } from "../program.ts";
@@ -116,7 +116,7 @@ export function registerAudit(program: Command, io: StreamingIo, setStatus: (sta
     .option("--for-key <key>", "only lines for this key, or for a prefix, range or lease that contained it")
     .option("--limit <count>", "most lines to show", "100")
     .action(async (paths: string[], options: QueryOptions) => {
-      const limit = wholeNumber("--limit", options.limit, 1);
+      const limit = parseInteger("--limit", options.limit, 1);
       const period = periodOf(options);
       const matches = filterOf(options, period);
       const isKey = options.forKey === undefined ? undefined : await keyTestOf(Buffer.from(options.forKey), hashOf);
@@ -188,7 +188,7 @@ function filterOf({ by, event, outcome }: QueryOptions, { sinceMs, untilMs }: Pe
     Date.parse(line.time) < untilMs;
 }
 
-const hashOf = (key: Uint8Array): Promise<string> => Promise.resolve(shownKey(key, "hashed"));
+const hashOf = (key: Uint8Array): Promise<string> => Promise.resolve(formatKey(key, "hashed"));
 
 /** Only the first keys of a hashed range or a lease are listed, and earlier releases listed none. */
 function mayHideDeletes({
@@ -228,20 +228,22 @@ function queryText(lines: readonly AuditLine[], matched: number, complete: boole
   return table([["TIME", "MEMBER", "WHO", "FROM", "EVENT", "OPERATION", "OUTCOME", "DETAILS"], ...rows]) + note;
 }
 
-const tornText = (place: string): string => `${place}: this line has no end, as when a member is killed`;
+const tornText = (location: string): string => `${location}: this line has no end, as when a member is killed`;
 
 function verificationText({ chains, torn, crashes, flaw }: Verification, intact: boolean): string {
   const notes = [
-    ...torn.map((place) => `${tornText(place)}\n`),
-    ...crashes.map((place) => `${place}: the member started without having stopped; its last lines may be missing\n`),
+    ...torn.map((location) => `${tornText(location)}\n`),
+    ...crashes.map(
+      (location) => `${location}: the member started without having stopped; its last lines may be missing\n`,
+    ),
   ].join("");
   if (flaw !== undefined) return `${notes}${flaw.place}: ${flaw.message}\n`;
   if (chains.length === 0) return `${notes}No audit lines were found\n`;
   const rows = chains.map(({ member, chain, firstSeq, lastSeq, dropped, lastHash }) =>
     [member, chain, `${firstSeq}-${lastSeq}`, String(dropped), lastHash].map(cell),
   );
-  const verdict = intact
+  const decision = intact
     ? "OK, each chain is intact from its first line here to its last\n"
     : "Incomplete: these chains are intact, but not all lines could be read\n";
-  return table([["MEMBER", "CHAIN", "SEQ", "DROPPED", "LAST HASH"], ...rows]) + notes + verdict;
+  return table([["MEMBER", "CHAIN", "SEQ", "DROPPED", "LAST HASH"], ...rows]) + notes + decision;
 }

@@ -78,11 +78,11 @@ function registerCan(auth: Command, io: CommandIo, setStatus: (status: number) =
         throw new ConcordError("CONCORD_USAGE", `${action} ${first === undefined ? "needs a" : "takes no"} key`);
       const range = first === undefined ? undefined : rangeOfArguments(first, end, options);
       const keys = range?.rangeEnd.length === 0 ? { key: range.key } : range;
-      const answer = await withAdmin(options, ({ access }) => access.can({ user, action, ...keys }));
-      print(io, options.output, answer, () => decisionText(answer));
-      if (answer.allowed) return;
+      const response = await withAdmin(options, ({ access }) => access.can({ user, action, ...keys }));
+      print(io, options.output, response, () => decisionText(response));
+      if (response.allowed) return;
       setStatus(NOT_ALLOWED);
-      if (answer.disabled || options.output === "json") return;
+      if (response.disabled || options.output === "json") return;
       try {
         io.stderr(await withAdmin(options, ({ access }) => denialText(access, user, action, range)));
       } catch (error) {
@@ -136,10 +136,10 @@ async function denialText(access: AccessClient, user: string, action: string, ra
         })),
       );
   if (roles.length === 0) return `The user ${user} has no role\nNext: concord user grant-role ${user} <role>\n`;
-  const wanted = Buffer.from(range?.key ?? []).toString();
+  const requested = Buffer.from(range?.key ?? []).toString();
   const hints = roles.flatMap(({ permissions }) =>
     permissions
-      .filter(({ verbs, keyText = "" }) => verbs.some((verb) => verb === action) && wanted.startsWith(keyText))
+      .filter(({ verbs, keyText = "" }) => verbs.some((verb) => verb === action) && requested.startsWith(keyText))
       .map(keysText)
       .filter((keys) => keys.startsWith("key "))
       .map(

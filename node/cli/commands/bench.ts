@@ -7,7 +7,7 @@ import {
   type CommandIo,
   connectionOptions,
   endpointsOf,
-  wholeNumber,
+  parseInteger,
 } from "../context.ts";
 import { byteCountOf } from "../flag-units.ts";
 import { print, table } from "../output.ts";
@@ -67,7 +67,7 @@ async function measure(operation: "put" | "get", options: BenchFlags, io: Comman
   const perEndpoint = bounded("--connections", options.connections ?? options.clients, CLIENTS_MAX);
   const requests = bounded("--total", options.total, TOTAL_MAX);
   const size = byteCountOf("--size", options.size);
-  const keys = wholeNumber("--keys", options.keys, 1);
+  const keys = parseInteger("--keys", options.keys, 1);
   const endpoints = endpointsOf(options);
   const connection = connectionOptions(options, endpoints);
   const value = Buffer.alloc(size, "v");
@@ -126,7 +126,7 @@ async function measure(operation: "put" | "get", options: BenchFlags, io: Comman
 }
 
 function bounded(flag: string, text: string, maximum: number): number {
-  const number = wholeNumber(flag, text, 1);
+  const number = parseInteger(flag, text, 1);
   if (number <= maximum) return number;
   throw new ConcordError("CONCORD_USAGE", `${flag} is ${number}, at most ${maximum} is allowed`);
 }

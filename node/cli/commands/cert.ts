@@ -5,9 +5,9 @@ import { usageError } from "../../contract/errors.ts";
 import { durationMs } from "../../text/units.ts";
 import { type CertificateRole, memberUri, roleUri } from "../../security/identity.ts";
 import {
-  authorityUri,
+  caUri,
   clusterOf,
-  readAuthorityFiles,
+  readCaFiles,
   revocationsIn,
   revoke,
   savePair,
@@ -26,7 +26,7 @@ interface CertOptions {
   readonly output: OutputFormat;
 }
 
-const AUTHORITY_DAYS = "3650";
+const CA_DAYS = "3650";
 const DAY_MS = 86_400_000;
 const LEAF_DAYS = "365";
 /** Names of members in URIs, which are those of files here too. */
@@ -49,18 +49,18 @@ export function registerCert(program: Command, io: CommandIo): void {
     return days === undefined ? command : command.option("--days <days>", "days until the certificate expires", days);
   };
   const leaf = (usage: string, description: string): Command =>
-    withAuthority(add(usage, description, LEAF_DAYS)).option(
+    withCa(add(usage, description, LEAF_DAYS)).option(
       "--cluster-uid <uid>",
       "unique id of the cluster; default: the one in the authority's certificate",
     );
 
-  add("ca", "create the authority that signs all other certificates: ca.crt and ca.key", AUTHORITY_DAYS)
+  add("ca", "create the authority that signs all other certificates: ca.crt and ca.key", CA_DAYS)
     .option("--cluster-uid <uid>", "unique id of the cluster, which its members get too; default: a new one")
     .action(async (options: CertOptions) => {
-      const { createAuthority } = await import("../../certificates/pki.ts");
+      const { createCa } = await import("../../certificates/pki.ts");
       const clusterUid = checkedUid(options.clusterUid ?? randomUUID());
       const days = daysOf(options);
-      const pair = await createAuthority({ commonName: "Concord CA", days, uris: [authorityUri(clusterUid)] });
+      const pair = await createCa({ commonName: "Concord CA", days, uris: [caUri(clusterUid)] });
       const saved = savePair(options.dir, "ca", pair);
       // Empty, so that members can be started with it and hear of what is revoked later.
       await revoke(options.dir, { ...pair, path: saved.certificate }, []);
@@ -110,10 +110,10 @@ export function registerCert(program: Command, io: CommandIo): void {
       printClient(io, options, await issue(name, options, { hosts: [], usages: ["clientAuth"], uri }));
     });
 
-  withAuthority(
+  withCa(
     add("revoke <file...>", "add certificates to ca.crl, the list of those that members refuse", undefined),
   ).action(async (files: readonly string[], options: CertOptions) => {
-    const list = await revoke(options.dir, readAuthorityFiles(options), files);
+    const list = await revoke(options.dir, readCaFiles(options), files);
     print(io, options.output, list, () =>
       lines(
         `${list.path} lists ${list.size} ${list.size === 1 ? "certificate" : "certificates"}`,
@@ -123,13 +123,13 @@ export function registerCert(program: Command, io: CommandIo): void {
   });
 }
 
-function withAuthority(command: Command): Command {
+function withCa(command: Command): Command {
   return command
     .option("--ca <path>", "certificate of the authority; default: ca.crt in --dir")
     .option("--ca-key <path>", "private key of the authority; default: ca.key in --dir");
 }
 
-interface Wanted {
+interface Requested {
   readonly hosts: readonly string[];
   readonly usages: readonly CertificateUsage[];
   readonly uri: (clusterUid: string | undefined) => string | undefined;
@@ -140,16 +140,16 @@ interface Issued extends SavedPair {
   readonly clusterUid: string | undefined;
 }
 
-async function issue(name: string, options: CertOptions, { hosts, usages, uri }: Wanted): Promise<Issued> {
+async function issue(name: string, options: CertOptions, { hosts, usages, uri }: Requested): Promise<Issued> {
   if (!NAME.test(name))
     throw usageError(
       `"${name}" is no name for a certificate, expected up to 64 letters, digits, dots, dashes and underscores`,
     );
-  const authority = readAuthorityFiles(options);
+  const ca = readCaFiles(options);
   const [{ issueCertificate }, { isIP }] = await Promise.all([import("../../certificates/pki.ts"), import("node:net")]);
-  const clusterUid = options.clusterUid === undefined ? clusterOf(authority) : checkedUid(options.clusterUid);
+  const clusterUid = options.clusterUid === undefined ? clusterOf(ca) : checkedUid(options.clusterUid);
   const owner = uri(clusterUid);
-  const pair = await issueCertificate(authority, {
+  const pair = await issueCertificate(ca, {
     commonName: name,
     days: daysOf(options),
     dnsNames: hosts.filter((host) => isIP(host) === 0),
@@ -157,7 +157,7 @@ async function issue(name: string, options: CertOptions, { hosts, usages, uri }:
     uris: owner === undefined ? [] : [owner],
     usages,
   });
-  return { ...savePair(options.dir, name, pair), ca: authority.path, clusterUid };
+  return { ...savePair(options.dir, name, pair), ca: ca.path, clusterUid };
 }
 
 function printClient(io: CommandIo, { output }: CertOptions, made: Issued): void {

@@ -6,7 +6,7 @@ import { counted } from "../../contract/text.ts";
 import { commaList } from "../access.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, atAnyEndpoint, type ClientOptions, type CommandIo } from "../context.ts";
-import { print, shownText, table } from "../output.ts";
+import { print, formatText, table } from "../output.ts";
 
 const load = async (): Promise<typeof AdminClient> => (await import("../../client/admin-client.ts")).AdminClient;
 
@@ -43,10 +43,10 @@ export function registerCluster(program: Command, io: CommandIo): void {
   addClientOptions(members.command("transfer-leadership [member]"), io)
     .description("make a member (its id or name) the leader; default: the one that is most up to date")
     .action(async (member: string | undefined, options: ClientOptions) => {
-      const answer = await atAnyEndpoint(options, load, async (admin) =>
+      const response = await atAnyEndpoint(options, load, async (admin) =>
         admin.transfer(member === undefined ? "" : memberId(await admin.status(), member)),
       );
-      print(io, options.output, answer, () => `OK, leader is ${answer.leaderId}\n`);
+      print(io, options.output, response, () => `OK, leader is ${response.leaderId}\n`);
     });
 }
 
@@ -70,15 +70,15 @@ async function membersOf(admin: AdminClient): Promise<MemberList> {
 
 async function remove(member: string, options: ClientOptions & ConfirmFlags, io: CommandIo): Promise<void> {
   // A replacement can have the same name, so the member that was shown is removed by its id.
-  let shownId: string | undefined;
+  let displayedId: string | undefined;
   const makePlan = async (): Promise<Plan> => {
     const list = await atAnyEndpoint(options, load, membersOf);
-    shownId = memberId(list, member);
-    return removalPlan(list, shownId);
+    displayedId = memberId(list, member);
+    return removalPlan(list, displayedId);
   };
   if (!(await confirm(io, options, makePlan))) return;
   await change(options, io, `${member} is removed`, async (admin) =>
-    admin.remove(shownId ?? memberId(await admin.status(), member)),
+    admin.remove(displayedId ?? memberId(await admin.status(), member)),
   );
 }
 
@@ -88,7 +88,7 @@ function removalPlan({ members, leaderId }: MemberList, id: string): Plan {
   const tolerated = Math.max(0, Math.floor((voters - 1) / 2));
   return {
     action: `remove a member. The cluster will have ${counted(voters, "voter")} and tolerate ${counted(tolerated, "failure")}`,
-    affected: shownText(memberTable({ members: removed, leaderId }).trimEnd()).split("\n"),
+    affected: formatText(memberTable({ members: removed, leaderId }).trimEnd()).split("\n"),
     undo: "This cannot be undone. The member can join again only with an empty data directory: concord members add",
     json: { member: removed[0], voters },
   };
@@ -100,8 +100,8 @@ async function change(
   done: string,
   use: (admin: AdminClient) => Promise<MembersAnswer>,
 ): Promise<void> {
-  const answer = await atAnyEndpoint(options, load, use);
-  print(io, options.output, answer, () => `OK, ${done}; ${answer.members.length} members\n`);
+  const response = await atAnyEndpoint(options, load, use);
+  print(io, options.output, response, () => `OK, ${done}; ${response.members.length} members\n`);
 }
 
 function memberTable({ members, leaderId }: MemberList): string {
@@ -116,8 +116,8 @@ function memberTable({ members, leaderId }: MemberList): string {
 }
 
 /** @throws ConcordError `CONCORD_MEMBER_NOT_FOUND` */
-export function memberId({ members }: Pick<MemberStatus, "members">, wanted: string): string {
-  const found = members.find((member) => member.id === wanted || member.name === wanted);
+export function memberId({ members }: Pick<MemberStatus, "members">, requested: string): string {
+  const found = members.find((member) => member.id === requested || member.name === requested);
   if (found !== undefined) return found.id;
-  throw new ConcordError("CONCORD_MEMBER_NOT_FOUND", `"${wanted}" is neither the id nor the name of a member`);
+  throw new ConcordError("CONCORD_MEMBER_NOT_FOUND", `"${requested}" is neither the id nor the name of a member`);
 }

@@ -21,7 +21,7 @@ export function registerConfig(program: Command, io: CommandIo): void {
       print(io, flags.output, { settings, warnings }, () =>
         [
           `OK, a configuration for member "${settings.name}"`,
-          ...(settings.foundingAuth === "on" ? ["A cluster that it founds has auth on"] : []),
+          ...(settings.bootstrapAuth === "on" ? ["A cluster that it founds has auth on"] : []),
           ...fileLines(settings.configFile),
           ...warnings.map((each) => `Warning: ${each}`),
           "",

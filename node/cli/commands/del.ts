@@ -7,8 +7,8 @@ import { counted, quotedText } from "../../contract/text.ts";
 import { addWriteOptions, CONDITIONS, write, type WriteFlags } from "../conditional-write.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, LISTED_MAX, type Plan, unlessDenied } from "../confirm.ts";
 import { addClientOptions, type CommandIo, withStore } from "../context.ts";
-import { examples, print, shownLine } from "../output.ts";
-import { reportUnread, selectionOf, toOption, warnIfNotJson, whereOption } from "../row-flags.ts";
+import { examples, print, formatLine } from "../output.ts";
+import { reportSkipped, selectionOf, toOption, warnIfNotJson, whereOption } from "../row-flags.ts";
 import { revertCommand } from "../undo-command.ts";
 import { listing } from "./read.ts";
 
@@ -53,7 +53,7 @@ async function del(key: string, options: DeleteFlags, io: CommandIo): Promise<vo
   // A repeated command must send the same request for its idempotency key, whatever the keys are by then.
   const listed = options.idempotencyKey === undefined ? plan?.listed : undefined;
   const { revision, deleted, before, unread = 0 } = await deleteKeys(key, selection, options, listed?.revision);
-  const result = { revision, deleted, ...reportUnread(io, options, unread) };
+  const result = { revision, deleted, ...reportSkipped(io, options, unread) };
   print(io, options.output, result, () => `OK, ${deleted} deleted, revision ${revision}\n`);
   if (listed !== undefined && listed.count !== deleted)
     io.stderr(`Warning: ${deleted} of the ${listed.count} listed keys were deleted. Another client changed the rest\n`);
@@ -84,7 +84,7 @@ async function planOf(key: string, selection: Selection, options: DeleteFlags, i
   if (count === 0 && dryRun) await warnIfNotJson(io, options, selection);
   return {
     action: `delete ${counted(count, "key")}: ${scope}`,
-    affected: items.map((row) => shownLine(row, "key")),
+    affected: items.map((row) => formatLine(row, "key")),
     total: count,
     undo: `To undo it afterwards: ${revertCommand(io, options, selection, { before: revision })}\n${LIMITS_OF_UNDO}`,
     json: { items, count, revision },

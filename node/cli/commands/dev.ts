@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { ConcordError } from "../../contract/errors.ts";
 import { HttpConnection } from "../../client/http-connection.ts";
-import { type CommandIo, wholeNumber } from "../context.ts";
+import { type CommandIo, parseInteger } from "../context.ts";
 import { type LocalMember, localMembers, PORT_STEP, requireFreePorts, requireSameMembers } from "../local-cluster.ts";
 import { LocalSupervisor } from "../local-supervisor.ts";
 import { ServiceManager } from "../service-manager.ts";
@@ -34,7 +34,7 @@ export function registerDev(program: Command, io: CommandIo, setStatus: (status:
 
 async function runDev(options: DevOptions, io: CommandIo): Promise<number> {
   const directory = resolve(options.directory);
-  const portStep = wholeNumber("--port-step", options.portStep, 2);
+  const portStep = parseInteger("--port-step", options.portStep, 2);
   const members = localMembers({ directory, members: Number(options.members), port: Number(options.port), portStep });
   requireSameMembers(directory, members);
   await requireFreePorts(members);

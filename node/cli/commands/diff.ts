@@ -3,9 +3,9 @@ import type { Row } from "../../contract/rest.ts";
 import { counted, quotedText } from "../../contract/text.ts";
 import { type FieldChange, fieldChanges } from "../../text/json-fields.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, withStore } from "../context.ts";
-import { examples, print, rowJson, shown, shownText } from "../output.ts";
+import { examples, print, rowJson, formatBytes, formatText } from "../output.ts";
 import { revisionOf } from "../revision-argument.ts";
-import { exactOption, reportUnread, type RowFlags, selectionOf, whereOption } from "../row-flags.ts";
+import { exactOption, reportSkipped, type RowFlags, selectionOf, whereOption } from "../row-flags.ts";
 
 interface DiffFlags extends ClientOptions, RowFlags {
   readonly toRevision?: string;
@@ -46,7 +46,7 @@ async function diff(prefix: string, from: string, options: DiffFlags, io: Comman
     const fields = byField ? fieldChanges(before?.valueText ?? "", after?.valueText ?? "") : undefined;
     return { before, after, fields };
   });
-  print(io, options.output, { items, fromRevision, toRevision, ...reportUnread(io, options, unread) }, () => {
+  print(io, options.output, { items, fromRevision, toRevision, ...reportSkipped(io, options, unread) }, () => {
     const { length } = items;
     const total = byField ? `${counted(length, "key")} ${length === 1 ? "differs" : "differ"}` : `${length} different`;
     return `${items.map(differenceLines).join("")}${total} between revisions ${fromRevision} and ${toRevision}\n`;
@@ -57,7 +57,7 @@ function differenceLines({ before, after, fields }: Item): string {
   const what = before === undefined ? "ADDED" : after === undefined ? "DELETED" : "CHANGED";
   const [from, to] = [before?.contentType ?? "none", after?.contentType ?? "none"];
   const type = what === "CHANGED" && from !== to ? ` (content type: ${from}, then ${to})` : "";
-  const heading = `${what} ${shown(after ?? before ?? {}, "key")}${type}\n`;
+  const heading = `${what} ${formatBytes(after ?? before ?? {}, "key")}${type}\n`;
   if (fields === undefined) return heading + marked("-", before) + marked("+", after);
   return heading + (fields.length === 0 ? "  No field changed\n" : fields.map(fieldLines).join(""));
 }
@@ -65,10 +65,10 @@ function differenceLines({ before, after, fields }: Item): string {
 function fieldLines({ path, before, after }: FieldChange): string {
   const name = /\p{Cc}/u.test(path) ? quotedText(path) : path;
   const line = (sign: string, json: string | undefined): string =>
-    json === undefined ? "" : `${sign} ${name}: ${shownText(json)}\n`;
+    json === undefined ? "" : `${sign} ${name}: ${formatText(json)}\n`;
   return line("-", before) + line("+", after);
 }
 
 function marked(sign: string, row: Row | undefined): string {
-  return row === undefined ? "" : `${sign} ${shown(row, "value").replaceAll("\n", `\n${sign} `)}\n`;
+  return row === undefined ? "" : `${sign} ${formatBytes(row, "value").replaceAll("\n", `\n${sign} `)}\n`;
 }

@@ -3,7 +3,7 @@ import type { Leader } from "../../client/store/contest.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { addClientOptions, type CommandIo, withSession } from "../context.ts";
 import { addHoldOptions, hold, type HoldFlags } from "../hold.ts";
-import { rowJson, shown } from "../output.ts";
+import { rowJson, formatBytes } from "../output.ts";
 
 /** `concord elect`. */
 export function registerElect(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
@@ -29,8 +29,8 @@ export function registerElect(program: Command, io: CommandIo, setStatus: (statu
             for await (const leader of store.observe(name, { signal })) io.stdout(line(leader, options.output));
             return;
           }
-          const contest = { win: store.campaign.bind(store, name, value), keyVariable: "CONCORD_ELECTION_KEY" };
-          setStatus(await hold(name, command, options, io, contest));
+          const queue = { win: store.campaign.bind(store, name, value), keyVariable: "CONCORD_ELECTION_KEY" };
+          setStatus(await hold(name, command, options, io, queue));
         });
       },
     );
@@ -38,5 +38,5 @@ export function registerElect(program: Command, io: CommandIo, setStatus: (statu
 
 function line(leader: Leader, output: HoldFlags["output"]): string {
   const row = rowJson(leader);
-  return output === "json" ? `${JSON.stringify(row)}\n` : `${shown(row, "value")}\n`;
+  return output === "json" ? `${JSON.stringify(row)}\n` : `${formatBytes(row, "value")}\n`;
 }

@@ -3,7 +3,7 @@ import type { FolderPage } from "../../contract/rest-query.ts";
 import { LIST_LIMIT_MAX } from "../../contract/rest-limits.ts";
 import { asText } from "../../contract/rest-row.ts";
 import { type ClientOptions, type CommandIo, optionalNumber, withStore } from "../context.ts";
-import { print, rowJson, shown, table } from "../output.ts";
+import { print, rowJson, formatBytes, table } from "../output.ts";
 
 type Entry = FolderPage["entries"][number];
 
@@ -15,15 +15,15 @@ export interface FolderFlags extends ClientOptions, Required<Pick<ReadMode, "con
 /** `concord list --separator`. */
 export async function listFolder(prefix: string | Uint8Array, options: FolderFlags, io: CommandIo): Promise<void> {
   const { separator, consistency } = options;
-  const wanted = optionalNumber("--limit", options.limit, 1) ?? Infinity;
+  const requested = optionalNumber("--limit", options.limit, 1) ?? Infinity;
   const entries: Entry[] = [];
   const { keys, bytes, revision, cursor } = await withStore(options, async (store) => {
     let page: Folder | undefined;
     do {
-      const limit = Math.min(LIST_LIMIT_MAX, wanted - entries.length);
+      const limit = Math.min(LIST_LIMIT_MAX, requested - entries.length);
       page = await store.folder(prefix, { separator, consistency, limit, cursor: page?.cursor });
       entries.push(...page.entries.map(entryJson));
-    } while (page.cursor !== undefined && entries.length < wanted);
+    } while (page.cursor !== undefined && entries.length < requested);
     return page;
   });
   print(io, options.output, { entries, keys, bytes, revision, ...(cursor !== undefined && { more: true }) }, () =>
@@ -39,7 +39,11 @@ function entryJson(entry: FolderEntry): Entry {
 }
 
 function cellsOf(entry: Entry): string[] {
-  if (entry.type === "key") return ["-", String(entry.valueBytes ?? 0), shown(entry, "key")];
+  if (entry.type === "key") return ["-", String(entry.valueBytes ?? 0), formatBytes(entry, "key")];
   const { prefix: key, prefixText: keyText } = entry;
-  return [String(entry.keys), String(entry.bytes), shown(keyText === undefined ? { key } : { key, keyText }, "key")];
+  return [
+    String(entry.keys),
+    String(entry.bytes),
+    formatBytes(keyText === undefined ? { key } : { key, keyText }, "key"),
+  ];
 }

@@ -14,10 +14,10 @@ import {
   type ClientOptions,
   type CommandIo,
   optionalNumber,
-  wholeNumber,
+  parseInteger,
   withStore,
 } from "../context.ts";
-import { examples, historyJson, print, shownLine, table, timeText } from "../output.ts";
+import { examples, historyJson, print, formatLine, table, timeText } from "../output.ts";
 import { pastChanges } from "../past-changes.ts";
 import { prefixHint } from "../row-flags.ts";
 
@@ -48,15 +48,15 @@ export function registerHistory(program: Command, io: CommandIo): void {
     .option("--limit <number>", "print at most this many changes", "100")
     .addHelpText("after", examples("history flags/dark-mode", "history flags/ --prefix --limit 20"))
     .action(async (key: string, options: HistoryFlags, command: Command) => {
-      const wanted = {
+      const requested = {
         fromRevision: optionalNumber("--from", options.from, 1) ?? 0,
         toRevision: optionalNumber("--to", options.to, 1) ?? 0,
-        limit: wholeNumber("--limit", options.limit, 1),
+        limit: parseInteger("--limit", options.limit, 1),
       };
       const { prefix = false } = options;
       const { changes, more } = await (prefix
-        ? prefixHistory(key, wanted, options)
-        : withStore(options, (store) => store.history(key, wanted)));
+        ? prefixHistory(key, requested, options)
+        : withStore(options, (store) => store.history(key, requested)));
       const rows = changes.map(historyJson);
       const origins = await originsOf(options, rows.slice(0, BULK_ITEMS_MAX));
       const items = rows.map((row, at) => ({ ...row, ...origins[at] }));
@@ -98,9 +98,9 @@ async function originsOf(options: ClientOptions, rows: readonly HistoryRow[]): P
   if (rows[0] === undefined) return [];
   const path = `/api/v1/changes/lookup?minRevision=${rows[0].modRevision}`;
   const json = { changes: rows.map(({ key, modRevision }) => ({ key, revision: modRevision })) };
-  const ask = (connection: HttpConnection): Promise<ChangeOrigins> => restCall(connection, "POST", path, { json });
+  const request = (connection: HttpConnection): Promise<ChangeOrigins> => restCall(connection, "POST", path, { json });
   try {
-    return (await atAnyEndpoint(options, () => Promise.resolve(HttpConnection), ask, { repeatable: true })).items;
+    return (await atAnyEndpoint(options, () => Promise.resolve(HttpConnection), request, { repeatable: true })).items;
   } catch (error) {
     if (ConcordError.is(error)) return [];
     throw error;
@@ -120,8 +120,8 @@ function historyTable(items: readonly (HistoryRow & Origin)[], withKeys: boolean
     row.type,
     row.version === undefined ? "-" : String(row.version),
     row.lease ?? "-",
-    ...(withKeys ? [shownLine(row, "key")] : []),
-    row.type === "delete" ? "" : shownLine(row, "value"),
+    ...(withKeys ? [formatLine(row, "key")] : []),
+    row.type === "delete" ? "" : formatLine(row, "value"),
   ]);
   return table([
     ["REVISION", "TIME", "BY", "WHAT", "VERSION", "LEASE", ...(withKeys ? ["KEY"] : []), "VALUE"],

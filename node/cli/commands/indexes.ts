@@ -4,7 +4,7 @@ import { quotedText } from "../../contract/text.ts";
 import type { IndexStatus } from "../../contract/wire/query-types.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan, unlessDenied } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, withStore } from "../context.ts";
-import { examples, print, shownText, table } from "../output.ts";
+import { examples, print, formatText, table } from "../output.ts";
 import { isPath } from "../row-flags.ts";
 import { commandLine } from "../undo-command.ts";
 
@@ -57,10 +57,10 @@ function noSuchIndex(name: string): ConcordError {
 
 function indexTable(indexes: readonly IndexStatus[]): string {
   const cells = indexes.map(({ name, prefix, path, entries, bytes, state, reason }) => [
-    ...[name, prefix, path].map((text) => (text === "" ? '""' : shownText(text))),
+    ...[name, prefix, path].map((text) => (text === "" ? '""' : formatText(text))),
     String(entries ?? "-"),
     String(bytes ?? "-"),
-    reason === "" ? state : `${state}: ${shownText(reason)}`,
+    reason === "" ? state : `${state}: ${formatText(reason)}`,
   ]);
   return table([["NAME", "PREFIX", "PATH", "ENTRIES", "BYTES", "STATE"], ...cells]);
 }

@@ -98,9 +98,9 @@ function refreshSecondsOf(text: string): number {
   throw new ConcordError("CONCORD_USAGE", `--refresh-every is "${text}", expected a duration from 1s to 24h, like 15m`);
 }
 
-function refresh(io: CommandIo, options: KeyOptions, wanted: string): Promise<void> {
+function refresh(io: CommandIo, options: KeyOptions, requested: string): Promise<void> {
   return changeAccess(io, options, async (access) => {
-    const old = await access.issuer(wanted);
+    const old = await access.issuer(requested);
     const { name, epoch, ...rules } = old;
     const keys = keysToStore(await currentKeys(io, options, rules), rules.algorithms);
     const isSame = areSameKeys(keys, rules.keys);

@@ -20,7 +20,7 @@ import {
   withStore,
 } from "../context.ts";
 import { secondsOf } from "../flag-units.ts";
-import { examples, print, shown } from "../output.ts";
+import { examples, print, formatBytes } from "../output.ts";
 import { whereOption } from "../row-flags.ts";
 
 interface PutFlags extends WriteFlags {
@@ -156,12 +156,12 @@ async function txn(file: string | undefined, options: WriteFlags, io: CommandIo)
   // As it is: the member says what is wrong with it.
   const send = (connection: HttpConnection) =>
     restCall<TxnAnswer>(connection, "POST", "/api/v1/txn", { headers, json });
-  const answer = await atAnyEndpoint(options, () => Promise.resolve(HttpConnection), send, {
+  const response = await atAnyEndpoint(options, () => Promise.resolve(HttpConnection), send, {
     repeatable: key !== undefined,
   });
-  print(io, options.output, answer, () => {
-    const branch = answer.succeeded ? "success" : "failure";
-    return `OK, carried out "${branch}", revision ${answer.revision}\n${resultLines(answer.results, "")}`;
+  print(io, options.output, response, () => {
+    const branch = response.succeeded ? "success" : "failure";
+    return `OK, carried out "${branch}", revision ${response.revision}\n${resultLines(response.results, "")}`;
   });
 }
 
@@ -190,7 +190,9 @@ function resultLines(results: readonly TxnResult[], indent: string): string {
       if (removed !== undefined) return `${indent}delete: ${removed.deleted} deleted\n`;
       if (nested !== undefined)
         return `${indent}txn: "${nested.succeeded ? "success" : "failure"}"\n${resultLines(nested.results, `${indent}  `)}`;
-      const rows = get?.items.map((row) => `${indent}  ${shown(row, "key")}\n${indent}  ${shown(row, "value")}\n`);
+      const rows = get?.items.map(
+        (row) => `${indent}  ${formatBytes(row, "key")}\n${indent}  ${formatBytes(row, "value")}\n`,
+      );
       const cut =
         get?.more === true && rows?.length !== 0 ? `, showing the first ${rows?.length}; set "limit" for more` : "";
       return `${indent}get: ${get?.count ?? 0} found${cut}\n${rows?.join("") ?? ""}`;

@@ -7,7 +7,7 @@ import type { Lease, LeaseTime } from "../../client/store/lease.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, leaseId, withStore } from "../context.ts";
 import { secondsOf } from "../flag-units.ts";
-import { print, shown, table } from "../output.ts";
+import { print, formatBytes, table } from "../output.ts";
 import { readAllPages } from "../pages.ts";
 
 type LeaseDetails = LeasePage["items"][number];
@@ -20,9 +20,9 @@ export function registerLease(program: Command, io: CommandIo): void {
     .description("create a lease with a TTL such as 60s or 5m; its keys are deleted when it expires")
     .option("--id <id>", "id with up to 16 hex digits; default: the server chooses one")
     .action(async (duration: string, options: ClientOptions & { readonly id?: string }) => {
-      const wanted = options.id === undefined ? {} : { id: leaseId("--id", options.id) };
+      const requested = options.id === undefined ? {} : { id: leaseId("--id", options.id) };
       const ttl = secondsOf("<duration>", duration, 1);
-      const { id, ttlSeconds } = await withStore(options, (store) => store.lease(ttl, wanted));
+      const { id, ttlSeconds } = await withStore(options, (store) => store.lease(ttl, requested));
       const granted = { id: leaseText(id), ttlSeconds };
       print(io, options.output, granted, () => `OK, lease ${granted.id} for ${ttlSeconds} s\n`);
     });
@@ -56,7 +56,7 @@ export function registerLease(program: Command, io: CommandIo): void {
       const { ttlSeconds, grantedSeconds: grantedTtlSeconds, keys } = present(time);
       const names = withKeys ? { keys: keys.map(keyJson) } : {};
       print(io, options.output, { id: leaseText(id), ttlSeconds, grantedTtlSeconds, ...names }, () => {
-        const lines = keys.map((key) => `${shown(keyJson(key), "key")}\n`);
+        const lines = keys.map((key) => `${formatBytes(keyJson(key), "key")}\n`);
         return `${ttlSeconds} s left of ${grantedTtlSeconds} s\n${lines.join("")}`;
       });
     });
@@ -78,7 +78,7 @@ export function registerLease(program: Command, io: CommandIo): void {
 
 function rowOf({ id, ttlSeconds, grantedTtlSeconds, renewer, keyCount, keys }: LeaseDetails): string[] {
   const owner = [oneLine(renewer?.user ?? "-"), renewer?.address ?? "-"];
-  const names = keys.map((key) => oneLine(shown(key, "key"))).join(" ");
+  const names = keys.map((key) => oneLine(formatBytes(key, "key"))).join(" ");
   return [id, `${Math.floor(ttlSeconds)}s`, `${grantedTtlSeconds}s`, ...owner, String(keyCount), names];
 }
 
@@ -88,7 +88,7 @@ async function revocationPlan(lease: Lease): Promise<Plan> {
   try {
     const keys = present(await lease.timeToLive({ keys: true })).keys.map(keyJson);
     const action = `revoke the lease ${id} and delete ${counted(keys.length, "key")}`;
-    const affected = keys.map((key) => oneLine(shown(key, "key")));
+    const affected = keys.map((key) => oneLine(formatBytes(key, "key")));
     return { action, affected, undo, json: { id, deleted: keys.length, keys } };
   } catch (error) {
     // Revoking needs only the permission to delete the keys.
@@ -105,11 +105,11 @@ async function keepAlive(
   await withStore(options, async (store) => {
     const { grantedSeconds: ttlSeconds } = present(await store.leaseOf(id, 0).timeToLive());
     const lease = store.leaseOf(id, ttlSeconds);
-    const say = (): void =>
+    const report = (): void =>
       print(io, options.output, { id: leaseText(id), ttlSeconds }, () => `Renewed for ${ttlSeconds} s\n`);
     await lease.renew();
-    say();
-    if (options.once !== true) await lease.keepAlive(io.interrupted(), say);
+    report();
+    if (options.once !== true) await lease.keepAlive(io.interrupted(), report);
   });
 }
 

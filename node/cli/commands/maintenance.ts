@@ -9,10 +9,10 @@ import {
   type ClientOptions,
   type CommandIo,
   connectionOptions,
-  wholeNumber,
+  parseInteger,
   withStore,
 } from "../context.ts";
-import { print, shownText, table } from "../output.ts";
+import { print, formatText, table } from "../output.ts";
 import { memberId } from "./cluster.ts";
 import { clusterHealth } from "./status.ts";
 
@@ -24,14 +24,14 @@ const NOT_EQUAL = 1;
 const STILL_FULL = 1;
 
 /** Hashes are comparable only if they cover the same history. Members before 0.2.0 report that as `compactRevision`. */
-const hashedFrom = (answer: HashAnswer): number => answer.hashedFrom ?? answer.compactRevision;
+const hashedFrom = (response: HashAnswer): number => response.hashedFrom ?? response.compactRevision;
 
 /** `concord compact`, `hash`, `alarm list`, `alarm disarm`, `raise-version`. */
 export function registerMaintenance(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   addConfirmOptions(addClientOptions(program.command("compact <revision>"), io))
     .description("discard the history before a revision")
     .action(async (text: string, options: ClientOptions & ConfirmFlags) => {
-      const revision = wholeNumber("<revision>", text, 1);
+      const revision = parseInteger("<revision>", text, 1);
       if (!(await confirm(io, options, () => compactionPlan(revision, options)))) return;
       await withStore(options, (store) => store.compact(revision));
       print(io, options.output, { compactRevision: revision }, () => `OK, compacted at revision ${revision}\n`);
@@ -51,8 +51,8 @@ export function registerMaintenance(program: Command, io: CommandIo, setStatus: 
     .description("finalize an upgrade of all members; afterwards you cannot downgrade")
     .action(async (options: ClientOptions & ConfirmFlags) => {
       if (!(await confirm(io, options, () => upgradePlan(options)))) return;
-      const answer = await atAnyEndpoint(options, load, (admin) => admin.raiseVersion(), { repeatable: true });
-      print(io, options.output, answer, () => `OK, the machine version is ${answer.machineVersion}\n`);
+      const response = await atAnyEndpoint(options, load, (admin) => admin.raiseVersion(), { repeatable: true });
+      print(io, options.output, response, () => `OK, the machine version is ${response.machineVersion}\n`);
     });
 }
 
@@ -83,7 +83,7 @@ async function upgradePlan(options: ClientOptions): Promise<Plan> {
   const versions = machineVersionMax === undefined ? "" : ` from ${machineVersion ?? 1} to ${machineVersionMax}`;
   return {
     action: `raise the machine version${versions}, if all members support it`,
-    affected: status?.members.map(({ name }) => shownText(name)) ?? [],
+    affected: status?.members.map(({ name }) => formatText(name)) ?? [],
     undo: "This cannot be undone: older releases can no longer run these members.",
     json,
   };
@@ -91,14 +91,14 @@ async function upgradePlan(options: ClientOptions): Promise<Plan> {
 
 function registerAlarm(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   const alarm = program.command("alarm").description("list and clear alarms; while one is active, writes are refused");
-  const shown = ({ alarms }: AlarmsAnswer): string =>
+  const format = ({ alarms }: AlarmsAnswer): string =>
     alarms.length === 0 ? "No alarm is set\n" : alarms.map(({ memberName }) => `NOSPACE at ${memberName}\n`).join("");
 
   addClientOptions(alarm.command("list", { isDefault: true }), io)
     .description("list the active alarms")
     .action(async (options: ClientOptions) => {
-      const answer = await atAnyEndpoint(options, load, (admin) => admin.alarms());
-      print(io, options.output, answer, () => shown(answer));
+      const response = await atAnyEndpoint(options, load, (admin) => admin.alarms());
+      print(io, options.output, response, () => format(response));
     });
 
   addClientOptions(alarm.command("disarm [member]"), io)
@@ -115,7 +115,7 @@ function registerAlarm(program: Command, io: CommandIo, setStatus: (status: numb
       const lines = findings.map(
         ({ message, next, command = "" }) => `${message}\n  Next: ${next}\n        ${command}\n`,
       );
-      print(io, options.output, left, () => (full.length === 0 ? `OK. ${shown(left)}` : lines.join("")));
+      print(io, options.output, left, () => (full.length === 0 ? `OK. ${format(left)}` : lines.join("")));
       if (full.length > 0) setStatus(STILL_FULL);
     });
 }
@@ -138,19 +138,21 @@ async function compare(options: ClientOptions): Promise<Compared> {
   const { members } = await atAnyEndpoint(options, load, (admin) => admin.status());
   const known = members.map(({ name, clientUrls }) => ({ name, endpoint: clientUrls[0] ?? "" }));
   for (let round = 1; ; round += 1) {
-    const statuses = await Promise.all(known.map((member) => ask(options, member, (admin) => admin.status())));
+    const statuses = await Promise.all(known.map((member) => request(options, member, (admin) => admin.status())));
     const revision = Math.min(...statuses.flatMap(({ answer }) => (answer === undefined ? [] : [answer.revision])));
-    const hashes = await Promise.all(known.map((member) => ask(options, member, (admin) => admin.hash({ revision }))));
-    const answers = hashes.flatMap(({ answer }) => (answer === undefined ? [] : [answer]));
-    const compacted = new Set(answers.map(hashedFrom));
-    const whole = answers.length === hashes.length;
+    const hashes = await Promise.all(
+      known.map((member) => request(options, member, (admin) => admin.hash({ revision }))),
+    );
+    const responses = hashes.flatMap(({ answer }) => (answer === undefined ? [] : [answer]));
+    const compacted = new Set(responses.map(hashedFrom));
+    const whole = responses.length === hashes.length;
     if (whole && compacted.size > 1 && round < HASH_ROUNDS) continue;
-    const equal = whole && compacted.size === 1 && new Set(answers.map(({ hash }) => hash)).size === 1;
+    const equal = whole && compacted.size === 1 && new Set(responses.map(({ hash }) => hash)).size === 1;
     return { equal, revision, members: hashes };
   }
 }
 
-async function ask<T>(
+async function request<T>(
   options: ClientOptions,
   member: { readonly name: string; readonly endpoint: string },
   use: (admin: AdminClient) => Promise<T>,
@@ -173,6 +175,6 @@ function comparedText({ equal, revision, members }: Compared): string {
     : new Set(members.map(({ answer }) => answer && hashedFrom(answer))).size > 1
       ? "Members of different versions cannot be compared"
       : "The members differ";
-  const verdict = equal ? `All ${members.length} members are equal` : differ;
-  return `${table([["NAME", "ENDPOINT", "HASH", "NOTE"], ...rows])}${verdict} at revision ${revision}\n`;
+  const decision = equal ? `All ${members.length} members are equal` : differ;
+  return `${table([["NAME", "ENDPOINT", "HASH", "NOTE"], ...rows])}${decision} at revision ${revision}\n`;
 }

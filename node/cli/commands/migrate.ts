@@ -10,13 +10,19 @@ import {
   type CommandIo,
   connectionOptions,
   endpointsOf,
-  wholeNumber,
+  parseInteger,
 } from "../context.ts";
 import { print } from "../output.ts";
 import { OVERWRITE_OPTION, type OverwriteFlags, replacingOf } from "../overwrite-option.ts";
-import { OPEN_OPTION, SEAL_OPTION, type SealFlags, sealOf, UNSEALED_OPTION } from "../seal-options.ts";
+import {
+  OPEN_OPTION,
+  ENCRYPTION_OPTION,
+  type EncryptionFlags,
+  encryptionOf,
+  UNENCRYPTED_OPTION,
+} from "../seal-options.ts";
 
-interface EtcdFlags extends ClientOptions, SealFlags, OverwriteFlags {
+interface EtcdFlags extends ClientOptions, EncryptionFlags, OverwriteFlags {
   readonly user?: string;
   readonly password?: string;
 }
@@ -34,7 +40,7 @@ export function registerMigrate(program: Command, io: CommandIo, setStatus: (sta
   addEtcdOptions(migrate.command("save <file>"), io)
     .description("save the data of a running etcd (3.4 or later) as a backup of Concord; etcd does not change")
     .option("--follow", "also save what is written meanwhile, until Ctrl-C; stop all writers before you press it")
-    .option(...SEAL_OPTION)
+    .option(...ENCRYPTION_OPTION)
     .option(...OVERWRITE_OPTION)
     .action(async (file: string, options: EtcdFlags & { readonly follow?: true }) => {
       const migrated = await save(file, options, io);
@@ -45,7 +51,7 @@ export function registerMigrate(program: Command, io: CommandIo, setStatus: (sta
     .description("compare every key of a backup with a running cluster, Concord or etcd, at the same revision")
     .option("--revision-bump <number>", "the --revision-bump that the backup was restored with", "0")
     .option(...OPEN_OPTION)
-    .option(...UNSEALED_OPTION)
+    .option(...UNENCRYPTED_OPTION)
     .action(async (file: string, options: EtcdFlags & { readonly revisionBump: string }) => {
       const comparison = await check(file, options, io);
       if (comparison.differences > 0) setStatus(DIFFERENT);
@@ -61,11 +67,11 @@ function addEtcdOptions(command: Command, io: CommandIo): Command {
 }
 
 async function save(file: string, options: EtcdFlags & { readonly follow?: true }, io: CommandIo): Promise<Migrated> {
-  const [{ migrate }, { placeOf }] = await Promise.all([
+  const [{ migrate }, { locationOf }] = await Promise.all([
     import("../../migration/migrate.ts"),
     import("../../backup/places.ts"),
   ]);
-  const place = await placeOf(file, io.env, await sealOf(options));
+  const location = await locationOf(file, io.env, await encryptionOf(options));
   const interrupted = io.interrupted();
   const { follow = false } = options;
   const until = follow ? interrupted : AbortSignal.abort();
@@ -74,7 +80,7 @@ async function save(file: string, options: EtcdFlags & { readonly follow?: true 
     if (follow) io.stderr("All keys are here. Stop the writes, then end this with Ctrl-C\n");
   };
   return withSource(options, io, signal, async (source) =>
-    migrate(source, place, {
+    migrate(source, location, {
       ...replacingOf(options, io),
       until,
       signal,
@@ -96,14 +102,14 @@ async function check(
   options: EtcdFlags & { readonly revisionBump: string },
   io: CommandIo,
 ): Promise<Comparison> {
-  const revisionBump = wholeNumber("--revision-bump", options.revisionBump, 0);
-  const [{ compare }, { placeOf }] = await Promise.all([
+  const revisionBump = parseInteger("--revision-bump", options.revisionBump, 0);
+  const [{ compare }, { locationOf }] = await Promise.all([
     import("../../migration/compare.ts"),
     import("../../backup/places.ts"),
   ]);
-  const place = await placeOf(file, io.env, await sealOf(options));
+  const location = await locationOf(file, io.env, await encryptionOf(options));
   return withSource(options, io, io.interrupted(), async (source) =>
-    compare(place, source, { revisionBump, report: (text) => io.progress(text) }),
+    compare(location, source, { revisionBump, report: (text) => io.progress(text) }),
   );
 }
 

@@ -2,9 +2,9 @@ import { writeFileSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { ETCD_API_VERSION } from "../../api/etcd/version.ts";
 import { adviceFor } from "../../contract/advice.ts";
-import { cutText } from "../../text/cut-text.ts";
+import { truncateText } from "../../text/cut-text.ts";
 import { ConcordError, exitStatus } from "../../contract/errors.ts";
-import { PatientTimeout } from "../../client/patient-timeout.ts";
+import { StallTolerantTimeout } from "../../client/patient-timeout.ts";
 import { type Configuration, STOP_MAX_MS } from "../../config/configuration.ts";
 import { addConfigurationOptions, configurationFrom } from "../../config/load.ts";
 import { availableMemory } from "../../config/memory.ts";
@@ -134,7 +134,7 @@ function end(configuration: Configuration, logger: Logger, error: unknown): numb
   if (configuration.terminationMessagePath !== "") {
     const text = JSON.stringify({
       code: known?.code ?? "CONCORD_INTERNAL",
-      message: cutText(message, TERMINATION_MESSAGE_BYTES),
+      message: truncateText(message, TERMINATION_MESSAGE_BYTES),
     });
     try {
       writeFileSync(configuration.terminationMessagePath, `${text}\n`);
@@ -146,9 +146,9 @@ function end(configuration: Configuration, logger: Logger, error: unknown): numb
 }
 
 async function within(ms: number, work: Promise<void>): Promise<boolean> {
-  let timer: PatientTimeout | undefined;
+  let timer: StallTolerantTimeout | undefined;
   const late = new Promise<boolean>((resolve) => {
-    timer = new PatientTimeout(() => resolve(false), ms);
+    timer = new StallTolerantTimeout(() => resolve(false), ms);
   });
   const done = await Promise.race([work.then(() => true), late]);
   timer?.clear();

@@ -7,11 +7,11 @@ import type { Row } from "../../contract/rest.ts";
 import { quotedText } from "../../contract/text.ts";
 import type { Explanation } from "../../contract/wire/query-types.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, optionalNumber, withStore } from "../context.ts";
-import { examples, print, rowJson, shown, shownText, table } from "../output.ts";
+import { examples, print, rowJson, formatBytes, formatText, table } from "../output.ts";
 import {
   isPath,
   prefixHint,
-  reportUnread,
+  reportSkipped,
   type RowFlags,
   selectionOf,
   toOption,
@@ -184,7 +184,7 @@ async function getOne(key: string, options: ReadFlags, io: CommandIo): Promise<v
   }
   const row = rowJson(found);
   print(io, options.output, { ...row, revision, ...notes }, () => {
-    return `${shown(row, options.keysOnly === true ? "key" : "value")}\n`;
+    return `${formatBytes(row, options.keysOnly === true ? "key" : "value")}\n`;
   });
 }
 
@@ -202,10 +202,10 @@ async function getMany(
   text: (rows: readonly Row[]) => string,
 ): Promise<void> {
   const { keysOnly = false } = options;
-  const wanted = optionalNumber("--limit", options.limit, 1) ?? Infinity;
+  const requested = optionalNumber("--limit", options.limit, 1) ?? Infinity;
   const read = { ...readOptions(options), ...orderOptions(options), keysOnly };
   const { items, revision, notes, more } = await withStore(options, (store) =>
-    listing(store, selection, read, wanted, io),
+    listing(store, selection, read, requested, io),
   );
   print(io, options.output, { items, revision, ...(more && { more }), ...report(io, options, notes) }, () =>
     text(items),
@@ -218,7 +218,7 @@ export async function listing(
   store: Client,
   selection: Selection,
   read: PageOptions,
-  wanted: number,
+  requested: number,
   io: CommandIo,
 ): Promise<Listing> {
   const items: Row[] = [];
@@ -226,13 +226,13 @@ export async function listing(
   let { revision = 0 } = read;
   let rest: Rest = { selection };
   for (;;) {
-    const limit = Math.min(PAGE, wanted - items.length);
+    const limit = Math.min(PAGE, requested - items.length);
     const page = await store.page(rest.selection, { ...read, revision, limit, cursor: rest.cursor });
     if (revision === 0) ({ revision } = page);
     items.push(...page.rows.map((row) => rowJson(row, read.keysOnly)));
     notes.push({ unread: page.unread, explanation: page.explanation });
     const { more } = page;
-    if (!more || items.length >= wanted) return { items, revision, notes, more };
+    if (!more || items.length >= requested) return { items, revision, notes, more };
     if (page.cursor === undefined) {
       io.stderr(`Warning: --sort prints only the first ${items.length} of ${page.count} rows\n`);
       return { items, revision, notes, more };
@@ -262,7 +262,7 @@ function orderOptions({ sort = "key", descending }: ReadFlags): PageOptions {
 
 /** Notes for people go to standard error, so that a pipe gets only rows. @returns the fields for the JSON output */
 function report(io: CommandIo, options: ReadFlags, pages: readonly Notes[]): Partial<Notes> {
-  const unread = reportUnread(
+  const unread = reportSkipped(
     io,
     options,
     pages.reduce((sum, page) => sum + page.unread, 0),
@@ -281,17 +281,17 @@ function report(io: CommandIo, options: ReadFlags, pages: readonly Notes[]): Par
 }
 
 function explanationLine({ index, entries, looked, matched, unread, micros }: Explanation): string {
-  const way = index === undefined ? "Scan" : `Index ${shownText(index)}`;
+  const way = index === undefined ? "Scan" : `Index ${formatText(index)}`;
   const interval = entries === undefined ? "" : `${entries} in its interval, `;
   return `${way}: ${interval}${looked} looked at, ${matched} matched, ${unread} unread, ${(micros / 1000).toFixed(1)} ms\n`;
 }
 
 function keyLines(rows: readonly Row[]): string {
-  return rows.map((row) => `${shown(row, "key")}\n`).join("");
+  return rows.map((row) => `${formatBytes(row, "key")}\n`).join("");
 }
 
 function rowLines(rows: readonly Row[]): string {
-  return rows.map((row) => `${shown(row, "key")}\n${shown(row, "value")}\n`).join("");
+  return rows.map((row) => `${formatBytes(row, "key")}\n${formatBytes(row, "value")}\n`).join("");
 }
 
 function rowTable(rows: readonly Row[]): string {
@@ -301,7 +301,7 @@ function rowTable(rows: readonly Row[]): string {
     String(row.version),
     row.lease ?? "-",
     row.ttlSeconds === undefined ? "-" : `${Math.ceil(row.ttlSeconds)}s`,
-    shown(row, "key"),
+    formatBytes(row, "key"),
   ]);
   return table([["MODIFIED", "CREATED", "VERSION", "LEASE", "TTL", "KEY"], ...cells]);
 }

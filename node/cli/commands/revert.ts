@@ -9,9 +9,9 @@ import { counted } from "../../contract/text.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, LISTED_MAX, listLines, type Plan } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, withStore } from "../context.ts";
 import { millisecondsOf } from "../flag-units.ts";
-import { examples, print, shownLine } from "../output.ts";
+import { examples, print, formatLine } from "../output.ts";
 import { revisionOf } from "../revision-argument.ts";
-import { exactOption, reportUnread, type RowFlags, selectionOf, whereOption } from "../row-flags.ts";
+import { exactOption, reportSkipped, type RowFlags, selectionOf, whereOption } from "../row-flags.ts";
 import { revertCommand } from "../undo-command.ts";
 
 interface RevertFlags extends ClientOptions, RowFlags, ConfirmFlags {
@@ -63,7 +63,7 @@ async function revert(prefix: string, to: string, options: RevertFlags, io: Comm
   const settings = { ...(where === undefined ? {} : { where }), until: plan?.until ?? until };
   await withStore(options, async (store) => {
     const { unread, ...done } = await store.revert(selection, revision, settings);
-    print(io, options.output, { ...done, ...reportUnread(io, options, unread) }, () => summary(done));
+    print(io, options.output, { ...done, ...reportSkipped(io, options, unread) }, () => summary(done));
     const [first, newest] = [done.revisions[0], done.revisions.at(-1)];
     if (plan !== undefined && plan.count !== done.reverted)
       io.stderr(`Warning: ${done.reverted} of the ${plan.count} listed keys were reverted. Check with concord diff\n`);
@@ -104,9 +104,9 @@ async function planOf(target: Target, options: RevertFlags, io: CommandIo): Prom
     // Deletions come first, so that a shortened list does not hide them.
     affected: items
       .toSorted((a, b) => order.indexOf(a.action) - order.indexOf(b.action))
-      .map((item) => `${item.action.padEnd("recreate".length)} ${shownLine(item, "key")}`),
+      .map((item) => `${item.action.padEnd("recreate".length)} ${formatLine(item, "key")}`),
     undo: `To undo it afterwards: ${revertCommand(io, options, selection, { before: later?.toRevision ?? until })}`,
-    json: { items, count, until, ...reportUnread(io, options, unread) },
+    json: { items, count, until, ...reportSkipped(io, options, unread) },
     isEmpty: count === 0,
     until,
     count,
@@ -133,7 +133,7 @@ async function writtenKeys(
     for await (const change of store.watch(selection, { fromRevision: revisions[0] ?? 0, valueBytesMax: 1, signal })) {
       if (!revisions.includes(change.revision)) continue;
       const verb = change.value === undefined ? "deleted" : change.value.version === 1 ? "recreated" : "changed";
-      if (lines.push(`${verb} ${shownLine(keyJson(change.keyBytes), "key")}`) >= Math.min(reverted, LISTED_MAX)) break;
+      if (lines.push(`${verb} ${formatLine(keyJson(change.keyBytes), "key")}`) >= Math.min(reverted, LISTED_MAX)) break;
     }
   } catch (error) {
     // The revert has succeeded, and the exit status must say so.

@@ -4,11 +4,11 @@ import { ConcordError } from "../../contract/errors.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, connectionOptions } from "../context.ts";
 import { millisecondsOf } from "../flag-units.ts";
 import { followersFirst, loadAdminClient } from "../followers-first.ts";
-import { SEAL_OPTION, type SealFlags, sealOf } from "../seal-options.ts";
+import { ENCRYPTION_OPTION, type EncryptionFlags, encryptionOf } from "../seal-options.ts";
 import { ServiceManager } from "../service-manager.ts";
 import { surviveSignals } from "../signals.ts";
 
-interface ShipFlags extends ClientOptions, SealFlags {
+interface ShipFlags extends ClientOptions, EncryptionFlags {
   readonly wholeEvery: string;
   readonly keep?: string;
   readonly metricsAddress?: string;
@@ -30,7 +30,7 @@ export function registerShip(snapshot: Command, io: CommandIo): void {
       "delete what is only needed to restore states older than this; default: delete nothing",
     )
     .option("--metrics-address <host:port>", "address for /metrics, /status and /livez")
-    .option(...SEAL_OPTION)
+    .option(...ENCRYPTION_OPTION)
     .action((prefix: string, flags: ShipFlags) => ship(prefix, flags, io));
 }
 
@@ -46,13 +46,13 @@ async function ship(prefix: string, flags: ShipFlags, io: CommandIo): Promise<vo
   using _signals = surviveSignals(process.stdout.fd, () => manager.reloading());
   // Said now, where something is wrong with it, and read again for every connection: certificates are renewed.
   connectionOptions(flags, []);
-  const seal = await sealOf(flags);
+  const encryption = await encryptionOf(flags);
   const shipper = new Shipper({
-    folder: await folderOf(prefix, io.env, seal),
-    keyFile: seal?.file,
+    folder: await folderOf(prefix, io.env, encryption),
+    keyFile: encryption?.file,
     endpoints: () => followersFirst({ ...flags, timeout: LOOK_TIMEOUT_MS }),
     open: (url) => new AdminClient(url, connectionOptions(flags, [url])),
-    wholeEveryMs: duration("--whole-every", flags.wholeEvery),
+    fullEveryMs: duration("--whole-every", flags.wholeEvery),
     keepMs: flags.keep === undefined ? Infinity : duration("--keep", flags.keep),
     logger,
   });

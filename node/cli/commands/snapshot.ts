@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import { rangeText, type Target } from "../../backup/archive.ts";
-import type { Folder, Place, Source } from "../../backup/place.ts";
+import type { Folder, BackupLocation, Source } from "../../backup/place.ts";
 import type { PointInTime } from "../../backup/point-in-time.ts";
 import type { Restored } from "../../backup/restore.ts";
-import type { Seal } from "../../backup/seal-keys.ts";
-import type { SnapshotFacts } from "../../backup/snapshot-file.ts";
-import type { FolderFacts } from "../../backup/verify.ts";
+import type { Encryption } from "../../backup/seal-keys.ts";
+import type { SnapshotInfo } from "../../backup/snapshot-file.ts";
+import type { FolderInfo } from "../../backup/verify.ts";
 import type { AccessSummary, RestoreAnswer } from "../../contract/admin.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
@@ -16,23 +16,29 @@ import {
   type ClientOptions,
   type CommandIo,
   connectionOptions,
-  wholeNumber,
+  parseInteger,
 } from "../context.ts";
 import { pastTimeMs } from "../flag-units.ts";
 import { followersFirst, loadAdminClient } from "../followers-first.ts";
 import { addOutputOption, print, table } from "../output.ts";
 import { OVERWRITE_OPTION, type OverwriteFlags, replacingOf } from "../overwrite-option.ts";
-import { OPEN_OPTION, SEAL_OPTION, type SealFlags, sealOf, UNSEALED_OPTION } from "../seal-options.ts";
+import {
+  OPEN_OPTION,
+  ENCRYPTION_OPTION,
+  type EncryptionFlags,
+  encryptionOf,
+  UNENCRYPTED_OPTION,
+} from "../seal-options.ts";
 import { registerShip } from "./snapshot-ship.ts";
 
 /** A state of what `concord snapshot ship` has saved. */
-interface TargetFlags extends SealFlags {
+interface TargetFlags extends EncryptionFlags {
   readonly toRevision?: string;
   readonly toTime?: string;
   readonly shippedBy?: string;
 }
 
-interface SaveFlags extends ClientOptions, SealFlags, OverwriteFlags {
+interface SaveFlags extends ClientOptions, EncryptionFlags, OverwriteFlags {
   readonly report?: string;
   readonly verify?: true;
 }
@@ -58,13 +64,13 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .description("save all data, from a follower if there is one; compressed if the name ends in .zst")
     .option("--verify", "read the backup again, and restore it in memory")
     .option(...OVERWRITE_OPTION)
-    .option(...SEAL_OPTION)
+    .option(...ENCRYPTION_OPTION)
     .option(...REPORT_OPTION)
     .action(async (file: string, options: SaveFlags) => {
-      const seal = await sealOf(options);
+      const encryption = await encryptionOf(options);
       const endpoints = await followersFirst(options);
-      const saved = await save(file, { ...options, endpoints: endpoints.join(",") }, io, seal);
-      const verified = options.verify && (await verify(file, {}, io, seal));
+      const saved = await save(file, { ...options, endpoints: endpoints.join(",") }, io, encryption);
+      const verified = options.verify && (await verify(file, {}, io, encryption));
       if (options.report !== undefined) await writeReport(options.report, saved);
       const result = { ...saved, ...(verified && { verified: true }) };
       print(io, options.output, result, () => `Saved ${saved.bytes} bytes, SHA-256 ${saved.sha256}\n`);
@@ -81,9 +87,9 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .option(...REPORT_OPTION)
     .action(
       async (file: string, options: TargetFlags & Pick<ClientOptions, "output"> & { readonly report?: string }) => {
-        const facts = await verify(file, options, io, await sealOf(options));
-        if (options.report !== undefined) await writeReport(options.report, facts);
-        print(io, options.output, facts, () => factsTable(facts));
+        const info = await verify(file, options, io, await encryptionOf(options));
+        if (options.report !== undefined) await writeReport(options.report, info);
+        print(io, options.output, info, () => infoTable(info));
       },
     );
 
@@ -119,11 +125,11 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .option("--size <number>", "number of members that must have a vote before the first write", "1")
     .option("--revision-bump <number>", REVISION_BUMP_MEANING, String(REVISION_BUMP_DEFAULT))
     .option(...NEW_CREDENTIALS_OPTION)
-    .action(async (file: string, options: ClientOptions & TargetFlags & FoundFlags) => {
-      const founded = await found(file, options, io);
-      const { state, clusterId, revision, access } = founded;
+    .action(async (file: string, options: ClientOptions & TargetFlags & BootstrapFlags) => {
+      const bootstrapped = await bootstrap(file, options, io);
+      const { state, clusterId, revision, access } = bootstrapped;
       print(io, options.output, { state, clusterId, revision, access }, () =>
-        foundedText(founded, options.newCredentials),
+        bootstrappedText(bootstrapped, options.newCredentials),
       );
     });
 
@@ -132,11 +138,11 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .description("delete a backup; succeeds if it does not exist")
     .option("--cluster-id <id>", "delete it only if it is a backup of this cluster (CONCORD_CLUSTER_ID)")
     .option(OPEN_OPTION[0], `with --cluster-id: ${OPEN_OPTION[1]}`)
-    .action(async (file: string, options: SealFlags & { readonly clusterId?: string }) => {
+    .action(async (file: string, options: EncryptionFlags & { readonly clusterId?: string }) => {
       const { clusterId = io.env["CONCORD_CLUSTER_ID"] } = options;
-      const place = await placeOf(file, io, await sealOf(options));
-      if (clusterId === undefined) await place.remove();
-      else if (!(await (await import("../../backup/owner.ts")).removeOf(place, clusterId)))
+      const location = await placeOf(file, io, await encryptionOf(options));
+      if (clusterId === undefined) await location.remove();
+      else if (!(await (await import("../../backup/owner.ts")).removeOf(location, clusterId)))
         io.stderr(`"${file}" is a backup of another cluster and stays\n`);
     });
 }
@@ -154,7 +160,7 @@ const NEW_CREDENTIALS_OPTION = [
 const REVISION_BUMP_MEANING =
   "added to every revision; history is dropped, and clients of the old cluster list again; 0: keep revisions and history";
 
-interface FoundFlags {
+interface BootstrapFlags {
   readonly memberId?: string;
   readonly memberName?: string;
   readonly clusterId?: string;
@@ -164,8 +170,8 @@ interface FoundFlags {
   readonly newCredentials?: true;
 }
 
-const placeOf = async (name: string, { env }: CommandIo, seal: Seal | undefined): Promise<Place> =>
-  (await import("../../backup/places.ts")).placeOf(name, env, seal);
+const placeOf = async (name: string, { env }: CommandIo, encryption: Encryption | undefined): Promise<BackupLocation> =>
+  (await import("../../backup/places.ts")).locationOf(name, env, encryption);
 
 function addTargetOptions(command: Command): Command {
   return command
@@ -179,14 +185,14 @@ function addTargetOptions(command: Command): Command {
       "of a continuous backup: use only what clusters with this --cluster-uid saved (CONCORD_SHIPPED_BY)",
     )
     .option(...OPEN_OPTION)
-    .option(...UNSEALED_OPTION);
+    .option(...UNENCRYPTED_OPTION);
 }
 
 /** Undefined when none is asked for. */
 function targetOf({ toRevision, toTime }: TargetFlags): Target | undefined {
   if (toRevision !== undefined && toTime !== undefined)
     throw new ConcordError("CONCORD_USAGE", "--to-revision and --to-time are not given together");
-  if (toRevision !== undefined) return { revision: wholeNumber("--to-revision", toRevision, 1) };
+  if (toRevision !== undefined) return { revision: parseInteger("--to-revision", toRevision, 1) };
   return toTime === undefined ? undefined : { timeMs: pastTimeMs("--to-time", toTime) };
 }
 
@@ -195,7 +201,7 @@ async function folderAt(
   name: string,
   { shippedBy, toTime }: TargetFlags,
   { env }: CommandIo,
-  seal: Seal | undefined,
+  encryption: Encryption | undefined,
 ): Promise<Folder> {
   const { folderOf, isFile } = await import("../../backup/places.ts");
   if (await isFile(name)) {
@@ -203,7 +209,7 @@ async function folderAt(
     const advice = 'Omit it, or give the directory of "concord snapshot ship"';
     throw new ConcordError("CONCORD_USAGE", `${flag} needs a continuous backup, but "${name}" is a file. ${advice}`);
   }
-  const folder = await folderOf(name, env, seal);
+  const folder = await folderOf(name, env, encryption);
   const clusterUid = shippedBy ?? env["CONCORD_SHIPPED_BY"] ?? "";
   return clusterUid === "" ? folder : (await import("../../backup/owner.ts")).shippedBy(folder, clusterUid);
 }
@@ -222,11 +228,12 @@ async function survivorAt(url: string, options: ClientOptions): Promise<Source> 
 }
 
 /** A stopped member, when the name is that of its data directory. */
-async function stoppedMemberAt(name: string, seal: Seal | undefined): Promise<Source | undefined> {
+async function stoppedMemberAt(name: string, encryption: Encryption | undefined): Promise<Source | undefined> {
   const { isDataDirectory, stoppedMember } = await import("../../backup/stopped-member.ts");
   if (!isDataDirectory(name)) return undefined;
   // Whoever can write to a folder of sealed backups can make it look like a data directory.
-  if (seal !== undefined && seal.allowUnsealed !== true) throw (await import("../../backup/seal.ts")).notSealed(name);
+  if (encryption !== undefined && encryption.allowUnsealed !== true)
+    throw (await import("../../backup/seal.ts")).notEncrypted(name);
   return stoppedMember(name);
 }
 
@@ -234,35 +241,45 @@ async function stoppedMemberAt(name: string, seal: Seal | undefined): Promise<So
 async function sourceOf(name: string, flags: TargetFlags, io: CommandIo): Promise<Source | PointInTime> {
   const { isFolder } = await import("../../backup/places.ts");
   const target = targetOf(flags);
-  const seal = await sealOf(flags);
-  const member = target === undefined ? await stoppedMemberAt(name, seal) : undefined;
+  const encryption = await encryptionOf(flags);
+  const member = target === undefined ? await stoppedMemberAt(name, encryption) : undefined;
   if (member !== undefined || (target === undefined && !(await isFolder(name)))) {
     warnOfShippedBy(name, flags, io);
-    return member ?? placeOf(name, io, seal);
+    return member ?? placeOf(name, io, encryption);
   }
   const { pointInTime } = await import("../../backup/point-in-time.ts");
-  const source = await pointInTime(await folderAt(name, flags, io, seal), target ?? {});
+  const source = await pointInTime(await folderAt(name, flags, io, encryption), target ?? {});
   if (source.warning !== undefined) io.stderr(`Warning: ${source.warning}\n`);
   return source;
 }
 
-type Facts = SnapshotFacts & Partial<Pick<FolderFacts, "ranges" | "gaps">>;
+type BackupInfo = SnapshotInfo & Partial<Pick<FolderInfo, "ranges" | "gaps">>;
 
-async function verify(name: string, flags: TargetFlags, io: CommandIo, seal: Seal | undefined): Promise<Facts> {
+async function verify(
+  name: string,
+  flags: TargetFlags,
+  io: CommandIo,
+  encryption: Encryption | undefined,
+): Promise<BackupInfo> {
   const { isFolder } = await import("../../backup/places.ts");
   const target = targetOf(flags);
-  const member = target === undefined ? await stoppedMemberAt(name, seal) : undefined;
+  const member = target === undefined ? await stoppedMemberAt(name, encryption) : undefined;
   if (member === undefined && (target !== undefined || (await isFolder(name)))) {
     const { verifyFolder } = await import("../../backup/verify.ts");
-    return verifyFolder(await folderAt(name, flags, io, seal), target);
+    return verifyFolder(await folderAt(name, flags, io, encryption), target);
   }
   warnOfShippedBy(name, flags, io);
   const { verifySnapshotFile } = await import("../../backup/snapshot-file.ts");
-  return verifySnapshotFile(member ?? (await placeOf(name, io, seal)));
+  return verifySnapshotFile(member ?? (await placeOf(name, io, encryption)));
 }
 
-async function save(file: string, options: SaveFlags, io: CommandIo, seal: Seal | undefined): Promise<SavedBackup> {
-  const [{ saveSnapshot }, place] = await Promise.all([import("../../backup/save.ts"), placeOf(file, io, seal)]);
+async function save(
+  file: string,
+  options: SaveFlags,
+  io: CommandIo,
+  encryption: Encryption | undefined,
+): Promise<SavedBackup> {
+  const [{ saveSnapshot }, place] = await Promise.all([import("../../backup/save.ts"), placeOf(file, io, encryption)]);
   const replacing = replacingOf(options, io);
   const report = (bytes: number, about: number): void =>
     io.progress(`${Math.floor(bytes / MIB)} MiB of about ${Math.ceil(Math.max(bytes, about) / MIB)}`);
@@ -276,16 +293,16 @@ async function save(file: string, options: SaveFlags, io: CommandIo, seal: Seal 
   }
 }
 
-async function writeReport(path: string, result: SavedBackup | Facts): Promise<void> {
+async function writeReport(path: string, result: SavedBackup | BackupInfo): Promise<void> {
   const { writeFile } = await import("node:fs/promises");
   await writeFile(path, JSON.stringify(result)).catch((cause: unknown) => {
     throw new ConcordError("CONCORD_FILE_FAILED", `Cannot write the report "${path}": ${String(cause)}`, { cause });
   });
 }
 
-async function found(
+async function bootstrap(
   file: string,
-  options: ClientOptions & TargetFlags & FoundFlags,
+  options: ClientOptions & TargetFlags & BootstrapFlags,
   io: CommandIo,
 ): Promise<RestoreAnswer> {
   if (isMember(file) && targetOf(options) !== undefined)
@@ -299,28 +316,28 @@ async function found(
   const request = {
     clusterId: options.clusterId ?? randomId(),
     clusterUid: options.clusterUid,
-    size: wholeNumber("--size", options.size, 1),
-    revisionBump: wholeNumber("--revision-bump", options.revisionBump, 0),
+    size: parseInteger("--size", options.size, 1),
+    revisionBump: parseInteger("--revision-bump", options.revisionBump, 0),
     // Older members refuse a parameter that they do not know.
     ...(options.newCredentials && { newCredentials: true }),
   };
   return atAnyEndpoint(options, loadAdminClient, async (admin) => {
     const { memberId, memberName } = options;
-    const shown = memberId === undefined || memberName === undefined ? await admin.status() : { id: "", name: "" };
-    const target = { memberId: memberId ?? shown.id, memberName: memberName ?? shown.name };
+    const displayed = memberId === undefined || memberName === undefined ? await admin.status() : { id: "", name: "" };
+    const target = { memberId: memberId ?? displayed.id, memberName: memberName ?? displayed.name };
     const stored = await source.read();
-    let refusal: ConcordError | undefined;
+    let rejection: ConcordError | undefined;
     async function* backup(): AsyncGenerator<Uint8Array> {
       try {
         yield* unpacked({ ...source, read: () => Promise.resolve(stored) });
       } catch (error) {
-        if (ConcordError.is(error) && error.code === "CONCORD_FILE_FAILED") refusal = error;
+        if (ConcordError.is(error) && error.code === "CONCORD_FILE_FAILED") rejection = error;
         throw error;
       }
     }
     // The connection only knows that the request broke off, not what is wrong with the backup.
     return admin.restore({ ...request, ...target }, backup()).catch((error: unknown) => {
-      throw refusal ?? error;
+      throw rejection ?? error;
     });
   });
 }
@@ -337,7 +354,7 @@ async function restore(file: string, flags: RestoreFlags, io: CommandIo): Promis
     import("../../backup/restore.ts"),
     import("../../machine/pages/restoration.ts"),
   ]);
-  const revisionBump = wholeNumber("--revision-bump", flags.revisionBump, 0);
+  const revisionBump = parseInteger("--revision-bump", flags.revisionBump, 0);
   if (revisionBump > REVISION_BUMP_MAX)
     throw new ConcordError(
       "CONCORD_USAGE",
@@ -370,23 +387,23 @@ async function restore(file: string, flags: RestoreFlags, io: CommandIo): Promis
   });
 }
 
-function factsTable(facts: Facts): string {
-  const { format, wallTimeMs, members, ranges = [], gaps = [] } = facts;
+function infoTable(info: BackupInfo): string {
+  const { format, wallTimeMs, members, ranges = [], gaps = [] } = info;
   return table([
-    ["File", facts.file],
-    ["Size", `${facts.bytes} bytes`],
-    ["SHA-256", facts.sha256],
-    ...(facts.sealKeyId === undefined ? [] : [["Sealed", `with the key ${facts.sealKeyId}`]]),
-    ["Format", `version ${format.version}, saved by ${format.savedBy}; state machine version ${facts.machineVersion}`],
-    ["Cluster", facts.clusterId],
-    ["Last entry", `${facts.lastEntry.index} in term ${facts.lastEntry.term}`],
+    ["File", info.file],
+    ["Size", `${info.bytes} bytes`],
+    ["SHA-256", info.sha256],
+    ...(info.sealKeyId === undefined ? [] : [["Sealed", `with the key ${info.sealKeyId}`]]),
+    ["Format", `version ${format.version}, saved by ${format.savedBy}; state machine version ${info.machineVersion}`],
+    ["Cluster", info.clusterId],
+    ["Last entry", `${info.lastEntry.index} in term ${info.lastEntry.term}`],
     ["Members", members.map(({ name }) => name).join(", ")],
     ["Last write", wallTimeMs === 0 ? "-" : new Date(wallTimeMs).toISOString()],
-    ["Revision", `${facts.revision}, compacted ${facts.compactRevision < 0 ? "never" : `at ${facts.compactRevision}`}`],
-    ["Keys", String(facts.keys)],
-    ["Leases", String(facts.leases)],
-    ...(facts.access.users === 0 ? [] : [["Access", accessText(facts.access)]]),
-    ["Data", `${facts.databaseBytes} bytes in memory`],
+    ["Revision", `${info.revision}, compacted ${info.compactRevision < 0 ? "never" : `at ${info.compactRevision}`}`],
+    ["Keys", String(info.keys)],
+    ["Leases", String(info.leases)],
+    ...(info.access.users === 0 ? [] : [["Access", accessText(info.access)]]),
+    ["Data", `${info.databaseBytes} bytes in memory`],
     ...ranges.map((range) => ["Restorable", rangeText(range)]),
     ...gaps.map(({ first, last }) => ["Missing", `entries ${first} to ${last} of the log`]),
   ]);
@@ -408,7 +425,7 @@ function accessLines(access: AccessSummary | undefined, newCredentials: boolean)
   return lines;
 }
 
-function foundedText({ name, clusterId, revision, access }: RestoreAnswer, newCredentials = false): string {
+function bootstrappedText({ name, clusterId, revision, access }: RestoreAnswer, newCredentials = false): string {
   const lines = [`Cluster ${clusterId} at revision ${revision}`, ...accessLines(access, newCredentials)];
   if (newCredentials && access?.auth === "on")
     lines.push(`For a new token of root, run "concord auth recover --data-dir <path>" at "${name}", and restart it`);

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { provesNobody } from "../../client/refusals.ts";
+import { isAuthenticationFailure } from "../../client/refusals.ts";
 import type { MemberStatus } from "../../contract/admin.ts";
 import { ConcordError, type ErrorCode, exitStatus } from "../../contract/errors.ts";
 import { assess } from "../../contract/health/assess.ts";
@@ -27,14 +27,14 @@ export function registerStatus(program: Command, io: CommandIo, setStatus: (stat
     .option("--cluster", "with --output=json: print an entry for every member, not only for those in --endpoints")
     .action(async (options: ClientOptions & { readonly cluster?: boolean }) => {
       const { asked, named, health } = await clusterHealth(options);
-      const shown = options.cluster === true ? asked : named;
-      const entries = shown.map(({ endpoint, status, error }) => ({ endpoint, status, error, health }));
+      const displayed = options.cluster === true ? asked : named;
+      const entries = displayed.map(({ endpoint, status, error }) => ({ endpoint, status, error, health }));
       print(io, options.output, entries, () => healthText(health));
       setStatus(STATUS_OF[health.state]);
     });
 }
 
-interface Asked {
+interface Requested {
   readonly endpoint: string;
   /** Undefined also for one that tells this to administrators alone. */
   readonly status?: MemberStatus;
@@ -44,60 +44,60 @@ interface Asked {
 
 interface Found {
   /** In the order of `--endpoints`. */
-  readonly named: readonly Asked[];
+  readonly named: readonly Requested[];
   /** One for each member that is known. */
-  readonly asked: readonly Asked[];
+  readonly asked: readonly Requested[];
   readonly health: Health;
 }
 
 /** Asks the members at `--endpoints`, and those that they know of. */
 export async function clusterHealth(options: ClientOptions): Promise<Found> {
-  const named = await Promise.all(endpointsOf(options).map(async (endpoint) => ask(endpoint, options)));
+  const named = await Promise.all(endpointsOf(options).map(async (endpoint) => request(endpoint, options)));
   const heard = (): readonly View[] => [...named, ...others].flatMap(({ view }) => view ?? []);
   // A member that refuses the credentials is not down.
-  const refusal = named.flatMap(({ error }) => error ?? []).find(({ code }) => provesNobody(code));
-  if (refusal !== undefined && named.every(({ view }) => view === undefined))
-    throw new ConcordError(refusal.code, refusal.message);
-  const others: Asked[] = [];
+  const rejection = named.flatMap(({ error }) => error ?? []).find(({ code }) => isAuthenticationFailure(code));
+  if (rejection !== undefined && named.every(({ view }) => view === undefined))
+    throw new ConcordError(rejection.code, rejection.message);
+  const others: Requested[] = [];
   const known = new Set(heard().map(({ memberId }) => memberId));
   const urls = new Set(named.map(({ endpoint }) => endpoint));
   const missing = mergeViews(heard()).members.filter(({ id }) => !known.has(id));
-  others.push(...(await Promise.all(missing.map(async (member) => askOther(member, urls, options)))));
-  const facts = mergeViews(heard());
+  others.push(...(await Promise.all(missing.map(async (member) => queryOther(member, urls, options)))));
+  const info = mergeViews(heard());
   // Who is known to be down is told by name.
-  const down = new Set(facts.members.flatMap(({ answers, clientUrls }) => (answers ? [] : clientUrls)));
+  const down = new Set(info.members.flatMap(({ answers, clientUrls }) => (answers ? [] : clientUrls)));
   const unreachable = named.flatMap(({ endpoint: url, view, error }) =>
     view !== undefined || down.has(url) ? [] : [{ url, reason: error?.message ?? "" }],
   );
   const reached = [...named, ...others].find(({ view }) => view !== undefined)?.endpoint;
-  const health = assess({ ...facts, unreachable, flags: flagsOf(options, reached), now: Date.now() });
+  const health = assess({ ...info, unreachable, flags: flagsOf(options, reached), now: Date.now() });
   const all = [...named.filter(({ view }) => view !== undefined), ...others];
   return { named, asked: all.length === 0 ? named : all, health };
 }
 
-async function askOther(
+async function queryOther(
   { clientUrls }: MemberHealth,
   tried: ReadonlySet<string>,
   options: ClientOptions,
-): Promise<Asked> {
-  let last: Asked = {
+): Promise<Requested> {
+  let last: Requested = {
     endpoint: clientUrls[0] ?? "",
     error: { code: "CONCORD_UNREACHABLE", message: "It has told no client URL" },
   };
   for (const url of clientUrls.filter((each) => !tried.has(each))) {
-    last = await ask(url, options);
+    last = await request(url, options);
     if (last.view !== undefined) break;
   }
   return last;
 }
 
-async function ask(url: string, options: ClientOptions): Promise<Asked> {
+async function request(url: string, options: ClientOptions): Promise<Requested> {
   const { AdminClient } = await import("../../client/admin-client.ts");
   await using admin = new AdminClient(url, memberOptions(options, url));
   const { url: endpoint } = admin;
-  const askedAt = Date.now();
+  const requestedAt = Date.now();
   const viewOf = (memberId: string, clusterId: string, health: Health): View => {
-    const clockMs = Date.parse(health.time) - (askedAt + Date.now()) / 2;
+    const clockMs = Date.parse(health.time) - (requestedAt + Date.now()) / 2;
     return { memberId, clusterId, health, clockMs };
   };
   try {
@@ -106,12 +106,12 @@ async function ask(url: string, options: ClientOptions): Promise<Asked> {
   } catch (error) {
     if (!ConcordError.is(error)) throw error;
     const { code, message } = error;
-    const refused = { endpoint, error: { code, message } };
-    if (code !== "CONCORD_PERMISSION_DENIED") return refused;
+    const rejected = { endpoint, error: { code, message } };
+    if (code !== "CONCORD_PERMISSION_DENIED") return rejected;
     // What everybody may know is enough for the state of the cluster.
     const known = await admin.storeStatus().catch(() => undefined);
-    if (known?.health === undefined) return refused;
-    return { ...refused, view: viewOf(known.memberId, known.clusterId, known.health) };
+    if (known?.health === undefined) return rejected;
+    return { ...rejected, view: viewOf(known.memberId, known.clusterId, known.health) };
   }
 }
 

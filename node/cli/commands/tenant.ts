@@ -5,9 +5,9 @@ import { ConcordError } from "../../contract/errors.ts";
 import { sizeText } from "../../contract/health/space.ts";
 import { changeAccess, creating, updating, withAdmin } from "../access.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
-import { addClientOptions, type ClientOptions, type CommandIo, wholeNumber } from "../context.ts";
+import { addClientOptions, type ClientOptions, type CommandIo, parseInteger } from "../context.ts";
 import { byteCountOf } from "../flag-units.ts";
-import { print, shownText, table } from "../output.ts";
+import { print, formatText, table } from "../output.ts";
 
 type Limits = TenantInfo["limits"];
 type LimitOptions = ClientOptions & Partial<Record<keyof Limits, string>>;
@@ -62,10 +62,10 @@ export function registerTenant(program: Command, io: CommandIo): void {
 }
 
 function prefixWarning(name: string, prefix: string): string {
-  const shown = shownText(prefix);
+  const displayed = formatText(prefix);
   return (
-    `Warning: the prefix "${shown}" does not end with a slash, so the tenant also owns keys such as "${shown}2/x". ` +
-    `A prefix cannot be changed. If you meant "${shown}/", run "concord tenant delete ${name}" and add the tenant again\n`
+    `Warning: the prefix "${displayed}" does not end with a slash, so the tenant also owns keys such as "${displayed}2/x". ` +
+    `A prefix cannot be changed. If you meant "${displayed}/", run "concord tenant delete ${name}" and add the tenant again\n`
   );
 }
 
@@ -83,7 +83,7 @@ async function deletionPlan(access: AccessClient, name: string): Promise<Plan> {
       ...roles.map((role) => `role ${role}`),
       ...tokens.map(({ id, user }) => `token ${id} of ${user}`),
     ],
-    undo: `This cannot be undone. Its keys stay (${usage.keys} under "${shownText(prefix)}"), without limits and without its indexes.`,
+    undo: `This cannot be undone. Its keys stay (${usage.keys} under "${formatText(prefix)}"), without limits and without its indexes.`,
     json: { name, users, roles, tokens: tokens.map(({ id }) => id) },
   };
 }
@@ -126,10 +126,10 @@ function addLimitFlags(command: Command): Command {
 
 function limitsOf({ keys, bytes, historyBytes, requestsPerSecond: rate }: LimitOptions): Partial<Limits> {
   return {
-    ...(keys === undefined ? {} : { keys: wholeNumber("--keys", keys, 0) }),
+    ...(keys === undefined ? {} : { keys: parseInteger("--keys", keys, 0) }),
     ...(bytes === undefined ? {} : { bytes: byteCountOf("--bytes", bytes) }),
     ...(historyBytes === undefined ? {} : { historyBytes: byteCountOf("--history-bytes", historyBytes) }),
-    ...(rate === undefined ? {} : { requestsPerSecond: wholeNumber("--requests-per-second", rate, 0) }),
+    ...(rate === undefined ? {} : { requestsPerSecond: parseInteger("--requests-per-second", rate, 0) }),
   };
 }
 

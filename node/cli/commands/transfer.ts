@@ -2,7 +2,7 @@ import { createReadStream, realpathSync, statSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { type Command, Option } from "commander";
-import { filePlace } from "../../backup/file-place.ts";
+import { fileLocation } from "../../backup/file-place.ts";
 import { HttpConnection } from "../../client/http-connection.ts";
 import { restCall } from "../../client/rest-call.ts";
 import { ConcordError } from "../../contract/errors.ts";
@@ -231,7 +231,7 @@ function fileOf(format: FileFormat, entries: readonly Entry[], prefix: Uint8Arra
 async function replaceFile(path: string, bytes: Buffer): Promise<void> {
   const stats = statSync(path, { throwIfNoEntry: false });
   if (stats?.isFile() === false) await writeFile(path, bytes);
-  else await filePlace(stats === undefined ? path : realpathSync(path)).write(Readable.from([bytes]));
+  else await fileLocation(stats === undefined ? path : realpathSync(path)).write(Readable.from([bytes]));
 }
 
 /** Turns the errors of system calls into `CONCORD_FILE_FAILED`. */

@@ -5,7 +5,7 @@ import { counted, quotedText } from "../../contract/text.ts";
 import { issuerOf, ROOT } from "../../machine/access/objects.ts";
 import { changeAccess, commaList, creating, isOrdinaryUser, listCell, updating, withAdmin } from "../access.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
-import { addClientOptions, type ClientOptions, type CommandIo, wholeNumber } from "../context.ts";
+import { addClientOptions, type ClientOptions, type CommandIo, parseInteger } from "../context.ts";
 import { print, table } from "../output.ts";
 import { readPassword } from "../password-input.ts";
 
@@ -135,7 +135,7 @@ function registerUpdates(user: Command, io: CommandIo): void {
   addClientOptions(user.command("limit <name> <requests-per-second>"), io)
     .description("limit the requests of a user at each member; 0: no limit")
     .action((name: string, text: string, options: ClientOptions) => {
-      const requestsPerSecond = wholeNumber("<requests-per-second>", text, 0);
+      const requestsPerSecond = parseInteger("<requests-per-second>", text, 0);
       return update(io, options, name, () => ({ requestsPerSecond }));
     });
 }
@@ -150,7 +150,7 @@ async function add(io: CommandIo, options: AddOptions, name: string): Promise<vo
     );
   const user = {
     roles: commaList(options.roles ?? (name === ROOT ? ROOT : "")),
-    requestsPerSecond: wholeNumber("--requests-per-second", options.requestsPerSecond, 0),
+    requestsPerSecond: parseInteger("--requests-per-second", options.requestsPerSecond, 0),
     password: options.password ? await newPassword(io, name) : null,
   };
   await changeAccess(io, options, async (access) => {

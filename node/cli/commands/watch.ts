@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { WatchChange } from "../../contract/rest.ts";
 import type { Match } from "../../contract/wire/query-types.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, optionalNumber, withSession } from "../context.ts";
-import { changeJson, examples, shown } from "../output.ts";
+import { changeJson, examples, formatBytes } from "../output.ts";
 import { type RowFlags, selectionOf, toOption, whereOption } from "../row-flags.ts";
 
 interface WatchFlags extends ClientOptions, RowFlags {
@@ -34,8 +34,8 @@ async function watch(prefix: string, options: WatchFlags, io: CommandIo): Promis
     for await (const change of store.watch(selection, { fromRevision, previous, where, signal })) {
       const event = changeJson(change);
       const { revision, last, resumeFrom, match } = change;
-      const told = { revision, last, resumeFrom, match, ...event };
-      io.stdout(options.output === "json" ? `${JSON.stringify(told)}\n` : lines(event, match));
+      const reported = { revision, last, resumeFrom, match, ...event };
+      io.stdout(options.output === "json" ? `${JSON.stringify(reported)}\n` : lines(event, match));
       left -= 1;
       if (left === 0) return;
     }
@@ -45,7 +45,7 @@ async function watch(prefix: string, options: WatchFlags, io: CommandIo): Promis
 /** As `etcdctl watch` prints it, and with `--where` what the change means for the rows that fit. */
 function lines(event: WatchChange, match: Match | undefined): string {
   const meaning = match === undefined ? "" : ` ${match}`;
-  const before = event.previous === undefined ? "" : `${shown(event.previous, "value")}\n`;
-  if (event.type === "delete") return `DELETE${meaning}\n${shown(event, "key")}\n${before}`;
-  return `PUT${meaning}\n${before}${shown(event.row, "key")}\n${shown(event.row, "value")}\n`;
+  const before = event.previous === undefined ? "" : `${formatBytes(event.previous, "value")}\n`;
+  if (event.type === "delete") return `DELETE${meaning}\n${formatBytes(event, "key")}\n${before}`;
+  return `PUT${meaning}\n${before}${formatBytes(event.row, "key")}\n${formatBytes(event.row, "value")}\n`;
 }

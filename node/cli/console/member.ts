@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { connectionFailure } from "../../client/client-tls.ts";
 import { collect } from "../../client/http-connection.ts";
-import { PatientTimeout } from "../../client/patient-timeout.ts";
+import { StallTolerantTimeout } from "../../client/patient-timeout.ts";
 import { problemError } from "../../client/refusals.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Route } from "./route.ts";
@@ -48,7 +48,7 @@ export class Member {
   /** For a request without a body that changes nothing. With status 101, the socket of the answer is the caller's. */
   async read(head: Head): Promise<IncomingMessage> {
     try {
-      return await answerTo(request({ ...this.#optionsOf(head), agent: this.#reads }).end());
+      return await responseTo(request({ ...this.#optionsOf(head), agent: this.#reads }).end());
     } catch (error) {
       throw this.#unreachable(error);
     }
@@ -63,7 +63,7 @@ export class Member {
   async write(head: Head, body: Readable): Promise<IncomingMessage> {
     const socket = await this.#connect();
     try {
-      return await answerTo(body.pipe(request({ ...this.#optionsOf(head), createConnection: () => socket })));
+      return await responseTo(body.pipe(request({ ...this.#optionsOf(head), createConnection: () => socket })));
     } catch (cause) {
       socket.destroy();
       const message = `No answer from ${this.name}; the request may have been carried out`;
@@ -79,9 +79,9 @@ export class Member {
   async ask(path: string, json?: object): Promise<{ readonly status: number; readonly text: string }> {
     const { status, text } = await this.#inTime(async (signal) => {
       const [method, headers] = json === undefined ? ["GET", {}] : ["POST", { "content-type": "application/json" }];
-      const asking = request({ ...this.#optionsOf({ method, path, headers, signal }), agent: this.#reads });
-      const answer = await answerTo(asking.end(JSON.stringify(json)));
-      return { status: answer.statusCode ?? 0, text: (await collect(answer)).toString() };
+      const requesting = request({ ...this.#optionsOf({ method, path, headers, signal }), agent: this.#reads });
+      const response = await responseTo(requesting.end(JSON.stringify(json)));
+      return { status: response.statusCode ?? 0, text: (await collect(response)).toString() };
     });
     const problem = status >= 400 ? problemError(status, text, this.name) : undefined;
     if (problem !== undefined) throw problem;
@@ -106,7 +106,7 @@ export class Member {
 
   async #inTime<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const late = new AbortController();
-    const timeout = new PatientTimeout(() => late.abort(), this.#timeoutMs);
+    const timeout = new StallTolerantTimeout(() => late.abort(), this.#timeoutMs);
     try {
       return await work(AbortSignal.any([late.signal, this.#closed]));
     } catch (error) {
@@ -123,12 +123,12 @@ export class Member {
   }
 }
 
-function answerTo(sent: ClientRequest): Promise<IncomingMessage> {
+function responseTo(sent: ClientRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     sent.on("error", reject).once("response", resolve);
-    sent.once("upgrade", (answer, socket, early) => {
+    sent.once("upgrade", (response, socket, early) => {
       socket.unshift(early);
-      resolve(answer);
+      resolve(response);
     });
   });
 }

@@ -78,20 +78,20 @@ export class Members {
 
   async #best(): Promise<Member> {
     const states = new Map<Member, State>();
-    const asked = new Map<Member, Promise<Member>>();
-    let onAnswer = (): void => undefined;
-    const someAnswer = new Promise<void>((resolve) => (onAnswer = resolve));
+    const requested = new Map<Member, Promise<Member>>();
+    let onResponse = (): void => undefined;
+    const someResponse = new Promise<void>((resolve) => (onResponse = resolve));
     const ifReady = async (member: Member): Promise<Member> => {
       const state = await stateOf(member);
       states.set(member, state);
       if (state === "ready") return member;
-      if (state === "answers") onAnswer();
+      if (state === "answers") onResponse();
       else this.#giveUp(member);
       throw new Error(`${member.name} is not ready`);
     };
     const firstReady = (some: readonly Member[], enough: Promise<undefined>): Promise<Member | undefined> => {
-      for (const member of some) asked.set(member, asked.get(member) ?? ifReady(member));
-      return Promise.race([Promise.any(asked.values()).catch(() => undefined), enough]);
+      for (const member of some) requested.set(member, requested.get(member) ?? ifReady(member));
+      return Promise.race([Promise.any(requested.values()).catch(() => undefined), enough]);
     };
     const after = (ms: number): Promise<undefined> => delay(ms, undefined, { ref: false });
     const inUse = this.#known.filter((member) => member === this.#chosen);
@@ -99,14 +99,14 @@ export class Members {
       (await firstReady(inUse, after(HEAD_START_MS))) ??
       (await firstReady(
         await this.#list(),
-        someAnswer.then(() => after(STRAGGLERS_MS)),
+        someResponse.then(() => after(STRAGGLERS_MS)),
       ));
     const best = ready ?? [...states.keys()].find((member) => states.get(member) === "answers");
     if (best !== undefined) return best;
     const failures = [...states.values()].filter((state) => typeof state !== "string");
     // A refusal says more than the silence of the others.
-    const refusal = failures.find(({ code }) => code !== "CONCORD_UNREACHABLE");
-    throw refusal ?? new ConcordError("CONCORD_UNREACHABLE", failures.map(({ message }) => message).join("; "));
+    const rejection = failures.find(({ code }) => code !== "CONCORD_UNREACHABLE");
+    throw rejection ?? new ConcordError("CONCORD_UNREACHABLE", failures.map(({ message }) => message).join("; "));
   }
 
   /** Reads that wait for a member that hangs fail now, and go to another one. */

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import { type Duplex, pipeline } from "node:stream";
-import { requestFacts } from "../../api/http/own-page.ts";
+import { requestInfo } from "../../api/http/own-page.ts";
 import { presentedToken } from "../../api/presented-token.ts";
 import { bearerHeader, type TokenSource } from "../../client/credentials.ts";
 import type { AuthStatus, LoginAnswer } from "../../contract/access.ts";
@@ -43,29 +43,29 @@ export class Proxy {
 
   /** @throws ConcordError before anything was written to `response` */
   async request(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const answer = await this.#send(request, {}, abortedWith(response));
-    response.writeHead(answer.statusCode ?? 0, without(answer.headers, [...OF_CONNECTION, "transfer-encoding"]));
+    const reply = await this.#send(request, {}, abortedWith(response));
+    response.writeHead(reply.statusCode ?? 0, without(reply.headers, [...OF_CONNECTION, "transfer-encoding"]));
     // A watch may have nothing to say for a long time.
     response.flushHeaders();
-    pipeline(answer, response, () => undefined);
+    pipeline(reply, response, () => undefined);
   }
 
   /** @throws ConcordError before anything was written to `socket` */
   async session(request: IncomingMessage, socket: Duplex): Promise<void> {
-    const answer = await this.#send(request, { connection: "upgrade", upgrade: "websocket" }, abortedWith(socket));
-    const isOpen = answer.statusCode === 101;
+    const response = await this.#send(request, { connection: "upgrade", upgrade: "websocket" }, abortedWith(socket));
+    const isOpen = response.statusCode === 101;
     const headers = isOpen
-      ? answer.headers
-      : { ...without(answer.headers, ["transfer-encoding"]), connection: "close" };
+      ? response.headers
+      : { ...without(response.headers, ["transfer-encoding"]), connection: "close" };
     const lines = Object.entries(headers).map(([name, value]) => `${name}: ${String(value)}\r\n`);
-    socket.write(`HTTP/1.1 ${answer.statusCode} ${answer.statusMessage}\r\n${lines.join("")}\r\n`, "latin1");
-    if (isOpen) pipeline(socket, answer.socket, socket, () => answer.socket.destroy());
-    else pipeline(answer, socket, () => socket.destroy());
+    socket.write(`HTTP/1.1 ${response.statusCode} ${response.statusMessage}\r\n${lines.join("")}\r\n`, "latin1");
+    if (isOpen) pipeline(socket, response.socket, socket, () => response.socket.destroy());
+    else pipeline(response, socket, () => socket.destroy());
   }
 
   #send(request: IncomingMessage, more: IncomingHttpHeaders, signal: AbortSignal): Promise<IncomingMessage> {
     const { method = "", url: path = "" } = request;
-    const isForwarded = !this.#options.isPrivate || !requestFacts(request).local;
+    const isForwarded = !this.#options.isPrivate || !requestInfo(request).local;
     const tokens = presentedToken(request.headers) === undefined ? this.#options.tokens : undefined;
     // Status 401 tells this proxy to renew its own token.
     const dropped = [...OF_CONNECTION, ...OF_BROWSER, ...(tokens === undefined ? [] : [NO_CHALLENGE_HEADER])];
@@ -82,12 +82,12 @@ export class Proxy {
     return this.#members.use(async (member) => {
       await this.#admit(member);
       const token = tokens === undefined ? undefined : await this.#token(member);
-      const answer = await (isRead ? member.read(headWith(token)) : member.write(headWith(token), request));
-      if (tokens === undefined || answer.statusCode !== 401) return answer;
+      const response = await (isRead ? member.read(headWith(token)) : member.write(headWith(token), request));
+      if (tokens === undefined || response.statusCode !== 401) return response;
       // A login has expired, or a token file has been replaced.
       tokens.refused(token);
-      if (!isRead) return answer;
-      answer.resume();
+      if (!isRead) return response;
+      response.resume();
       return member.read(headWith(await this.#token(member)));
     }, signal);
   }

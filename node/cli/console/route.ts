@@ -20,9 +20,13 @@ export function routeTo(url: string, tls: ClientTls): Route {
   if (path !== undefined) return { name: url, host: "localhost", connect: (signal) => opened(connect(path), signal) };
   const { protocol, host, hostname, port } = new URL(url);
   const isSecure = protocol === "https:";
-  const place = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || (isSecure ? 443 : 80)) };
-  const secure = { ...place, ...(isIP(place.host) === 0 && { servername: place.host }), ...clientMaterial(tls) };
-  return { name: url, host, connect: (signal) => opened(isSecure ? connectTls(secure) : connect(place), signal) };
+  const location = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || (isSecure ? 443 : 80)) };
+  const secure = {
+    ...location,
+    ...(isIP(location.host) === 0 && { servername: location.host }),
+    ...clientMaterial(tls),
+  };
+  return { name: url, host, connect: (signal) => opened(isSecure ? connectTls(secure) : connect(location), signal) };
 }
 
 /** Waits for a new socket to connect and, with TLS, to verify the member. */

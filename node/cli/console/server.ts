@@ -7,7 +7,7 @@ import type { NextFunction, Request, Response } from "express";
 import { CONSOLE_HEADERS, ConsoleFiles, PAGE } from "../../api/http/console-files.ts";
 import { HEADER_BYTES_MAX, URL_BYTES_MAX } from "../../api/http/exchange.ts";
 import { OwnPages } from "../../api/http/own-page.ts";
-import { refusalText, sendProblem } from "../../api/http/problem.ts";
+import { rejectionText, sendProblem } from "../../api/http/problem.ts";
 import type { TokenSource } from "../../client/credentials.ts";
 import { isOfThisMachine, type ListenAddress } from "../../config/values.ts";
 import type { About } from "../../contract/console.ts";
@@ -138,7 +138,7 @@ export class ConsoleServer {
       this.#pages.check(request);
       await this.#proxy.session(request, socket);
     } catch (error) {
-      socket.end(refusalText(ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL")), () =>
+      socket.end(rejectionText(ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL")), () =>
         socket.destroy(),
       );
     }
@@ -155,10 +155,10 @@ export class ConsoleServer {
   }
 
   async #about(): Promise<About> {
-    const answer = await this.#members
+    const response = await this.#members
       .use((member) => member.ask("/console/about.json"))
       .catch(unless("CONCORD_NOT_FOUND"));
-    if (answer !== undefined) return JSON.parse(answer.text) as About;
+    if (response !== undefined) return JSON.parse(response.text) as About;
     return { ...this.#options.cluster, label: "", version: "", features: [], links: [] };
   }
 }

@@ -1,7 +1,7 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
 import type { Operation } from "../../contract/operations.ts";
 import type { RequestSettings, SessionRequest } from "../../contract/wire/types.ts";
-import { isRefusal } from "../refusals.ts";
+import { isRejection } from "../refusals.ts";
 import type { Deadline } from "./deadline.ts";
 import type { WriteSession } from "./write-session.ts";
 
@@ -113,7 +113,7 @@ export class Attempts implements Disposable {
     if (error.outcome === "unknown" || (this.#uncertain === undefined && !this.#open)) return error;
     const unknown = `No answer to a ${this.#request.type}; it may have been done`;
     const message =
-      error.code === "CONCORD_NO_LEADER" || isRefusal(error.code) ? `${error.message}. ${unknown}` : unknown;
+      error.code === "CONCORD_NO_LEADER" || isRejection(error.code) ? `${error.message}. ${unknown}` : unknown;
     return new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause: error });
   }
 

@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { InFlight } from "../../contract/in-flight.ts";
-import { PatientTimeout } from "../patient-timeout.ts";
+import { StallTolerantTimeout } from "../patient-timeout.ts";
 import { inBackground } from "../store/timers.ts";
 import { requestTooLarge } from "../../contract/rest-limits.ts";
 import { decodeServerMessages } from "../../contract/wire/answers.ts";
@@ -17,7 +17,7 @@ import type {
 import {
   errorOf,
   type MemberConnection,
-  type Patience,
+  type Timeouts,
   type RequestOutcome,
   unreachable,
   type WatchListener,
@@ -73,7 +73,7 @@ export class SessionConnection implements MemberConnection {
    * @param token - for sockets whose handshake cannot carry it
    * @throws ConcordError `CONCORD_UNREACHABLE`, or what the member refuses the session with.
    */
-  static open(url: string, dial: Dial, patience: Patience, token?: string): Promise<SessionConnection> {
+  static open(url: string, dial: Dial, gracePeriod: Timeouts, token?: string): Promise<SessionConnection> {
     return new Promise((resolve, reject) => {
       let connection: SessionConnection | undefined;
       const end = (reason: ConcordError): void => {
@@ -89,7 +89,7 @@ export class SessionConnection implements MemberConnection {
         else if (message.type !== "welcome") ungreeted();
         else {
           timeout.clear();
-          resolve((connection = new SessionConnection(url, socket, message, patience.silenceMs)));
+          resolve((connection = new SessionConnection(url, socket, message, gracePeriod.silenceMs)));
         }
       };
       const heard = (): void => {
@@ -119,7 +119,7 @@ export class SessionConnection implements MemberConnection {
         pinged: heard,
         ended: end,
       });
-      const timeout = new PatientTimeout(ungreeted, patience.connectTimeoutMs);
+      const timeout = new StallTolerantTimeout(ungreeted, gracePeriod.connectTimeoutMs);
     });
   }
 
@@ -211,7 +211,7 @@ export class SessionConnection implements MemberConnection {
         if (writer.length - start > frameBytesMax) throw requestTooLarge("The request", frameBytesMax);
       } catch (error) {
         writer.splitAt(start);
-        this.#refuse(message.id, error);
+        this.#reject(message.id, error);
         continue;
       }
       if (records > 0 && (writer.length > Math.min(BATCH_BYTES, frameBytesMax) || records >= requestsMax)) {
@@ -226,7 +226,7 @@ export class SessionConnection implements MemberConnection {
   }
 
   /** A message that has no form on the wire is refused here, as the member would do it. */
-  #refuse(id: number, error: unknown): void {
+  #reject(id: number, error: unknown): void {
     const known = ConcordError.is(error)
       ? error
       : new ConcordError("CONCORD_INVALID_ARGUMENT", error instanceof Error ? error.message : String(error));

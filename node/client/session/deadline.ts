@@ -1,10 +1,10 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { PatientTimeout } from "../patient-timeout.ts";
+import { StallTolerantTimeout } from "../patient-timeout.ts";
 
 /** Limits consecutive waits by one timeout and one abort signal. It supports one wait at a time. */
 export class Deadline implements Disposable {
   /** Undefined for a wait without an end. */
-  readonly #timeout: PatientTimeout | undefined;
+  readonly #timeout: StallTolerantTimeout | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = (): void => {
     this.#expire(new ConcordError("CONCORD_CANCELLED", undefined, { cause: this.#signal?.reason }));
@@ -15,7 +15,7 @@ export class Deadline implements Disposable {
   constructor(timeoutMs: number, signal?: AbortSignal) {
     this.#signal = signal;
     this.#timeout = Number.isFinite(timeoutMs)
-      ? new PatientTimeout(() => this.#expire(new ConcordError("CONCORD_TIMEOUT")), timeoutMs)
+      ? new StallTolerantTimeout(() => this.#expire(new ConcordError("CONCORD_TIMEOUT")), timeoutMs)
       : undefined;
     if (signal?.aborted === true) this.#onAbort();
     else signal?.addEventListener("abort", this.#onAbort, { once: true });

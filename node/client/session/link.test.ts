@@ -2,8 +2,8 @@ import { expect, test, vi } from "vitest";
 import { SessionLink } from "./link.ts";
 import type { MemberConnection } from "./member-connection.ts";
 
-const ANSWER_MS = 100;
-const REFUSAL = {
+const RESPONSE_MS = 100;
+const REJECTION = {
   type: "error",
   id: 1,
   code: "CONCORD_NO_LEADER",
@@ -19,7 +19,7 @@ const leaderless: MemberConnection = {
   open: true,
   request: (_request, settings) => {
     settings();
-    return { id: 1, outcome: new Promise((resolve) => setTimeout(() => resolve(REFUSAL), ANSWER_MS)) };
+    return { id: 1, outcome: new Promise((resolve) => setTimeout(() => resolve(REJECTION), RESPONSE_MS)) };
   },
   watch: () => 0,
   cancel: () => undefined,
@@ -33,7 +33,7 @@ test("a write without a leader has certainly failed, wherever its deadline falls
     open: () => Promise.resolve(leaderless),
     endpoints: [leaderless.url],
     timeoutMs: 1_000,
-    patienceMs: 60_000,
+    gracePeriodMs: 60_000,
     backoffMaxMs: 100,
     random: () => 0,
   });

@@ -1,9 +1,9 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { backoffMs, withJitter } from "../../contract/timing.ts";
-import { isRefusal, provesNobody } from "../refusals.ts";
+import { isRejection, isAuthenticationFailure } from "../refusals.ts";
 import type { BackendOptions } from "../store/backend.ts";
 import { pause } from "../store/timers.ts";
-import type { AnswerMessage, SessionRequest } from "../../contract/wire/types.ts";
+import type { ResponseMessage, SessionRequest } from "../../contract/wire/types.ts";
 import { AGAIN, Attempts, ELSEWHERE } from "./attempts.ts";
 import { ClusterIdentity } from "./cluster-identity.ts";
 import { Deadline } from "./deadline.ts";
@@ -17,7 +17,7 @@ export interface LinkOptions {
   readonly endpoints: readonly string[];
   readonly timeoutMs: number;
   /** A member at which nothing that needs the others was done for as long is left: it hangs, or is cut off from them. */
-  readonly patienceMs: number;
+  readonly gracePeriodMs: number;
   /** Longest pause between two attempts to find a member. */
   readonly backoffMaxMs: number;
   /** From 0 up to 1. */
@@ -27,7 +27,7 @@ export interface LinkOptions {
 const BACKOFF_MS = 25;
 const CLUSTER_POLL_MS = 250;
 /** What a retry is given at least for its answer; of a short timeout, a fifth. */
-const ANSWER_MS = 250;
+const RESPONSE_MS = 250;
 /** Longest that a member works on a request. */
 const REQUEST_TIMEOUT_MAX_MS = 60_000;
 
@@ -58,7 +58,7 @@ export class SessionLink {
   }
 
   /** Resolves with the member's answer. @throws ConcordError */
-  async request(request: SessionRequest, options: BackendOptions): Promise<AnswerMessage> {
+  async request(request: SessionRequest, options: BackendOptions): Promise<ResponseMessage> {
     const { signal, timeoutMs = this.#options.timeoutMs } = options;
     using deadline = new Deadline(timeoutMs, signal);
     using attempts = new Attempts(request, options, this.#writeSession);
@@ -67,7 +67,7 @@ export class SessionLink {
       if (failures > 0) await this.#pause(deadline, failures, attempts, last);
       const connection = await (this.current ?? this.#connection(deadline, attempts, last));
       // A retry that the deadline cuts off would turn a write that has certainly failed into one of unknown outcome.
-      while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < Math.min(ANSWER_MS, timeoutMs / 5))
+      while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < Math.min(RESPONSE_MS, timeoutMs / 5))
         await this.#pause(deadline, 0, attempts, last);
       attempts.check(deadline, this.cluster.restores);
       const sent = connection.request(request, () => {
@@ -102,7 +102,7 @@ export class SessionLink {
       attempts.refused(error);
       if (error.outcome === "unknown" && attempts.repeatable) continue;
       // The member ends a session whose credential is gone. Opening the next one shows whether the client has another.
-      if (isRefusal(error.code) && !connection.open) continue;
+      if (isRejection(error.code) && !connection.open) continue;
       // It waited for the founding itself, and would answer too late another time: whom it waits for is worth more.
       if (error.code === "CONCORD_FOUNDING" && deadline.leftMs < performance.now() - sentAt)
         throw attempts.failure(error);
@@ -143,7 +143,7 @@ export class SessionLink {
 
   #stuck(connection: MemberConnection, sentAt: number): void {
     this.#stuckSince ??= Math.max(sentAt, this.#doneAt);
-    if (performance.now() - this.#stuckSince < this.#options.patienceMs) return;
+    if (performance.now() - this.#stuckSince < this.#options.gracePeriodMs) return;
     this.#stuckSince = undefined;
     this.leave(connection, new ConcordError("CONCORD_UNREACHABLE", `${connection.url} does nothing for too long`));
   }
@@ -193,7 +193,7 @@ export class SessionLink {
           if (connection.clusterId === "") void this.#awaitCluster(connection);
           return connection;
         } catch (error) {
-          if (!ConcordError.is(error) || provesNobody(error.code)) throw error;
+          if (!ConcordError.is(error) || isAuthenticationFailure(error.code)) throw error;
           this.#lastFailure = error;
           // The first round asks each member once, without a pause between; a refusal that would stay ends it.
           const isLastOfRound = attempt + 1 >= endpoints.length;

@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type {
-  AnswerMessage,
+  ResponseMessage,
   ErrorMessage,
   Lineage,
   RequestSettings,
@@ -12,7 +12,7 @@ import type {
 /** How a client reaches the members: over a WebSocket each, or with requests of HTTP/1.1. */
 export type Transport = "session" | "rest";
 
-export interface Patience {
+export interface Timeouts {
   /** For the member to answer at all. */
   readonly connectTimeoutMs: number;
   /** A connection on which nothing comes for as long is given up; members say something every 15 s. */
@@ -20,7 +20,7 @@ export interface Patience {
 }
 
 /** Undefined: the connection ended first. */
-export type RequestOutcome = AnswerMessage | ErrorMessage | undefined;
+export type RequestOutcome = ResponseMessage | ErrorMessage | undefined;
 export type WatchMessage = Extract<
   ServerMessage,
   { readonly type: "watching" | "changes" | "progress" | "ended" | "error" }

@@ -12,7 +12,7 @@ import { closedError, type Dial } from "./socket.ts";
 
 /** Largest frame of a server: rows of 64 MiB, and what is around them. */
 const FRAME_BYTES_MAX = 256 * 1024 * 1024;
-const REFUSAL_BYTES_MAX = 16 * 1024;
+const REJECTION_BYTES_MAX = 16 * 1024;
 
 /**
  * Opens a session from Node.js.
@@ -49,7 +49,7 @@ export async function openSession(
     socket.on("error", (error) => listener.ended(unreachable(url, error, connectionFailure(error, tls.cert))));
     socket.on("close", (code, reason) => listener.ended(unreachable(url, closedError(code, reason.toString()))));
     socket.on("unexpected-response", (_request, response) => {
-      void refusalOf(url, response).then((refusal) => listener.ended(refusal));
+      void rejectionOf(url, response).then((rejection) => listener.ended(rejection));
     });
     return { send: (frame) => socket.send(frame), close: () => socket.terminate() };
   };
@@ -57,7 +57,7 @@ export async function openSession(
 }
 
 /** What a member says in HTTP instead of opening the session. */
-async function refusalOf(
+async function rejectionOf(
   url: string,
   response: NodeJS.ReadableStream & { readonly statusCode?: number | undefined },
 ): Promise<ConcordError> {
@@ -65,7 +65,7 @@ async function refusalOf(
   try {
     for await (const chunk of response as AsyncIterable<Buffer>) {
       body += chunk.toString("utf8");
-      if (body.length > REFUSAL_BYTES_MAX) break;
+      if (body.length > REJECTION_BYTES_MAX) break;
     }
   } catch {
     // What came of it may be enough.
@@ -83,6 +83,6 @@ class NoSession extends ConcordError {
 }
 
 /** Whether a session was refused for being one, and not for who asks or how the member is. */
-export function isSessionRefused(error: unknown): boolean {
+export function isSessionRejected(error: unknown): boolean {
   return error instanceof NoSession || (ConcordError.is(error) && error.code === "CONCORD_UPGRADE_REQUIRED");
 }

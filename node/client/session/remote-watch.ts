@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { isRefusal } from "../refusals.ts";
+import { isRejection } from "../refusals.ts";
 import type { BackendWatch } from "../store/backend.ts";
 import { watchWarning } from "../store/unread.ts";
 import type { Change, WatchRequest } from "../../contract/wire/types.ts";
@@ -38,7 +38,7 @@ export class RemoteWatch implements BackendWatch {
   #connection: MemberConnection | undefined;
   #suspended = false;
   #hasStarted = false;
-  readonly #warnOfUnread = watchWarning();
+  readonly #warnOfSkipped = watchWarning();
   #over = false;
   #error: Error | undefined;
   #wake: (() => void) | undefined;
@@ -134,7 +134,7 @@ export class RemoteWatch implements BackendWatch {
         this.onConnection?.(true);
         return;
       case "progress":
-        this.#warnOfUnread(message.unread);
+        this.#warnOfSkipped(message.unread);
         this.#advance(message.revision);
         return;
       case "changes":
@@ -147,7 +147,7 @@ export class RemoteWatch implements BackendWatch {
       case "error": {
         const error = errorOf(message);
         // If the session has lost its credential, the next one may have another.
-        const mayPass = error.retryable || (isRefusal(error.code) && !connection.open);
+        const mayPass = error.retryable || (isRejection(error.code) && !connection.open);
         if (error.code === "CONCORD_STOPPED" || error.code === "CONCORD_WAITING") this.#link.leave(connection, error);
         // A limit may reject a new watch. One that is resuming keeps trying, so that a reconnect does not end it.
         else if (!mayPass || (error.code === "CONCORD_TOO_MANY_REQUESTS" && !this.#hasStarted)) {

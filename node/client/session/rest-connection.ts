@@ -1,10 +1,10 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { InFlight } from "../../contract/in-flight.ts";
 import { connectionFailure } from "../client-tls.ts";
-import { isRefusal, problemError } from "../refusals.ts";
+import { isRejection, problemError } from "../refusals.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import { type Call, collect, HttpConnection, neverSent } from "../http-connection.ts";
-import { PatientTimeout } from "../patient-timeout.ts";
+import { StallTolerantTimeout } from "../patient-timeout.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
 import { CLUSTER_ID_HEADER, jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
 import type {
@@ -23,7 +23,7 @@ import { callOf, watchCallOf } from "./rest-request.ts";
 /** Requests at a time; further ones wait. */
 const REQUESTS_MAX = 16;
 /** Rows of 64 MiB in JSON: in base64, and as text of which each byte may be an escape. */
-const ANSWER_BYTES_MAX = 512 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 512 * 1024 * 1024;
 
 /**
  * A connection to one member over REST: one HTTP request per session record, and an event stream per watch. Like a
@@ -66,11 +66,11 @@ export class RestConnection implements MemberConnection {
   static async open(url: string, settings: ConnectionSettings): Promise<RestConnection> {
     const http = new HttpConnection(url, { tls: settings.tls, connectionsMax: REQUESTS_MAX }, settings.tokens);
     const late = new AbortController();
-    const timeout = new PatientTimeout(() => late.abort(), settings.connectTimeoutMs);
+    const timeout = new StallTolerantTimeout(() => late.abort(), settings.connectTimeoutMs);
     try {
-      const answer = await http.send({ method: "GET", path: "/api/v1/status" }, late.signal);
-      const body = (await collect(answer.body)).toString("utf8");
-      const status = answer.statusCode;
+      const response = await http.send({ method: "GET", path: "/api/v1/status" }, late.signal);
+      const body = (await collect(response.body)).toString("utf8");
+      const status = response.statusCode;
       if (status >= 400)
         throw problemError(status, body, url) ?? new Error(`HTTP status ${status} instead of a member's`);
       return new RestConnection(url, JSON.parse(body) as StoreStatus, http, settings);
@@ -108,13 +108,13 @@ export class RestConnection implements MemberConnection {
     void begun.then(() => this.#beginnings.delete(begun));
     this.#follow(id, watch, signal, onBegun)
       .catch((error: unknown) => {
-        if (ConcordError.is(error) && isRefusal(error.code)) this.#tellEnd(id, refusal(id, error));
+        if (ConcordError.is(error) && isRejection(error.code)) this.#reportEnd(id, rejection(id, error));
         else if (!signal.aborted) this.#end(unreachable(this.url, error));
       })
       .finally(() => {
         onBegun();
         this.#running.delete(id);
-        this.#tellEnd(id);
+        this.#reportEnd(id);
       });
     return id;
   }
@@ -146,15 +146,15 @@ export class RestConnection implements MemberConnection {
     const current = signal.aborted ? undefined : settings();
     if (current === undefined) return undefined;
     const call = this.#pinned(callOf(request, current));
-    if (this.#isTooLarge(call)) return refusal(id, requestTooLarge("The request", this.#valueBytesMax));
+    if (this.#isTooLarge(call)) return rejection(id, requestTooLarge("The request", this.#valueBytesMax));
     const waits = request.type === "lock" || request.type === "campaign";
     let status: number;
     let headers: Parameters<typeof freshnessOf>[0];
     let body: string;
     try {
-      const answer = await (waits ? this.#unlimited : this.#http).send(call, signal);
-      ({ statusCode: status, headers } = answer);
-      body = (await collect(answer.body, ANSWER_BYTES_MAX)).toString("utf8");
+      const response = await (waits ? this.#unlimited : this.#http).send(call, signal);
+      ({ statusCode: status, headers } = response);
+      body = (await collect(response.body, RESPONSE_BYTES_MAX)).toString("utf8");
     } catch (error) {
       return this.#lost(id, signal, error);
     }
@@ -168,9 +168,9 @@ export class RestConnection implements MemberConnection {
     const error = problemError(status, body, this.url);
     if (error === undefined) return this.#strange(id, status);
     // The request was not executed. The next connection shows whether the client can follow this cluster.
-    if (error.code === "CONCORD_CLUSTER_MISMATCH") return refusal(id, unreachable(this.url, error));
+    if (error.code === "CONCORD_CLUSTER_MISMATCH") return rejection(id, unreachable(this.url, error));
     const reply = replyOfNothing(request, error.code);
-    if (reply === undefined) return refusal(id, blameOlderMember(error, this.url));
+    if (reply === undefined) return rejection(id, blameOlderMember(error, this.url));
     return { type: "answer", id, revision: 0, reply, replayed: false, freshness: undefined };
   }
 
@@ -189,10 +189,10 @@ export class RestConnection implements MemberConnection {
 
   #lost(id: number, signal: AbortSignal, error: unknown): RequestOutcome {
     if (signal.aborted) return undefined;
-    if (ConcordError.is(error)) return refusal(id, error);
+    if (ConcordError.is(error)) return rejection(id, error);
     const reason = unreachable(this.url, error);
     // A request that was never sent was not applied. The caller tries another member.
-    if (error instanceof Error && neverSent(error)) return refusal(id, reason);
+    if (error instanceof Error && neverSent(error)) return rejection(id, reason);
     this.#end(reason);
     return undefined;
   }
@@ -200,31 +200,31 @@ export class RestConnection implements MemberConnection {
   /** An answer of something between here and the member. */
   #strange(id: number, status: number): RequestOutcome {
     const message = `HTTP status ${status} from something that is not Concord`;
-    if (status === 429) return refusal(id, new ConcordError("CONCORD_TOO_MANY_REQUESTS", message));
-    if (status < 500) return refusal(id, new ConcordError("CONCORD_INVALID_ARGUMENT", message));
+    if (status === 429) return rejection(id, new ConcordError("CONCORD_TOO_MANY_REQUESTS", message));
+    if (status < 500) return rejection(id, new ConcordError("CONCORD_INVALID_ARGUMENT", message));
     // It says nothing about what became of the request behind it.
     this.#end(unreachable(this.url, new Error(message)));
     return undefined;
   }
 
   async #follow(id: number, watch: WatchRequest, signal: AbortSignal, onBegun: () => void): Promise<void> {
-    const tell: WatchListener = (message) => this.#listeners.get(id)?.(message);
+    const report: WatchListener = (message) => this.#listeners.get(id)?.(message);
     const silence = setTimeout(
       () => this.#end(unreachable(this.url, new Error("a watch has been silent for too long"))),
       this.#silenceMs,
     ).unref();
     try {
-      const answer = await this.#unlimited.send(this.#pinned(watchCallOf(watch)), signal);
-      if (answer.statusCode >= 400) {
-        const body = (await collect(answer.body)).toString("utf8");
-        const error = problemError(answer.statusCode, body, this.url);
-        if (error === undefined) throw new Error(`HTTP status ${answer.statusCode} instead of a watch`);
+      const response = await this.#unlimited.send(this.#pinned(watchCallOf(watch)), signal);
+      if (response.statusCode >= 400) {
+        const body = (await collect(response.body)).toString("utf8");
+        const error = problemError(response.statusCode, body, this.url);
+        if (error === undefined) throw new Error(`HTTP status ${response.statusCode} instead of a watch`);
         if (error.code === "CONCORD_CLUSTER_MISMATCH") throw error;
-        this.#tellEnd(id, refusal(id, blameOlderMember(error, this.url)));
+        this.#reportEnd(id, rejection(id, blameOlderMember(error, this.url)));
         return;
       }
       async function* heard(): AsyncGenerator<Uint8Array> {
-        for await (const chunk of answer.body as AsyncIterable<Uint8Array>) {
+        for await (const chunk of response.body as AsyncIterable<Uint8Array>) {
           silence.refresh();
           yield chunk;
         }
@@ -232,13 +232,13 @@ export class RestConnection implements MemberConnection {
       let hasBegun = false;
       for await (const message of eventMessages(heard())) {
         if (message.type === "compacted") {
-          tell({ type: "ended", id, reason: "compacted", nextRevision: message.compactRevision });
+          report({ type: "ended", id, reason: "compacted", nextRevision: message.compactRevision });
           this.#listeners.delete(id);
-        } else if (message.type === "changes") tell({ ...message, id, fragment: false });
-        else if (hasBegun) tell({ ...message, id });
+        } else if (message.type === "changes") report({ ...message, id, fragment: false });
+        else if (hasBegun) report({ ...message, id });
         else {
           hasBegun = true;
-          tell({ type: "watching", id, revision: message.revision });
+          report({ type: "watching", id, revision: message.revision });
           onBegun();
         }
       }
@@ -247,7 +247,7 @@ export class RestConnection implements MemberConnection {
     }
   }
 
-  #tellEnd(id: number, error?: ErrorMessage): void {
+  #reportEnd(id: number, error?: ErrorMessage): void {
     const listener = this.#listeners.get(id);
     this.#listeners.delete(id);
     listener?.(error);
@@ -257,7 +257,7 @@ export class RestConnection implements MemberConnection {
     if (this.#reason !== undefined) return;
     this.#reason = reason;
     for (const controller of this.#running.values()) controller.abort();
-    for (const id of [...this.#listeners.keys()]) this.#tellEnd(id);
+    for (const id of [...this.#listeners.keys()]) this.#reportEnd(id);
     for (const http of [this.#http, this.#long]) http?.close().catch(() => undefined);
   }
 }
@@ -270,7 +270,7 @@ function jsonOf(text: string): { readonly revision?: number } | undefined {
   }
 }
 
-function refusal(id: number, { code, message, details }: ConcordError): ErrorMessage {
+function rejection(id: number, { code, message, details }: ConcordError): ErrorMessage {
   const { compactRevision } = details;
   const known = typeof compactRevision === "number" ? compactRevision : 0;
   return { type: "error", id, code, message, revision: 0, compactRevision: known };

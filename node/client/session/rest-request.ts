@@ -103,7 +103,7 @@ function plainCallOf(request: SessionRequest, settings: RequestSettings): Call {
     case "leases":
       return { method: "GET", path: "/api/v1/leases" };
     default:
-      return contestCallOf(request);
+      return acquireCallOf(request);
   }
 }
 
@@ -147,12 +147,12 @@ function pageCallOf(request: RequestWithPages, settings: RequestSettings): Call 
   }
 }
 
-type ContestRequest = Extract<
+type AcquireRequest = Extract<
   SessionRequest,
   { readonly type: "lock" | "unlock" | "campaign" | "proclaim" | "resign" | "leader" }
 >;
 
-function contestCallOf(request: ContestRequest): Call {
+function acquireCallOf(request: AcquireRequest): Call {
   const pathOf = (route: string, query?: string): string => namedPath(`/api/v1/${route}`, request.name, query);
   const lease = "lease" in request ? leaseText(request.lease) : "";
   switch (request.type) {

@@ -21,7 +21,7 @@ export const REQUEST_OPTIONS: Names<RequestOptions> = { signal: true, timeoutMs:
 
 export type BackendOptions = RequestSettings & Pick<RequestOptions, "signal">;
 
-export interface BackendAnswer {
+export interface BackendResponse {
   readonly revision: number;
   readonly reply: SessionReply;
   readonly replayed?: boolean;
@@ -53,7 +53,7 @@ export interface StoreBackend {
   /** The number of restores of the cluster that a client has followed. */
   readonly restores?: number;
   /** @throws ConcordError */
-  carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendAnswer>;
+  carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendResponse>;
   /** Begins before it returns, or before any request that is made later. */
   watch(request: Omit<WatchRequest, "fragment">): BackendWatch;
   close(): Promise<void>;
@@ -89,7 +89,7 @@ export async function* changesOf<T>(
 }
 
 /** Returns the next changes, up to the end of a revision. Returns none when the watch is over. */
-export async function wholeRevisions(watch: BackendWatch): Promise<WireChange[]> {
+export async function completeRevisions(watch: BackendWatch): Promise<WireChange[]> {
   const parts = [];
   for (let part = await watch.next(); part !== undefined; part = await watch.next()) {
     parts.push(part);
@@ -103,19 +103,19 @@ export async function wholeRevisions(watch: BackendWatch): Promise<WireChange[]>
  *
  * @throws ConcordError
  */
-export async function ask<T extends SessionReply["type"]>(
+export async function send<T extends SessionReply["type"]>(
   backend: StoreBackend,
   type: T,
   request: SessionRequest,
   options: BackendOptions,
-): Promise<AnswerOf<T>> {
-  const answer = await backend.carryOut(request, options);
-  if (hasType(answer, type)) return answer;
-  throw new ConcordError("CONCORD_INTERNAL", `The answer to a ${request.type} is a ${answer.reply.type}`);
+): Promise<ResponseOf<T>> {
+  const response = await backend.carryOut(request, options);
+  if (hasType(response, type)) return response;
+  throw new ConcordError("CONCORD_INTERNAL", `The answer to a ${request.type} is a ${response.reply.type}`);
 }
 
-type AnswerOf<T> = BackendAnswer & { readonly reply: Extract<SessionReply, { readonly type: T }> };
+type ResponseOf<T> = BackendResponse & { readonly reply: Extract<SessionReply, { readonly type: T }> };
 
-function hasType<T extends SessionReply["type"]>(answer: BackendAnswer, type: T): answer is AnswerOf<T> {
-  return answer.reply.type === type;
+function hasType<T extends SessionReply["type"]>(response: BackendResponse, type: T): response is ResponseOf<T> {
+  return response.reply.type === type;
 }

@@ -38,19 +38,19 @@ export type Bytes = string | Uint8Array;
 
 const LEASE_ID_MIN = -(2n ** 63n);
 const LEASE_ID_END = 2n ** 64n;
-const SHOWN_MAX = 64;
+const DISPLAYED_MAX = 64;
 
 /** For an argument that cannot be meant; to be thrown. `expected` ends a sentence. */
 export function unexpected(name: string, value: unknown, expected: string): ConcordError {
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", `${name} is ${shown(value)}, expected ${expected}`);
+  return new ConcordError("CONCORD_INVALID_ARGUMENT", `${name} is ${format(value)}, expected ${expected}`);
 }
 
-export function shown(value: unknown): string {
+export function format(value: unknown): string {
   switch (typeof value) {
     case "string":
-      return JSON.stringify(value.slice(0, SHOWN_MAX));
+      return JSON.stringify(value.slice(0, DISPLAYED_MAX));
     case "bigint":
-      return `${value}n`.slice(0, SHOWN_MAX);
+      return `${value}n`.slice(0, DISPLAYED_MAX);
     case "number":
     case "boolean":
     case "undefined":
@@ -88,7 +88,7 @@ export function knownOf<T extends object>(what: string, given: T, names: Names<T
 }
 
 export function unknownName(what: string, name: string, value: unknown, names: object): ConcordError {
-  const message = `${what} does not accept "${name}" (${shown(value)})${alternatives(name, names)}`;
+  const message = `${what} does not accept "${name}" (${format(value)})${alternatives(name, names)}`;
   return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }
 
@@ -115,7 +115,7 @@ function otherBytes(value: unknown): Uint8Array | undefined {
   return Array.isArray(value) && value.findIndex((each) => !isByte(each)) < 0 ? Uint8Array.from(value) : undefined;
 }
 
-export function wholeNumber(name: string, value: number, minimum = 0): number {
+export function checkedInteger(name: string, value: number, minimum = 0): number {
   if (Number.isSafeInteger(value) && value >= minimum) return value;
   throw unexpected(name, value, `a whole number from ${minimum}`);
 }
@@ -197,7 +197,7 @@ export function checkedPut(put: PutOperation): PutOperation {
     previous: flagOf(put.previous),
     ignoreValue: flagOf(put.ignoreValue),
     ignoreLease: flagOf(put.ignoreLease),
-    ...(ttlMs === undefined ? {} : { ttlMs: wholeNumber("ttlMs", ttlMs, 1) }),
+    ...(ttlMs === undefined ? {} : { ttlMs: checkedInteger("ttlMs", ttlMs, 1) }),
     ...(contentType === undefined ? {} : { contentType: textOf("contentType", contentType) }),
     ...(flagOf(put.keepTtl) ? { keepTtl: true } : {}),
   };
@@ -208,7 +208,7 @@ function checkedAdd({ key, delta }: AddOperation): AddOperation {
 }
 
 export function checkedTouch({ key, ttlMs }: TouchOperation): TouchOperation {
-  return { type: "touch", key: bytesOf(key, "key"), ttlMs: wholeNumber("ttlMs", ttlMs) };
+  return { type: "touch", key: bytesOf(key, "key"), ttlMs: checkedInteger("ttlMs", ttlMs) };
 }
 
 export function checkedRange(range: RangeOperation): RangeOperation {
@@ -216,16 +216,16 @@ export function checkedRange(range: RangeOperation): RangeOperation {
     type: "range",
     key: bytesOf(range.key, "key"),
     rangeEnd: bytesOf(range.rangeEnd, "rangeEnd"),
-    limit: wholeNumber("limit", range.limit),
-    revision: wholeNumber("revision", range.revision),
+    limit: checkedInteger("limit", range.limit),
+    revision: checkedInteger("revision", range.revision),
     sortTarget: oneOf("sortBy", range.sortTarget, SORT_TARGETS),
     sortOrder: oneOf("sortOrder", range.sortOrder, SORT_ORDERS),
     keysOnly: flagOf(range.keysOnly),
     countOnly: flagOf(range.countOnly),
-    minModRevision: wholeNumber("minModRevision", range.minModRevision),
-    maxModRevision: wholeNumber("maxModRevision", range.maxModRevision),
-    minCreateRevision: wholeNumber("minCreateRevision", range.minCreateRevision),
-    maxCreateRevision: wholeNumber("maxCreateRevision", range.maxCreateRevision),
+    minModRevision: checkedInteger("minModRevision", range.minModRevision),
+    maxModRevision: checkedInteger("maxModRevision", range.maxModRevision),
+    minCreateRevision: checkedInteger("minCreateRevision", range.minCreateRevision),
+    maxCreateRevision: checkedInteger("maxCreateRevision", range.maxCreateRevision),
   };
 }
 
@@ -242,10 +242,10 @@ export function checkedCompare(compare: Compare): Compare {
     case "lease":
       return { ...shared, target: "lease", operand: leaseIdOf("lease", compare.operand) };
     case "count":
-      return { ...shared, target: "count", operand: wholeNumber("count", compare.operand) };
+      return { ...shared, target: "count", operand: checkedInteger("count", compare.operand) };
     default: {
       oneOf("target", compare.target, COMPARE_TARGETS);
-      const operand = wholeNumber(compare.target === "version" ? "version" : "revision", compare.operand);
+      const operand = checkedInteger(compare.target === "version" ? "version" : "revision", compare.operand);
       return { ...shared, target: compare.target, operand };
     }
   }
@@ -291,14 +291,14 @@ function contentionOf({ name, lease, ttlSeconds, waitMs, keepPlace }: Contention
   return {
     name: textOf("name", name),
     lease: leaseIdOf("lease", lease),
-    ttlSeconds: wholeNumber("ttlSeconds", ttlSeconds),
-    waitMs: wholeNumber("waitMs", waitMs),
+    ttlSeconds: checkedInteger("ttlSeconds", ttlSeconds),
+    waitMs: checkedInteger("waitMs", waitMs),
     keepPlace: flagOf(keepPlace),
   };
 }
 
 function leadingOf({ name, lease, fencingToken }: Leading): Leading {
-  const token = wholeNumber("fencingToken", fencingToken);
+  const token = checkedInteger("fencingToken", fencingToken);
   return { name: textOf("name", name), lease: leaseIdOf("lease", lease), fencingToken: token };
 }
 
@@ -318,17 +318,17 @@ export function checkedRequest(request: SessionRequest): SessionRequest {
     case "txn":
       return checkedTxn(request, { parts: TXN_PARTS_MAX }, 0);
     case "history": {
-      const fromRevision = wholeNumber("fromRevision", request.fromRevision);
-      const toRevision = wholeNumber("toRevision", request.toRevision);
-      const limit = wholeNumber("limit", request.limit);
+      const fromRevision = checkedInteger("fromRevision", request.fromRevision);
+      const toRevision = checkedInteger("toRevision", request.toRevision);
+      const limit = checkedInteger("limit", request.limit);
       return { type: "history", key: bytesOf(request.key), fromRevision, toRevision, limit };
     }
     case "compact":
-      return { type: "compact", revision: wholeNumber("revision", request.revision) };
+      return { type: "compact", revision: checkedInteger("revision", request.revision) };
     case "writeRevision":
       return { type: "writeRevision", key: bytesOf(request.key, "idempotencyKey") };
     case "leaseGrant": {
-      const ttlSeconds = wholeNumber("ttlSeconds", request.ttlSeconds, 1);
+      const ttlSeconds = checkedInteger("ttlSeconds", request.ttlSeconds, 1);
       return { type: "leaseGrant", id: leaseIdOf("id", request.id), ttlSeconds };
     }
     case "leaseRevoke":
@@ -362,8 +362,8 @@ function checkedDataRequest(request: DataRequest): DataRequest {
     case "query":
       return {
         ...request,
-        revision: wholeNumber("revision", request.revision),
-        limit: wholeNumber("limit", request.limit),
+        revision: checkedInteger("revision", request.revision),
+        limit: checkedInteger("limit", request.limit),
         sortBy: unicodeOf("sortBy", request.sortBy),
         keysOnly: flagOf(request.keysOnly),
         countOnly: flagOf(request.countOnly),
@@ -372,15 +372,15 @@ function checkedDataRequest(request: DataRequest): DataRequest {
     case "putWhere":
       return { ...request, put: checkedPut(request.put) };
     case "diff": {
-      const fromRevision = wholeNumber("fromRevision", request.fromRevision, 1);
-      return { ...request, fromRevision, toRevision: wholeNumber("toRevision", request.toRevision) };
+      const fromRevision = checkedInteger("fromRevision", request.fromRevision, 1);
+      return { ...request, fromRevision, toRevision: checkedInteger("toRevision", request.toRevision) };
     }
     case "revert": {
-      const revision = wholeNumber("revision", request.revision, 1);
-      return { ...request, revision, until: wholeNumber("until", request.until) };
+      const revision = checkedInteger("revision", request.revision, 1);
+      return { ...request, revision, until: checkedInteger("until", request.until) };
     }
     case "folder":
-      return { ...request, limit: wholeNumber("limit", request.limit) };
+      return { ...request, limit: checkedInteger("limit", request.limit) };
     case "merge":
     case "deleteWhere":
     case "indexes":
@@ -400,9 +400,9 @@ export function checkedOptions(options: BackendOptions): BackendOptions {
   const compress = options.compress ?? undefined;
   return {
     level: level === undefined ? undefined : oneOf("consistency", level, READ_LEVELS),
-    minRevision: minRevision === undefined ? undefined : wholeNumber("minRevision", minRevision),
-    maxStalenessMs: maxStalenessMs === undefined ? undefined : wholeNumber("maxStalenessMs", maxStalenessMs),
-    valueBytesMax: valueBytesMax === undefined ? undefined : wholeNumber("valueBytesMax", valueBytesMax),
+    minRevision: minRevision === undefined ? undefined : checkedInteger("minRevision", minRevision),
+    maxStalenessMs: maxStalenessMs === undefined ? undefined : checkedInteger("maxStalenessMs", maxStalenessMs),
+    valueBytesMax: valueBytesMax === undefined ? undefined : checkedInteger("valueBytesMax", valueBytesMax),
     idempotencyKey: idempotencyKey === undefined ? undefined : bytesOf(idempotencyKey, "idempotencyKey"),
     timeoutMs: timeoutMs === undefined ? undefined : timeoutOf(timeoutMs),
     compress: compress === undefined ? undefined : flagOf(compress),
@@ -421,11 +421,11 @@ export function checkedWatch(request: Omit<WatchRequest, "fragment">): Omit<Watc
   const { valueBytesMax } = request;
   return {
     ...rangeOf(request),
-    startRevision: wholeNumber("fromRevision", request.startRevision),
+    startRevision: checkedInteger("fromRevision", request.startRevision),
     previous: flagOf(request.previous),
     filterPut: flagOf(request.filterPut),
     filterDelete: flagOf(request.filterDelete),
     ...(request.where === undefined ? {} : { where: request.where }),
-    ...(valueBytesMax === undefined ? {} : { valueBytesMax: wholeNumber("valueBytesMax", valueBytesMax) }),
+    ...(valueBytesMax === undefined ? {} : { valueBytesMax: checkedInteger("valueBytesMax", valueBytesMax) }),
   };
 }

@@ -1,7 +1,7 @@
 import { ConcordError, invalidArgument } from "../../contract/errors.ts";
 import type { DeleteOperation, OperationReply, PutOperation } from "../../contract/operations.ts";
-import { ask, type StoreBackend } from "./backend.ts";
-import { type Names, unexpected, wholeNumber } from "./checks.ts";
+import { send, type StoreBackend } from "./backend.ts";
+import { type Names, unexpected, checkedInteger } from "./checks.ts";
 import { getOf, when } from "./operations.ts";
 import { keyText } from "./row.ts";
 import { type WriteOptions, writeOptions } from "./settings.ts";
@@ -39,7 +39,7 @@ export async function conditionalWrite(
     );
   const compares = [when.modRevision(key, expected)];
   const txn = { type: "txn", compares, success: [operation], failure: [getOf({ key }, { keysOnly: true })] } as const;
-  const { revision, reply } = await ask(backend, "txn", txn, writeOptions(options));
+  const { revision, reply } = await send(backend, "txn", txn, writeOptions(options));
   const [first] = reply.replies;
   if (reply.succeeded) return { revision, reply: first };
   throw conditionFailed(keyText(key), expected, first?.type === "range" ? (first.rows[0]?.modRevision ?? 0) : 0);
@@ -49,7 +49,7 @@ function expectedRevision({ ifRevision, ifAbsent = false, where }: ConditionOpti
   if (typeof ifAbsent !== "boolean") throw unexpected("ifAbsent", ifAbsent, "true or false");
   if (where !== undefined || (ifAbsent && ifRevision !== undefined))
     throw invalidArgument("ifRevision, ifAbsent and where cannot be combined. Pass only one of them");
-  return ifRevision === undefined ? 0 : wholeNumber("ifRevision", ifRevision);
+  return ifRevision === undefined ? 0 : checkedInteger("ifRevision", ifRevision);
 }
 
 function conditionFailed(key: string, expected: number, modRevision: number): ConcordError {

@@ -1,8 +1,8 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
 import { WATCH_LOCK_PREFIX } from "../../contract/reserved-keys.ts";
 import type { WatchRequest } from "../../contract/wire/types.ts";
-import { type BackendWatch, type StoreBackend, wholeRevisions } from "./backend.ts";
-import { type Names, optionsOf, signalOf, wholeNumber } from "./checks.ts";
+import { type BackendWatch, type StoreBackend, completeRevisions } from "./backend.ts";
+import { type Names, optionsOf, signalOf, checkedInteger } from "./checks.ts";
 import type { Lock, LockOptions } from "./contest.ts";
 import { keyRange, type Selection } from "./operations.ts";
 import { checkWatchName, digestOf, KEEP_SECONDS } from "./position-row.ts";
@@ -64,7 +64,7 @@ export async function* consume(
 ): Batches {
   const given = optionsOf("consume", options, CONSUME_OPTIONS);
   checkWatchName(name);
-  const keepMs = 1000 * wholeNumber("keepSeconds", given.keepSeconds ?? KEEP_SECONDS, 1);
+  const keepMs = 1000 * checkedInteger("keepSeconds", given.keepSeconds ?? KEEP_SECONDS, 1);
   const watched: Watched = {
     ...keyRange(selection),
     previous: given.previous ?? false,
@@ -73,26 +73,26 @@ export async function* consume(
     ...(given.where === undefined ? {} : { where: whereText(given.where) }),
   };
   const settings = { name, keepMs, timeoutMs: given.timeoutMs, of: await digestOf(watched) };
-  const wanted = signalOf(given.signal) ?? new AbortController().signal;
+  const requested = signalOf(given.signal) ?? new AbortController().signal;
   const lost = new AbortController();
   let lock: Lock | undefined;
   try {
-    const lockOptions = { waitMs: Infinity, ttlSeconds: given.ttlSeconds ?? TTL_SECONDS, signal: wanted };
+    const lockOptions = { waitMs: Infinity, ttlSeconds: given.ttlSeconds ?? TTL_SECONDS, signal: requested };
     const firstKey = new TextDecoder().decode(watched.key);
     const held = await inOwnFolder(
       backend,
-      { signal: wanted, timeoutMs: given.timeoutMs },
+      { signal: requested, timeoutMs: given.timeoutMs },
       (prefixes) => prefixes.find((prefix) => firstKey.startsWith(prefix)),
       async (prefix) => ({ prefix, lock: await locks.lock(prefix + WATCH_LOCK_PREFIX + name, lockOptions) }),
     );
     lock = held.lock;
     const position = new SavedPosition(backend, lock, { ...settings, tenantPrefix: held.prefix });
     void lock.lost.then((reason) => lost.abort(is(reason, "CONCORD_STOPPED") ? reason : lockLost(name, reason)));
-    yield* resume(backend, watched, position, AbortSignal.any([wanted, lost.signal]));
+    yield* resume(backend, watched, position, AbortSignal.any([requested, lost.signal]));
     // A store that is closed ends its watches without an error.
     if (!is(lost.signal.reason, "CONCORD_STOPPED")) lost.signal.throwIfAborted();
   } catch (error) {
-    if (!wanted.aborted) throw error;
+    if (!requested.aborted) throw error;
   } finally {
     // If this fails, the lock ends with its lease.
     await lock?.release().catch(() => undefined);
@@ -127,7 +127,7 @@ async function* resume(backend: StoreBackend, watched: Watched, position: SavedP
 
 async function* follow(watch: BackendWatch, position: SavedPosition, signal: AbortSignal): Batches {
   for (;;) {
-    const next = wholeRevisions(watch);
+    const next = completeRevisions(watch);
     while (!(await settlesWithin(next, position.dueInMs))) await position.pass(await watch.progress());
     const all = await next;
     const revision = all.at(-1)?.row.modRevision;

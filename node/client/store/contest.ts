@@ -1,11 +1,11 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { KeyRange } from "../../contract/operations.ts";
-import { ask, changesOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
+import { send, changesOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { type LeaderSeen, leaders, rethrowWithElection } from "./leaders.ts";
 import { checkNotRestored, grantLease, type Lease } from "./lease.ts";
 import { type Bytes, bytesOf, isSignal, leaseIdOf, type Names, objectOf, textOf, unexpected } from "./checks.ts";
 import { type Converters, ignored, lenientOptions, numeric } from "./lenient.ts";
-import type { Places } from "./places.ts";
+import type { QueueEntries } from "./places.ts";
 import { holderLabel } from "./program-name.ts";
 import { Row } from "./row.ts";
 import { pause } from "./timers.ts";
@@ -48,7 +48,7 @@ interface Won {
   readonly fencingToken: number;
 }
 
-export const CONTEST_OPTIONS: Names<LockOptions & CampaignOptions> = {
+export const ACQUIRE_OPTIONS: Names<LockOptions & CampaignOptions> = {
   waitMs: true,
   ttlSeconds: true,
   lease: true,
@@ -56,7 +56,7 @@ export const CONTEST_OPTIONS: Names<LockOptions & CampaignOptions> = {
   holder: true,
 };
 
-export const CONTEST_CONVERTERS: Converters = {
+export const ACQUIRE_CONVERTERS: Converters = {
   waitMs: (name, value) => (value === null || value === false || value === "" ? 0 : numeric(name, value)),
   holder: (name, value) => (typeof value === "string" ? value : ignored(name, "a string")),
   lease: (_, value) => value ?? undefined,
@@ -68,7 +68,7 @@ const TTL_SECONDS = 60;
 /** Maximum wait per request: proxies between a client and a member often time out after 30 s. */
 const WAIT_MS = 25_000;
 /** Time allowed for the response, in addition to the wait at the member. */
-const ANSWER_MS = 5_000;
+const RESPONSE_MS = 5_000;
 /** Delay before retrying a request that the cluster could not serve. */
 const RETRY_MS = 200;
 
@@ -91,7 +91,7 @@ class Held {
   readonly #forget: () => void;
   readonly #ownLease: boolean;
 
-  constructor({ name, lease, key, fencingToken, ownLease }: Won, places: Places) {
+  constructor({ name, lease, key, fencingToken, ownLease }: Won, entries: QueueEntries) {
     this.name = name;
     this.lease = lease;
     this.key = key;
@@ -107,7 +107,7 @@ class Held {
     });
     this.#forget = !ownLease
       ? () => undefined
-      : places.hold(async () => {
+      : entries.hold(async () => {
           lose(new ConcordError("CONCORD_STOPPED"));
           await this.end(() => Promise.resolve());
         });
@@ -126,8 +126,8 @@ class Held {
 export class Lock extends Held implements AsyncDisposable {
   readonly #backend: StoreBackend;
 
-  constructor(backend: StoreBackend, won: Won, places: Places) {
-    super(won, places);
+  constructor(backend: StoreBackend, won: Won, entries: QueueEntries) {
+    super(won, entries);
     this.#backend = backend;
   }
 
@@ -147,8 +147,8 @@ export class Lock extends Held implements AsyncDisposable {
 export class Leadership extends Held implements AsyncDisposable {
   readonly #backend: StoreBackend;
 
-  constructor(backend: StoreBackend, won: Won, places: Places) {
-    super(won, places);
+  constructor(backend: StoreBackend, won: Won, entries: QueueEntries) {
+    super(won, entries);
     this.#backend = backend;
   }
 
@@ -208,7 +208,7 @@ export async function contend(
   const over = new AbortController();
   // When this fails, so does the wait.
   if (given === undefined) lease.keepAlive(over.signal).catch(() => undefined);
-  let keptPlace = false;
+  let keptLocation = false;
   let holder = wish.type === "lock" ? (options.holder ?? holderLabel()) : "";
   try {
     for (;;) {
@@ -217,7 +217,7 @@ export async function contend(
       const stepMs = Math.ceil(Math.min(leftMs, WAIT_MS));
       const request = { ...wish, name, lease: lease.id, ttlSeconds: 0, waitMs: stepMs, keepPlace, holder };
       try {
-        const { reply } = await ask(backend, request.type, request, { signal, timeoutMs: stepMs + ANSWER_MS });
+        const { reply } = await send(backend, request.type, request, { signal, timeoutMs: stepMs + RESPONSE_MS });
         if (given === undefined) checkNotRestored(backend, restores);
         return { name, lease, ownLease: given === undefined, key: reply.key, fencingToken: reply.fencingToken };
       } catch (error) {
@@ -227,14 +227,14 @@ export async function contend(
           continue;
         }
         if (!keepPlace || !passes(error)) throw error;
-        keptPlace = true;
+        keptLocation = true;
         if (!isHeld(error)) await pause(RETRY_MS, signal);
       }
     }
   } catch (error) {
     // When this fails too, the place ends with the lease.
     if (given === undefined) await lease.revoke().catch(() => undefined);
-    else if (keptPlace || !isHeld(error))
+    else if (keptLocation || !isHeld(error))
       await backend.carryOut({ type: "unlock", name, lease: lease.id }, {}).catch(() => undefined);
     const leftMs = endsAt - performance.now();
     const isLeaseLost = ConcordError.is(error) && error.code === "CONCORD_LEASE_NOT_FOUND";
@@ -253,7 +253,7 @@ export async function* observe(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Leader, undefined> {
   const present = async (): ReturnType<Parameters<typeof leaders>[1]["leader"]> => {
-    const { revision, reply } = await ask(backend, "leader", { type: "leader", name }, { signal });
+    const { revision, reply } = await send(backend, "leader", { type: "leader", name }, { signal });
     return { revision, row: reply.row };
   };
   async function* changes(range: KeyRange, startRevision: number): AsyncGenerator<LeaderSeen, undefined> {

@@ -1,7 +1,7 @@
 import type { RowDifference } from "../../contract/wire/query-types.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import { ask, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
-import { type Names, optionsOf, wholeNumber } from "./checks.ts";
+import { send, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
+import { type Names, optionsOf, checkedInteger } from "./checks.ts";
 import { keyRange, type Selection } from "./operations.ts";
 import { interrupted, pages } from "./pages.ts";
 import { readPage } from "./reads.ts";
@@ -74,8 +74,8 @@ export async function diff(
   } as const;
   const differences: Difference[] = [];
   let [toRevision, unread] = [given.toRevision ?? 0, 0];
-  const answers = pages((cursor) => ask(backend, "diff", { ...request, toRevision, cursor }, readOptions(given)));
-  for await (const { reply } of answers) {
+  const responses = pages((cursor) => send(backend, "diff", { ...request, toRevision, cursor }, readOptions(given)));
+  for await (const { reply } of responses) {
     toRevision = reply.toRevision;
     unread += reply.unread;
     for (const each of reply.differences) differences.push(differenceOf(each));
@@ -101,20 +101,20 @@ export async function revert(
   const given = optionsOf("revert", options, REVERT_OPTIONS);
   const settings = { signal: given.signal, timeoutMs: given.timeoutMs };
   const request = { type: "revert", ...keyRange(selection), where: whereOfMany(given), revision } as const;
-  let until = wholeNumber("until", given.until ?? 0);
+  let until = checkedInteger("until", given.until ?? 0);
   // Left to the member, a retry would get a later one, and undo what others have written since the first attempt.
   if (until === 0) {
     until = (await readPage(backend, selection, { ...settings, countOnly: true })).revision;
     // The member would blame an until that the caller never gave.
-    if (wholeNumber("revision", revision, 1) > until)
+    if (checkedInteger("revision", revision, 1) > until)
       throw new ConcordError("CONCORD_FUTURE_REVISION", undefined, { details: { revision: until } });
   }
   const revisions: number[] = [];
   const total = { revision: until, until, revisions, reverted: 0, skippedChanged: 0, skippedAlive: 0, unread: 0 };
-  const answers = pages((cursor) => ask(backend, "revert", { ...request, until, cursor }, settings));
+  const responses = pages((cursor) => send(backend, "revert", { ...request, until, cursor }, settings));
   let changed: number | undefined;
   try {
-    for await (const { revision: now, reply } of answers) {
+    for await (const { revision: now, reply } of responses) {
       total.revision = now;
       for (const written of reply.revisions) revisions.push(written);
       total.reverted += reply.reverted;

@@ -16,24 +16,24 @@ const EXPECTED = "a string, a finite number, a bigint, a boolean, null, an array
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` with the place
  */
 export function exactJson(name: string, whole: unknown, { safeNumbersOnly = false, isDocument = false } = {}): string {
-  const write = (given: unknown, place: string, depth: number): string => {
+  const write = (given: unknown, location: string, depth: number): string => {
     const value = isDocument && hasToJson(given) ? given.toJSON() : given;
     if (typeof value === "bigint" && isDocument)
-      throw unexpected(place, value, "a number or a string: JSON has no bigint");
+      throw unexpected(location, value, "a number or a string: JSON has no bigint");
     if (typeof value === "bigint") return String(value);
     if (safeNumbersOnly && Number.isFinite(value) && Math.abs(value as number) > Number.MAX_SAFE_INTEGER)
-      throw unexpected(place, value, "a number within ±(2^53 − 1), or a bigint such as 9007199254740993n");
+      throw unexpected(location, value, "a number within ±(2^53 − 1), or a bigint such as 9007199254740993n");
     if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value))
       return JSON.stringify(value);
-    if (typeof value !== "object") throw unexpected(place, value, EXPECTED);
+    if (typeof value !== "object") throw unexpected(location, value, EXPECTED);
     if (depth >= DEPTH_MAX) throw invalidArgument(`${name} contains itself, or is nested deeper than ${DEPTH_MAX}`);
     // Unlike `map`, `from` visits the holes of an array.
     if (Array.isArray(value))
-      return `[${Array.from(value, (each, at) => write(each, `${place}[${at}]`, depth + 1)).join(",")}]`;
-    const members = membersOf(value, place).flatMap(([member, each]) => {
+      return `[${Array.from(value, (each, at) => write(each, `${location}[${at}]`, depth + 1)).join(",")}]`;
+    const members = membersOf(value, location).flatMap(([member, each]) => {
       if (isDocument && each === undefined) return [];
       const quoted = JSON.stringify(member);
-      return `${quoted}:${write(each, `${place}[${quoted}]`, depth + 1)}`;
+      return `${quoted}:${write(each, `${location}[${quoted}]`, depth + 1)}`;
     });
     return `{${members.join(",")}}`;
   };
@@ -44,16 +44,16 @@ function hasToJson(value: unknown): value is { toJSON(): unknown } {
   return typeof (value as { readonly toJSON?: unknown } | null | undefined)?.toJSON === "function";
 }
 
-function membersOf(value: object, place: string): readonly (readonly [string, unknown])[] {
+function membersOf(value: object, location: string): readonly (readonly [string, unknown])[] {
   if (!isPlain(value)) {
     const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
     const what = type === "Object" ? "an object with a prototype of its own" : `an instance of ${type}`;
-    throw invalidArgument(`${place} is ${what}, expected ${EXPECTED}`);
+    throw invalidArgument(`${location} is ${what}, expected ${EXPECTED}`);
   }
   const members = Object.entries(value);
   if (members.length === Reflect.ownKeys(value).length) return members;
   throw invalidArgument(
-    `${place} has a member that is a symbol or not enumerable, expected only members that JSON can hold`,
+    `${location} has a member that is a symbol or not enumerable, expected only members that JSON can hold`,
   );
 }
 

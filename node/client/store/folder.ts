@@ -1,6 +1,6 @@
 import { folderCursorBytes, folderCursorText } from "../../contract/folder-cursor.ts";
 import type { FolderEntry as WireEntry, FolderSize } from "../../contract/wire/query-types.ts";
-import { ask, type StoreBackend } from "./backend.ts";
+import { send, type StoreBackend } from "./backend.ts";
 import { type Bytes, bytesOf, type Names, optionsOf, textOf } from "./checks.ts";
 import { freshnessOf, type Page } from "./reads.ts";
 import { keyText, Row } from "./row.ts";
@@ -54,14 +54,14 @@ export async function folder(backend: StoreBackend, prefix: Bytes, options: Fold
     cursor: folderCursorBytes(after === undefined ? undefined : textOf("cursor", after)),
     limit: given.limit ?? 0,
   } as const;
-  const answer = await ask(backend, "folder", request, readOptions(given));
-  const { entries, keys, bytes, cursor } = answer.reply;
+  const response = await send(backend, "folder", request, readOptions(given));
+  const { entries, keys, bytes, cursor } = response.reply;
   return {
     entries: entries.map(entryOf),
     keys,
     bytes,
-    revision: answer.revision,
-    ...freshnessOf(answer, given),
+    revision: response.revision,
+    ...freshnessOf(response, given),
     ...(cursor && { cursor: folderCursorText(cursor) }),
   };
 }

@@ -1,4 +1,4 @@
-import { ask, type StoreBackend } from "./backend.ts";
+import { send, type StoreBackend } from "./backend.ts";
 import { type Bytes, bytesOf, type Names } from "./checks.ts";
 import { bound, CONVERTERS, lenientOptions } from "./lenient.ts";
 import { type Change, changeOf } from "./row.ts";
@@ -28,6 +28,6 @@ export async function history(backend: StoreBackend, key: Bytes, options: Histor
   const given = lenientOptions("history", options, HISTORY_OPTIONS, HISTORY_CONVERTERS);
   const { fromRevision = 0, toRevision = 0, limit = 0, ...mode } = given;
   const request = { type: "history", key: bytesOf(key), fromRevision, toRevision, limit } as const;
-  const { revision, reply } = await ask(backend, "history", request, readOptions(mode));
+  const { revision, reply } = await send(backend, "history", request, readOptions(mode));
   return { changes: reply.rows.map((row) => changeOf(row)), more: reply.more, revision };
 }

@@ -1,6 +1,6 @@
 import type { PutOperation } from "../../contract/operations.ts";
 import { INDEX_PREFIX } from "../../contract/reserved-keys.ts";
-import { ask, type BackendOptions, type StoreBackend } from "./backend.ts";
+import { send, type BackendOptions, type StoreBackend } from "./backend.ts";
 import { bytesOf, knownOf, type Names, objectOf, unexpected, unicodeOf } from "./checks.ts";
 import { op } from "./operations.ts";
 import { inOwnFolder } from "./tenant-folder.ts";
@@ -41,7 +41,7 @@ export function createIndex(
     backend,
     options,
     (prefixes) => prefixes.find((prefix) => definition.prefix.startsWith(prefix)),
-    async (prefix) => (await ask(backend, "put", putIndexOf(name, definition, prefix), options)).revision,
+    async (prefix) => (await send(backend, "put", putIndexOf(name, definition, prefix), options)).revision,
   );
 }
 
@@ -51,7 +51,7 @@ export function createIndex(
  */
 export function deleteIndex(backend: StoreBackend, name: string, options: BackendOptions): Promise<boolean> {
   const remove = async (key: string): Promise<boolean> =>
-    (await ask(backend, "delete", op.delete({ key }), options)).reply.deleted > 0;
+    (await send(backend, "delete", op.delete({ key }), options)).reply.deleted > 0;
   if (unicodeOf("name", name).indexOf(INDEX_PREFIX) > 0) return remove(name);
   return inOwnFolder(
     backend,

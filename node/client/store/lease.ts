@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { ask, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
+import { send, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { signalOf } from "./checks.ts";
 import { lenientOptions, numeric } from "./lenient.ts";
 import { pause } from "./timers.ts";
@@ -148,6 +148,6 @@ export async function grantLease(
   options: BackendOptions & { readonly id?: bigint } = {},
 ): Promise<Lease> {
   const { id = 0n, ...rest } = options;
-  const { reply } = await ask(backend, "leaseGrant", { type: "leaseGrant", id, ttlSeconds }, rest);
+  const { reply } = await send(backend, "leaseGrant", { type: "leaseGrant", id, ttlSeconds }, rest);
   return new Lease(backend, reply.id, reply.ttlSeconds);
 }

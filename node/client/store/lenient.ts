@@ -11,7 +11,7 @@ import { convertedTo, warnOnce } from "./warnings.ts";
 export type Converter = (name: string, value: unknown) => unknown;
 export type Converters = Readonly<Partial<Record<string, Converter>>>;
 
-const NAME_SHOWN_MAX = 64;
+const NAME_DISPLAYED_MAX = 64;
 /** Matches `where` and its misspellings, which no program for version 0.1.0 had a reason to pass. */
 const LIKE_WHERE = /^w[her]{3,5}s?$/i;
 
@@ -57,7 +57,7 @@ export function textual(name: string, value: unknown): unknown {
 }
 
 /** The name of a lock or an election. */
-export const contestName = (name: string): string => textual("name", name) as string;
+export const queueName = (name: string): string => textual("name", name) as string;
 
 export function choiceOf(choices: readonly string[]): Converter {
   return (name, value) =>
@@ -131,7 +131,7 @@ export function warnOfOthers(what: string, given: object, names: Readonly<Record
     const value = (given as Readonly<Record<string, unknown>>)[name];
     if (value === undefined) continue;
     if (LIKE_WHERE.test(name)) throw unknownName(what, name, value, names);
-    const shortName = name.slice(0, NAME_SHOWN_MAX);
+    const shortName = name.slice(0, NAME_DISPLAYED_MAX);
     warnOnce(`${what} does not accept "${shortName}", so it was ignored${alternatives(shortName, names)}`);
   }
   return hasOthers;

@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
-import { type Bytes, bytesOf, type Names, optionsOf, signalOf, unexpected, wholeNumber } from "./checks.ts";
+import { type Bytes, bytesOf, type Names, optionsOf, signalOf, unexpected, checkedInteger } from "./checks.ts";
 import { LiveSource, type RowChange } from "./live-source.ts";
 import { keyText, type Row, utf8Of } from "./row.ts";
 import { warnOnce } from "./warnings.ts";
@@ -177,7 +177,7 @@ export class LiveMap<T = Row> implements ReadonlyMap<string, T>, Disposable, Asy
    * @throws ConcordError `CONCORD_TIMEOUT`, `CONCORD_CANCELLED`, `CONCORD_STOPPED` if the map is closed, or `error`.
    */
   async waitFor(revision: number, options: RequestOptions = {}): Promise<void> {
-    wholeNumber("revision", revision);
+    checkedInteger("revision", revision);
     const given = optionsOf("waitFor", options, REQUEST_OPTIONS);
     const signal = signalOf(given.signal);
     const endsAt = performance.now() + (given.timeoutMs ?? WAIT_TIMEOUT_MS);

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { type StoreBackend, wholeRevisions } from "./backend.ts";
+import { type StoreBackend, completeRevisions } from "./backend.ts";
 import { keyRange } from "./operations.ts";
 import { type Page, type PageOptions, readPage } from "./reads.ts";
 import { Row } from "./row.ts";
@@ -101,7 +101,7 @@ export class LiveSource {
     signal.addEventListener("abort", cancel);
     try {
       for (;;) {
-        const changes = await wholeRevisions(watch);
+        const changes = await completeRevisions(watch);
         const revision = changes.at(-1)?.row.modRevision;
         if (revision === undefined || signal.aborted) return;
         const rows = changes.map(({ row, match }) => ({

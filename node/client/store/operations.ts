@@ -21,7 +21,7 @@ import {
   deltaOf,
   isBytes,
   type Names,
-  shown,
+  format,
   unexpected,
 } from "./checks.ts";
 import { lenientOptions, warnOfOthers } from "./lenient.ts";
@@ -167,7 +167,7 @@ export function selectionOf(what: Bytes | Selection): Selection {
 export function keyRange(selection: Selection): KeyRange {
   if (typeof selection === "string" || isBytes(selection)) {
     // A bare key is ambiguous: `delete` treats it as one key, but a list or watch usually means a prefix.
-    const text = shown(selection);
+    const text = format(selection);
     throw unexpected("The selection", selection, `{ key: ${text} } or { prefix: ${text} }`);
   }
   if (typeof selection !== "object" || (selection as unknown) === null || Array.isArray(selection))

@@ -13,7 +13,7 @@ const where = { "/n": 1 };
 const cursor = Uint8Array.of(1);
 const row = { key: cursor, value: cursor, createRevision: 2, modRevision: 2, version: 1, lease: 0n };
 
-function answering(...replies: readonly SessionReply[]): StoreBackend & { readonly asked: SessionRequest[] } {
+function responding(...replies: readonly SessionReply[]): StoreBackend & { readonly asked: SessionRequest[] } {
   const asked: SessionRequest[] = [];
   return {
     asked,
@@ -38,7 +38,7 @@ test("list goes past an empty page, stays at the first revision, and asks for wh
     explanation: undefined,
     looked: 1,
   } as const;
-  const backend = answering({ ...page, rows: [], count: 0 }, page, page);
+  const backend = responding({ ...page, rows: [], count: 0 }, page, page);
   expect(await readAll(backend, ALL, { where, limit: 2 })).toHaveLength(2);
   expect(backend.asked).toMatchObject([
     { revision: 0, limit: 2 },
@@ -48,7 +48,7 @@ test("list goes past an empty page, stays at the first revision, and asks for wh
 });
 
 test("a sort or count whose client gives up before the member does still says what helps", async () => {
-  const silent = { ...answering(), carryOut: () => Promise.reject(new ConcordError("CONCORD_TIMEOUT")) };
+  const silent = { ...responding(), carryOut: () => Promise.reject(new ConcordError("CONCORD_TIMEOUT")) };
   for (const options of [{ where, countOnly: true }, { sortBy: "/n" }] as const) {
     const page = readPage(silent, ALL, options);
     await expect(page).rejects.toMatchObject({ code: "CONCORD_TIMEOUT", outcome: "failed" });
@@ -65,29 +65,29 @@ test("all pages of a diff end at the revision of the first", async () => {
     unread: 1,
     toRevision: 7,
   } as const;
-  const backend = answering(page, { ...page, cursor: undefined });
+  const backend = responding(page, { ...page, cursor: undefined });
   expect(await diff(backend, ALL, 2, {})).toMatchObject({ differences: { length: 2 }, unread: 2 });
   expect(backend.asked).toMatchObject([{ toRevision: 0 }, { toRevision: 7, cursor }]);
 });
 
 test("a delete or revert that is refused at its first page has failed", async () => {
-  await expect(deleteRows(answering(), ALL, { where })).rejects.toMatchObject({ outcome: "failed" });
-  await expect(revert(answering(), ALL, 2, { until: 5 })).rejects.toMatchObject({ outcome: "failed" });
+  await expect(deleteRows(responding(), ALL, { where })).rejects.toMatchObject({ outcome: "failed" });
+  await expect(revert(responding(), ALL, 2, { until: 5 })).rejects.toMatchObject({ outcome: "failed" });
 });
 
 // A page whose answer was lost is sent again, and then does not count the rows that it changed the first time.
 test.each([0, 3])("one that is refused after a page that counted %i rows is unknown", async (rows) => {
   const page = { cursor, unread: 0 };
-  const deleting = answering({ type: "deleteWhere", deleted: rows, ...page });
+  const deleting = responding({ type: "deleteWhere", deleted: rows, ...page });
   await expect(deleteRows(deleting, ALL, { where })).rejects.toMatchObject({ outcome: "unknown" });
   const counts = { reverted: rows, skippedChanged: 3 - rows, skippedAlive: 0 };
-  const reverting = answering({ type: "revert", until: 5, revisions: [], ...counts, ...page });
+  const reverting = responding({ type: "revert", until: 5, revisions: [], ...counts, ...page });
   await expect(revert(reverting, ALL, 2, { until: 5 })).rejects.toMatchObject({ outcome: "unknown" });
 });
 
 test("a revert that is interrupted says with which until to repeat it", async () => {
   const counts = { reverted: 3, skippedChanged: 0, skippedAlive: 0, unread: 0 };
-  const backend = answering(
+  const backend = responding(
     { type: "range", rows: [], count: 0, more: false },
     { type: "revert", until: 11, revisions: [12], cursor, ...counts },
   );

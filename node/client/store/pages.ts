@@ -6,11 +6,11 @@ export const FIRST_PAGE: Uint8Array = new Uint8Array(0);
 
 /** Asks for one page after the other, up to the last. */
 export async function* pages<T extends { readonly reply: PagedReply }>(
-  askFor: (cursor: Uint8Array) => Promise<T>,
+  requestFor: (cursor: Uint8Array) => Promise<T>,
 ): AsyncGenerator<T, undefined> {
   let cursor: Uint8Array | undefined = FIRST_PAGE;
   while (cursor !== undefined) {
-    const page: T = await askFor(cursor);
+    const page: T = await requestFor(cursor);
     yield page;
     cursor = page.reply.cursor;
   }

@@ -5,7 +5,7 @@ import { pause } from "./timers.ts";
 const GIVE_UP_MS = 2_000;
 
 /** The places in queues that a store holds or waits for. They are given up with it: else the next one waits for their leases. */
-export class Places {
+export class QueueEntries {
   readonly #closing = new AbortController();
   readonly #waits = new Set<Promise<unknown>>();
   readonly #held = new Set<() => Promise<void>>();

@@ -1,7 +1,7 @@
 /** How the position of a durable watch is written: by its consumer, and by the console. */
 import type { Compare, PutOperation } from "../../contract/operations.ts";
 import type { WatchPosition } from "../../contract/watch-position.ts";
-import type { FirstPlace, WatchRequest } from "../../contract/wire/types.ts";
+import type { Acquisition, WatchRequest } from "../../contract/wire/types.ts";
 import { toBase64Url } from "./base64.ts";
 import { type Bytes, textOf, unexpected } from "./checks.ts";
 import { op } from "./operations.ts";
@@ -30,6 +30,6 @@ export function putPositionOf(key: Bytes, position: WatchPosition, keepMs: numbe
   return op.put(key, JSON.stringify(position), { ttlMs: keepMs, contentType: "application/json" });
 }
 
-export function stillHolds({ key, fencingToken }: Pick<FirstPlace, "key" | "fencingToken">): Compare {
+export function stillHolds({ key, fencingToken }: Pick<Acquisition, "key" | "fencingToken">): Compare {
   return { key, rangeEnd: new Uint8Array(0), target: "create", result: "equal", operand: fencingToken };
 }

@@ -1,5 +1,5 @@
 /** Names the running program for other people. Arguments are never included, because they may hold secrets. */
-import { cutText } from "../../text/cut-text.ts";
+import { truncateText } from "../../text/cut-text.ts";
 
 interface Process {
   readonly pid: number;
@@ -25,9 +25,9 @@ export function programName(): string {
 export function holderLabel(command = programName()): string {
   const host = current?.getBuiltinModule?.("node:os").hostname();
   if (current === undefined || host === undefined) return "";
-  return `${fileName(command)}, pid ${current.pid} on ${cutText(host, NAME_BYTES_MAX)}`;
+  return `${fileName(command)}, pid ${current.pid} on ${truncateText(host, NAME_BYTES_MAX)}`;
 }
 
 function fileName(path: string): string {
-  return cutText(path.split(/[/\\]/).at(-1) ?? "", NAME_BYTES_MAX);
+  return truncateText(path.split(/[/\\]/).at(-1) ?? "", NAME_BYTES_MAX);
 }

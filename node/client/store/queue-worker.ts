@@ -1,7 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { Operation } from "../../contract/operations.ts";
 import { backoffMs } from "../../contract/timing.ts";
-import { type Names, optionsOf, signalOf, unexpected, wholeNumber } from "./checks.ts";
+import { type Names, optionsOf, signalOf, unexpected, checkedInteger } from "./checks.ts";
 import type { Lease } from "./lease.ts";
 import { op, when } from "./operations.ts";
 import { type JobKeys, jobKeys, STATE } from "./queue-keys.ts";
@@ -244,10 +244,10 @@ function settingsOf(
   if (typeof onError !== "function") throw unexpected("onError", onError, "a function");
   if (concurrency > CONCURRENCY_MAX) throw unexpected("concurrency", concurrency, `at most ${CONCURRENCY_MAX}`);
   return {
-    concurrency: wholeNumber("concurrency", concurrency, 1),
-    ttlSeconds: wholeNumber("ttlSeconds", ttlSeconds, 1),
-    maxAttempts: wholeNumber("maxAttempts", maxAttempts, 1),
-    retryDelayMs: wholeNumber("retryDelayMs", retryDelayMs),
+    concurrency: checkedInteger("concurrency", concurrency, 1),
+    ttlSeconds: checkedInteger("ttlSeconds", ttlSeconds, 1),
+    maxAttempts: checkedInteger("maxAttempts", maxAttempts, 1),
+    retryDelayMs: checkedInteger("retryDelayMs", retryDelayMs),
     signal: signalOf(given.signal) ?? new AbortController().signal,
     onError,
   };

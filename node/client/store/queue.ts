@@ -1,6 +1,6 @@
 import type { Operation } from "../../contract/operations.ts";
 import type { RequestOptions } from "./backend.ts";
-import { type Names, optionsOf, textOf, unexpected, wholeNumber } from "./checks.ts";
+import { type Names, optionsOf, textOf, unexpected, checkedInteger } from "./checks.ts";
 import { op, when } from "./operations.ts";
 import { FAILED, type JobKeys, jobKeys, JOBS, STATE } from "./queue-keys.ts";
 import { type Failure, type JobHandler, QueueWorker, type WorkOptions } from "./queue-worker.ts";
@@ -93,7 +93,7 @@ export class Queue<T, Input = T> {
   }
 
   async #operations(keys: JobKeys, value: Input, delayMs = 0): Promise<Operation[]> {
-    const delay = wholeNumber("delayMs", delayMs) === 0 ? [] : [op.put(keys.claim, "delayed", { ttlMs: delayMs })];
+    const delay = checkedInteger("delayMs", delayMs) === 0 ? [] : [op.put(keys.claim, "delayed", { ttlMs: delayMs })];
     const { text } = await this.#codec.encode(keys.value, value);
     return [op.put(keys.value, text, { contentType: "application/json" }), op.put(keys.job, "0"), ...delay];
   }

@@ -2,13 +2,13 @@ import { ConcordError, ERROR_TABLE } from "../../contract/errors.ts";
 import type { SortTarget } from "../../contract/operations.ts";
 import type { Explanation, QueryRequest } from "../../contract/wire/query-types.ts";
 import { type ReadLevel, SORT_ORDERS, SORT_TARGETS } from "../../contract/wire/types.ts";
-import { ask, type BackendAnswer, type StoreBackend } from "./backend.ts";
+import { send, type BackendResponse, type StoreBackend } from "./backend.ts";
 import { flagOf, type Names, oneOf, textOf, unexpected } from "./checks.ts";
 import { getOf, keyRange, RANGE_OPTIONS, type RangeOptions, type Selection } from "./operations.ts";
 import { FIRST_PAGE } from "./pages.ts";
 import { Row } from "./row.ts";
 import { type CutOption, READ_MODE, type ReadMode, readOptions } from "./settings.ts";
-import { warnOfUnread } from "./unread.ts";
+import { warnOfSkipped } from "./unread.ts";
 import { type Path, type WhereOption, whereText } from "./where.ts";
 import { fromBase64, toBase64Url } from "./base64.ts";
 
@@ -91,13 +91,13 @@ export async function readAll(backend: StoreBackend, selection: Selection, optio
     for (const row of page.rows) rows.push(row);
     unread += page.unread;
   }
-  warnOfUnread("list", unread);
+  warnOfSkipped("list", unread);
   return rows;
 }
 
 export async function countRows(backend: StoreBackend, selection: Selection, options: CountOptions): Promise<number> {
   const { count, unread } = await readPage(backend, selection, { ...options, countOnly: true });
-  warnOfUnread("count", unread);
+  warnOfSkipped("count", unread);
   return count;
 }
 
@@ -113,17 +113,17 @@ function isRange(options: PageOptions): options is PageOptions & RangeOptions {
 
 async function range(backend: StoreBackend, selection: Selection, options: PageOptions & RangeOptions): Promise<Page> {
   const request = getOf(selection, options, options.countOnly ?? false);
-  const answer = await ask(backend, "range", request, readOptions(options));
-  const { rows, count, more } = answer.reply;
+  const response = await send(backend, "range", request, readOptions(options));
+  const { rows, count, more } = response.reply;
   const last = more && request.sortTarget === "key" ? rows.at(-1) : undefined;
   return {
     rows: rows.map((row) => new Row(row, backend.rows)),
     count,
     more,
     unread: 0,
-    revision: answer.revision,
-    ...freshnessOf(answer, options),
-    ...(last && { cursor: cursorText(request.revision === 0 ? answer.revision : request.revision, last.key) }),
+    revision: response.revision,
+    ...freshnessOf(response, options),
+    ...(last && { cursor: cursorText(request.revision === 0 ? response.revision : request.revision, last.key) }),
   };
 }
 
@@ -144,10 +144,10 @@ async function query(backend: StoreBackend, selection: Selection, options: PageO
     countOnly: options.countOnly ?? false,
     explain: options.explain ?? false,
   };
-  const answer = await ask(backend, "query", request, readOptions(options)).catch((error: unknown) => {
+  const response = await send(backend, "query", request, readOptions(options)).catch((error: unknown) => {
     throw request.countOnly || request.sortBy !== "key" ? withAdvice(error) : error;
   });
-  const { rows, count, looked, unread, cursor, readRevision, explanation } = answer.reply;
+  const { rows, count, looked, unread, cursor, readRevision, explanation } = response.reply;
   return {
     rows: rows.map((row) => new Row(row, backend.rows)),
     count,
@@ -155,7 +155,7 @@ async function query(backend: StoreBackend, selection: Selection, options: PageO
     looked,
     unread,
     revision: readRevision,
-    ...freshnessOf(answer, options),
+    ...freshnessOf(response, options),
     ...(cursor && { cursor: cursorText(readRevision, cursor) }),
     ...(explanation && { explanation }),
   };
@@ -170,7 +170,7 @@ function withAdvice(error: unknown): unknown {
 }
 
 export function freshnessOf(
-  { freshness }: BackendAnswer,
+  { freshness }: BackendResponse,
   mode: ReadMode,
 ): Pick<Page, "consistency" | "term" | "stalenessMs"> {
   const { level: consistency = mode.consistency ?? "strong", term = 0, stalenessMs } = freshness ?? {};
@@ -183,14 +183,14 @@ function cursorText(revision: number, key: Uint8Array): string {
 }
 
 function startOf(options: QueryOptions): Pick<QueryRequest, "revision" | "cursor"> {
-  const wanted = options.revision ?? 0;
+  const requested = options.revision ?? 0;
   const text = options.cursor ?? undefined;
-  if (text === undefined) return { revision: wanted, cursor: FIRST_PAGE };
+  if (text === undefined) return { revision: requested, cursor: FIRST_PAGE };
   const [, digits = "", key = ""] = /^([1-9]\d*)\.([\w-]+)$/.exec(textOf("cursor", text)) ?? [];
   const [revision, cursor] = [Number(digits), fromBase64(key) ?? FIRST_PAGE];
   if (cursor.length === 0 || cursorText(revision, cursor) !== text)
     throw unexpected("cursor", text, "the cursor of a page");
-  if (wanted !== 0 && wanted !== revision)
-    throw unexpected("revision", wanted, `none, or that of the cursor: ${revision}`);
+  if (requested !== 0 && requested !== revision)
+    throw unexpected("revision", requested, `none, or that of the cursor: ${revision}`);
   return { revision, cursor };
 }

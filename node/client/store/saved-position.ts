@@ -1,7 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { RESERVED_PREFIX, WATCH_POSITION_PREFIX } from "../../contract/reserved-keys.ts";
 import { readWatchPosition, type WatchPosition } from "../../contract/watch-position.ts";
-import { ask, type StoreBackend } from "./backend.ts";
+import { send, type StoreBackend } from "./backend.ts";
 import type { Lock } from "./contest.ts";
 import { op } from "./operations.ts";
 import { putPositionOf, stillHolds } from "./position-row.ts";
@@ -50,7 +50,7 @@ export class SavedPosition {
   /** The position, unless it is missing or belongs to other rows, and the newest revision. */
   async load(): Promise<{ saved: number | undefined; newest: number }> {
     const { of, timeoutMs } = this.#settings;
-    const { revision: newest, reply } = await ask(this.#backend, "range", op.get({ key: this.#key }), { timeoutMs });
+    const { revision: newest, reply } = await send(this.#backend, "range", op.get({ key: this.#key }), { timeoutMs });
     const position = reply.rows[0] && readWatchPosition(reply.rows[0].value);
     return { saved: position?.of === of && position.revision <= newest ? position.revision : undefined, newest };
   }
@@ -78,7 +78,7 @@ export class SavedPosition {
     this.#savedAt = performance.now();
     const put = putPositionOf(this.#key, { revision: this.#done, of }, keepMs);
     const txn = { type: "txn", compares: [stillHolds(this.#lock)], success: [put], failure: [] } as const;
-    if (!(await ask(this.#backend, "txn", txn, { timeoutMs, compress: false })).reply.succeeded) throw lockLost(name);
+    if (!(await send(this.#backend, "txn", txn, { timeoutMs, compress: false })).reply.succeeded) throw lockLost(name);
   }
 }
 

@@ -50,7 +50,7 @@ export interface SchemaIssue {
 type Validated<T> = { readonly value: T } | { readonly issues: readonly SchemaIssue[] };
 
 const SCHEMA_OPTION: Names<SchemaOption<unknown>> = { schema: true };
-const ISSUES_SHOWN_MAX = 3;
+const ISSUES_DISPLAYED_MAX = 3;
 
 /** Converts between stored JSON and validated values. */
 export class JsonCodec<T> {
@@ -109,7 +109,9 @@ function invalidValue({ key, modRevision }: Row, message: string, issues: readon
 }
 
 function listed(issues: readonly SchemaIssue[]): string {
-  const first = issues.slice(0, ISSUES_SHOWN_MAX).map(({ path, message }) => (path ? `${path}: ${message}` : message));
+  const first = issues
+    .slice(0, ISSUES_DISPLAYED_MAX)
+    .map(({ path, message }) => (path ? `${path}: ${message}` : message));
   return [...first, ...(issues.length > first.length ? [`and ${issues.length - first.length} more`] : [])].join("; ");
 }
 

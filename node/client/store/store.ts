@@ -1,14 +1,14 @@
 import type { OperationReply } from "../../contract/operations.ts";
 import type { IndexStatus } from "../../contract/wire/query-types.ts";
 import type { SessionReply, SessionRequest } from "../../contract/wire/types.ts";
-import { ask, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
+import { send, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { type Bytes, bytesOf, leaseIdOf, optionsOf, signalOf } from "./checks.ts";
 import { CONDITION_OPTIONS, conditionalWrite, type ConditionOptions, hasCondition } from "./conditions.ts";
 import {
   type CampaignOptions,
   contend,
-  CONTEST_CONVERTERS,
-  CONTEST_OPTIONS,
+  ACQUIRE_CONVERTERS,
+  ACQUIRE_OPTIONS,
   Leader,
   Leadership,
   Lock,
@@ -23,9 +23,9 @@ import { JsonView } from "./json-view.ts";
 import { consume, type ConsumedBatch, type ConsumeOptions } from "./consume.ts";
 import { assumedTtl, grantLease, Lease } from "./lease.ts";
 import { LiveMap, type LiveOptions } from "./live-map.ts";
-import { contestName, lenientOptions } from "./lenient.ts";
+import { queueName, lenientOptions } from "./lenient.ts";
 import { op, PUT_OPTIONS, putOf, type PutOptions, RANGE_OPTIONS, type Selection, selectionOf } from "./operations.ts";
-import { Places } from "./places.ts";
+import { QueueEntries } from "./places.ts";
 import { Queue } from "./queue.ts";
 import {
   COUNT_OPTIONS,
@@ -69,7 +69,7 @@ const READ_ONE_OPTIONS = { ...READ_OPTIONS, ...RANGE_OPTIONS };
  */
 export abstract class KeyValueStore implements AsyncDisposable {
   readonly #backend: StoreBackend;
-  readonly #places = new Places();
+  readonly #entries = new QueueEntries();
 
   protected constructor(backend: StoreBackend) {
     this.#backend = backend;
@@ -153,7 +153,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
     if (hasCondition(given)) return { revision: (await conditionalWrite(this.#backend, put, given)).revision };
     const where = whereText(given.where);
     const request: SessionRequest = where === "" ? put : { type: "putWhere", put, where };
-    const { revision } = await this.#ask("put", request, writeOptions(given));
+    const { revision } = await this.#request("put", request, writeOptions(given));
     return { revision };
   }
 
@@ -166,7 +166,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    */
   async merge(key: Bytes, patch: object | string, options: MergeOptions = {}): Promise<{ readonly revision: number }> {
     const given = optionsOf("merge", options, MERGE_OPTIONS);
-    const { revision } = await this.#ask("put", mergeOf(key, patch, given), writeOptions(given));
+    const { revision } = await this.#request("put", mergeOf(key, patch, given), writeOptions(given));
     return { revision };
   }
 
@@ -191,7 +191,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
     options: WriteOptions = {},
   ): Promise<{ readonly revision: number; readonly sum: bigint }> {
     const settings = writeOptions(optionsOf("add", options, WRITE_OPTIONS));
-    const { revision, reply } = await this.#ask("add", op.add(key, delta), settings);
+    const { revision, reply } = await this.#request("add", op.add(key, delta), settings);
     return { revision, sum: reply.sum };
   }
 
@@ -202,7 +202,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    */
   async touch(key: Bytes, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
     const settings = writeOptions(lenientOptions("touch", options, WRITE_OPTIONS));
-    return (await this.#ask("touch", op.touch(key, ttlMs), settings)).reply.touched;
+    return (await this.#request("touch", op.touch(key, ttlMs), settings)).reply.touched;
   }
 
   /**
@@ -245,7 +245,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
       success: success ?? [],
       failure: failure ?? [],
     } as const;
-    const { revision, reply } = await this.#ask("txn", operation, settings);
+    const { revision, reply } = await this.#request("txn", operation, settings);
     return { revision, succeeded: reply.succeeded, replies: reply.replies };
   }
 
@@ -290,7 +290,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
   /** The indexes, and their state at the member that answers. */
   async indexes(options: RequestOptions = {}): Promise<readonly IndexStatus[]> {
     const settings = optionsOf("indexes", options, REQUEST_OPTIONS);
-    return (await this.#ask("indexes", { type: "indexes" }, settings)).reply.indexes;
+    return (await this.#request("indexes", { type: "indexes" }, settings)).reply.indexes;
   }
 
   /** Removes an index. @returns false when there is none of this name. */
@@ -311,7 +311,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
 
   /** Discards the history before `revision`; reads at older revisions then fail. */
   async compact(revision: number, options: WriteOptions = {}): Promise<void> {
-    await this.#ask(
+    await this.#request(
       "compact",
       { type: "compact", revision },
       writeOptions(lenientOptions("compact", options, WRITE_OPTIONS)),
@@ -331,7 +331,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
 
   /** The ids of all leases. */
   async leases(options: RequestOptions = {}): Promise<readonly bigint[]> {
-    return (await this.#ask("leases", { type: "leases" }, lenientOptions("leases", options, REQUEST_OPTIONS))).reply
+    return (await this.#request("leases", { type: "leases" }, lenientOptions("leases", options, REQUEST_OPTIONS))).reply
       .ids;
   }
 
@@ -349,12 +349,12 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * ```
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    const { waitMs = 0, ...rest } = lenientOptions("lock", options, CONTEST_OPTIONS, CONTEST_CONVERTERS);
+    const { waitMs = 0, ...rest } = lenientOptions("lock", options, ACQUIRE_OPTIONS, ACQUIRE_CONVERTERS);
     const { signal } = rest;
-    const won = await this.#places.waiting(signalOf(signal), (ended) =>
-      contend(this.#backend, { type: "lock" }, contestName(name), { ...rest, waitMs, signal: ended }),
+    const won = await this.#entries.waiting(signalOf(signal), (ended) =>
+      contend(this.#backend, { type: "lock" }, queueName(name), { ...rest, waitMs, signal: ended }),
     );
-    return new Lock(this.#backend, won, this.#places);
+    return new Lock(this.#backend, won, this.#entries);
   }
 
   /**
@@ -374,19 +374,19 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * ```
    */
   async campaign(name: string, value: Bytes, options: CampaignOptions = {}): Promise<Leadership> {
-    const { waitMs = Infinity, ...rest } = lenientOptions("campaign", options, CONTEST_OPTIONS, CONTEST_CONVERTERS);
+    const { waitMs = Infinity, ...rest } = lenientOptions("campaign", options, ACQUIRE_OPTIONS, ACQUIRE_CONVERTERS);
     const { signal } = rest;
-    const wish = { type: "campaign", value: bytesOf(value, "value") } as const;
-    const won = await this.#places.waiting(signalOf(signal), (ended) =>
-      contend(this.#backend, wish, contestName(name), { ...rest, waitMs, signal: ended }),
+    const request = { type: "campaign", value: bytesOf(value, "value") } as const;
+    const won = await this.#entries.waiting(signalOf(signal), (ended) =>
+      contend(this.#backend, request, queueName(name), { ...rest, waitMs, signal: ended }),
     );
-    return new Leadership(this.#backend, won, this.#places);
+    return new Leadership(this.#backend, won, this.#entries);
   }
 
   /** Returns the leader of an election, or undefined if there is none. Linearizable. */
   async leader(name: string, options: RequestOptions = {}): Promise<Leader | undefined> {
     const settings = lenientOptions("leader", options, REQUEST_OPTIONS);
-    const { row } = (await this.#ask("leader", { type: "leader", name: contestName(name) }, settings)).reply;
+    const { row } = (await this.#request("leader", { type: "leader", name: queueName(name) }, settings)).reply;
     return row === undefined ? undefined : new Leader(row);
   }
 
@@ -395,7 +395,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * short-lived leader between two others may be skipped.
    */
   observe(name: string, options: Pick<WatchOptions, "signal"> = {}): AsyncGenerator<Leader, undefined> {
-    return observe(this.#backend, contestName(name), lenientOptions("observe", options, { signal: true }).signal);
+    return observe(this.#backend, queueName(name), lenientOptions("observe", options, { signal: true }).signal);
   }
 
   /**
@@ -405,7 +405,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
   async writeRevision(idempotencyKey: Bytes, options: RequestOptions = {}): Promise<number | undefined> {
     const key = bytesOf(idempotencyKey, "idempotencyKey");
     const settings = lenientOptions("writeRevision", options, REQUEST_OPTIONS);
-    return (await this.#ask("writeRevision", { type: "writeRevision", key }, settings)).reply.writtenAt;
+    return (await this.#request("writeRevision", { type: "writeRevision", key }, settings)).reply.writtenAt;
   }
 
   /**
@@ -413,7 +413,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * leases, so that the next waiter takes over immediately. Requests in flight complete or are rejected.
    */
   async close(): Promise<void> {
-    await this.#places.close();
+    await this.#entries.close();
     await this.#backend.close();
   }
 
@@ -421,11 +421,11 @@ export abstract class KeyValueStore implements AsyncDisposable {
     await this.close();
   }
 
-  #ask<T extends SessionReply["type"]>(
+  #request<T extends SessionReply["type"]>(
     type: T,
     request: SessionRequest,
     options: BackendOptions,
-  ): ReturnType<typeof ask<T>> {
-    return ask(this.#backend, type, request, options);
+  ): ReturnType<typeof send<T>> {
+    return send(this.#backend, type, request, options);
   }
 }

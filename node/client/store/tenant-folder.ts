@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { ask, type BackendOptions, type StoreBackend } from "./backend.ts";
+import { send, type BackendOptions, type StoreBackend } from "./backend.ts";
 
 /**
  * Runs `attempt` on the cluster's `.concord/` folder and, if that is denied, on the folder of the caller's tenant. In
@@ -18,7 +18,7 @@ export async function inOwnFolder<T>(
     return await attempt("");
   } catch (denial) {
     if (!isDenial(denial)) throw denial;
-    const { reply } = await ask(backend, "indexes", { type: "indexes" }, { signal, timeoutMs }).catch(
+    const { reply } = await send(backend, "indexes", { type: "indexes" }, { signal, timeoutMs }).catch(
       (error: unknown) => Promise.reject(isDenial(error) ? denial : (error as Error)),
     );
     if (reply.tenantPrefixes === undefined) throw denial;

@@ -3,7 +3,7 @@ import { warn } from "./warnings.ts";
 /**
  * Emits a process warning for a result that has no field for the number of rows that a `where` skipped.
  */
-export function warnOfUnread(method: "list" | "count" | "watch", unread: number): void {
+export function warnOfSkipped(method: "list" | "count" | "watch", unread: number): void {
   if (unread === 0) return;
   const message =
     `${method} skipped ${unread === 1 ? "1 unread row" : `${unread} unread rows`}: a value or a string is too large for ` +
@@ -15,7 +15,7 @@ export function warnOfUnread(method: "list" | "count" | "watch", unread: number)
 export function watchWarning(): (unread: number | undefined) => void {
   let hasWarned = false;
   return (unread = 0) => {
-    if (!hasWarned) warnOfUnread("watch", unread);
+    if (!hasWarned) warnOfSkipped("watch", unread);
     hasWarned ||= unread > 0;
   };
 }

@@ -1,7 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { PutOperation } from "../../contract/operations.ts";
 import { backoffMs } from "../../contract/timing.ts";
-import { ask, REQUEST_OPTIONS, type StoreBackend } from "./backend.ts";
+import { send, REQUEST_OPTIONS, type StoreBackend } from "./backend.ts";
 import { type Bytes, type Names, optionsOf, signalOf, unexpected } from "./checks.ts";
 import { PUT_OPTIONS, putOf, type PutOptions, when } from "./operations.ts";
 import { readPage } from "./reads.ts";
@@ -58,7 +58,7 @@ async function replace(
   const write = async (operation: PutOperation): Promise<Updated> => {
     const compares = [when.modRevision(put.key, row?.modRevision ?? 0)];
     const txn = { type: "txn", compares, success: [operation], failure: [] } as const;
-    const { revision, reply } = await ask(backend, "txn", txn, writeOptions(options));
+    const { revision, reply } = await send(backend, "txn", txn, writeOptions(options));
     return { revision, updated: reply.succeeded };
   };
   if (row === undefined) return write(put);

@@ -1,7 +1,7 @@
 import { rejectJsonPatch } from "../../contract/json-patch.ts";
 import type { MergeRequest } from "../../contract/wire/query-types.ts";
-import { ask, type StoreBackend } from "./backend.ts";
-import { type Bytes, bytesOf, isBytes, type Names, wholeNumber } from "./checks.ts";
+import { send, type StoreBackend } from "./backend.ts";
+import { type Bytes, bytesOf, isBytes, type Names, checkedInteger } from "./checks.ts";
 import { conditionalWrite, type ConditionOptions, hasCondition } from "./conditions.ts";
 import { exactJson } from "./exact-json.ts";
 import { keyRange, op, type Selection } from "./operations.ts";
@@ -33,7 +33,7 @@ export function mergeOf(key: Bytes, patch: object | string, { where, ttlMs }: Me
     key: bytesOf(key),
     where: whereText(where),
     patch: bytes,
-    ttlMs: ttlMs === undefined ? 0 : wholeNumber("ttlMs", ttlMs, 1),
+    ttlMs: ttlMs === undefined ? 0 : checkedInteger("ttlMs", ttlMs, 1),
   };
 }
 
@@ -47,7 +47,7 @@ export async function deleteRows(
     return { revision, deleted: reply?.type === "delete" ? reply.deleted : 0 };
   }
   if ("where" in options) return deleteWhere(backend, selection, options);
-  const { revision, reply } = await ask(backend, "delete", op.delete(selection), writeOptions(options));
+  const { revision, reply } = await send(backend, "delete", op.delete(selection), writeOptions(options));
   return { revision, deleted: reply.deleted };
 }
 
@@ -58,11 +58,11 @@ async function deleteWhere(
 ): Promise<Deleted> {
   const request = { type: "deleteWhere", ...keyRange(selection), where: whereOfMany(options) } as const;
   const settings = writeOptions(options);
-  const answers = pages((cursor) => ask(backend, "deleteWhere", { ...request, cursor }, settings));
+  const responses = pages((cursor) => send(backend, "deleteWhere", { ...request, cursor }, settings));
   const total = { revision: 0, deleted: 0, unread: 0 };
   let changed: number | undefined;
   try {
-    for await (const { revision, reply } of answers) {
+    for await (const { revision, reply } of responses) {
       total.revision = revision;
       total.deleted += reply.deleted;
       total.unread += reply.unread;

@@ -1,6 +1,6 @@
 /** Which cluster this is, and who looks at it. */
 import { batch, effect, signal } from "@preact/signals";
-import { provesNobody } from "../../client/refusals.ts";
+import { isAuthenticationFailure } from "../../client/refusals.ts";
 import { pause } from "../../client/store/timers.ts";
 import type { Caller, LoginAnswer } from "../../contract/access.ts";
 import type { About, ConsoleFeature } from "../../contract/console.ts";
@@ -8,7 +8,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import { clearDrafts } from "../drafts.ts";
 import { call, failureOf } from "./api.ts";
 import { permissionsVersion, rejections } from "./connection.ts";
-import { askOtherTabs, listenToOtherTabs, offerToken, setToken, signOutOtherTabs, token } from "./token.ts";
+import { requestFromOtherTabs, listenToOtherTabs, offerToken, setToken, signOutOtherTabs, token } from "./token.ts";
 
 const RETRY_MS = 2000;
 /** Members of release 0.1.0 know no users, and do not say who may administer them. */
@@ -29,13 +29,13 @@ export const startFailure = signal<ConcordError | undefined>(undefined);
 
 me.subscribe(() => (permissionsVersion.value = permissionsVersion.peek() + 1));
 effect(() => {
-  if (rejections.value > 0) askWhoIAm().catch(() => undefined);
+  if (rejections.value > 0) fetchIdentity().catch(() => undefined);
 });
 
 export const offers = (feature: ConsoleFeature): boolean => about.value?.features.includes(feature) === true;
 
 /** Without a majority a member cannot be sure that a credential is wrong. One that it knows is right needs none. */
-const isUnproven = ({ code }: ConcordError): boolean => provesNobody(code) || code === "CONCORD_NO_LEADER";
+const isUnproven = ({ code }: ConcordError): boolean => isAuthenticationFailure(code) || code === "CONCORD_NO_LEADER";
 
 export async function begin(): Promise<void> {
   listenToOtherTabs({
@@ -46,7 +46,7 @@ export async function begin(): Promise<void> {
   });
   for (;;) {
     try {
-      [about.value] = await Promise.all([call<About>("GET", "console/about.json"), askWhoIAm()]);
+      [about.value] = await Promise.all([call<About>("GET", "console/about.json"), fetchIdentity()]);
       startFailure.value = undefined;
       return;
     } catch (error) {
@@ -57,27 +57,27 @@ export async function begin(): Promise<void> {
 }
 
 /** Learns of changed permissions, and of a token that has ended. @throws ConcordError if the member does not say. */
-export async function askWhoIAm(): Promise<void> {
-  const asked = token.peek();
+export async function fetchIdentity(): Promise<void> {
+  const requested = token.peek();
   try {
     const caller = await call<Caller>("GET", "api/v1/me").catch((error: unknown) => {
       if (failureOf(error).code === "CONCORD_NOT_FOUND") return BEFORE_USERS;
       throw error;
     });
-    if (asked !== token.peek()) return;
+    if (requested !== token.peek()) return;
     if (JSON.stringify(caller) !== JSON.stringify(me.peek())) me.value = caller;
     mustSignIn.value = false;
   } catch (error) {
     if (!isUnproven(failureOf(error))) throw error;
-    if (asked !== token.peek() || mustSignIn.peek()) return;
+    if (requested !== token.peek() || mustSignIn.peek()) return;
     mustSignIn.value = true;
-    askOtherTabs();
+    requestFromOtherTabs();
   }
 }
 
 export async function signInWithPassword(name: string, password: string): Promise<void> {
-  const answer = await call<LoginAnswer>("POST", "api/v1/login", { body: { name, password }, token: "" });
-  await signInWithToken(answer.token);
+  const response = await call<LoginAnswer>("POST", "api/v1/login", { body: { name, password }, token: "" });
+  await signInWithToken(response.token);
 }
 
 export async function signInWithToken(secret: string): Promise<void> {

@@ -32,7 +32,7 @@ export async function call<T>(
   options: CallOptions = {},
 ): Promise<T> {
   const { query = {}, body, signal, timeoutMs = TIMEOUT_MS, token: secret = token.peek() ?? "" } = options;
-  const unanswered = (why: string, cause?: unknown): ConcordError =>
+  const pending = (why: string, cause?: unknown): ConcordError =>
     new ConcordError(method === "GET" ? "CONCORD_UNREACHABLE" : "CONCORD_OUTCOME_UNKNOWN", why, { cause });
   const sentAt = Date.now();
   let response: Response;
@@ -55,14 +55,14 @@ export async function call<T>(
     text = await response.text();
   } catch (cause) {
     if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
-    throw unanswered(`${location.host} does not answer`, cause);
+    throw pending(`${location.host} does not answer`, cause);
   }
   const stranger = `Something in front of the member has answered in its place, with HTTP status ${response.status}`;
-  if (!response.ok) throw problemError(response.status, text, location.origin) ?? unanswered(stranger);
+  if (!response.ok) throw problemError(response.status, text, location.origin) ?? pending(stranger);
   try {
     return JSON.parse(text === "" ? "{}" : text) as T;
   } catch (cause) {
-    throw unanswered(stranger, cause);
+    throw pending(stranger, cause);
   }
 }
 

@@ -12,8 +12,9 @@ export const now = signal(clusterTime());
 setInterval(() => (now.value = clusterTime()), 1000);
 
 export function setClockBy(response: Response, sentAt: number): void {
-  const told = Date.parse(response.headers.get("date") ?? "") + 500;
-  if (Number.isNaN(told) || Date.now() - sentAt > TOLERANCE_MS || Math.abs(told - clusterTime()) < TOLERANCE_MS) return;
-  aheadMs = told - Date.now();
+  const reported = Date.parse(response.headers.get("date") ?? "") + 500;
+  if (Number.isNaN(reported) || Date.now() - sentAt > TOLERANCE_MS || Math.abs(reported - clusterTime()) < TOLERANCE_MS)
+    return;
+  aheadMs = reported - Date.now();
   now.value = clusterTime();
 }

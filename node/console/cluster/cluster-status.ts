@@ -15,9 +15,9 @@ export function useClusterStatus(): Loaded<ClusterStatus> {
   const load = async (signal: AbortSignal): Promise<ClusterStatus> => {
     if (!offers("cluster")) return ofOlderMember(await call<StoreStatus>("GET", "api/v1/status", { signal }));
     const query = { since: known.current?.cursor };
-    const answer = await call<ClusterStatus>("GET", "api/v1/cluster", { query, signal });
-    known.current = answer.history && joinHistory(known.current, answer.history);
-    return { ...answer, ...(known.current && { history: known.current }) };
+    const response = await call<ClusterStatus>("GET", "api/v1/cluster", { query, signal });
+    known.current = response.history && joinHistory(known.current, response.history);
+    return { ...response, ...(known.current && { history: known.current }) };
   };
   return useLoad(load, [], EVERY_MS);
 }

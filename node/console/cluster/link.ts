@@ -1,13 +1,13 @@
 /** This tab's connection to its member, and whether it works. */
 import { batch, computed, effect, signal } from "@preact/signals";
 import type { Client } from "../../client/client.ts";
-import { isRefusal } from "../../client/refusals.ts";
+import { isRejection } from "../../client/refusals.ts";
 import { SessionConnection } from "../../client/session/connection.ts";
 import { SessionLink } from "../../client/session/link.ts";
 import type { Dial } from "../../client/session/socket.ts";
 import { pause } from "../../client/store/timers.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import { askWhoIAm, me, mustSignIn } from "./account.ts";
+import { fetchIdentity, me, mustSignIn } from "./account.ts";
 import { failureOf } from "./api.ts";
 import { dialMember } from "./browser-socket.ts";
 import { clusterTime } from "./clock.ts";
@@ -22,7 +22,7 @@ const LOST_AFTER_MS = 2000;
 const RETRY_MS = 250;
 const PERMISSIONS_MS = 10_000;
 /** Browsers run the timers of a hidden tab once a minute, so responses may be a minute apart. */
-const PATIENCE = { connectTimeoutMs: 3000, silenceMs: 150_000 };
+const TIMEOUTS = { connectTimeoutMs: 3000, silenceMs: 150_000 };
 
 export type Status = Awaited<ReturnType<Client["status"]>>;
 
@@ -43,13 +43,13 @@ export function refreshStatus(): void {
   wake.abort();
 }
 
-const isWanted = computed(() => me.value !== undefined && !mustSignIn.value && attention.value !== "asleep");
+const isRequested = computed(() => me.value !== undefined && !mustSignIn.value && attention.value !== "asleep");
 /** How often another cluster has responded at this address, as after `concord dev` was started with empty data. */
 const replacements = signal(0);
 
 effect(() => {
   const [secret] = [token.value, replacements.value];
-  if (!isWanted.value) return undefined;
+  if (!isRequested.value) return undefined;
   const dial: Dial = (listener) =>
     dialMember({
       ...listener,
@@ -60,9 +60,9 @@ effect(() => {
     });
   const link = new SessionLink({
     endpoints: [location.host],
-    open: (url) => SessionConnection.open(url, dial, PATIENCE, secret),
+    open: (url) => SessionConnection.open(url, dial, TIMEOUTS, secret),
     timeoutMs: 5000,
-    patienceMs: 5000,
+    gracePeriodMs: 5000,
     backoffMaxMs: 2000,
     random: Math.random,
   });
@@ -88,30 +88,30 @@ async function readStatus(link: SessionLink): Promise<Status> {
 
 /** Browsers hide pings, so these requests also show that the member is alive. */
 async function keepInTouch(link: SessionLink, stop: AbortSignal): Promise<void> {
-  let answeredAt = clusterTime();
-  let askedAt = performance.now();
+  let respondedAt = clusterTime();
+  let requestedAt = performance.now();
   for (;;) {
     wake = new AbortController();
-    const answer = await readStatus(link).catch(failureOf);
+    const response = await readStatus(link).catch(failureOf);
     if (stop.aborted) return;
-    const hasFailed = ConcordError.is(answer);
+    const hasFailed = ConcordError.is(response);
     if (!hasFailed) {
-      answeredAt = clusterTime();
+      respondedAt = clusterTime();
       batch(() => {
-        status.value = answer;
+        status.value = response;
         if (lostAt.value !== undefined) generation.value += 1;
         lostAt.value = undefined;
       });
-    } else if (answer.code === "CONCORD_CLUSTER_MISMATCH") {
+    } else if (response.code === "CONCORD_CLUSTER_MISMATCH") {
       replacements.value += 1;
       return;
-    } else if (!isRefusal(answer.code)) lostAt.value ??= answeredAt;
+    } else if (!isRejection(response.code)) lostAt.value ??= respondedAt;
     // Browsers also hide why a handshake was rejected. A REST request shows whether the token is the cause.
-    if ((hasFailed && isRefusal(answer.code)) || performance.now() - askedAt > PERMISSIONS_MS) {
-      askedAt = performance.now();
-      askWhoIAm().catch(() => undefined);
+    if ((hasFailed && isRejection(response.code)) || performance.now() - requestedAt > PERMISSIONS_MS) {
+      requestedAt = performance.now();
+      fetchIdentity().catch(() => undefined);
     }
-    if (hasFailed) await pause(isRefusal(answer.code) ? LOST_AFTER_MS : RETRY_MS, stop);
+    if (hasFailed) await pause(isRejection(response.code) ? LOST_AFTER_MS : RETRY_MS, stop);
     else await pause(attention.peek() === "visible" ? STATUS_MS : HIDDEN_STATUS_MS, wake.signal);
   }
 }

@@ -100,11 +100,11 @@ class SharedWatch {
 
 const watches = new Map<string, SharedWatch>();
 /** Counts up when `watches` changes. */
-const wishes = signal(0);
+const subscriptions = signal(0);
 
 effect(() => {
   // A watch that has ended gets another try with a new session, and with new permissions.
-  const [isAwake] = [["visible", "hidden"].includes(attention.value), wishes.value, generation.value, me.value];
+  const [isAwake] = [["visible", "hidden"].includes(attention.value), subscriptions.value, generation.value, me.value];
   // A closed session ends its watches a moment later.
   const timer = setTimeout(() => {
     for (const [place, watch] of [...watches.values()].entries())
@@ -134,13 +134,13 @@ export function useChanges(selection: Selection | undefined, options: Followed, 
       own.failed(
         new ConcordError("CONCORD_TOO_MANY_REQUESTS", `A tab follows at most ${WATCHES_MAX} things at a time`),
       );
-    wishes.value += 1;
+    subscriptions.value += 1;
     return () => {
       watch.followers.delete(own);
       if (watch.followers.size > 0) return;
       watch.stop();
       watches.delete(id);
-      wishes.value += 1;
+      subscriptions.value += 1;
     };
   }, [id]);
 }

@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { isRefusal } from "../../client/refusals.ts";
+import { isRejection } from "../../client/refusals.ts";
 import { pause } from "../../client/store/timers.ts";
 import type { ConcordError } from "../../contract/errors.ts";
 import { failureOf } from "./api.ts";
@@ -51,7 +51,7 @@ export function useLoad<T>(
         if (stop.signal.aborted) return undefined;
         const error = failureOf(thrown);
         state.error = error;
-        if (!isRefusal(error.code)) return everyMs ?? (error.retryable ? RETRY_MS : undefined);
+        if (!isRejection(error.code)) return everyMs ?? (error.retryable ? RETRY_MS : undefined);
         // Whoever has lost a permission should not go on seeing what it showed.
         if (error.code === "CONCORD_PERMISSION_DENIED") state.data = undefined;
         rejections.value += 1;

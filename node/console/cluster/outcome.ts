@@ -1,4 +1,4 @@
-import { isRefusal } from "../../client/refusals.ts";
+import { isRejection } from "../../client/refusals.ts";
 import { ConcordError } from "../../contract/errors.ts";
 
 export type Outcome<T> =
@@ -11,7 +11,7 @@ export type Outcome<T> =
 export function outcomeAfter<T>(earlier: Outcome<T> | undefined, attempt: { result: T } | ConcordError): Outcome<T> {
   if (!ConcordError.is(attempt)) return { state: "saved", result: attempt.result };
   // An attempt that never reached the log says nothing about the one before it.
-  const isSilent = attempt.retryable || isRefusal(attempt.code);
+  const isSilent = attempt.retryable || isRejection(attempt.code);
   const isOpen = attempt.outcome === "unknown" || (earlier?.state === "unknown" && isSilent);
   return { state: isOpen ? "unknown" : "failed", error: attempt };
 }

@@ -1,6 +1,6 @@
 import { prefixRange } from "../../client/store/prefix-range.ts";
 import type { Caller } from "../../contract/access.ts";
-import { behind, compareBytes, startsWith } from "../text/bytes.ts";
+import { keyAfter, compareBytes, startsWith } from "../text/bytes.ts";
 import { allows, rangeOf } from "./rights.ts";
 
 /** The widest prefixes within `prefix` whose keys the caller may all read, in order. None of them contains another. */
@@ -34,7 +34,7 @@ export function readableRanges(caller: Caller | undefined, prefix: Uint8Array): 
     if (reached !== undefined && isEndless(reached)) break;
     const start = reached ?? whole.key;
     const from = compareBytes(key, start) < 0 ? start : key;
-    const end = rangeEnd.length === 0 ? behind(key) : rangeEnd;
+    const end = rangeEnd.length === 0 ? keyAfter(key) : rangeEnd;
     const to = !isEndless(end) && isBefore(end, whole.rangeEnd) ? end : whole.rangeEnd;
     if (isBefore(from, to)) ranges.push({ from, to });
   }

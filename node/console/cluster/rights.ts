@@ -4,7 +4,7 @@ import { keyRange, type Selection } from "../../client/store/operations.ts";
 import { prefixRange } from "../../client/store/prefix-range.ts";
 import type { Caller, Capability, Permission, RoleInfo, Verb } from "../../contract/access.ts";
 import type { KeyRange } from "../../contract/operations.ts";
-import { behind, compareBytes, NO_BYTES, utf8 } from "../text/bytes.ts";
+import { keyAfter, compareBytes, NO_BYTES, utf8 } from "../text/bytes.ts";
 
 export const VERBS: readonly Verb[] = ["read", "write", "delete"];
 
@@ -27,11 +27,11 @@ export function allows(caller: Caller, ...[action, keys]: Question): boolean {
 }
 
 /** While auth is not on, an administrator is as good as root. */
-export const hasAllRights = (caller: Caller): boolean => caller.auth !== "on" || caller.roles.includes("root");
+export const hasAllPermissions = (caller: Caller): boolean => caller.auth !== "on" || caller.roles.includes("root");
 
 /** Whether the role would add nothing to the rights of the caller. */
 export function includesRole(caller: Caller, role: Pick<RoleInfo, "name" | "permissions" | "capabilities">): boolean {
-  if (hasAllRights(caller)) return true;
+  if (hasAllPermissions(caller)) return true;
   if (role.name === "root" || !role.capabilities.every((each) => caller.capabilities.includes(each))) return false;
   return VERBS.every((verb) => {
     const granted = spansOf(caller.permissions, verb);
@@ -51,20 +51,20 @@ export function rangeOf({ key, keyText, rangeEnd, rangeEndText, prefix }: Permis
 }
 
 function spanOf({ key, rangeEnd }: KeyRange): Span {
-  if (rangeEnd.length === 0) return { start: key, end: behind(key) };
+  if (rangeEnd.length === 0) return { start: key, end: keyAfter(key) };
   // No key is empty, so the first one is a zero byte.
-  const start = key.length === 0 ? behind(key) : key;
+  const start = key.length === 0 ? keyAfter(key) : key;
   return { start, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd };
 }
 
 /** Several permissions that touch each other allow a range together. */
-function covers(granted: readonly Span[], wanted: Span): boolean {
-  let reached = wanted.start;
+function covers(granted: readonly Span[], requested: Span): boolean {
+  let reached = requested.start;
   for (const { start, end } of granted.toSorted((a, b) => compareBytes(a.start, b.start))) {
     if (compareBytes(start, reached) > 0) return false;
     if (end === undefined) return true;
     if (compareBytes(end, reached) > 0) reached = end;
-    if (wanted.end !== undefined && compareBytes(reached, wanted.end) >= 0) return true;
+    if (requested.end !== undefined && compareBytes(reached, requested.end) >= 0) return true;
   }
   return false;
 }

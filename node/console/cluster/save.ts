@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { isRefusal } from "../../client/refusals.ts";
+import { isRejection } from "../../client/refusals.ts";
 import { toBase64Url } from "../../client/store/base64.ts";
 import { pause } from "../../client/store/timers.ts";
 import type { ConcordError } from "../../contract/errors.ts";
@@ -9,7 +9,7 @@ import { type Outcome, outcomeAfter } from "./outcome.ts";
 
 const RETRY_MS = 1000;
 /** Members remember an idempotency key for 24 hours by default. Nobody watches a form for longer than this. */
-const ASK_FOR_MS = 10 * 60_000;
+const REQUEST_FOR_MS = 10 * 60_000;
 
 export interface Saving {
   /** `settling`: the answer was lost, and the page is finding out. `unknown`: it cannot. */
@@ -36,12 +36,12 @@ export function useSave(): Saving {
     reset: () => show({ state: "idle" }),
     async run<T>(change: (idempotencyKey: string) => Promise<T>, { once } = { once: false }) {
       const key = toBase64Url(crypto.getRandomValues(new Uint8Array(16)));
-      const until = performance.now() + ASK_FOR_MS;
+      const until = performance.now() + REQUEST_FOR_MS;
       const attempt = async (): Promise<{ result: T }> => ({ result: await change(key) });
       show({ state: "saving" });
       for (let outcome: Outcome<T> | undefined; ; await pause(RETRY_MS)) {
         outcome = outcomeAfter(outcome, await attempt().catch(failureOf));
-        if (outcome.state !== "saved" && isRefusal(outcome.error.code)) rejections.value += 1;
+        if (outcome.state !== "saved" && isRejection(outcome.error.code)) rejections.value += 1;
         if (outcome.state !== "unknown" || once || performance.now() > until) {
           show(outcome);
           return outcome;

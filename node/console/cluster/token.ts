@@ -7,16 +7,16 @@ type Message = { readonly type: "ask" | "signedOut" } | { readonly type: "token"
 export const token = signal(stored("sessionStorage", "token"));
 
 const tabs = new BroadcastChannel(ownName("token"));
-const tell = (message: Message): void => tabs.postMessage(message);
+const broadcast = (message: Message): void => tabs.postMessage(message);
 
 export function setToken(value: string | undefined): void {
   store("sessionStorage", "token", value);
   token.value = value;
 }
 
-export const offerToken = (value: string): void => tell({ type: "token", token: value });
-export const askOtherTabs = (): void => tell({ type: "ask" });
-export const signOutOtherTabs = (): void => tell({ type: "signedOut" });
+export const offerToken = (value: string): void => broadcast({ type: "token", token: value });
+export const requestFromOtherTabs = (): void => broadcast({ type: "ask" });
+export const signOutOtherTabs = (): void => broadcast({ type: "signedOut" });
 
 export function listenToOtherTabs(listener: { offered(token: string): void; signedOut(): void }): void {
   tabs.addEventListener("message", ({ data }: MessageEvent<Message>) => {

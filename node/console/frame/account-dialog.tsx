@@ -2,7 +2,7 @@ import type { VNode } from "preact";
 import { me, signOut } from "../cluster/account.ts";
 import { token } from "../cluster/token.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { Facts } from "../parts/layout.tsx";
+import { Details } from "../parts/layout.tsx";
 import { visible } from "../text/bytes.ts";
 import { PreferenceFields } from "./chrome.tsx";
 
@@ -11,7 +11,7 @@ export function AccountDialog({ onClose }: { onClose: () => void }): VNode {
   return (
     <Dialog title="Account and preferences" onClose={onClose}>
       {auth === "on" ? (
-        <Facts
+        <Details
           facts={[
             ["User", user === undefined ? "a client certificate" : visible(user)],
             ["Roles", roles.length === 0 ? "none" : visible(roles.join(", "))],

@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { provesNobody } from "../../client/refusals.ts";
+import { isAuthenticationFailure } from "../../client/refusals.ts";
 import type { About } from "../../contract/console.ts";
 import type { ConcordError } from "../../contract/errors.ts";
 import { signInWithPassword, signInWithToken } from "../cluster/account.ts";
@@ -35,11 +35,11 @@ export function SignInPage({ about }: { about: About }): VNode {
   );
 }
 
-function refusal(error: ConcordError): string {
+function rejection(error: ConcordError): string {
   if (error.code === "CONCORD_NO_LEADER")
     return "This member does not know these credentials, and has no majority to ask. Check them, or try older ones.";
   if (error.code === "CONCORD_OUTCOME_UNKNOWN") return "The member does not answer. Try again in a moment.";
-  const isWrongToken = provesNobody(error.code) && error.code !== "CONCORD_LOGIN_FAILED";
+  const isWrongToken = isAuthenticationFailure(error.code) && error.code !== "CONCORD_LOGIN_FAILED";
   return isWrongToken ? "The token is wrong, has expired, or was revoked." : explained(error);
 }
 
@@ -59,7 +59,7 @@ export function SignInForms({ user }: { user: string | undefined }): VNode {
       {typeof state === "object" && (
         <Note tone="bad">
           <span>
-            <b>Not signed in.</b> {refusal(state)}
+            <b>Not signed in.</b> {rejection(state)}
           </span>
         </Note>
       )}

@@ -2,7 +2,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { Icon } from "./icon.tsx";
 
-const SHOWN_MS = 1500;
+const DISPLAYED_MS = 1500;
 
 /** Pages that come over plain HTTP from another machine have no `navigator.clipboard`. */
 async function copy(text: string): Promise<void> {
@@ -23,7 +23,7 @@ export function CopyButton({ text, what }: { text: string; what: string }): VNod
   const [result, setResult] = useState<"Copied" | "Not copied" | "">("");
   const show = (each: typeof result): void => {
     setResult(each);
-    setTimeout(() => setResult(""), SHOWN_MS);
+    setTimeout(() => setResult(""), DISPLAYED_MS);
   };
   const onClick = (): void =>
     void copy(text).then(

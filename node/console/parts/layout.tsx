@@ -46,9 +46,9 @@ export function Empty({ title, children }: { title: string; children?: Component
   );
 }
 
-export type Fact = readonly [name: string, value: ComponentChildren, detail?: ComponentChildren];
+export type Detail = readonly [name: string, value: ComponentChildren, detail?: ComponentChildren];
 
-export function Facts({ facts }: { facts: readonly Fact[] }): VNode {
+export function Details({ facts }: { facts: readonly Detail[] }): VNode {
   return (
     <dl class="facts">
       {facts.map(([name, value, detail]) => (

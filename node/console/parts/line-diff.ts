@@ -93,14 +93,14 @@ export interface DiffLine {
 
 /** The edits for reading, with a few unchanged lines around each. */
 export function diffLines(before: readonly string[], edits: readonly Edit[]): DiffLine[] {
-  const shown: DiffLine[] = [];
+  const displayed: DiffLine[] = [];
   let [done, shift] = [0, 0];
   const same = (to: number): void => {
-    for (; done < to; done += 1) shown.push({ kind: "same", number: done + shift + 1, text: before[done] ?? "" });
+    for (; done < to; done += 1) displayed.push({ kind: "same", number: done + shift + 1, text: before[done] ?? "" });
   };
   const skip = (to: number): void => {
     if (to <= done) return;
-    shown.push({ kind: "skipped", number: 0, text: "" });
+    displayed.push({ kind: "skipped", number: 0, text: "" });
     done = to;
   };
   for (const [at, { from, to, lines }] of edits.entries()) {
@@ -109,12 +109,12 @@ export function diffLines(before: readonly string[], edits: readonly Edit[]): Di
     const old = before.slice(from, to);
     const isPaired = old.length === lines.length;
     for (const [n, text] of old.entries())
-      shown.push({ kind: "removed", number: from + n + 1, text, other: isPaired ? lines[n] : undefined });
+      displayed.push({ kind: "removed", number: from + n + 1, text, other: isPaired ? lines[n] : undefined });
     for (const [n, text] of lines.entries())
-      shown.push({ kind: "added", number: from + shift + n + 1, text, other: isPaired ? old[n] : undefined });
+      displayed.push({ kind: "added", number: from + shift + n + 1, text, other: isPaired ? old[n] : undefined });
     [done, shift] = [to, shift + lines.length - old.length];
     same(Math.min(to + CONTEXT, edits[at + 1]?.from ?? before.length));
   }
   skip(before.length);
-  return shown;
+  return displayed;
 }

@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { whole } from "../text/numbers.ts";
+import { formatInteger } from "../text/numbers.ts";
 
 const AT_A_TIME = 1000;
 
@@ -13,7 +13,7 @@ export function Lines<T>(props: { label: string; lines: readonly T[]; line: (lin
       {lines.slice(0, count).map(line)}
       {lines.length > count && (
         <p class="row wrap">
-          {whole(count)} of {whole(lines.length)} lines
+          {formatInteger(count)} of {formatInteger(lines.length)} lines
           <button type="button" onClick={() => setCount(count + AT_A_TIME)}>
             Show more
           </button>

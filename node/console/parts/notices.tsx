@@ -2,7 +2,7 @@ import { signal } from "@preact/signals";
 import type { VNode } from "preact";
 import { Icon } from "./icon.tsx";
 
-const SHOWN_MS = 6000;
+const DISPLAYED_MS = 6000;
 
 export interface Notice {
   readonly text: string;
@@ -18,7 +18,7 @@ export function notify(notice: Notice): void {
   if (notice.action !== undefined) return;
   setTimeout(() => {
     if (current.value === notice) current.value = undefined;
-  }, SHOWN_MS);
+  }, DISPLAYED_MS);
 }
 
 export function Notices(): VNode {

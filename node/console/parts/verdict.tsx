@@ -2,7 +2,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { Icon } from "./icon.tsx";
 import type { Tone } from "./state.tsx";
 
-export interface VerdictProps {
+export interface StatusBannerProps {
   label: string;
   tone: Tone;
   /** Screen readers read it when it changes, so nothing in it may tick. */
@@ -13,7 +13,7 @@ export interface VerdictProps {
 }
 
 /** The one sentence with which a page begins. */
-export function Verdict({ label, tone, title, text, children }: VerdictProps): VNode {
+export function StatusBanner({ label, tone, title, text, children }: StatusBannerProps): VNode {
   return (
     <section class={`panel verdict ${tone}`} aria-label={label}>
       <Icon name={tone} />

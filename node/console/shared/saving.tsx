@@ -10,7 +10,7 @@ import { explained } from "../text/failures.ts";
 /** What happened to a change, or why none can be made now. @param done - `saved`, `deleted` */
 export function SaveNote({ saving, done = "saved" }: { saving: Saving; done?: string | undefined }): VNode | null {
   const { state, error } = saving;
-  const say = (tone: "warn" | "bad", title: string, text: string): VNode => (
+  const report = (tone: "warn" | "bad", title: string, text: string): VNode => (
     <Note tone={tone}>
       <span>
         <b>{title}</b> {text}
@@ -18,18 +18,18 @@ export function SaveNote({ saving, done = "saved" }: { saving: Saving; done?: st
     </Note>
   );
   if (state === "settling")
-    return say(
+    return report(
       "warn",
       `Unknown whether it was ${done}.`,
       "The answer was lost. This page keeps asking, and nothing is done twice.",
     );
   if (state === "unknown")
-    return say(
+    return report(
       "warn",
       `Unknown whether it was ${done}.`,
       "The answer was lost. Check the result before you try again.",
     );
-  if (state === "failed" && error !== undefined) return say("bad", `Not ${done}.`, explained(error));
+  if (state === "failed" && error !== undefined) return report("bad", `Not ${done}.`, explained(error));
   return whyNotSave.value === undefined ? null : <Note tone="warn">{whyNotSave.value} What you have typed stays.</Note>;
 }
 

@@ -26,7 +26,7 @@ export const visible = (text: string): string => text.replace(HIDDEN, escaped);
 export const visibleLines = (text: string): string => text.replace(HIDDEN_IN_LINES, escaped);
 
 /** A key, for reading. */
-export function shownKey(key: Uint8Array): string {
+export function formatKey(key: Uint8Array): string {
   const text = textOf(key);
   return text === undefined ? BASE64 + toBase64(key) : visible(text);
 }
@@ -57,4 +57,4 @@ export function percentDecoded(text: string): Uint8Array {
 }
 
 /** The first key that follows this one. */
-export const behind = (key: Uint8Array): Uint8Array => joinBytes(key, Uint8Array.of(0));
+export const keyAfter = (key: Uint8Array): Uint8Array => joinBytes(key, Uint8Array.of(0));

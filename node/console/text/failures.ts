@@ -1,4 +1,4 @@
-import { provesNobody } from "../../client/refusals.ts";
+import { isAuthenticationFailure } from "../../client/refusals.ts";
 import type { ConcordError, ErrorCode } from "../../contract/errors.ts";
 import { visible } from "./bytes.ts";
 
@@ -36,7 +36,7 @@ export function reword(texts: typeof PLAIN): void {
 export function explained({ code, message }: ConcordError): string {
   const plain = PLAIN[code];
   if (plain !== undefined) return plain;
-  if (provesNobody(code)) return "The token is wrong, has expired, or was revoked. Sign in again.";
+  if (isAuthenticationFailure(code)) return "The token is wrong, has expired, or was revoked. Sign in again.";
   const text = visible(message).replace(/\.$/, "");
   const sentence = `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
   return code === "CONCORD_PERMISSION_DENIED" ? `${sentence} An administrator can give you a role for it.` : sentence;

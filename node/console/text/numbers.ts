@@ -1,17 +1,17 @@
-const WHOLE = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
+const INTEGER_FORMAT = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const THREE_DIGITS = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
 const UNITS = ["KiB", "MiB", "GiB", "TiB"];
 
 /** `1,024,318` */
-export const whole = (value: number): string => WHOLE.format(value);
+export const formatInteger = (value: number): string => INTEGER_FORMAT.format(value);
 
 /** `0.42`, `4.1`, `1,642`: for rates and milliseconds. */
 export const measured = (value: number): string =>
-  value >= 100 ? whole(value) : THREE_DIGITS.format(Number(value.toFixed(value < 1 ? 2 : 1)));
+  value >= 100 ? formatInteger(value) : THREE_DIGITS.format(Number(value.toFixed(value < 1 ? 2 : 1)));
 
 /** `1 key`, `38 keys` */
 export const counted = (count: number, one: string, many = `${one}s`): string =>
-  `${whole(count)} ${count === 1 ? one : many}`;
+  `${formatInteger(count)} ${count === 1 ? one : many}`;
 
 /** `181 bytes`, `1.21 GiB` */
 export function size(bytes: number): string {

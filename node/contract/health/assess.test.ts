@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { assess } from "./assess.ts";
-import type { ClusterFacts, MemberHealth } from "./health.ts";
+import type { ClusterInfo, MemberHealth } from "./health.ts";
 import { mergeViews, type View } from "./merge.ts";
 
 const NOW = Date.parse("2026-01-01T00:00:00Z");
@@ -21,7 +21,7 @@ const member = (name: string, more: Partial<MemberHealth> = {}): MemberHealth =>
   quotaBytes: 512 * MIB,
   ...more,
 });
-const factsOf = (members: readonly MemberHealth[], more: Partial<ClusterFacts> = {}): ClusterFacts => ({
+const infoOf = (members: readonly MemberHealth[], more: Partial<ClusterInfo> = {}): ClusterInfo => ({
   members,
   revision: 7,
   awaited: [],
@@ -29,8 +29,8 @@ const factsOf = (members: readonly MemberHealth[], more: Partial<ClusterFacts> =
   flags: " --endpoints=http://n1:2379",
   ...more,
 });
-const assessed = (second: Partial<MemberHealth>, more: Partial<ClusterFacts> = {}) =>
-  assess(factsOf([member("n1"), member("n2", second), member("n3")], more));
+const assessed = (second: Partial<MemberHealth>, more: Partial<ClusterInfo> = {}) =>
+  assess(infoOf([member("n1"), member("n2", second), member("n3")], more));
 
 test("a healthy cluster has nothing but its state", () => {
   expect(assessed({})).toMatchObject({ state: "healthy", summary: "3 of 3 members are healthy", findings: [] });
@@ -91,7 +91,7 @@ test("the most urgent comes first, whatever member it is of", () => {
     autoCompaction: false,
   };
   const { state, summary, findings } = assess(
-    factsOf([member("n1", { slowestSyncMs: 900 }), member("n2", { answers: false }), member("n3", full)]),
+    infoOf([member("n1", { slowestSyncMs: 900 }), member("n2", { answers: false }), member("n3", full)]),
   );
   expect(findings.map(({ code }) => code)).toEqual(["noSpace", "memberMissing", "slowDisk"]);
   expect([state, summary]).toEqual([
@@ -112,12 +112,12 @@ describe("a cluster that takes no requests", () => {
     ["founding", [member("n1"), member("n2", { role: "learner" })], { awaited: ["n2", "n3"] }],
     ["unreachable", [], { unreachable: [{ url: "http://n1:2379", reason: "http://n1:2379 does not answer" }] }],
   ] as const)("%s", (code, members, more) => {
-    const { state, findings } = assess(factsOf(members, more));
+    const { state, findings } = assess(infoOf(members, more));
     expect([state, findings.map((finding) => finding.code)]).toEqual(["unavailable", [code]]);
   });
 
   test("names who is missing", () => {
-    const { summary } = assess(factsOf([member("n1", { role: "follower" }), member("n2", gone), member("n3", gone)]));
+    const { summary } = assess(infoOf([member("n1", { role: "follower" }), member("n2", gone), member("n3", gone)]));
     expect(summary).toBe(
       "No leader: 1 of 3 voters answers, 2 are needed; missing n2 (http://n2:2379), n3 (http://n3:2379)",
     );

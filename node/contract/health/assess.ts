@@ -1,5 +1,5 @@
 import { listText } from "../text.ts";
-import type { ClusterFacts, Finding, Health, MemberHealth } from "./health.ts";
+import type { ClusterInfo, Finding, Health, MemberHealth } from "./health.ts";
 import { memberFindings } from "./member-findings.ts";
 import { majorityOf, noLeaderSentence } from "./no-leader.ts";
 
@@ -11,10 +11,10 @@ const MAJORITY_LOST_URL =
   "https://github.com/concord-kv/concord/blob/main/docs/operate/troubleshooting.md#majority-lost";
 
 /** Diagnoses a cluster, and returns its problems with advice, the most urgent first. */
-export function assess(facts: ClusterFacts): Health {
-  const { revision, awaited, now, flags } = facts;
-  const members = [...facts.members].sort((a, b) => (a.name < b.name ? -1 : 1));
-  const found = [...clusterFindings({ ...facts, members }), ...memberFindings({ ...facts, members })].map(
+export function assess(info: ClusterInfo): Health {
+  const { revision, awaited, now, flags } = info;
+  const members = [...info.members].sort((a, b) => (a.name < b.name ? -1 : 1));
+  const found = [...clusterFindings({ ...info, members }), ...memberFindings({ ...info, members })].map(
     ({ command, ...finding }) => (command === undefined ? finding : { ...finding, command: `${command}${flags}` }),
   );
   const findings = SEVERITIES.flatMap((severity) => found.filter((finding) => finding.severity === severity));
@@ -39,8 +39,8 @@ const labels = (members: readonly MemberHealth[]): string => listText(members.ma
 const namesOf = (members: readonly MemberHealth[]): string[] => members.map(({ name }) => name);
 
 /** Returns cluster-wide findings. Only the first cause is reported. */
-function clusterFindings(facts: ClusterFacts): readonly Finding[] {
-  const { members, awaited, unreachable = [] } = facts;
+function clusterFindings(info: ClusterInfo): readonly Finding[] {
+  const { members, awaited, unreachable = [] } = info;
   const here = members.filter(({ answers }) => answers);
   const missing = members.filter(({ answers }) => !answers);
   if (here.length === 0) {

@@ -100,7 +100,7 @@ export const Health = Type.Object({
 export type Health = Readonly<Static<typeof Health>>;
 
 /** The input from which findings are derived. */
-export interface ClusterFacts {
+export interface ClusterInfo {
   readonly revision: number;
   readonly awaited: readonly string[];
   readonly members: readonly MemberHealth[];

@@ -1,4 +1,4 @@
-import type { ClusterFacts, Finding, MemberHealth } from "./health.ts";
+import type { ClusterInfo, Finding, MemberHealth } from "./health.ts";
 import { notices } from "./notices.ts";
 import { percent, shareText, spaceAdvice } from "./space.ts";
 
@@ -11,7 +11,7 @@ const PAUSE_MS = 1_000;
 const LAG_ENTRIES = 5_000;
 const CLOCK_MS = 10_000;
 
-type Rule = (member: MemberHealth, facts: ClusterFacts) => Omit<Finding, "members"> | undefined;
+type Rule = (member: MemberHealth, info: ClusterInfo) => Omit<Finding, "members"> | undefined;
 
 const seconds = (ms: number): string => `${Math.round(ms / 100) / 10} s`;
 
@@ -121,14 +121,14 @@ const learner: Rule = ({ name, role, answers, caughtUp, state }, { awaited }) =>
 const RULES: readonly Rule[] = [noSpace, certificate, recovering, lag, fillsUp, slowDisk, pauses, clock, learner];
 
 /** Returns per-member findings, ordered by kind, followed by notices and version differences. */
-export function memberFindings(facts: ClusterFacts): readonly Finding[] {
+export function memberFindings(info: ClusterInfo): readonly Finding[] {
   const found = RULES.flatMap((rule) =>
-    facts.members.flatMap((member) => {
-      const finding = rule(member, facts);
+    info.members.flatMap((member) => {
+      const finding = rule(member, info);
       return finding === undefined ? [] : [{ ...finding, members: [member.name] }];
     }),
   );
-  return [...found, ...notices(facts, found), ...versions(facts.members)];
+  return [...found, ...notices(info, found), ...versions(info.members)];
 }
 
 function versions(members: readonly MemberHealth[]): readonly Finding[] {

@@ -1,4 +1,4 @@
-import type { ClusterFacts, Health, MemberHealth } from "./health.ts";
+import type { ClusterInfo, Health, MemberHealth } from "./health.ts";
 
 /** One member's report. */
 export interface View {
@@ -11,7 +11,7 @@ export interface View {
 }
 
 /** Merges the members' reports. Each is the source for itself, and the leader, if it responds, for the others. */
-export function mergeViews(views: readonly View[]): Pick<ClusterFacts, "members" | "revision" | "awaited"> {
+export function mergeViews(views: readonly View[]): Pick<ClusterInfo, "members" | "revision" | "awaited"> {
   const isLeaders = ({ memberId, health }: View): boolean =>
     health.members.some(({ id, role }) => id === memberId && role === "leader");
   const ofCluster = views.filter(({ clusterId }) => clusterId !== "");

@@ -1,5 +1,5 @@
 import { roughly } from "../text.ts";
-import type { ClusterFacts, Finding, MemberHealth } from "./health.ts";
+import type { ClusterInfo, Finding, MemberHealth } from "./health.ts";
 import { spaceAdvice } from "./space.ts";
 
 /** Notices about a cluster that is still healthy. All are `info`, so they do not affect scripts and probes. */
@@ -14,7 +14,7 @@ const BACKUP_MS = 25 * HOUR_MS;
 const VOTERS_MIN = 3;
 
 type Notice = Omit<Finding, "severity" | "members">;
-type Rule = (member: MemberHealth, facts: ClusterFacts) => Notice | undefined;
+type Rule = (member: MemberHealth, info: ClusterInfo) => Notice | undefined;
 
 const lag: Rule = ({ name, answers, role, lagMs = 0 }) =>
   !answers || role === "learner" || lagMs < LAG_MS
@@ -72,21 +72,21 @@ const configuration: Rule = ({ name, configurationRejected }) =>
 const RULES: readonly Rule[] = [lag, fillsUp, slowDisk, overloaded, certificate, configuration];
 
 /** @param found - existing member findings, which notices do not repeat */
-export function notices(facts: ClusterFacts, found: readonly Finding[]): readonly Finding[] {
+export function notices(info: ClusterInfo, found: readonly Finding[]): readonly Finding[] {
   const isFound = ({ code }: Notice, name: string): boolean =>
     found.some((finding) => finding.code === code && finding.members.includes(name));
   const ofMembers = RULES.flatMap((rule) =>
-    facts.members.flatMap((member) => {
-      const notice = rule(member, facts);
+    info.members.flatMap((member) => {
+      const notice = rule(member, info);
       return notice === undefined || isFound(notice, member.name) ? [] : [{ ...notice, members: [member.name] }];
     }),
   );
   const ofCluster = (notice: Notice | undefined) => (notice === undefined ? [] : [{ ...notice, members: [] }]);
-  const all = [...ofCluster(fewVoters(facts)), ...ofMembers, ...ofCluster(backupOld(facts))];
+  const all = [...ofCluster(fewVoters(info)), ...ofMembers, ...ofCluster(backupOld(info))];
   return all.map((notice) => ({ severity: "info", ...notice }));
 }
 
-function fewVoters({ members, awaited }: ClusterFacts): Notice | undefined {
+function fewVoters({ members, awaited }: ClusterInfo): Notice | undefined {
   const voters = members.filter(({ role }) => role !== "learner");
   if (voters.length === 0 || voters.length >= VOTERS_MIN || awaited.length > 0) return undefined;
   if (!voters.every(({ answers, state }) => answers && state !== "waiting")) return undefined;
@@ -98,7 +98,7 @@ function fewVoters({ members, awaited }: ClusterFacts): Notice | undefined {
 }
 
 /** Any member may have served the last backup, so this needs a report from all of them. */
-function backupOld({ members, now }: ClusterFacts): Notice | undefined {
+function backupOld({ members, now }: ClusterInfo): Notice | undefined {
   const times = members.flatMap(({ lastBackupAt }) => (lastBackupAt === undefined ? [] : [Date.parse(lastBackupAt)]));
   if (times.length === 0 || members.some(({ state }) => state === undefined)) return undefined;
   const agoMs = now - Math.max(...times);

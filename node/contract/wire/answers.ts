@@ -11,7 +11,7 @@ import {
   type SessionStatus,
   type WatchEnd,
 } from "./types.ts";
-import { isContestReply, readContestReply, writeContestReply } from "./contests.ts";
+import { isAcquireReply, readAcquireReply, writeAcquireReply } from "./contests.ts";
 import { WireError, type WireReader, WireWriter } from "./fields.ts";
 import {
   readChange,
@@ -26,13 +26,13 @@ import { isDataReply, readDataReply, writeDataReply } from "./query-replies.ts";
 import { readFrame, REQUEST_KIND, type WireRecord } from "./requests.ts";
 
 /** A response's kind is its request's kind plus this offset. */
-export const ANSWER = 0x80;
+export const RESPONSE = 0x80;
 /** Kinds of server records other than responses. */
-export const ANSWER_KIND = {
-  welcome: ANSWER + REQUEST_KIND.hello,
-  watching: ANSWER + REQUEST_KIND.watch,
-  ended: ANSWER + REQUEST_KIND.cancel,
-  progress: ANSWER + REQUEST_KIND.progress,
+export const RESPONSE_KIND = {
+  welcome: RESPONSE + REQUEST_KIND.hello,
+  watching: RESPONSE + REQUEST_KIND.watch,
+  ended: RESPONSE + REQUEST_KIND.cancel,
+  progress: RESPONSE + REQUEST_KIND.progress,
   changes: 0xa3,
   leaving: 0xc1,
   error: 0xff,
@@ -45,13 +45,13 @@ export function writeServerMessage(writer: WireWriter, message: ServerMessage): 
     return;
   }
   const { type, id } = message;
-  writer.u8(type === "answer" ? ANSWER + REQUEST_KIND[message.reply.type] : ANSWER_KIND[type]).varint(id);
+  writer.u8(type === "answer" ? RESPONSE + REQUEST_KIND[message.reply.type] : RESPONSE_KIND[type]).varint(id);
   writer.sized((fields) => {
     switch (message.type) {
       case "answer":
         fields.number(1, message.revision);
         writeReply(fields, message.reply);
-        writeAnswerEnd(fields, message);
+        writeResponseEnd(fields, message);
         return;
       case "error": {
         const { retryable, outcome } = ERROR_TABLE[message.code];
@@ -96,7 +96,7 @@ export function writeChanges(
   { id, revision, fragment }: ChangesHeader,
   changes: readonly WireWriter[],
 ): void {
-  writer.u8(ANSWER_KIND.changes).varint(id);
+  writer.u8(RESPONSE_KIND.changes).varint(id);
   writer.sized((fields) => {
     fields.number(1, revision).flag(2, fragment);
     for (const each of changes) fields.append(each);
@@ -116,14 +116,17 @@ function writeFreshness(fields: WireWriter, { level, term, stalenessMs }: Freshn
 }
 
 /** Writes the fields of a response that follow its reply. */
-export function writeAnswerEnd(fields: WireWriter, answer: Extract<ServerMessage, { readonly type: "answer" }>): void {
-  if (answer.freshness !== undefined) writeFreshness(fields, answer.freshness);
-  fields.flag(35, answer.replayed);
+export function writeResponseEnd(
+  fields: WireWriter,
+  response: Extract<ServerMessage, { readonly type: "answer" }>,
+): void {
+  if (response.freshness !== undefined) writeFreshness(fields, response.freshness);
+  fields.flag(35, response.replayed);
 }
 
 export function writeReply(fields: WireWriter, reply: SessionReply): void {
-  if (isContestReply(reply)) {
-    writeContestReply(fields, reply);
+  if (isAcquireReply(reply)) {
+    writeAcquireReply(fields, reply);
     return;
   }
   if (isDataReply(reply)) {
@@ -175,26 +178,26 @@ function writeStatus(fields: WireWriter, status: SessionStatus): void {
 /** @throws WireError */
 export function readServerMessage({ kind, id, fields }: WireRecord): ServerMessage | undefined {
   switch (kind) {
-    case ANSWER_KIND.welcome:
+    case RESPONSE_KIND.welcome:
       return readWelcome(fields, id);
-    case ANSWER_KIND.error:
+    case RESPONSE_KIND.error:
       return readError(fields, id);
-    case ANSWER_KIND.changes:
+    case RESPONSE_KIND.changes:
       return readChanges(fields, id);
-    case ANSWER_KIND.watching:
-    case ANSWER_KIND.progress: {
+    case RESPONSE_KIND.watching:
+    case RESPONSE_KIND.progress: {
       let [revision, unread] = [0, 0];
       while (fields.next())
         if (fields.tag === 1) revision = fields.number();
         else if (fields.tag === 2) unread = fields.number();
         else fields.unknown();
-      if (kind === ANSWER_KIND.watching) return { type: "watching", id, revision };
+      if (kind === RESPONSE_KIND.watching) return { type: "watching", id, revision };
       return { type: "progress", id, revision, ...(unread > 0 && { unread }) };
     }
-    case ANSWER_KIND.leaving:
+    case RESPONSE_KIND.leaving:
       while (fields.next()) fields.unknown();
       return { type: "leaving", id };
-    case ANSWER_KIND.ended: {
+    case RESPONSE_KIND.ended: {
       let reason: WatchEnd = "cancelled";
       let nextRevision = 0;
       while (fields.next())
@@ -204,7 +207,7 @@ export function readServerMessage({ kind, id, fields }: WireRecord): ServerMessa
       return { type: "ended", id, reason, nextRevision };
     }
     default:
-      return readAnswer(fields, kind - ANSWER, id);
+      return readResponse(fields, kind - RESPONSE, id);
   }
 }
 
@@ -269,7 +272,7 @@ function readChanges(fields: WireReader, id: number): ServerMessage {
   return { type: "changes", id, revision, fragment, changes };
 }
 
-function readAnswer(fields: WireReader, kind: number, id: number): ServerMessage | undefined {
+function readResponse(fields: WireReader, kind: number, id: number): ServerMessage | undefined {
   let [revision, term, replayed] = [0, 0, false];
   let level: ReadLevel | undefined;
   let stalenessMs: number | undefined;
@@ -290,7 +293,7 @@ function readAnswer(fields: WireReader, kind: number, id: number): ServerMessage
 function readReply(fields: WireReader, kind: number, other: OtherField): SessionReply | undefined {
   const reply =
     readOperationReply(fields, kind, other) ??
-    readContestReply(fields, kind, other) ??
+    readAcquireReply(fields, kind, other) ??
     readDataReply(fields, kind, other);
   if (reply !== undefined) return reply;
   let [number, lease] = [0, 0n];

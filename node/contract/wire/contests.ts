@@ -3,7 +3,7 @@ import type { WireReader, WireWriter } from "./fields.ts";
 import { type OtherField, readRow, writeRow } from "./operations.ts";
 
 /** Locks and elections: the first in the queue holds the lock or is the leader. */
-export const CONTEST_KIND = {
+export const ACQUIRE_KIND = {
   lock: 0x15,
   unlock: 0x16,
   campaign: 0x17,
@@ -12,21 +12,21 @@ export const CONTEST_KIND = {
   leader: 0x1a,
 } as const;
 
-type ContestType = keyof typeof CONTEST_KIND;
-export type ContestRequest = Extract<SessionRequest, { readonly type: ContestType }>;
-export type ContestReply = Extract<SessionReply, { readonly type: ContestType }>;
+type AcquireType = keyof typeof ACQUIRE_KIND;
+export type AcquireRequest = Extract<SessionRequest, { readonly type: AcquireType }>;
+export type AcquireReply = Extract<SessionReply, { readonly type: AcquireType }>;
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-export function isContestRequest(request: SessionRequest): request is ContestRequest {
-  return Object.hasOwn(CONTEST_KIND, request.type);
+export function isAcquireRequest(request: SessionRequest): request is AcquireRequest {
+  return Object.hasOwn(ACQUIRE_KIND, request.type);
 }
 
-export function isContestReply(reply: SessionReply): reply is ContestReply {
-  return Object.hasOwn(CONTEST_KIND, reply.type);
+export function isAcquireReply(reply: SessionReply): reply is AcquireReply {
+  return Object.hasOwn(ACQUIRE_KIND, reply.type);
 }
 
-export function writeContest(fields: WireWriter, request: ContestRequest): void {
+export function writeAcquire(fields: WireWriter, request: AcquireRequest): void {
   fields.text(1, request.name);
   if (request.type === "leader") return;
   fields.id(2, request.lease);
@@ -49,10 +49,10 @@ export function writeContest(fields: WireWriter, request: ContestRequest): void 
 }
 
 /** Returns undefined unless the kind is a lock or election request. */
-export function readContest(fields: WireReader, kind: number, other: OtherField): ContestRequest | undefined {
+export function readAcquire(fields: WireReader, kind: number, other: OtherField): AcquireRequest | undefined {
   let [name, holder, lease, value] = ["", "", 0n, EMPTY];
   let [third, waitMs, keepPlace] = [0, 0, false];
-  const { lock, unlock, campaign, proclaim, resign, leader } = CONTEST_KIND;
+  const { lock, unlock, campaign, proclaim, resign, leader } = ACQUIRE_KIND;
   const contends = kind === lock || kind === campaign;
   const valueTag = kind === campaign ? 6 : kind === proclaim ? 4 : 0;
   if (!(contends || kind === unlock || kind === proclaim || kind === resign || kind === leader)) return undefined;
@@ -76,7 +76,7 @@ export function readContest(fields: WireReader, kind: number, other: OtherField)
   return { type: "leader", name };
 }
 
-export function writeContestReply(fields: WireWriter, reply: ContestReply): void {
+export function writeAcquireReply(fields: WireWriter, reply: AcquireReply): void {
   switch (reply.type) {
     case "lock":
     case "campaign":
@@ -97,8 +97,8 @@ export function writeContestReply(fields: WireWriter, reply: ContestReply): void
 }
 
 /** Returns undefined unless the kind is a lock or election request. */
-export function readContestReply(fields: WireReader, kind: number, other: OtherField): ContestReply | undefined {
-  const { lock, unlock, campaign, proclaim, resign, leader } = CONTEST_KIND;
+export function readAcquireReply(fields: WireReader, kind: number, other: OtherField): AcquireReply | undefined {
+  const { lock, unlock, campaign, proclaim, resign, leader } = ACQUIRE_KIND;
   switch (kind) {
     case lock:
     case campaign: {
@@ -122,7 +122,7 @@ export function readContestReply(fields: WireReader, kind: number, other: OtherF
       while (fields.next()) other(fields);
       return { type: "proclaim" };
     case leader: {
-      let row: Extract<ContestReply, { readonly type: "leader" }>["row"];
+      let row: Extract<AcquireReply, { readonly type: "leader" }>["row"];
       while (fields.next())
         if (fields.tag === 2) row = readRow(fields.nested());
         else other(fields);

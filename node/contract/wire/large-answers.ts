@@ -1,5 +1,5 @@
 import type { KeyValue } from "../operations.ts";
-import { ANSWER, writeAnswerEnd, writeReply } from "./answers.ts";
+import { RESPONSE, writeResponseEnd, writeReply } from "./answers.ts";
 import { WireWriter } from "./fields.ts";
 import { OPERATION_KIND, writeRow } from "./operations.ts";
 import { REQUEST_KIND } from "./requests.ts";
@@ -12,13 +12,18 @@ const STEP_PARTS = 1000;
 type Steps<T> = Generator<undefined, T, undefined>;
 
 /** Encodes the same bytes as `writeServerMessage`, in short steps and as pieces that are never joined. */
-export function* answerInSteps(answer: Extract<ServerMessage, { readonly type: "answer" }>): Steps<Uint8Array[]> {
+export function* encodeResponseInSteps(
+  response: Extract<ServerMessage, { readonly type: "answer" }>,
+): Steps<Uint8Array[]> {
   const output = new Pieces();
-  yield* output.sized(new WireWriter().u8(ANSWER + REQUEST_KIND[answer.reply.type]).varint(answer.id), function* () {
-    output.write((fields) => fields.number(1, answer.revision));
-    yield* writeInSteps(output, answer.reply);
-    output.write((fields) => writeAnswerEnd(fields, answer));
-  });
+  yield* output.sized(
+    new WireWriter().u8(RESPONSE + REQUEST_KIND[response.reply.type]).varint(response.id),
+    function* () {
+      output.write((fields) => fields.number(1, response.revision));
+      yield* writeInSteps(output, response.reply);
+      output.write((fields) => writeResponseEnd(fields, response));
+    },
+  );
   return output.pieces;
 }
 

@@ -3,7 +3,7 @@ import { COMPARE_RESULTS, COMPARE_TARGETS, SORT_ORDERS, SORT_TARGETS, type Chang
 import { WireError, type WireReader, type WireWriter } from "./fields.ts";
 import { type Match, MATCHES } from "./query-types.ts";
 
-/** Kinds of records, also used for the operations in a txn. A response has its request's kind plus `ANSWER`. */
+/** Kinds of records, also used for the operations in a txn. A response has its request's kind plus `RESPONSE`. */
 export const OPERATION_KIND = { range: 0x01, put: 0x02, delete: 0x03, touch: 0x04, txn: 0x05, add: 0x0a } as const;
 
 /** Only bounds the reader's stack. The store's own nesting limit is lower. */

@@ -7,7 +7,7 @@ import {
   type SessionWrite,
   type WatchRequest,
 } from "./types.ts";
-import { CONTEST_KIND, isContestRequest, readContest, writeContest } from "./contests.ts";
+import { ACQUIRE_KIND, isAcquireRequest, readAcquire, writeAcquire } from "./contests.ts";
 import { WireError, WireReader, WireWriter } from "./fields.ts";
 import { OPERATION_KIND, readOperation, TXN_PARTS_MAX, writeOperation, type OtherField } from "./operations.ts";
 import { DATA_KIND, isDataRequest, readDataRequest, writeDataRequest } from "./query-requests.ts";
@@ -22,7 +22,7 @@ export const SESSION_PATH = "/api/v1/session";
 /** Kinds of records that a client sends. */
 export const REQUEST_KIND = {
   ...OPERATION_KIND,
-  ...CONTEST_KIND,
+  ...ACQUIRE_KIND,
   ...DATA_KIND,
   hello: 0x40,
   compact: 0x06,
@@ -100,8 +100,8 @@ function writeWatch(fields: WireWriter, watch: WatchRequest): void {
 }
 
 function writeRequest(fields: WireWriter, request: SessionRequest): void {
-  if (isContestRequest(request)) {
-    writeContest(fields, request);
+  if (isAcquireRequest(request)) {
+    writeAcquire(fields, request);
     return;
   }
   if (isDataRequest(request)) {
@@ -206,7 +206,7 @@ function readWatch(fields: WireReader): WatchRequest {
 function readRequest(fields: WireReader, kind: number, other: OtherField): SessionRequest {
   const request =
     readOperation(fields, kind, { parts: TXN_PARTS_MAX }, other) ??
-    readContest(fields, kind, other) ??
+    readAcquire(fields, kind, other) ??
     readDataRequest(fields, kind, other);
   if (request !== undefined) return request;
   let [number, bytes, lease] = [0, EMPTY, 0n];

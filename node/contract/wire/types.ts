@@ -143,7 +143,7 @@ export interface SessionStatus {
 }
 
 /** An acquired lock or leadership. */
-export interface FirstPlace {
+export interface Acquisition {
   readonly key: Uint8Array;
   readonly lease: bigint;
   readonly fencingToken: number;
@@ -168,9 +168,9 @@ export type SessionReply =
       readonly keys: readonly Uint8Array[];
     }
   | { readonly type: "leases"; readonly ids: readonly bigint[] }
-  | ({ readonly type: "lock" } & FirstPlace)
+  | ({ readonly type: "lock" } & Acquisition)
   | { readonly type: "unlock"; readonly deleted: number }
-  | ({ readonly type: "campaign" } & FirstPlace)
+  | ({ readonly type: "campaign" } & Acquisition)
   | { readonly type: "proclaim" }
   | { readonly type: "resign"; readonly deleted: number }
   /** `row` is undefined if there is no leader. Its create revision is the fencing token. */
@@ -266,7 +266,7 @@ export type ServerMessage =
       readonly nextRevision: number;
     };
 
-export type AnswerMessage = Extract<ServerMessage, { readonly type: "answer" }>;
+export type ResponseMessage = Extract<ServerMessage, { readonly type: "answer" }>;
 export type ErrorMessage = Extract<ServerMessage, { readonly type: "error" }>;
 
 /** An object that is still being filled in. Assigning a field is much cheaper than spreading an object that has it. */

@@ -1,4 +1,4 @@
-import type { RefusedReason } from "../commands.ts";
+import type { RejectionReason } from "../commands.ts";
 import type { Members } from "../tables/members.ts";
 import { sizeOf } from "./object-fields.ts";
 import { type AccessChange, type AccessCommand, type AccessObject, AUTH_SETTING, ROOT } from "./objects.ts";
@@ -21,7 +21,7 @@ export function applyAccess(
   members: Members,
   command: AccessCommand,
   wallTimeMs: number,
-): RefusedReason | undefined {
+): RejectionReason | undefined {
   switch (command.type) {
     case "access":
       return command.epoch === table.epoch ? applyChange(table, command) : "accessChanged";
@@ -40,16 +40,16 @@ export function applyAccess(
 }
 
 /** Applies a change atomically. Returns the reason if it is rejected. */
-export function applyChange(table: AccessTable, asked: AccessChange): RefusedReason | undefined {
-  if (tenantConflict(table, asked) !== undefined) return "tenantConflict";
-  const change = withBelongings(table, asked);
+export function applyChange(table: AccessTable, requested: AccessChange): RejectionReason | undefined {
+  if (tenantConflict(table, requested) !== undefined) return "tenantConflict";
+  const change = withBelongings(table, requested);
   const after = stateAfter(table, change);
-  const refused =
+  const rejected =
     missingReference(change, after) ??
     sharedSubject(table, change, after) ??
     lockout(table, change, after) ??
     excess(table, change);
-  if (refused !== undefined) return refused;
+  if (rejected !== undefined) return rejected;
   table.epoch += 1;
   if (!onlyEnables(change)) table.authRevision += 1;
   for (const object of change.puts) table.put({ ...object, epoch: table.epoch });
@@ -86,7 +86,7 @@ function stateAfter(table: AccessTable, { puts, deletes }: AccessChange): Lookup
   return lookup as Lookup;
 }
 
-function missingReference({ puts }: AccessChange, after: Lookup): RefusedReason | undefined {
+function missingReference({ puts }: AccessChange, after: Lookup): RejectionReason | undefined {
   for (const object of puts) {
     if (object.kind === "token" && after("user", object.user) === undefined) return "userNotFound";
     if (object.kind === "user" && object.roles.some((role) => role !== ROOT && after("role", role) === undefined))
@@ -95,7 +95,7 @@ function missingReference({ puts }: AccessChange, after: Lookup): RefusedReason 
   return undefined;
 }
 
-function sharedSubject(table: AccessTable, { puts }: AccessChange, after: Lookup): RefusedReason | undefined {
+function sharedSubject(table: AccessTable, { puts }: AccessChange, after: Lookup): RejectionReason | undefined {
   const claimed = new Map<string, string>();
   for (const { name, subjects } of puts.filter((object) => object.kind === "user"))
     for (const subject of subjects) {
@@ -107,7 +107,7 @@ function sharedSubject(table: AccessTable, { puts }: AccessChange, after: Lookup
 }
 
 /** While auth is on, the root user must exist and have the root role, as in etcd. */
-function lockout(table: AccessTable, { deletes }: AccessChange, after: Lookup): RefusedReason | undefined {
+function lockout(table: AccessTable, { deletes }: AccessChange, after: Lookup): RejectionReason | undefined {
   if (after("setting", AUTH_SETTING)?.value !== "on") return undefined;
   const root = after("user", ROOT);
   const keepsRole = !deletes.some(({ kind, name }) => kind === "role" && name === ROOT);
@@ -117,7 +117,7 @@ function lockout(table: AccessTable, { deletes }: AccessChange, after: Lookup): 
 }
 
 /** Only growth is rejected, so that permissions can always be revoked. */
-function excess(table: AccessTable, { puts, deletes }: AccessChange): RefusedReason | undefined {
+function excess(table: AccessTable, { puts, deletes }: AccessChange): RejectionReason | undefined {
   const gone = [...new Set([...puts, ...deletes].flatMap(({ kind, name }) => table.get(kind, name) ?? []))];
   const exceeds = (now: number, max: number, weigh: (object: AccessObject) => number): boolean => {
     const sum = (objects: readonly AccessObject[]): number => objects.reduce((total, each) => total + weigh(each), 0);

@@ -1,6 +1,6 @@
 /** Rules for who may change which users, roles and tokens. */
 import { type AccessChange, type AccessObject, type Actor, CERTIFICATE_USER_SETTING, type User } from "./objects.ts";
-import { Rights, rightsOfRole, type RoleRights, ROOT_RIGHTS } from "./rights.ts";
+import { Permissions, permissionsOfRole, type RolePermissions, ROOT_PERMISSIONS } from "./rights.ts";
 import type { AccessView } from "./table.ts";
 import { isTenantsName, roleOfTenant, tenantOfName, tenantOfObject } from "./tenants.ts";
 
@@ -8,16 +8,21 @@ import { isTenantsName, roleOfTenant, tenantOfName, tenantOfObject } from "./ten
  * Prevents privilege escalation: an actor can neither grant permissions it lacks nor modify a more privileged user,
  * such as by setting root's password. Its permissions must include those of every object, before and after the change.
  */
-export function mayChange(table: AccessView, actor: Actor, rights: Rights, { puts, deletes }: AccessChange): boolean {
-  if (rights.isRoot) return true;
-  const isIncluded = inclusionIn(rights);
+export function mayChange(
+  table: AccessView,
+  actor: Actor,
+  permissions: Permissions,
+  { puts, deletes }: AccessChange,
+): boolean {
+  if (permissions.isRoot) return true;
+  const isIncluded = inclusionIn(permissions);
   const isWithin = (object: AccessObject | undefined): boolean =>
-    object === undefined || rolesBehind(table, object).every(isIncluded);
-  const isOfOwnTenant = membershipIn(table, rights);
+    object === undefined || underlyingRoles(table, object).every(isIncluded);
+  const isOfOwnTenant = membershipIn(table, permissions);
   const administers = (old: AccessObject | undefined, next: AccessObject | undefined): boolean => {
     // Only root decides whom the tokens of a provider authenticate.
     if (next?.kind === "user" && !areSame(old?.kind === "user" ? old.subjects : [], next.subjects)) return false;
-    if (rights.manages()) return true;
+    if (permissions.manages()) return true;
     const both = [old, next].filter((object) => object !== undefined);
     return both.length > 0 && both.every(isOfOwnTenant);
   };
@@ -34,45 +39,45 @@ export function mayChange(table: AccessView, actor: Actor, rights: Rights, { put
 }
 
 /** Compares each role once, however many users and tokens have it. */
-function inclusionIn(rights: Rights): (role: RoleRights) => boolean {
-  const included = new Set<RoleRights>();
+function inclusionIn(permissions: Permissions): (role: RolePermissions) => boolean {
+  const included = new Set<RolePermissions>();
   return (role) => {
-    if (!included.has(role) && rights.includes(role)) included.add(role);
+    if (!included.has(role) && permissions.includes(role)) included.add(role);
     return included.has(role);
   };
 }
 
 /** Returns a check that an object belongs to a managed tenant and has no roles or permissions outside it. */
-function membershipIn(table: AccessView, rights: Rights): (object: AccessObject) => boolean {
-  const bounds = new Map<string, (role: RoleRights) => boolean>();
+function membershipIn(table: AccessView, permissions: Permissions): (object: AccessObject) => boolean {
+  const bounds = new Map<string, (role: RolePermissions) => boolean>();
   return (object) => {
     const tenant = table.get("tenant", tenantOfObject(object) ?? "");
-    if (tenant === undefined || !rights.manages(tenant.name)) return false;
+    if (tenant === undefined || !permissions.manages(tenant.name)) return false;
     const user = object.kind === "token" ? table.get("user", object.user) : object;
     // Compare by name, so that the response does not reveal which other roles exist.
     if (user?.kind === "user" && user.roles.some((role) => (tenantOfName(role) ?? role) !== tenant.name)) return false;
     const isInside =
       bounds.get(tenant.name) ??
-      inclusionIn(new Rights([rightsOfRole({ ...roleOfTenant(tenant), capabilities: ["access"] })]));
+      inclusionIn(new Permissions([permissionsOfRole({ ...roleOfTenant(tenant), capabilities: ["access"] })]));
     bounds.set(tenant.name, isInside);
-    return rolesBehind(table, object).every(isInside);
+    return underlyingRoles(table, object).every(isInside);
   };
 }
 
 /** Roles and users written by the same change are checked separately. */
-function rolesBehind(table: AccessView, object: AccessObject): readonly RoleRights[] {
+function underlyingRoles(table: AccessView, object: AccessObject): readonly RolePermissions[] {
   switch (object.kind) {
     case "role":
-      return [rightsOfRole(object)];
+      return [permissionsOfRole(object)];
     case "user":
-      return table.rightsOfRoles(object.roles).roles;
+      return table.permissionsOfRoles(object.roles).roles;
     case "token":
-      return table.rightsOfRoles(table.get("user", object.user)?.roles ?? []).roles;
+      return table.permissionsOfRoles(table.get("user", object.user)?.roles ?? []).roles;
     case "tenant":
-      return [roleOfTenant(object), ...table.objectsOf(object.name)].flatMap((each) => rolesBehind(table, each));
+      return [roleOfTenant(object), ...table.objectsOf(object.name)].flatMap((each) => underlyingRoles(table, each));
     case "setting":
     case "issuer":
-      return [ROOT_RIGHTS];
+      return [ROOT_PERMISSIONS];
   }
 }
 
@@ -83,12 +88,12 @@ function rolesBehind(table: AccessView, object: AccessObject): readonly RoleRigh
 function isSelfService(actor: Actor, old: AccessObject | undefined, next: AccessObject | undefined): boolean {
   if (actor.kind === "token") return old?.kind === "token" && old.name === actor.id && next === undefined;
   if (actor.kind !== "login") return false;
-  if (old?.kind === "user" && next?.kind === "user") return old.name === actor.user && haveSameRights(old, next);
+  if (old?.kind === "user" && next?.kind === "user") return old.name === actor.user && haveSamePermissions(old, next);
   const both = [old, next].filter((object) => object !== undefined);
   return both.length > 0 && both.every((object) => object.kind === "token" && object.user === actor.user);
 }
 
-function haveSameRights(a: User, b: User): boolean {
+function haveSamePermissions(a: User, b: User): boolean {
   return (
     a.disabled === b.disabled &&
     a.requestsPerSecond === b.requestsPerSecond &&
@@ -98,5 +103,5 @@ function haveSameRights(a: User, b: User): boolean {
 }
 
 function areSame(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((each, place) => each === b[place]);
+  return a.length === b.length && a.every((each, position) => each === b[position]);
 }

@@ -137,13 +137,13 @@ function readBoolean(reader: FieldReader): boolean {
 }
 
 function bitsOf<T>(chosen: readonly T[], all: readonly T[]): number {
-  return all.reduce((bits, each, place) => (chosen.includes(each) ? bits | (1 << place) : bits), 0);
+  return all.reduce((bits, each, position) => (chosen.includes(each) ? bits | (1 << position) : bits), 0);
 }
 
 function readBits<T>(reader: FieldReader, all: readonly T[]): T[] {
   const bits = reader.u32();
   if (bits >>> all.length !== 0) reader.fail(`has the unknown rights ${bits}`);
-  return all.filter((_, place) => (bits & (1 << place)) !== 0);
+  return all.filter((_, position) => (bits & (1 << position)) !== 0);
 }
 
 const PRINTABLE_ASCII = /^[ -~]*$/;

@@ -11,12 +11,12 @@ export const ALL_KEYS: KeyRange = { key: FIRST_KEY, rangeEnd: Uint8Array.of(0) }
 type Ranges = Readonly<Record<Verb, readonly KeyRange[]>>;
 
 /** A role, prepared for lookups. */
-export interface RoleRights extends Ranges {
+export interface RolePermissions extends Ranges {
   readonly name: string;
   readonly capabilities: readonly Capability[];
 }
 
-export const ROOT_RIGHTS: RoleRights = {
+export const ROOT_PERMISSIONS: RolePermissions = {
   name: ROOT,
   capabilities: CAPABILITIES,
   read: [ALL_KEYS],
@@ -24,15 +24,15 @@ export const ROOT_RIGHTS: RoleRights = {
   delete: [ALL_KEYS],
 };
 
-export function rightsOfRole({ name, permissions, capabilities }: Role): RoleRights {
-  if (name === ROOT) return ROOT_RIGHTS;
+export function permissionsOfRole({ name, permissions, capabilities }: Role): RolePermissions {
+  if (name === ROOT) return ROOT_PERMISSIONS;
   const of = (verb: Verb): KeyRange[] => merged(permissions.filter(({ verbs }) => verbs.includes(verb)));
   return { name, capabilities, read: of("read"), write: of("write"), delete: of("delete") };
 }
 
 /** The combined permissions of a set of roles. */
-export class Rights {
-  readonly roles: readonly RoleRights[];
+export class Permissions {
+  readonly roles: readonly RolePermissions[];
   /**
    * The roles, or their union. Most requests need only a few lookups, but one that spans many ranges of many roles
    * would take quadratic time, so the union is built once the misses have cost as much as building it.
@@ -40,7 +40,7 @@ export class Rights {
   #searched: readonly Ranges[];
   #missesUntilUnion: number;
 
-  constructor(roles: readonly RoleRights[]) {
+  constructor(roles: readonly RolePermissions[]) {
     this.roles = roles;
     this.#searched = roles;
     this.#missesUntilUnion = roles.reduce(
@@ -50,7 +50,7 @@ export class Rights {
   }
 
   get isRoot(): boolean {
-    return this.roles.includes(ROOT_RIGHTS);
+    return this.roles.includes(ROOT_PERMISSIONS);
   }
 
   has(capability: Capability): boolean {
@@ -92,20 +92,20 @@ export class Rights {
   /** The parts of the range in which the verb is allowed, in order. */
   within(verb: Verb, range: KeyRange): KeyRange[] {
     if (this.#searched.length > 1) this.#searched = [unionOf(this.roles)];
-    const wanted = withEnd(range);
+    const requested = withEnd(range);
     return (this.#searched[0]?.[verb] ?? [])
-      .filter((allowed) => beginsBeforeEnd(allowed, wanted) && beginsBeforeEnd(wanted, allowed))
+      .filter((allowed) => beginsBeforeEnd(allowed, requested) && beginsBeforeEnd(requested, allowed))
       .map((allowed) => ({
-        key: compareBytes(allowed.key, wanted.key) < 0 ? wanted.key : allowed.key,
-        rangeEnd: endsBefore(allowed, wanted) ? allowed.rangeEnd : wanted.rangeEnd,
+        key: compareBytes(allowed.key, requested.key) < 0 ? requested.key : allowed.key,
+        rangeEnd: endsBefore(allowed, requested) ? allowed.rangeEnd : requested.rangeEnd,
       }));
   }
 
   /** Returns whether these permissions include all of the role's. */
-  includes(role: RoleRights): boolean {
+  includes(role: RolePermissions): boolean {
     if (this.isRoot) return true;
     return (
-      role !== ROOT_RIGHTS &&
+      role !== ROOT_PERMISSIONS &&
       role.capabilities.every((capability) => this.has(capability)) &&
       VERBS.every((verb) => role[verb].every((range) => this.covers(verb, range)))
     );

@@ -42,13 +42,13 @@ const SUBJECT = /^[\w.-]+:./;
 const NOT_PLAIN = /[\p{Cc}\p{Cs}\uFEFF]/u;
 
 /** Validates a change independently of the state. Returns an error message, or undefined if it is valid. */
-export function flawOf({ puts, deletes }: AccessChange): string | undefined {
+export function violationOf({ puts, deletes }: AccessChange): string | undefined {
   const all = [...puts, ...deletes];
   if (new Set(all.map(({ kind, name }) => `${kind} ${name}`)).size < all.length) return "An object is changed twice";
   return (
     tooMany("objects in one change", all.length, ACCESS_LIMITS.objectsOfChange) ??
-    firstOf(all, ({ name }) => flawOfName(name)) ??
-    firstOf(puts, flawOfObject) ??
+    firstOf(all, ({ name }) => violationOfName(name)) ??
+    firstOf(puts, violationOfObject) ??
     tooMany(
       "bytes in one change",
       puts.reduce((sum, object) => sum + sizeOf(object), 0),
@@ -57,56 +57,56 @@ export function flawOf({ puts, deletes }: AccessChange): string | undefined {
   );
 }
 
-function flawOfObject(object: AccessObject): string | undefined {
+function violationOfObject(object: AccessObject): string | undefined {
   switch (object.kind) {
     case "role":
       return (
         tooMany("permissions in a role", object.permissions.length, ACCESS_LIMITS.permissionsOfRole) ??
-        firstOf(object.permissions, flawOfPermission)
+        firstOf(object.permissions, violationOfPermission)
       );
     case "user":
       if (!LOGIN_ID.test(object.loginId)) return "The login id is malformed";
       if (!isNatural(object.requestsPerSecond)) return "The requests per second are no whole number";
       return (
         tooMany("requests per second", object.requestsPerSecond, ACCESS_LIMITS.requestsPerSecond) ??
-        flawOfRoles(object.roles) ??
+        violationOfRoles(object.roles) ??
         tooMany("subjects", object.subjects.length, ACCESS_LIMITS.subjectsOfUser) ??
-        firstOf(object.subjects, flawOfSubject) ??
-        flawOfText("hash", object.passwordHash)
+        firstOf(object.subjects, violationOfSubject) ??
+        violationOfText("hash", object.passwordHash)
       );
     case "token":
       if (![object.createdMs, object.expiresMs, object.lastUsedMs].every(isNatural)) return "A time is out of range";
       return (
-        flawOfName(object.user) ??
-        flawOfRoles(object.roles ?? []) ??
-        flawOfText("hash", object.hash) ??
-        flawOfText("description", object.description) ??
+        violationOfName(object.user) ??
+        violationOfRoles(object.roles ?? []) ??
+        violationOfText("hash", object.hash) ??
+        violationOfText("description", object.description) ??
         tooMany("bytes in a token", sizeOf(object), ACCESS_LIMITS.bytesOfToken)
       );
     case "issuer":
       if (!ISSUER_NAME.test(object.name)) return "The name of an issuer has only letters, digits and . _ -";
-      return flawOfText("definition of an issuer", object.definition, ACCESS_LIMITS.settingLength);
+      return violationOfText("definition of an issuer", object.definition, ACCESS_LIMITS.settingLength);
     case "tenant":
-      return flawOfTenant(object);
+      return violationOfTenant(object);
     case "setting":
       if (object.name === AUTH_SETTING && !AUTH_MODES.some((mode) => mode === object.value))
         return `Auth is one of ${AUTH_MODES.join(", ")}`;
-      return flawOfText("setting", object.value, ACCESS_LIMITS.settingLength);
+      return violationOfText("setting", object.value, ACCESS_LIMITS.settingLength);
   }
 }
 
-function flawOfTenant({ name, prefix, limits }: Tenant): string | undefined {
+function violationOfTenant({ name, prefix, limits }: Tenant): string | undefined {
   if (name === ROOT || name.includes("/")) return "A tenant cannot be called root, nor have a slash in its name";
   if (prefix === "") return "The prefix of a tenant is empty";
   if (!Object.values(limits).every(isNatural)) return "A limit is out of range";
   return (
     tooMany("requests per second", limits.requestsPerSecond, ACCESS_LIMITS.requestsPerSecond) ??
-    flawOfName(`${name}/`) ??
-    flawOfText("prefix", prefix)
+    violationOfName(`${name}/`) ??
+    violationOfText("prefix", prefix)
   );
 }
 
-export function flawOfPermission(permission: Permission): string | undefined {
+export function violationOfPermission(permission: Permission): string | undefined {
   const { verbs, key, rangeEnd } = permission;
   if (verbs.length === 0) return "A permission has no verb";
   if (key.length === 0) return "A permission has no key";
@@ -114,22 +114,24 @@ export function flawOfPermission(permission: Permission): string | undefined {
   return hasKeys ? undefined : "The range of a permission ends before it begins";
 }
 
-function flawOfRoles(roles: readonly string[]): string | undefined {
-  return tooMany("roles", roles.length, ACCESS_LIMITS.rolesOfUser) ?? firstOf(roles, flawOfName);
+function violationOfRoles(roles: readonly string[]): string | undefined {
+  return tooMany("roles", roles.length, ACCESS_LIMITS.rolesOfUser) ?? firstOf(roles, violationOfName);
 }
 
-function flawOfSubject(subject: string): string | undefined {
+function violationOfSubject(subject: string): string | undefined {
   if (!SUBJECT.test(subject)) return "A subject has the form <name of the issuer>:<subject>";
-  return flawOfText("subject", subject, ACCESS_LIMITS.subjectLength);
+  return violationOfText("subject", subject, ACCESS_LIMITS.subjectLength);
 }
 
-function flawOfName(name: string): string | undefined {
-  return name === "" ? "A name is empty" : flawOfText("name", name);
+function violationOfName(name: string): string | undefined {
+  return name === "" ? "A name is empty" : violationOfText("name", name);
 }
 
-function flawOfText(what: string, text: string, lengthMax: number = ACCESS_LIMITS.textLength): string | undefined {
-  const flaw = tooMany(`characters in a ${what}`, text.length, lengthMax);
-  return flaw ?? (NOT_PLAIN.test(text) ? `A ${what} contains a control character or a byte order mark` : undefined);
+function violationOfText(what: string, text: string, lengthMax: number = ACCESS_LIMITS.textLength): string | undefined {
+  const violation = tooMany(`characters in a ${what}`, text.length, lengthMax);
+  return (
+    violation ?? (NOT_PLAIN.test(text) ? `A ${what} contains a control character or a byte order mark` : undefined)
+  );
 }
 
 function tooMany(what: string, count: number, max: number): string | undefined {
@@ -140,6 +142,6 @@ function isNatural(number: number): boolean {
   return Number.isSafeInteger(number) && number >= 0;
 }
 
-function firstOf<T>(all: readonly T[], flawOfOne: (one: T) => string | undefined): string | undefined {
-  return all.map(flawOfOne).find((flaw) => flaw !== undefined);
+function firstOf<T>(all: readonly T[], violationOfOne: (one: T) => string | undefined): string | undefined {
+  return all.map(violationOfOne).find((violation) => violation !== undefined);
 }

@@ -11,7 +11,7 @@ import {
   type Stored,
   type StoredOf,
 } from "./objects.ts";
-import { Rights, rightsOfRole, type RoleRights, ROOT_RIGHTS } from "./rights.ts";
+import { Permissions, permissionsOfRole, type RolePermissions, ROOT_PERMISSIONS } from "./rights.ts";
 import { historyLimitName, markName, tenantOfObject } from "./tenants.ts";
 
 /** Objects in the same bucket share a page of the checkpoint. */
@@ -48,13 +48,13 @@ export type AccessView = Readonly<
     | "usageOf"
     | "historyOf"
     | "userOf"
-    | "rightsOf"
-    | "rightsOfRoles"
+    | "permissionsOf"
+    | "permissionsOfRoles"
     | "objectsOf"
   >
 >;
 
-const ALL_RIGHTS = new Rights([ROOT_RIGHTS]);
+const ALL_PERMISSIONS = new Permissions([ROOT_PERMISSIONS]);
 
 /** Users, roles, tokens and settings. Decisions are not cached: permissions are looked up for every request. */
 export class AccessTable {
@@ -73,7 +73,7 @@ export class AccessTable {
     issuer: new Map(),
   };
   readonly #buckets = new Map<number, { readonly stamp: number; readonly objects: Set<Stored> }>();
-  readonly #roleRights = new Map<string, RoleRights>();
+  readonly #rolePermissions = new Map<string, RolePermissions>();
   readonly #tokens = new Map<string, readonly StoredOf<"token">[]>();
   readonly #holders = new Map<string, string>();
   readonly #ofTenants = new Map<string, Set<Stored>>();
@@ -154,24 +154,24 @@ export class AccessTable {
   }
 
   /** Returns undefined if the actor does not authenticate as any user. */
-  rightsOf(actor: Actor, nowMs: number): Rights | undefined {
-    if (actor.kind === "member") return ALL_RIGHTS;
+  permissionsOf(actor: Actor, nowMs: number): Permissions | undefined {
+    if (actor.kind === "member") return ALL_PERMISSIONS;
     const user = this.userOf(actor, nowMs);
     if (user === undefined) return undefined;
     const only = actor.kind === "token" ? this.get("token", actor.id)?.roles : undefined;
-    if (only === undefined) return this.rightsOfRoles(user.roles);
+    if (only === undefined) return this.permissionsOfRoles(user.roles);
     const granted = new Set(user.roles);
-    return this.rightsOfRoles(only.filter((role) => granted.has(role)));
+    return this.permissionsOfRoles(only.filter((role) => granted.has(role)));
   }
 
-  rightsOfRoles(names: readonly string[]): Rights {
-    const roles: RoleRights[] = [];
+  permissionsOfRoles(names: readonly string[]): Permissions {
+    const roles: RolePermissions[] = [];
     for (const name of names) {
-      if (name === ROOT) return ALL_RIGHTS;
-      const role = this.#roleRights.get(name);
+      if (name === ROOT) return ALL_PERMISSIONS;
+      const role = this.#rolePermissions.get(name);
       if (role !== undefined) roles.push(role);
     }
-    return new Rights(roles);
+    return new Permissions(roles);
   }
 
   put(object: Stored): void {
@@ -218,7 +218,7 @@ export class AccessTable {
     const tenant = tenantOfObject(object);
     if (tenant !== undefined)
       this.#ofTenants.set(tenant, (this.#ofTenants.get(tenant) ?? new Set<Stored>()).add(object));
-    if (object.kind === "role") this.#roleRights.set(object.name, rightsOfRole(object));
+    if (object.kind === "role") this.#rolePermissions.set(object.name, permissionsOfRole(object));
     if (object.kind === "user") for (const subject of object.subjects) this.#holders.set(subject, object.name);
     if (object.kind === "token") this.#tokens.set(object.user, [...this.tokensOf(object.user), object]);
     if (object.kind === "setting" && object.name === AUTH_SETTING)
@@ -234,7 +234,7 @@ export class AccessTable {
       objects?.delete(object);
       if (objects?.size === 0) this.#ofTenants.delete(tenant);
     }
-    if (object.kind === "role") this.#roleRights.delete(object.name);
+    if (object.kind === "role") this.#rolePermissions.delete(object.name);
     if (object.kind === "setting" && object.name === AUTH_SETTING) this.#mode = "off";
     // A change that moves a subject may have put its new user first.
     if (object.kind === "user")

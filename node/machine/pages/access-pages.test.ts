@@ -1,7 +1,16 @@
 import { createHash } from "node:crypto";
 import { expect, it } from "vitest";
 import { AccessFixture, allow, AUTH_ON, role, token, user } from "../../../test/model/access/fixture.ts";
-import { Fixture, FOUND, load, memberOf, named, OPTIONS, pagesOf, put } from "../../../test/model/machine-fixture.ts";
+import {
+  Fixture,
+  BOOTSTRAP,
+  load,
+  memberOf,
+  named,
+  OPTIONS,
+  pagesOf,
+  put,
+} from "../../../test/model/machine-fixture.ts";
 import { encodeCommand } from "../../../test/support/command-bytes.ts";
 import { MEMBER } from "../access/objects.ts";
 import { CorruptPageError } from "../machine.ts";
@@ -21,7 +30,7 @@ it("a founding and a state of machine version 1 have the bytes that release 0884
   at.once(put("b", "2", { ttlMs: 5000 }), named(1));
   at.once(put("c", "3"), named(2, 0, { inSession: { sequence: 1, acknowledgedBelow: 1 } }));
   const frozen = at.machine.freeze({ onlyDirty: false });
-  const hash = createHash("sha256").update(encodeCommand(FOUND)).update(frozen.meta);
+  const hash = createHash("sha256").update(encodeCommand(BOOTSTRAP)).update(frozen.meta);
   for (const { number, bytes } of pagesOf(frozen)) hash.update(String(number)).update(bytes);
   expect(hash.digest("hex")).toBe("bcab8d59f7309463875b0c26dd627cc5be69c19f47f06ba3eb06b8181b9319f9");
 });

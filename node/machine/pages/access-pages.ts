@@ -1,7 +1,7 @@
 import type { Bytes } from "../../contract/operations.ts";
 import { readObject, writeObject } from "../access/object-fields.ts";
 import type { Stored } from "../access/objects.ts";
-import { flawOf } from "../access/shape.ts";
+import { violationOf } from "../access/shape.ts";
 import { ACCESS_BUCKETS, type AccessBucket, accessBucketOf, type AccessTable } from "../access/table.ts";
 import type { PageBytes } from "../machine-types.ts";
 import type { Meta } from "./meta.ts";
@@ -78,8 +78,8 @@ function decodePage(number: number, bytes: Bytes): Stored[] {
   reader.end();
   for (const object of objects) {
     if (accessBucketOf(object.name) !== bucket) reader.fail(`has a ${object.kind} of another page`);
-    const flaw = object.kind === "loginKeys" ? undefined : flawOf({ puts: [object], deletes: [] });
-    if (flaw !== undefined) reader.fail(`has a malformed ${object.kind}: ${flaw}`);
+    const violation = object.kind === "loginKeys" ? undefined : violationOf({ puts: [object], deletes: [] });
+    if (violation !== undefined) reader.fail(`has a malformed ${object.kind}: ${violation}`);
   }
   if (new Set(objects.map(idOf)).size !== objects.length) reader.fail("has an object twice");
   return objects;

@@ -34,10 +34,10 @@ export function* sortChanges(
   for (let at = 0; at < slots.length; at += 1) {
     const slot = slots[at] as number;
     const revision = versions.modRevision(slot) - first;
-    const place = (ends[revision] as number) + versions.sub(slot);
-    if (place >= (ends[revision + 1] as number) || order[place] !== 0)
+    const position = (ends[revision] as number) + versions.sub(slot);
+    if (position >= (ends[revision + 1] as number) || order[position] !== 0)
       throw new CorruptPageError(`Revision ${first + revision} lacks one of its changes`);
-    order[place] = slot;
+    order[position] = slot;
     if (budget.spend()) yield;
   }
   return order;

@@ -1,7 +1,7 @@
 import type { KeyValue } from "../../contract/operations.ts";
 import { applyChange } from "../access/apply.ts";
 import { ACCESS_VERSION, type Role, type User } from "../access/objects.ts";
-import { flawOf } from "../access/shape.ts";
+import { violationOf } from "../access/shape.ts";
 import { invariant } from "../assert.ts";
 import type { Decompress } from "../compressed-value.ts";
 import { FrozenStore, NOTHING_CLEAN } from "./frozen.ts";
@@ -88,8 +88,8 @@ export class ImportedStore {
     const { keys, versions, tree, leases, queues } = this.#store;
     tree.seek(key);
     const slot = keys.add(key);
-    const facts = { createRevision, modRevision, version, lease, sub: 0, tombstone: false, compressed: false };
-    keys.setHead(slot, versions.add({ key: slot, ...facts, previous: 0 }, value));
+    const summary = { createRevision, modRevision, version, lease, sub: 0, tombstone: false, compressed: false };
+    keys.setHead(slot, versions.add({ key: slot, ...summary, previous: 0 }, value));
     const weight = PAGE_KEY_BYTES + key.length + PAGE_VERSION_BYTES + value.length;
     keys.addWeight(slot, weight);
     tree.insert(slot, weight);
@@ -136,11 +136,11 @@ export class ImportedStore {
   /** Adds a role, or a user whose roles have been added. Returns an error message on failure. */
   addAccess(object: Role | User): string | undefined {
     const change = { puts: [object], deletes: [] };
-    const flaw = flawOf(change);
-    if (flaw !== undefined) return flaw;
-    const refused = applyChange(this.#store.access, change);
-    invariant(refused === undefined || refused === "accessFull", "A user comes before one of its roles");
-    return refused === undefined ? undefined : "There is no room for more users and roles";
+    const violation = violationOf(change);
+    if (violation !== undefined) return violation;
+    const rejected = applyChange(this.#store.access, change);
+    invariant(rejected === undefined || rejected === "accessFull", "A user comes before one of its roles");
+    return rejected === undefined ? undefined : "There is no room for more users and roles";
   }
 
   /**

@@ -34,7 +34,7 @@ export interface Meta {
  * one, so that all members can read them during an upgrade.
  */
 const META_FORMAT_VERSION = 5;
-const WITHOUT_ARRIVALS = 4;
+const WITHOUT_PENDING_MEMBERS = 4;
 const LEARNER = 1;
 const JOINED = 2;
 const PROMOTE_WHEN_READY = 4;
@@ -42,8 +42,8 @@ const DRAWN_ID = 8;
 
 export function encodeMeta(meta: Meta): Uint8Array {
   const writer = new PageWriter();
-  const awaitsArrivals = meta.cluster.members.some((member) => flagsOf(member) > (LEARNER | JOINED));
-  writer.u8(awaitsArrivals ? META_FORMAT_VERSION : WITHOUT_ARRIVALS);
+  const hasPendingMembers = meta.cluster.members.some((member) => flagsOf(member) > (LEARNER | JOINED));
+  writer.u8(hasPendingMembers ? META_FORMAT_VERSION : WITHOUT_PENDING_MEMBERS);
   writer.u32(meta.machineVersion);
   writer.u53(meta.revision);
   writer.u53(meta.compactRevision);
@@ -69,7 +69,7 @@ export function encodeMeta(meta: Meta): Uint8Array {
  */
 export function decodeMeta(bytes: Bytes, machineVersionMax: number): Meta {
   const reader = new PageReader(bytes, "Meta");
-  const format = reader.version(META_FORMAT_VERSION, WITHOUT_ARRIVALS);
+  const format = reader.version(META_FORMAT_VERSION, WITHOUT_PENDING_MEMBERS);
   const machineVersion = reader.u32();
   const unknown = `is of machine version ${machineVersion}, this member runs 1 to ${machineVersionMax}`;
   if (machineVersion > machineVersionMax) throw new NewerStateError(`Meta: ${unknown}`);
@@ -153,7 +153,7 @@ function readMember(reader: PageReader, format: number): Member {
   const peerUrls = reader.strings();
   const clientUrls = reader.strings();
   const flags = reader.u8();
-  const known = LEARNER | JOINED | (format === WITHOUT_ARRIVALS ? 0 : PROMOTE_WHEN_READY | DRAWN_ID);
+  const known = LEARNER | JOINED | (format === WITHOUT_PENDING_MEMBERS ? 0 : PROMOTE_WHEN_READY | DRAWN_ID);
   if ((flags & ~known) !== 0) reader.fail(`has a member with flags ${flags}`);
   return {
     ...{ id, name, peerUrls, clientUrls, learner: (flags & LEARNER) !== 0, joined: (flags & JOINED) !== 0 },

@@ -4,7 +4,7 @@ import {
   bytes,
   changesFrom,
   Fixture,
-  FOUND,
+  BOOTSTRAP,
   load,
   memberOf,
   OPTIONS,
@@ -95,7 +95,7 @@ describe("pages", () => {
 
   it("keep what the machine knows about the cluster", () => {
     const at = new Fixture(OPTIONS, {
-      ...FOUND,
+      ...BOOTSTRAP,
       size: 2,
       awaited: [{ name: "m3", peerUrls: ["http://m3:2380"] }],
     });
@@ -106,7 +106,7 @@ describe("pages", () => {
     at.apply({ type: "alarm", action: "set", alarm: "noSpace", member: memberOf(2).id });
     const { pages, meta } = snapshot(at);
     const loaded = load(pages, meta);
-    const told = ({
+    const reported = ({
       founding,
       alarms,
       clusterId,
@@ -116,7 +116,7 @@ describe("pages", () => {
       clusterTimeMs,
       wallTimeMs,
     }: Machine): unknown => [founding, alarms, clusterId, clusterUid, version, appliedIndex, clusterTimeMs, wallTimeMs];
-    expect(told(loaded)).toEqual(told(at.machine));
+    expect(reported(loaded)).toEqual(reported(at.machine));
     expect(loaded.members()).toEqual(at.machine.members());
     expect(loaded.isRemoved(memberOf(4).id)).toBe(true);
   });

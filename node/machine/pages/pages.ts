@@ -73,8 +73,8 @@ export function writePageHead(keyCount: number, writer: PageWriter): void {
 export function writeKey({ keys, slab }: Store, slot: number, versionCount: number, writer: PageWriter): void {
   const length = keys.length(slot);
   writer.u32(length);
-  const room = writer.reserve(length);
-  slab.copyTo(keys.address(slot), length, room.bytes, room.offset);
+  const space = writer.reserve(length);
+  slab.copyTo(keys.address(slot), length, space.bytes, space.offset);
   writer.u32(versionCount);
 }
 
@@ -104,8 +104,8 @@ export function writeVersion({ versions, slab }: Store, version: number, endMs: 
   if (typeLength > 0) writer.u8(typeLength).raw(versions.contentType(version));
   const length = versions.valueLength(version);
   writer.u32(length);
-  const room = writer.reserve(length);
-  slab.copyTo(versions.valueAddress(version), length, room.bytes, room.offset);
+  const space = writer.reserve(length);
+  slab.copyTo(versions.valueAddress(version), length, space.bytes, space.offset);
 }
 
 /** Loads a page's keys and versions into the store. The page may arrive in pieces split at any byte. */

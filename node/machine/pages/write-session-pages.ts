@@ -63,9 +63,9 @@ export class SessionPages {
 
 function encode(page: SessionPage, places: readonly number[], writer: PageWriter): Uint8Array {
   writer.u8(SESSION_PAGE_FORMAT_VERSION).u32(places.length);
-  for (const place of places) {
-    const { id, acknowledgedBelow, expiresAtSeconds, turn, writes } = sessionIn(page, place);
-    writer.u8(place).raw(id).u53(acknowledgedBelow).u32(expiresAtSeconds).u53(turn).u32(writes.length);
+  for (const position of places) {
+    const { id, acknowledgedBelow, expiresAtSeconds, turn, writes } = sessionIn(page, position);
+    writer.u8(position).raw(id).u53(acknowledgedBelow).u32(expiresAtSeconds).u53(turn).u32(writes.length);
     for (const { sequence, request, revision, facts } of writes)
       writer.u53(sequence).raw(request).u53(revision).bytes(facts);
   }
@@ -79,10 +79,11 @@ export function loadSessionPage(sessions: WriteSessions, number: number, bytes: 
   const count = reader.u32();
   let free = 0;
   for (let read = 0; read < count; read += 1) {
-    const place = reader.u8();
-    const slot = (number - FIRST_PAGE) * PAGE_SESSIONS + place;
-    if (place < free || place >= PAGE_SESSIONS || slot === 0) reader.fail(`has a write session in place ${place}`);
-    free = place + 1;
+    const position = reader.u8();
+    const slot = (number - FIRST_PAGE) * PAGE_SESSIONS + position;
+    if (position < free || position >= PAGE_SESSIONS || slot === 0)
+      reader.fail(`has a write session in place ${position}`);
+    free = position + 1;
     const id = reader.raw(KEY_DIGEST_BYTES);
     if (sessions.has(id)) reader.fail("has a write session that is there already");
     const session = { id, acknowledgedBelow: reader.u53(), expiresAtSeconds: reader.u32(), turn: reader.u53() };
@@ -100,9 +101,9 @@ function readWrites(reader: PageReader, acknowledgedBelow: number): NumberedWrit
     least = sequence + 1;
     const request = reader.raw(REQUEST_DIGEST_BYTES);
     const revision = reader.u53();
-    const facts = reader.bytes();
+    const summary = reader.bytes();
     // Copy the bytes so that they do not keep the page in memory.
-    return { sequence, request, revision, facts: facts.length === 0 ? EMPTY : facts.slice() };
+    return { sequence, request, revision, facts: summary.length === 0 ? EMPTY : summary.slice() };
   });
 }
 

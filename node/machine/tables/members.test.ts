@@ -1,18 +1,18 @@
 import { describe, expect, it } from "vitest";
-import { FOUND, memberOf } from "../../../test/model/machine-fixture.ts";
+import { BOOTSTRAP, memberOf } from "../../../test/model/machine-fixture.ts";
 import { Members, REMOVED_MEMBERS_MAX } from "./members.ts";
 
 const idOf = (n: number): string => memberOf(n).id;
 
-function founded(): Members {
+function bootstrapped(): Members {
   const members = new Members();
-  members.found(FOUND);
+  members.found(BOOTSTRAP);
   return members;
 }
 
 describe("members", () => {
   it("are listed in the order of their ids, and a listing never changes", () => {
-    const members = founded();
+    const members = bootstrapped();
     const before = members.state.members;
     for (const n of [9, 3, 5]) members.change("addLearner", idOf(n), memberOf(n));
     expect(members.state.members.map(({ id }) => id)).toEqual([1, 3, 5, 9].map(idOf));
@@ -20,7 +20,7 @@ describe("members", () => {
   });
 
   it("learn first and vote when promoted", () => {
-    const members = founded();
+    const members = bootstrapped();
     members.change("addLearner", idOf(2), memberOf(2));
     expect(members.state.members[1]).toMatchObject({ name: "m2", learner: true, joined: false });
     members.change("promote", idOf(2), undefined);
@@ -30,18 +30,18 @@ describe("members", () => {
 
   it("tell name and URLs by publishing, and are awaited no more", () => {
     const members = new Members();
-    members.found({ ...FOUND, awaited: [{ name: "m2", peerUrls: [] }] });
+    members.found({ ...BOOTSTRAP, awaited: [{ name: "m2", peerUrls: [] }] });
     members.change("addLearner", idOf(2), undefined);
     expect(members.state.awaited).toHaveLength(1);
-    const told = { id: idOf(2), name: "m2", peerUrls: ["p"], clientUrls: ["c"] };
-    expect(members.publish(told)).toBe(true);
-    expect(members.state.members[1]).toEqual({ ...told, learner: true, joined: true });
+    const reported = { id: idOf(2), name: "m2", peerUrls: ["p"], clientUrls: ["c"] };
+    expect(members.publish(reported)).toBe(true);
+    expect(members.state.members[1]).toEqual({ ...reported, learner: true, joined: true });
     expect(members.state.awaited).toEqual([]);
-    expect(members.publish({ ...told, id: idOf(7) })).toBe(false);
+    expect(members.publish({ ...reported, id: idOf(7) })).toBe(false);
   });
 
   it("are remembered when removed, with their alarms gone, up to a bound", () => {
-    const members = founded();
+    const members = bootstrapped();
     members.change("addLearner", idOf(2), memberOf(2));
     members.setAlarm({ member: idOf(2), alarm: "noSpace" });
     members.setAlarm({ member: idOf(1), alarm: "noSpace" });
@@ -63,7 +63,7 @@ describe("members", () => {
   });
 
   it("lose all alarms when nobody is named", () => {
-    const members = founded();
+    const members = bootstrapped();
     members.setAlarm({ member: idOf(1), alarm: "noSpace" });
     members.setAlarm({ member: idOf(1), alarm: "noSpace" });
     expect(members.state.alarms).toHaveLength(1);

@@ -1,4 +1,4 @@
-import { type FoundCommand, isUnclaimed, type Member } from "../commands.ts";
+import { type BootstrapCommand, isUnclaimed, type Member } from "../commands.ts";
 
 /** Maximum number of removed member ids that are remembered. */
 export const REMOVED_MEMBERS_MAX = 10_000;
@@ -54,7 +54,7 @@ export class Members {
     return this.#state.members.some((member) => member.id === id);
   }
 
-  found(command: FoundCommand): void {
+  found(command: BootstrapCommand): void {
     const { clusterId, clusterUid, size, founder, awaited } = command;
     this.#set({
       ...this.#state,

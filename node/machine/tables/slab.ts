@@ -45,7 +45,7 @@ export class Slab {
     }
     const sizeClass = this.#classes[chunk.sizeClass];
     invariant(sizeClass !== undefined && chunk.live > 0, "Block of the slab is freed twice");
-    const wasFull = !hasRoom(chunk);
+    const wasFull = !hasSpace(chunk);
     const offset = offsetOf(address);
     chunk.words[offset >>> 2] = chunk.freeHead;
     chunk.freeHead = offset;
@@ -113,7 +113,7 @@ export class Slab {
     const classIndex = classOf(length);
     const sizeClass = this.#classes[classIndex] as SizeClass;
     const current = this.#chunks[sizeClass.current];
-    const chunk = current !== undefined && hasRoom(current) ? current : this.#nextChunk(sizeClass, classIndex);
+    const chunk = current !== undefined && hasSpace(current) ? current : this.#nextChunk(sizeClass, classIndex);
     let offset = chunk.freeHead;
     if (offset === NO_BLOCK) {
       offset = chunk.next;
@@ -161,7 +161,7 @@ export class Slab {
   }
 }
 
-function hasRoom(chunk: Chunk): boolean {
+function hasSpace(chunk: Chunk): boolean {
   return chunk.freeHead !== NO_BLOCK || chunk.next + chunk.blockBytes <= CHUNK_BYTES;
 }
 

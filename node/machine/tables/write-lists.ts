@@ -136,13 +136,13 @@ export class WriteLists {
   }
 }
 
-function columnsOf(places: number, from?: Columns): Columns {
+function columnsOf(positions: number, from?: Columns): Columns {
   const columns = {
-    sequences: new Float64Array(places),
-    revisions: new Float64Array(places),
-    requests: new Uint8Array(places * REQUEST_DIGEST_BYTES),
+    sequences: new Float64Array(positions),
+    revisions: new Float64Array(positions),
+    requests: new Uint8Array(positions * REQUEST_DIGEST_BYTES),
     facts: from?.facts.slice() ?? [],
-    next: new Uint32Array(places),
+    next: new Uint32Array(positions),
   };
   if (from === undefined) return columns;
   columns.sequences.set(from.sequences);

@@ -28,8 +28,8 @@ export class RecordSegment {
   readonly #requests = new Uint8Array(SEGMENT_RECORDS * REQUEST_DIGEST_BYTES);
   readonly #revisions = new Float64Array(SEGMENT_RECORDS);
   readonly #expiries = new Uint32Array(SEGMENT_RECORDS);
-  readonly #factsEnds = new Uint32Array(SEGMENT_RECORDS);
-  #facts: Uint8Array = EMPTY;
+  readonly #summaryEnds = new Uint32Array(SEGMENT_RECORDS);
+  #summary: Uint8Array = EMPTY;
   #count = 0;
   #lastExpiry = 0;
   /** Epoch of its last change. */
@@ -49,8 +49,8 @@ export class RecordSegment {
     return this.#lastExpiry;
   }
 
-  get factsBytes(): number {
-    return this.#count === 0 ? 0 : (this.#factsEnds[this.#count - 1] as number);
+  get summaryBytes(): number {
+    return this.#count === 0 ? 0 : (this.#summaryEnds[this.#count - 1] as number);
   }
 
   add(record: WriteRecord, stamp: number): void {
@@ -61,15 +61,15 @@ export class RecordSegment {
     this.#revisions[at] = record.revision;
     this.#expiries[at] = record.expiresAtSeconds;
     this.#lastExpiry = Math.max(this.#lastExpiry, record.expiresAtSeconds);
-    const begin = this.#factsBegin(at);
+    const begin = this.#summaryBegin(at);
     const end = begin + record.facts.length;
-    if (end > this.#facts.length) {
-      const larger = new Uint8Array(Math.max(end, 2 * this.#facts.length));
-      larger.set(this.#facts.subarray(0, begin));
-      this.#facts = larger;
+    if (end > this.#summary.length) {
+      const larger = new Uint8Array(Math.max(end, 2 * this.#summary.length));
+      larger.set(this.#summary.subarray(0, begin));
+      this.#summary = larger;
     }
-    this.#facts.set(record.facts, begin);
-    this.#factsEnds[at] = end;
+    this.#summary.set(record.facts, begin);
+    this.#summaryEnds[at] = end;
     this.#count += 1;
     this.stamp = stamp;
   }
@@ -82,7 +82,7 @@ export class RecordSegment {
       request: this.#requests.subarray(at * REQUEST_DIGEST_BYTES, (at + 1) * REQUEST_DIGEST_BYTES),
       revision: this.#revisions[at] as number,
       expiresAtSeconds: this.#expiries[at] as number,
-      facts: this.#facts.subarray(this.#factsBegin(at), this.#factsEnds[at]),
+      facts: this.#summary.subarray(this.#summaryBegin(at), this.#summaryEnds[at]),
     };
   }
 
@@ -96,8 +96,8 @@ export class RecordSegment {
     return hashOf(this.#keys, at * KEY_DIGEST_BYTES);
   }
 
-  #factsBegin(at: number): number {
-    return at === 0 ? 0 : (this.#factsEnds[at - 1] as number);
+  #summaryBegin(at: number): number {
+    return at === 0 ? 0 : (this.#summaryEnds[at - 1] as number);
   }
 }
 
@@ -124,16 +124,16 @@ export class WriteRecords {
   #segments: RecordSegment[] = [];
   #nextSegment = 0;
   #count = 0;
-  #factsBytes = 0;
+  #summaryBytes = 0;
   #epoch = 1;
   #removed: { readonly segment: number; readonly epoch: number }[] = [];
   readonly #index = new DigestIndex({
-    hasDigest: (place, key) => {
-      const { segment, at } = this.#recordAt(place);
+    hasDigest: (position, key) => {
+      const { segment, at } = this.#recordAt(position);
       return segment.hasKey(at, key);
     },
-    hashAt: (place) => {
-      const { segment, at } = this.#recordAt(place);
+    hashAt: (position) => {
+      const { segment, at } = this.#recordAt(position);
       return segment.hashAt(at);
     },
   });
@@ -145,7 +145,7 @@ export class WriteRecords {
 
   /** Accounted size. It depends only on the records' number and content, so it is the same on all members. */
   get bytes(): number {
-    return this.#count * RECORD_BYTES + this.#factsBytes;
+    return this.#count * RECORD_BYTES + this.#summaryBytes;
   }
 
   /** Number of the next segment. It is checkpointed, because numbers are never reused. */
@@ -155,9 +155,9 @@ export class WriteRecords {
 
   /** The record of a key that has not expired. */
   find(key: Bytes, nowSeconds: number): WriteRecord | undefined {
-    const place = this.#index.find(key);
-    if (place < 0) return undefined;
-    const { segment, at } = this.#recordAt(place);
+    const position = this.#index.find(key);
+    if (position < 0) return undefined;
+    const { segment, at } = this.#recordAt(position);
     const record = segment.record(at);
     return record.expiresAtSeconds > nowSeconds ? record : undefined;
   }
@@ -170,9 +170,9 @@ export class WriteRecords {
       this.#nextSegment += 1;
       this.#segments.push(segment);
     }
-    this.#point(record.key, placeOf(segment, segment.count));
+    this.#point(record.key, positionOf(segment, segment.count));
     segment.add(record, this.#epoch);
-    this.#factsBytes += record.facts.length;
+    this.#summaryBytes += record.facts.length;
     this.#count += 1;
   }
 
@@ -180,10 +180,10 @@ export class WriteRecords {
   expire(nowSeconds: number): void {
     const segment = this.#segments[0];
     if (segment === undefined || segment.lastExpiry > nowSeconds) return;
-    for (let at = 0; at < segment.count; at += 1) this.#index.remove(segment.record(at).key, placeOf(segment, at));
+    for (let at = 0; at < segment.count; at += 1) this.#index.remove(segment.record(at).key, positionOf(segment, at));
     this.#segments.shift();
     this.#removed.push({ segment: segment.number, epoch: this.#epoch });
-    this.#factsBytes -= segment.factsBytes;
+    this.#summaryBytes -= segment.summaryBytes;
     this.#count -= segment.count;
   }
 
@@ -210,27 +210,27 @@ export class WriteRecords {
     this.#nextSegment = nextSegment;
     for (const segment of segments) {
       this.#count += segment.count;
-      this.#factsBytes += segment.factsBytes;
-      for (let at = 0; at < segment.count; at += 1) this.#point(segment.record(at).key, placeOf(segment, at));
+      this.#summaryBytes += segment.summaryBytes;
+      for (let at = 0; at < segment.count; at += 1) this.#point(segment.record(at).key, positionOf(segment, at));
     }
   }
 
   /** Points the index at a key's newest record. */
-  #point(key: Bytes, place: number): void {
+  #point(key: Bytes, position: number): void {
     const former = this.#index.find(key);
     if (former >= 0) this.#index.remove(key, former);
-    this.#index.add(key, place);
+    this.#index.add(key, position);
   }
 
-  #recordAt(place: number): { readonly segment: RecordSegment; readonly at: number } {
+  #recordAt(position: number): { readonly segment: RecordSegment; readonly at: number } {
     const first = (this.#segments[0]?.number ?? 0) * SEGMENT_RECORDS;
-    const offset = (place - (first % POSITIONS) + POSITIONS) % POSITIONS;
+    const offset = (position - (first % POSITIONS) + POSITIONS) % POSITIONS;
     const segment = this.#segments[Math.floor(offset / SEGMENT_RECORDS)];
     if (segment === undefined) throw new InvariantError("The index names a record that is gone");
     return { segment, at: offset % SEGMENT_RECORDS };
   }
 }
 
-function placeOf(segment: RecordSegment, at: number): number {
+function positionOf(segment: RecordSegment, at: number): number {
   return (segment.number * SEGMENT_RECORDS + at) % POSITIONS;
 }

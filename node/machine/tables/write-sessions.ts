@@ -66,11 +66,11 @@ export class WriteSessions {
   readonly #index = new DigestIndex({
     hasDigest: (slot, id) => {
       const { ids } = this.#page(slot);
-      const offset = placeOf(slot) * KEY_DIGEST_BYTES;
+      const offset = positionOf(slot) * KEY_DIGEST_BYTES;
       for (let i = 0; i < KEY_DIGEST_BYTES; i += 1) if (ids[offset + i] !== id[i]) return false;
       return true;
     },
-    hashAt: (slot) => hashOf(this.#page(slot).ids, placeOf(slot) * KEY_DIGEST_BYTES),
+    hashAt: (slot) => hashOf(this.#page(slot).ids, positionOf(slot) * KEY_DIGEST_BYTES),
   });
 
   /** Sessions in memory, some of them expired. */
@@ -101,14 +101,14 @@ export class WriteSessions {
       return 0;
     }
     const page = this.#writable(slot);
-    const place = placeOf(slot);
-    page.acknowledgedBelow[place] = Math.max(page.acknowledgedBelow[place] as number, acknowledgedBelow);
-    page.expiries[place] = Math.max(page.expiries[place] as number, expiresAtSeconds);
-    page.turns[place] = this.#nextTurn;
+    const position = positionOf(slot);
+    page.acknowledgedBelow[position] = Math.max(page.acknowledgedBelow[position] as number, acknowledgedBelow);
+    page.expiries[position] = Math.max(page.expiries[position] as number, expiresAtSeconds);
+    page.turns[position] = this.#nextTurn;
     this.#nextTurn += 1;
     this.#order.remove(slot);
     this.#order.append(slot);
-    this.#drop(page, place, page.acknowledgedBelow[place]);
+    this.#drop(page, position, page.acknowledgedBelow[position]);
     return slot;
   }
 
@@ -122,11 +122,11 @@ export class WriteSessions {
   }
 
   isAcknowledged(slot: number, sequence: number): boolean {
-    return sequence < (this.#page(slot).acknowledgedBelow[placeOf(slot)] as number);
+    return sequence < (this.#page(slot).acknowledgedBelow[positionOf(slot)] as number);
   }
 
   find(slot: number, sequence: number): NumberedWrite | undefined {
-    return this.#page(slot).writes.find(placeOf(slot), sequence);
+    return this.#page(slot).writes.find(positionOf(slot), sequence);
   }
 
   /** Whether a write of the session was applied or acknowledged. Unlike `resume`, it changes nothing. */
@@ -138,7 +138,7 @@ export class WriteSessions {
 
   /** The session must not contain this sequence number yet. */
   add(slot: number, write: NumberedWrite): void {
-    this.#add(this.#writable(slot), placeOf(slot), write);
+    this.#add(this.#writable(slot), positionOf(slot), write);
   }
 
   /** Takes a snapshot in time proportional to the number of pages. */
@@ -156,14 +156,14 @@ export class WriteSessions {
   load(slot: number, session: SessionInPage): void {
     const page = (this.#pages[pageOf(slot)] ??= newPage(0));
     this.#place(slot, session, session.turn, page);
-    for (const write of session.writes) this.#add(page, placeOf(slot), write);
+    for (const write of session.writes) this.#add(page, positionOf(slot), write);
   }
 
   loaded(): void {
     const taken: { readonly slot: number; readonly turn: number }[] = [];
     this.#nextSlot = Math.max(1, this.#pages.length * PAGE_SESSIONS);
     for (let slot = this.#nextSlot - 1; slot > 0; slot -= 1) {
-      const turn = this.#pages[pageOf(slot)]?.turns[placeOf(slot)] ?? 0;
+      const turn = this.#pages[pageOf(slot)]?.turns[positionOf(slot)] ?? 0;
       if (turn === 0) this.#free.push(slot);
       else taken.push({ slot, turn });
     }
@@ -175,44 +175,44 @@ export class WriteSessions {
   /** Yields all sessions, least recently used first. */
   *all(): Generator<SessionInPage> {
     for (let slot = this.#order.first; slot !== 0; slot = this.#order.next(slot))
-      yield sessionIn(this.#page(slot), placeOf(slot));
+      yield sessionIn(this.#page(slot), positionOf(slot));
   }
 
   #place(slot: number, session: WriteSession, turn: number, page: SessionPage): void {
-    const place = placeOf(slot);
-    page.ids.set(session.id, place * KEY_DIGEST_BYTES);
-    page.acknowledgedBelow[place] = session.acknowledgedBelow;
-    page.expiries[place] = session.expiresAtSeconds;
-    page.turns[place] = turn;
+    const position = positionOf(slot);
+    page.ids.set(session.id, position * KEY_DIGEST_BYTES);
+    page.acknowledgedBelow[position] = session.acknowledgedBelow;
+    page.expiries[position] = session.expiresAtSeconds;
+    page.turns[position] = turn;
     this.#index.add(session.id, slot);
     this.#count += 1;
   }
 
   #forget(slot: number): void {
     const page = this.#writable(slot);
-    const place = placeOf(slot);
-    this.#index.remove(page.ids.subarray(place * KEY_DIGEST_BYTES, (place + 1) * KEY_DIGEST_BYTES), slot);
-    this.#drop(page, place, Infinity);
-    page.turns[place] = 0;
+    const position = positionOf(slot);
+    this.#index.remove(page.ids.subarray(position * KEY_DIGEST_BYTES, (position + 1) * KEY_DIGEST_BYTES), slot);
+    this.#drop(page, position, Infinity);
+    page.turns[position] = 0;
     this.#order.remove(slot);
     this.#free.push(slot);
     this.#count -= 1;
   }
 
-  #add({ writes }: SessionPage, place: number, write: NumberedWrite): void {
+  #add({ writes }: SessionPage, position: number, write: NumberedWrite): void {
     this.#writeBytes -= writes.bytes;
-    writes.add(place, write);
+    writes.add(position, write);
     this.#writeBytes += writes.bytes;
   }
 
-  #drop({ writes }: SessionPage, place: number, end: number): void {
+  #drop({ writes }: SessionPage, position: number, end: number): void {
     this.#writeBytes -= writes.bytes;
-    writes.drop(place, end);
+    writes.drop(position, end);
     this.#writeBytes += writes.bytes;
   }
 
   #isExpired(slot: number, nowSeconds: number): boolean {
-    return (this.#page(slot).expiries[placeOf(slot)] as number) <= nowSeconds;
+    return (this.#page(slot).expiries[positionOf(slot)] as number) <= nowSeconds;
   }
 
   #page(slot: number): SessionPage {
@@ -230,13 +230,13 @@ export class WriteSessions {
 }
 
 /** Returns the session at `place`, which must be occupied. Its byte fields are views into the page. */
-export function sessionIn(page: SessionPage, place: number): SessionInPage {
+export function sessionIn(page: SessionPage, position: number): SessionInPage {
   return {
-    id: page.ids.subarray(place * KEY_DIGEST_BYTES, (place + 1) * KEY_DIGEST_BYTES),
-    acknowledgedBelow: page.acknowledgedBelow[place] as number,
-    expiresAtSeconds: page.expiries[place] as number,
-    turn: page.turns[place] as number,
-    writes: page.writes.all(place),
+    id: page.ids.subarray(position * KEY_DIGEST_BYTES, (position + 1) * KEY_DIGEST_BYTES),
+    acknowledgedBelow: page.acknowledgedBelow[position] as number,
+    expiresAtSeconds: page.expiries[position] as number,
+    turn: page.turns[position] as number,
+    writes: page.writes.all(position),
   };
 }
 
@@ -244,7 +244,7 @@ function pageOf(slot: number): number {
   return Math.floor(slot / PAGE_SESSIONS);
 }
 
-function placeOf(slot: number): number {
+function positionOf(slot: number): number {
   return slot % PAGE_SESSIONS;
 }
 

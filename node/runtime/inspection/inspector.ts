@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { Environment } from "../environment.ts";
-import type { QueryAnswer, ReadLevel, ReadOptions } from "../node-api.ts";
+import type { QueryResponse, ReadLevel, ReadOptions } from "../node-api.ts";
 import type { Queried } from "../queries/queries.ts";
 import type { Renewer } from "./provenance.ts";
 import type { Inspected } from "./reports.ts";
@@ -12,7 +12,7 @@ interface Host extends Inspected {
 }
 
 /** Runs a read once this member is as fresh as the level demands. */
-type AtLevel = <R>(level: ReadLevel, options: ReadOptions, run: () => Promise<Queried<R>>) => Promise<QueryAnswer<R>>;
+type AtLevel = <R>(level: ReadLevel, options: ReadOptions, run: () => Promise<Queried<R>>) => Promise<QueryResponse<R>>;
 
 /** Gives the services access to inspection reports. It does not check permissions. */
 export class Inspector {
@@ -25,7 +25,7 @@ export class Inspector {
   }
 
   /** Leases and queues are not versioned, so a report waits for a partly applied command to finish. */
-  report<R>(level: ReadLevel, options: ReadOptions, make: (inspected: Inspected) => R): Promise<QueryAnswer<R>> {
+  report<R>(level: ReadLevel, options: ReadOptions, make: (inspected: Inspected) => R): Promise<QueryResponse<R>> {
     return this.#atLevel(level, options, async () => {
       const host = this.#host();
       while (host?.stopped === false && !host.betweenEntries)

@@ -108,12 +108,12 @@ export class Origins {
   }
 
   #placeOf(block: Block, name: string): number {
-    let place = this.#places.get(name);
-    if (place === undefined) {
-      place = block.names.push(name) - 1;
+    let position = this.#places.get(name);
+    if (position === undefined) {
+      position = block.names.push(name) - 1;
       block.bytes += NAME_BYTES + name.length;
-      this.#places.set(name, place);
+      this.#places.set(name, position);
     }
-    return place;
+    return position;
   }
 }

@@ -76,12 +76,12 @@ test("pages of queues and leases show what a scan of all rows finds, also after 
       queues.push(...page.queues);
       from = page.next;
     }
-    const shown = queues.map(({ name, length, contenders }) => [
+    const displayed = queues.map(({ name, length, contenders }) => [
       text(name),
       length,
       contenders.map((each) => each.createRevision),
     ]);
-    expect(shown).toEqual(expected);
+    expect(displayed).toEqual(expected);
     const ids: bigint[] = [];
     for (let more = true; more;) {
       const page = reportLeases(inspected, ids.at(-1), 100);

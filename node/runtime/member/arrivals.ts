@@ -2,7 +2,7 @@ import { GIVEN_ID_VERSION } from "../../codec/handshake.ts";
 import { encodeAddition } from "../../codec/command.ts";
 import { isUnclaimed, type Member } from "../../machine/commands.ts";
 import type { MemberId } from "../../raft/types.ts";
-import type { ProbeAnswer } from "../../transport/transport.ts";
+import type { ProbeResponse } from "../../transport/transport.ts";
 import { lookPeriodically } from "./periodic.ts";
 import type { Replica } from "../replica/replica.ts";
 
@@ -16,12 +16,12 @@ const REQUEST_TIMEOUT_MS = 5_000;
  * is written to the log before the process is notified, so no second data directory can get the ID (ADR 0021). A member
  * added as a voter is promoted once it has caught up.
  */
-export class Arrivals {
+export class PendingMembers {
   readonly #replica: Replica;
   readonly stop: () => void;
-  readonly #asked = new Set<MemberId>();
+  readonly #requested = new Set<MemberId>();
   /** The last logged reason why each member cannot join. */
-  readonly #said = new Map<MemberId, string>();
+  readonly #reported = new Map<MemberId, string>();
   #promoting = false;
 
   constructor(replica: Replica) {
@@ -33,22 +33,25 @@ export class Arrivals {
     const { inOffice, machine } = this.#replica;
     if (!inOffice || !machine.founding.complete) return;
     for (const member of machine.members()) {
-      if (isUnclaimed(member)) this.#ask(member);
+      if (isUnclaimed(member)) this.#request(member);
       else if (member.learner && member.promoteWhenReady) this.#promote(member.id);
     }
   }
 
-  #ask({ id, peerUrls }: Member): void {
-    if (this.#asked.has(id)) return;
-    this.#asked.add(id);
-    const done = (_error: Error | undefined, answer: ProbeAnswer | undefined): void => {
-      this.#asked.delete(id);
-      if (answer !== undefined && this.#replica.inOffice && !this.#replica.stopped) this.#claim(id, answer);
+  #request({ id, peerUrls }: Member): void {
+    if (this.#requested.has(id)) return;
+    this.#requested.add(id);
+    const done = (_error: Error | undefined, response: ProbeResponse | undefined): void => {
+      this.#requested.delete(id);
+      if (response !== undefined && this.#replica.inOffice && !this.#replica.stopped) this.#claim(id, response);
     };
     this.#replica.transport.probe(peerUrls, done, GIVEN_ID_VERSION);
   }
 
-  #claim(id: MemberId, { state, memberId: drawnId, memberName: name, formerId, reason, clusterId }: ProbeAnswer): void {
+  #claim(
+    id: MemberId,
+    { state, memberId: drawnId, memberName: name, formerId, reason, clusterId }: ProbeResponse,
+  ): void {
     const { machine, core, logger } = this.#replica;
     const members = machine.members();
     const member = members.find((known) => known.id === id);
@@ -60,12 +63,12 @@ export class Arrivals {
     else if (members.some((known) => known.id === formerId))
       obstacle = `it was member ${formerId}, which is still there`;
     if (obstacle !== "") {
-      if (this.#said.get(id) !== obstacle)
+      if (this.#reported.get(id) !== obstacle)
         logger.warn("The process at the address of an added member cannot join", { memberId: id, reason: obstacle });
-      this.#said.set(id, obstacle);
+      this.#reported.set(id, obstacle);
       return;
     }
-    this.#said.delete(id);
+    this.#reported.delete(id);
     // This is rejected while another change is in progress; the next poll retries.
     const proposed = core.proposeChange(
       { type: "addLearner", member: id },

@@ -1,12 +1,12 @@
 import type { AccessObject } from "../../machine/access/objects.ts";
-import type { FoundCommand, Member } from "../../machine/commands.ts";
+import type { BootstrapCommand, Member } from "../../machine/commands.ts";
 import { Machine } from "../../machine/machine.ts";
 import type { MemberOptions } from "./member-options.ts";
 
 /** Log index of a new cluster's first checkpoint, regardless of its state. */
-export const FOUNDING_INDEX = 1;
+export const BOOTSTRAP_INDEX = 1;
 
-export interface NewCluster extends Omit<FoundCommand, "type" | "founder" | "initial"> {
+export interface NewCluster extends Omit<BootstrapCommand, "type" | "founder" | "initial"> {
   /** Machine version. @default the newest */
   readonly version?: number;
   /** @default the `firstUsers` of the founder */
@@ -21,7 +21,7 @@ export function firstMachine(
 ): Machine {
   const machine = new Machine(options.machine);
   machine.apply(
-    { index: FOUNDING_INDEX, clusterTimeMs: 0, wallTimeMs: Math.floor(options.environment.wallTime()) },
+    { index: BOOTSTRAP_INDEX, clusterTimeMs: 0, wallTimeMs: Math.floor(options.environment.wallTime()) },
     { type: "found", founder, ...cluster, initial: { version, access } },
   );
   return machine;

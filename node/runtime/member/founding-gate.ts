@@ -8,13 +8,13 @@ const LOOK_MS = 5;
 /** The most that one poll counts against a write's timeout, so that a process pause does not use it up. */
 const LOOK_MAX_MS = 500;
 /** Time reserved for the response to arrive before the client gives up; at most half of the write's timeout. */
-const ANSWER_MS = 1_000;
+const RESPONSE_MS = 1_000;
 
 /**
  * Holds client writes during bootstrap, as if they were waiting for a leader. The state machine rejects them until all
  * initial members are voters.
  */
-export class FoundingGate {
+export class BootstrapGate {
   readonly #member: Member;
   #look: Promise<void> | undefined;
   #stopped = false;
@@ -37,7 +37,7 @@ export class FoundingGate {
   async opened(timeoutMs: number, { signal }: RequestOptions): Promise<number> {
     const { environment } = this.#member.options;
     let pausedMs = 0;
-    const deadline = environment.now() + timeoutMs - Math.min(ANSWER_MS, timeoutMs / 2);
+    const deadline = environment.now() + timeoutMs - Math.min(RESPONSE_MS, timeoutMs / 2);
     for (;;) {
       const { replica } = this.#member;
       if (this.#stopped || replica === undefined || replica.stopped) throw new ConcordError("CONCORD_STOPPED");

@@ -1,14 +1,14 @@
-import type { ProbeAnswer } from "../../transport/transport.ts";
+import type { ProbeResponse } from "../../transport/transport.ts";
 import type { MemberOptions } from "./member-options.ts";
 
 /** Grace period before a member is reported missing, since members start one after another. */
-const PATIENCE_MS = 5_000;
+const GRACE_PERIOD_MS = 5_000;
 
 /** Logs why a member is waiting for its cluster. Each message appears once, however often the peers are probed. */
-export class FoundingReport {
+export class BootstrapReport {
   readonly #options: MemberOptions;
   readonly #since: number;
-  readonly #said = new Set<string>();
+  readonly #reported = new Set<string>();
 
   constructor(options: MemberOptions) {
     this.#options = options;
@@ -26,7 +26,7 @@ export class FoundingReport {
     const { environment, initialCluster, logger } = this.#options;
     if (this.#isNew("founds"))
       logger.info("Founding a cluster with others", { members: initialCluster.map(({ name }) => name) });
-    if (missing.length === 0 || environment.now() < this.#since + PATIENCE_MS) return;
+    if (missing.length === 0 || environment.now() < this.#since + GRACE_PERIOD_MS) return;
     if (!this.#isNew(`missing ${missing.join()}`)) return;
     const present = initialCluster.filter(({ name }) => !missing.includes(name));
     const list = present.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join(",");
@@ -37,7 +37,7 @@ export class FoundingReport {
   }
 
   /** Reports that another initial member already belongs to a cluster that does not include this one. */
-  founded(peer: string, { clusterId, members }: ProbeAnswer): void {
+  founded(peer: string, { clusterId, members }: ProbeResponse): void {
     if (!this.#isNew(`founded ${clusterId}`)) return;
     const names = members.map(({ name }) => name).join(", ");
     this.#options.logger.warn(
@@ -52,8 +52,8 @@ export class FoundingReport {
   }
 
   #isNew(what: string): boolean {
-    const isNew = !this.#said.has(what);
-    this.#said.add(what);
+    const isNew = !this.#reported.has(what);
+    this.#reported.add(what);
     return isNew;
   }
 }

@@ -1,12 +1,12 @@
-import { isVersionRefusal, protocolOf } from "../../codec/handshake.ts";
+import { isVersionRejection, protocolOf } from "../../codec/handshake.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { ACCESS_VERSION } from "../../machine/access/objects.ts";
 import { Machine } from "../../machine/machine.ts";
 import { NONE } from "../../raft/types.ts";
-import type { ProbeAnswer } from "../../transport/transport.ts";
-import { FoundingReport } from "./founding-report.ts";
+import type { ProbeResponse } from "../../transport/transport.ts";
+import { BootstrapReport } from "./founding-report.ts";
 import type { Member } from "./member.ts";
-import type { FoundingPeer } from "./member-options.ts";
+import type { BootstrapPeer } from "./member-options.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** Interval between probes of the other initial members. */
@@ -25,27 +25,27 @@ const JOINING_MS = 5_000;
  * to be added. If an existing cluster already knows this member's name, the member has lost its data, and reports that
  * instead of joining as a different member.
  */
-export class FoundingWait {
+export class BootstrapWait {
   readonly #member: Member;
-  readonly #answers = new Map<string, ProbeAnswer>();
+  readonly #responses = new Map<string, ProbeResponse>();
   /** The machine version at which each peer responded. */
   readonly #versions = new Map<string, number>();
-  readonly #report: FoundingReport;
+  readonly #report: BootstrapReport;
   #cancel: () => void = () => undefined;
   /** When this member's name was first seen with another ID. */
   #strangerSince: number | undefined;
   #stopped = false;
-  #founding = false;
+  #bootstrap = false;
 
   constructor(member: Member) {
     this.#member = member;
-    this.#report = new FoundingReport(member.options);
+    this.#report = new BootstrapReport(member.options);
   }
 
   /** Names of the initial members that have not responded. */
   get absent(): readonly string[] {
     const { name: own, initialCluster } = this.#member.options;
-    return initialCluster.map(({ name }) => name).filter((name) => name !== own && !this.#answers.has(name));
+    return initialCluster.map(({ name }) => name).filter((name) => name !== own && !this.#responses.has(name));
   }
 
   start(): void {
@@ -64,12 +64,12 @@ export class FoundingWait {
     if (initialCluster.length === 0) return;
     const names = initialCluster.map((peer) => peer.name).sort();
     const founds = initialClusterState === "new" && names[0] === name && !this.#gaveUpItsId;
-    if (founds && others.every((peer) => this.#answers.get(peer.name)?.state === "empty")) {
+    if (founds && others.every((peer) => this.#responses.get(peer.name)?.state === "empty")) {
       this.#found();
       return;
     }
-    const answers = [...this.#answers.values()];
-    if (initialClusterState === "existing" || answers.some(({ state }) => state === "member")) this.#report.joins();
+    const responses = [...this.#responses.values()];
+    if (initialClusterState === "existing" || responses.some(({ state }) => state === "member")) this.#report.joins();
     else this.#report.founds(this.absent);
     let open = others.length;
     const next = (): void => {
@@ -78,26 +78,27 @@ export class FoundingWait {
     };
     if (others.length === 0) next();
     for (const peer of others) {
-      this.#probe(peer, founds ? Machine.versionMax : 1, (answer) => {
-        if (answer === undefined) this.#answers.delete(peer.name);
-        else this.#look(peer.name, answer);
+      this.#probe(peer, founds ? Machine.versionMax : 1, (response) => {
+        if (response === undefined) this.#responses.delete(peer.name);
+        else this.#look(peer.name, response);
         next();
       });
     }
   }
 
   /** Probes at machine `version`, then at older ones: a cluster starts with the newest that all members support. */
-  #probe(peer: FoundingPeer, version: number, done: (answer: ProbeAnswer | undefined) => void): void {
+  #probe(peer: BootstrapPeer, version: number, done: (response: ProbeResponse | undefined) => void): void {
     const { transport, options } = this.#member;
     const versionMin = options.firstUsers === undefined ? 1 : ACCESS_VERSION;
-    const answered = (_error: Error | undefined, answer: ProbeAnswer | undefined): void => {
+    const responded = (_error: Error | undefined, response: ProbeResponse | undefined): void => {
       if (this.#stopped) return;
       this.#versions.set(peer.name, version);
-      if (answer === undefined || version === 1 || !isVersionRefusal(answer.reason)) done(answer);
+      if (response === undefined || version === 1 || !isVersionRejection(response.reason)) done(response);
       else if (version > versionMin) this.#probe(peer, version - 1, done);
-      else done({ ...answer, reason: "it runs a release without users: upgrade it, or begin without authentication" });
+      else
+        done({ ...response, reason: "it runs a release without users: upgrade it, or begin without authentication" });
     };
-    transport.probe(peer.peerUrls, answered, protocolOf(version));
+    transport.probe(peer.peerUrls, responded, protocolOf(version));
   }
 
   /** Whether this member dropped its ID after log damage. The cluster knows the old ID and will add the new one. */
@@ -109,18 +110,18 @@ export class FoundingWait {
   #pause(founds: boolean): number {
     if (!founds) return PROBE_PERIOD_MS;
     const { initialCluster, name } = this.#member.options;
-    const all = initialCluster.every((peer) => peer.name === name || this.#answers.get(peer.name)?.state === "empty");
+    const all = initialCluster.every((peer) => peer.name === name || this.#responses.get(peer.name)?.state === "empty");
     return all ? 0 : FOUNDER_PROBE_PERIOD_MS;
   }
 
-  #look(peer: string, answer: ProbeAnswer): void {
+  #look(peer: string, response: ProbeResponse): void {
     const { name, initialClusterState, onFatal } = this.#member.options;
-    this.#answers.set(peer, answer);
-    if (answer.state === "refused") {
-      this.#report.refused(peer, answer.reason);
-    } else if (answer.state === "member") {
-      const known = answer.members.find((member) => member.name === name);
-      if (known === undefined && initialClusterState === "new") this.#report.founded(peer, answer);
+    this.#responses.set(peer, response);
+    if (response.state === "refused") {
+      this.#report.refused(peer, response.reason);
+    } else if (response.state === "member") {
+      const known = response.members.find((member) => member.name === name);
+      if (known === undefined && initialClusterState === "new") this.#report.founded(peer, response);
       // A name that is still awaited has no ID. Any ID other than ours belonged to a disk that is gone, even if that
       // member was lost before it could report that it had joined.
       if (known === undefined || known.id === NONE || known.id === this.#member.memberId || this.#gaveUpItsId) return;
@@ -131,15 +132,15 @@ export class FoundingWait {
       onFatal(
         new ConcordError(
           "CONCORD_MEMBER_LOST_DATA",
-          `This member lost its data; replace it: "${peer}" knows "${name}" as ${known.id} of cluster ${answer.clusterId}, and this data directory is empty`,
+          `This member lost its data; replace it: "${peer}" knows "${name}" as ${known.id} of cluster ${response.clusterId}, and this data directory is empty`,
         ),
       );
     }
   }
 
   #found(): void {
-    if (this.#founding) return;
-    this.#founding = true;
+    if (this.#bootstrap) return;
+    this.#bootstrap = true;
     const { environment, initialCluster, name, clusterUid, onFatal } = this.#member.options;
     this.#member.found(
       {
@@ -161,7 +162,7 @@ export class FoundingWait {
  * promotes them once all have caught up. The initial member list is in the log, so a new leader resumes where the old
  * one stopped.
  */
-export class FoundingDriver {
+export class BootstrapDriver {
   readonly #replica: Replica;
   #cancel: () => void = () => undefined;
   #busy = false;

@@ -12,7 +12,7 @@ import type { Environment, RuntimeLogger } from "../environment.ts";
 import type { ReplicaOptions } from "../replica/replica-options.ts";
 
 /** One entry of `--initial-cluster`. */
-export interface FoundingPeer {
+export interface BootstrapPeer {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
@@ -41,7 +41,7 @@ export interface MemberOptions {
   readonly token: string;
   readonly clusterUid: string;
   /** The initial members, including this one. Empty for a member that only waits to be added. */
-  readonly initialCluster: readonly FoundingPeer[];
+  readonly initialCluster: readonly BootstrapPeer[];
   /** `new`: the first initial member bootstraps the cluster. `existing`: wait to be added. */
   readonly initialClusterState: "new" | "existing";
   /**
@@ -60,7 +60,7 @@ export interface MemberOptions {
 }
 
 /** Canonical form of the initial member list, sorted by name, which members compare. */
-export function foundingList(peers: readonly FoundingPeer[]): string {
+export function bootstrapList(peers: readonly BootstrapPeer[]): string {
   return [...peers]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map(({ name, peerUrls }) => `${name}=${[...peerUrls].sort().join("|")}`)

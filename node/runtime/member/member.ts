@@ -7,15 +7,15 @@ import { CORE_DEFAULTS, type CoreOptions } from "../../raft/config.ts";
 import { RaftCore } from "../../raft/core.ts";
 import { type MemberId, NONE, type SnapshotMeta } from "../../raft/types.ts";
 import type { LogIdentity, LogStore, OpenedLog } from "../../storage/log-store.ts";
-import type { ProbeAnswer, Transport, TransportHandler, TransportIdentity } from "../../transport/transport.ts";
-import { Arrivals } from "./arrivals.ts";
+import type { ProbeResponse, Transport, TransportHandler, TransportIdentity } from "../../transport/transport.ts";
+import { PendingMembers } from "./arrivals.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
 import { type CheckpointSlot, CheckpointSlots } from "../replica/checkpoint-slots.ts";
-import { writeWholeCheckpoint } from "../replica/checkpoint-writing.ts";
+import { writeFullCheckpoint } from "../replica/checkpoint-writing.ts";
 import { membersConfiguration } from "../replica/members-configuration.ts";
-import { firstMachine, FOUNDING_INDEX, type NewCluster } from "./first-machine.ts";
-import { FoundingDriver, FoundingWait } from "./founding.ts";
-import { foundingList, type MemberOptions } from "./member-options.ts";
+import { firstMachine, BOOTSTRAP_INDEX, type NewCluster } from "./first-machine.ts";
+import { BootstrapDriver, BootstrapWait } from "./founding.ts";
+import { bootstrapList, type MemberOptions } from "./member-options.ts";
 import { Publisher } from "./publisher.ts";
 import { QuotaGuard } from "./quota-guard.ts";
 import { findTwin, ignoredList } from "./return.ts";
@@ -24,7 +24,7 @@ import { Rejoin, Repair } from "./repair.ts";
 import { GROUP_ID } from "../constants.ts";
 import { Replica } from "../replica/replica.ts";
 
-type WholeLog = Extract<OpenedLog, { readonly type: "opened" }>;
+type FullLog = Extract<OpenedLog, { readonly type: "opened" }>;
 
 export type MemberState = "waiting" | "founding" | "running" | "recovering" | "removed" | "failed";
 
@@ -43,7 +43,7 @@ export class Member {
   #identity: LogIdentity;
   #replica: Replica | undefined;
   #state: MemberState = "waiting";
-  #wait: FoundingWait | undefined;
+  #wait: BootstrapWait | undefined;
   /** Background tasks that run alongside the replica, each with its own timer. */
   #attendants: readonly { stop(): void }[] = [];
   /** While the identity is being written: the cluster that is adopting this member, and the ID that it assigns. */
@@ -146,13 +146,13 @@ export class Member {
     let machine: Machine;
     try {
       // Check this first, because creating the first users may write their credentials.
-      if (this.cannotFound !== undefined) throw this.cannotFound;
+      if (this.cannotBootstrap !== undefined) throw this.cannotBootstrap;
       machine = firstMachine(this.#options, this.founder, cluster);
     } catch (error) {
       done(error as Error);
       return;
     }
-    this.foundWith(machine, done);
+    this.bootstrapWith(machine, done);
   }
 
   /** This member's record in a cluster that it bootstraps. */
@@ -162,17 +162,17 @@ export class Member {
   }
 
   /** The reason why this member cannot bootstrap a cluster, if any. */
-  get cannotFound(): ConcordError | undefined {
+  get cannotBootstrap(): ConcordError | undefined {
     if (this.#state === "waiting" && this.clusterId === "" && this.#adopting === "") return undefined;
     const message = `This member belongs to cluster ${this.clusterId || this.#adopting}`;
     return new ConcordError("CONCORD_ALREADY_FOUNDED", message);
   }
 
   /** Like `found`, but with a prepared state that has the cluster ID and `founder` as its only member. */
-  foundWith(machine: Machine, finished: (error: Error | undefined) => void): void {
-    const refused = this.cannotFound;
-    if (refused !== undefined) {
-      finished(refused);
+  bootstrapWith(machine: Machine, finished: (error: Error | undefined) => void): void {
+    const rejected = this.cannotBootstrap;
+    if (rejected !== undefined) {
+      finished(rejected);
       return;
     }
     const { environment, logger } = this.#options;
@@ -184,17 +184,17 @@ export class Member {
       finished(error);
     };
     const configuration = { voters: [this.memberId], learners: [] };
-    const snapshot: SnapshotMeta = { index: FOUNDING_INDEX, term: 1, configuration };
+    const snapshot: SnapshotMeta = { index: BOOTSTRAP_INDEX, term: 1, configuration };
     const isClosed = (): boolean => this.#closed;
     const frozen = machine.freeze({ onlyDirty: false });
-    writeWholeCheckpoint({ slots: this.slots, environment }, frozen, snapshot, isClosed, (error, slot) => {
+    writeFullCheckpoint({ slots: this.slots, environment }, frozen, snapshot, isClosed, (error, slot) => {
       frozen.close();
       if (slot === undefined) {
         done(error);
         return;
       }
       machine.checkpointed(frozen);
-      this.#commitFounding(clusterId, slot, snapshot, machine, (commitError) => {
+      this.#commitBootstrap(clusterId, slot, snapshot, machine, (commitError) => {
         const { founding, revision } = machine;
         if (commitError === undefined) logger.info("Founded the cluster", { clusterId, size: founding.size, revision });
         done(commitError);
@@ -226,7 +226,7 @@ export class Member {
   }
 
   /** Writes the record that makes the founder a member: its identity, first term and checkpoint, atomically. */
-  #commitFounding(
+  #commitBootstrap(
     clusterId: string,
     slot: CheckpointSlot,
     snapshot: SnapshotMeta,
@@ -297,7 +297,7 @@ export class Member {
   }
 
   /** Nothing on disk is modified until all of it has been read. */
-  #recover(opened: WholeLog, done: (error: Error | undefined) => void): void {
+  #recover(opened: FullLog, done: (error: Error | undefined) => void): void {
     const { logger, machine: machineOptions } = this.#options;
     const from = { slots: this.slots, logger, machineOptions, memberId: this.memberId };
     recoverState(from, opened.recovered, (error, state) => {
@@ -316,7 +316,7 @@ export class Member {
   }
 
   #recoverWith(
-    { recovered, begin }: WholeLog,
+    { recovered, begin }: FullLog,
     { machine, snapshot, machineMissing }: RecoveredState,
     done: (error: Error | undefined) => void,
   ): void {
@@ -372,12 +372,12 @@ export class Member {
     this.#replica = replica;
     this.#state = "running";
     this.#attendants = [
-      new FoundingDriver(replica),
+      new BootstrapDriver(replica),
       new Publisher(replica, this.#options),
       new AutoCompaction(replica, this.#options),
       new QuotaGuard(replica),
       new Repair(replica),
-      new Arrivals(replica),
+      new PendingMembers(replica),
       ...(this.#options.formerId.read() === NONE
         ? []
         : [new Rejoin(replica, () => this.#options.formerId.write(NONE))]),
@@ -397,14 +397,14 @@ export class Member {
     };
     this.transport.start(handler, (error) => {
       if (error === undefined && this.#replica === undefined && !this.#closed) {
-        this.#wait = new FoundingWait(this);
+        this.#wait = new BootstrapWait(this);
         this.#wait.start();
       }
       done(error);
     });
   }
 
-  #probeMembers(): ProbeAnswer["members"] {
+  #probeMembers(): ProbeResponse["members"] {
     const machine = this.#replica?.machine;
     if (machine === undefined) return [];
     const awaited = machine.founding.awaited.map(({ name }) => ({ id: NONE, name, joined: false }));
@@ -418,7 +418,7 @@ export class Member {
     const formerId = this.clusterId === "" ? this.#options.formerId.read() : NONE;
     const joins = initialClusterState === "existing" || initialCluster.length === 0;
     const minimumVersion = protocolOf(this.#replica?.machine.version ?? 1);
-    return { ...this.#identity, formerId, token, initialCluster: foundingList(initialCluster), joins, minimumVersion };
+    return { ...this.#identity, formerId, token, initialCluster: bootstrapList(initialCluster), joins, minimumVersion };
   }
 
   #requireLog(): LogStore {

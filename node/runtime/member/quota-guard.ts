@@ -15,8 +15,8 @@ const TIMEOUT_MS = 5_000;
 export class QuotaGuard {
   readonly #replica: Replica;
   readonly stop: () => void;
-  #asking = false;
-  #lackedRoom = false;
+  #requesting = false;
+  #lackedSpace = false;
   /** The alarm may date from before the start. That is assumed until the member has caught up. */
   #isInherited = true;
   #catchUp: "due" | "running" | "done" = "due";
@@ -46,9 +46,9 @@ export class QuotaGuard {
     this.#checkInherited();
     const { machine } = this.#replica;
     if (this.#fillsItsVolume() || machine.overQuota) {
-      this.#lackedRoom = true;
-      if (!this.#isRaised) this.#say("set");
-    } else if (this.#isRaised && machine.hasRoom && (this.#lackedRoom || this.#isInherited)) this.#say("clear");
+      this.#lackedSpace = true;
+      if (!this.#isRaised) this.#report("set");
+    } else if (this.#isRaised && machine.hasSpace && (this.#lackedSpace || this.#isInherited)) this.#report("clear");
   }
 
   /** After one linearizable read, every alarm from before the start has been applied. */
@@ -71,24 +71,24 @@ export class QuotaGuard {
     return freeBytes < 2 * bytes && 2 * bytes > (totalBytes - freeBytes) / 2;
   }
 
-  #say(action: "set" | "clear"): void {
-    if (this.#asking) return;
-    this.#asking = true;
+  #report(action: "set" | "clear"): void {
+    if (this.#requesting) return;
+    this.#requesting = true;
     const { memberId, logger } = this.#replica;
     this.#replica.propose({ type: "alarm", action, alarm: "noSpace", member: memberId }, TIMEOUT_MS, (result) => {
-      this.#asking = false;
+      this.#requesting = false;
       if (!result.ok || !result.value.ok) return;
       if (action === "set") {
-        this.#tellWhy();
+        this.#reportWhy();
         return;
       }
-      this.#lackedRoom = false;
+      this.#lackedSpace = false;
       this.#isInherited = this.#catchUp !== "done";
       logger.info("There is room again; writes are taken", { code: "space" });
     });
   }
 
-  #tellWhy(): void {
+  #reportWhy(): void {
     const { machine, memberId, logger, options } = this.#replica;
     const { bytes: databaseBytes, liveBytes, recordBytes } = machine.stats();
     const name = machine.members().find(({ id }) => id === memberId)?.name ?? memberId;

@@ -40,7 +40,7 @@ function isOnlyVoter(member: MemberId, { checkpoint, entries, hardState }: Recov
 }
 
 /** Returns an error if this release cannot apply one of the entries, so that replay does not fail halfway. */
-function refuseEntries(entries: readonly Entry[]): ConcordError | undefined {
+function rejectEntries(entries: readonly Entry[]): ConcordError | undefined {
   for (const entry of entries) {
     if (entry.type !== "normal" || entry.data.length === 0) continue;
     try {
@@ -73,10 +73,10 @@ export function recoverState(
 ): void {
   const { slots, logger, machineOptions, memberId } = from;
   const { directory, meta } = recovered.checkpoint;
-  const refused = refuseEntries(recovered.entries);
-  if (refused !== undefined || meta.index === 0) {
+  const rejected = rejectEntries(recovered.entries);
+  if (rejected !== undefined || meta.index === 0) {
     const nothing = { machine: new Machine(machineOptions), snapshot: meta, machineMissing: false };
-    done(refused, refused === undefined ? nothing : undefined);
+    done(rejected, rejected === undefined ? nothing : undefined);
     return;
   }
   const setAside = (slot: CheckpointSlot, reason: string): void => {

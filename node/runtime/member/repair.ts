@@ -28,14 +28,14 @@ export class Repair {
     for (const peer of status.peers) {
       const member = machine.members().find(({ id }) => id === peer.id);
       if (peer.id === memberId || peer.learner || peer.active || member === undefined) continue;
-      this.#ask(member);
+      this.#request(member);
     }
   }
 
-  #ask({ id, name, peerUrls }: Member): void {
-    this.#replica.transport.probe(peerUrls, (_error, answer) => {
-      if (this.#replica.stopped || this.#busy || answer?.state !== "empty") return;
-      if (answer.memberName === name && answer.formerId === id) this.#replace(id, name, peerUrls);
+  #request({ id, name, peerUrls }: Member): void {
+    this.#replica.transport.probe(peerUrls, (_error, response) => {
+      if (this.#replica.stopped || this.#busy || response?.state !== "empty") return;
+      if (response.memberName === name && response.formerId === id) this.#replace(id, name, peerUrls);
     });
   }
 
@@ -79,11 +79,11 @@ export class Rejoin {
 
   #schedule(): void {
     this.#cancel = this.#replica.environment.timer(PERIOD_MS, () => {
-      if (!this.#replica.stopped) this.#ask();
+      if (!this.#replica.stopped) this.#request();
     });
   }
 
-  #ask(): void {
+  #request(): void {
     const { machine, memberId, membership } = this.#replica;
     const own = machine.members().find(({ id }) => id === memberId);
     if (own?.learner === false) {

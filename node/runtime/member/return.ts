@@ -2,15 +2,15 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { Machine } from "../../machine/machine.ts";
 import type { MemberId } from "../../raft/types.ts";
 import type { Transport } from "../../transport/transport.ts";
-import type { FoundingPeer, MemberOptions } from "./member-options.ts";
+import type { BootstrapPeer, MemberOptions } from "./member-options.ts";
 
 /**
  * Describes in one sentence how `--initial-cluster` disagrees with the member's data, which means that the user
  * expected another cluster. A list that the cluster has outgrown is normal.
  */
-export function ignoredList(initialCluster: readonly FoundingPeer[], machine: Machine): string | undefined {
+export function ignoredList(initialCluster: readonly BootstrapPeer[], machine: Machine): string | undefined {
   const known = [...machine.members(), ...machine.founding.awaited];
-  const isKnown = ({ name, peerUrls }: FoundingPeer): boolean =>
+  const isKnown = ({ name, peerUrls }: BootstrapPeer): boolean =>
     known.some(
       (member) =>
         // A standalone embedded store has no peer URLs.
@@ -44,12 +44,12 @@ export function findTwin(
     done(undefined);
     return;
   }
-  transport.probe(elsewhere, (_error, answer) => {
-    if (answer?.memberId !== memberId) {
+  transport.probe(elsewhere, (_error, response) => {
+    if (response?.memberId !== memberId) {
       done(undefined);
       return;
     }
-    const message = `Another process at ${elsewhere.join(", ")} says that it is "${answer.memberName}", with the same data: this data directory is a copy. Give "${name}" an empty one, and add it to the cluster`;
+    const message = `Another process at ${elsewhere.join(", ")} says that it is "${response.memberName}", with the same data: this data directory is a copy. Give "${name}" an empty one, and add it to the cluster`;
     done(new ConcordError("CONCORD_DATA_DIR_LOCKED", message, { details: { memberId, peerUrls: elsewhere } }));
   });
 }

@@ -1,7 +1,7 @@
 import type { KeyValue } from "../../contract/operations.ts";
 import type { Sliced } from "../../machine/budget.ts";
 import type { Encoded } from "../../query/order.ts";
-import { type Place, Subject } from "../../query/subject.ts";
+import { type Field, Subject } from "../../query/subject.ts";
 import type { Reading } from "./reading.ts";
 
 /** Length of the scalar prefix that is kept. If it does not decide a comparison, the row is read again. */
@@ -16,14 +16,14 @@ interface Ranked {
 /** Keeps the top rows of a sort, in memory that is independent of their size. The sort is stable. */
 export class BestRows {
   readonly #reading: Reading;
-  readonly #place: Place;
+  readonly #field: Field;
   readonly #descending: boolean;
   readonly #limit: number;
   readonly #best: Ranked[] = [];
 
-  constructor(reading: Reading, place: Place, descending: boolean, limit: number) {
+  constructor(reading: Reading, field: Field, descending: boolean, limit: number) {
     this.#reading = reading;
-    this.#place = place;
+    this.#field = field;
     this.#descending = descending;
     this.#limit = limit;
   }
@@ -60,7 +60,7 @@ export class BestRows {
   /** If the row has several scalars, uses the one that sorts first. */
   #scalarOf(row: KeyValue): { readonly scalar: Encoded | undefined; readonly isIncomplete: boolean } {
     const subject = new Subject(row);
-    const { scalars, isIncomplete } = subject.at(this.#place);
+    const { scalars, isIncomplete } = subject.at(this.#field);
     this.#reading.budget.spend(subject.units);
     let scalar: Encoded | undefined;
     for (const each of scalars) if (scalar === undefined || this.#isBefore(each, scalar)) scalar = each;

@@ -27,9 +27,9 @@ function differenceOf(reading: Reading, where: Where, versions: readonly [number
   const both = versions.map((version) => (version === 0 ? undefined : reading.plainRow(version)));
   const [before, after] = both;
   if (before !== undefined && after !== undefined && haveSameContent(before, after)) return undefined;
-  const verdicts = both.map((row) => row !== undefined && reading.test(where, row));
-  if (verdicts.every((verdict) => verdict === false)) return undefined;
-  if (verdicts.includes(true) && both.every((row) => !row?.compressed))
+  const results = both.map((row) => row !== undefined && reading.test(where, row));
+  if (results.every((decision) => decision === false)) return undefined;
+  if (results.includes(true) && both.every((row) => !row?.compressed))
     return { before: before && reading.kept(before), after: after && reading.kept(after) };
   reading.unread += 1;
   return undefined;

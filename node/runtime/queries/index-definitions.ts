@@ -82,8 +82,8 @@ function parseDefinition(value: Uint8Array): Definition | string {
   try {
     const json = JsonDocument.ofArgument(bufferOf(value), "The definition", DEFINITION_BYTES_MAX);
     const members = json.kindOf(ROOT) === "object" ? [...json.members(ROOT)] : [];
-    const [prefix, path] = ["prefix", "path"].map((wanted) => {
-      const token = members.find(([name]) => name === wanted)?.[1];
+    const [prefix, path] = ["prefix", "path"].map((requested) => {
+      const token = members.find(([name]) => name === requested)?.[1];
       return token !== undefined && json.kindOf(token) === "scalar" ? json.scalar(token) : undefined;
     });
     if (members.length !== 2 || typeof prefix !== "string" || typeof path !== "string")

@@ -42,16 +42,20 @@ export function isOneScalar({ low, high }: Interval): boolean {
 
 /** The entries of one scalar whose keys are in a span, in its order. */
 export function entriesOfScalar(scalar: Encoded, { start, end, descending }: Span): Span {
-  return { start: entryOf(scalar, start), end: end === undefined ? behind(scalar) : entryOf(scalar, end), descending };
+  return {
+    start: entryOf(scalar, start),
+    end: end === undefined ? keyAfter(scalar) : entryOf(scalar, end),
+    descending,
+  };
 }
 
 /** The entries of all scalars in an interval, whatever their keys. */
 export function entriesOfInterval({ low, high }: Interval): Span {
-  const end = high.length > SCALAR_BYTES_MAX ? behind(high) : entryOf(high, EMPTY);
+  const end = high.length > SCALAR_BYTES_MAX ? keyAfter(high) : entryOf(high, EMPTY);
   return { start: entryOf(low, EMPTY), end, descending: false };
 }
 
 /** Returns a key that sorts between the entries of a scalar and those of the next. */
-function behind(scalar: Encoded): Bytes {
+function keyAfter(scalar: Encoded): Bytes {
   return entryOf(scalar, EMPTY).fill(1, -1);
 }

@@ -3,7 +3,7 @@ import { Budget, type Sliced } from "../../machine/budget.ts";
 import type { Machine } from "../../machine/machine.ts";
 import { type Span, spanOf } from "../../machine/tables/slot-walk.ts";
 import type { RuntimeLogger } from "../environment.ts";
-import { FIRST_UNITS, type ReadTurns, type Work } from "../read-turns.ts";
+import { FIRST_UNITS, type ReadScheduler, type Work } from "../read-turns.ts";
 import { type DefinitionRow, DEFINITIONS, definitionsOf, readDefinitions } from "./index-definitions.ts";
 import { LiveIndex } from "./live-index.ts";
 
@@ -23,7 +23,7 @@ const DEFINITION_SPAN = spanOf(DEFINITIONS);
 /** The parts of the replica that indexes depend on. */
 export interface IndexHost {
   readonly machine: Machine;
-  readonly turns: ReadTurns;
+  readonly turns: ReadScheduler;
   readonly logger: Pick<RuntimeLogger, "warn">;
   fatal(error: Error): void;
 }
@@ -73,8 +73,8 @@ export class Indexes {
 
   /** Returns statuses sorted by full name, including every definition that was applied before the call. */
   async statuses(): Promise<OwnedIndexStatus[]> {
-    const wanted = this.#definitionsChanged;
-    const isRead = (): true | undefined => this.#isClosed || this.#definitionsRead >= wanted || undefined;
+    const requested = this.#definitionsChanged;
+    const isRead = (): true | undefined => this.#isClosed || this.#definitionsRead >= requested || undefined;
     if (!isRead()) await this.#host.turns.finish(isRead);
     return this.#defined.map(statusOf).sort((a, b) => (a.name < b.name ? -1 : 1));
   }

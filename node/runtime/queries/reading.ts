@@ -57,11 +57,11 @@ export class Reading {
    *
    * @throws ConcordError `CONCORD_COMPACTED`, `CONCORD_FUTURE_REVISION`
    */
-  open(wanted: number): View {
+  open(requested: number): View {
     const { revision, compactRevision } = this.machine;
-    const view = this.rows.viewAt(wanted);
+    const view = this.rows.viewAt(requested);
     if (view.revision > revision || view.revision < compactRevision) {
-      const code = wanted > revision ? "CONCORD_FUTURE_REVISION" : "CONCORD_COMPACTED";
+      const code = requested > revision ? "CONCORD_FUTURE_REVISION" : "CONCORD_COMPACTED";
       throw new ConcordError(code, undefined, { details: { revision, compactRevision } });
     }
     this.keep(this.rows.pin(view.revision));
@@ -82,31 +82,31 @@ export class Reading {
 
   test(where: Where, row: KeyValue): boolean | undefined {
     const subject = new Subject(row);
-    const verdict = where.test(subject);
+    const decision = where.test(subject);
     this.budget.spend(subject.units);
-    return verdict;
+    return decision;
   }
 
   /** Returns the row if it matches. Its value is decompressed only if the test or the caller needs it. */
   fitting(version: number, where: Where, needsValue: boolean): KeyValue | undefined {
     this.looked += 1;
     let row = this.rows.stored(version, this.budget);
-    let verdict = this.test(where, row);
-    if (row.compressed && (verdict === undefined || (verdict && needsValue))) {
+    let decision = this.test(where, row);
+    if (row.compressed && (decision === undefined || (decision && needsValue))) {
       row = this.rows.plain(row, this.budget);
-      verdict = row.compressed ? undefined : (verdict ?? this.test(where, row));
+      decision = row.compressed ? undefined : (decision ?? this.test(where, row));
     }
-    if (verdict === undefined) this.unread += 1;
-    return verdict === true ? row : undefined;
+    if (decision === undefined) this.unread += 1;
+    return decision === true ? row : undefined;
   }
 
   /** Copies a row for the response. All other rows of a read point into the store's memory. */
   kept(row: KeyValue, keysOnly = false): KeyValue {
     const valueBytes = row.compressed ? plainLength(row.value) : row.value.length;
-    const wanted = valueBytes > this.valueBytesMax ? row.value.subarray(0, this.valueBytesMax) : row.value;
+    const requested = valueBytes > this.valueBytesMax ? row.value.subarray(0, this.valueBytesMax) : row.value;
     // The reading is abandoned at the end of this slice if the meter denies the row.
-    if (!this.budget.reply.add(ROW_MEMORY_BYTES + row.key.length + (keysOnly ? 0 : wanted.length))) return row;
-    const kept = { ...row, key: this.#copy(row.key), value: this.#copy(keysOnly ? EMPTY : wanted) };
+    if (!this.budget.reply.add(ROW_MEMORY_BYTES + row.key.length + (keysOnly ? 0 : requested.length))) return row;
+    const kept = { ...row, key: this.#copy(row.key), value: this.#copy(keysOnly ? EMPTY : requested) };
     if (kept.compressed) delete kept.compressed;
     return kept.value.length < valueBytes ? { ...kept, valueBytes } : kept;
   }

@@ -5,12 +5,12 @@ import type { Machine } from "../../machine/machine.ts";
 import { singleKeyRange } from "../../machine/range.ts";
 import { type Span, spanAfter, spanOf } from "../../machine/tables/slot-walk.ts";
 import { parsePointer } from "../../query/pointer.ts";
-import type { Place } from "../../query/subject.ts";
+import type { Field } from "../../query/subject.ts";
 import { parseWhere, type Where } from "../../query/where.ts";
 
 export const SORTED_ROWS_MAX = 1000;
 
-const SORTED_FIELDS = new Map<string, Place>([
+const SORTED_FIELDS = new Map<string, Field>([
   ["key", "key"],
   ["version", "version"],
   ["create", "createRevision"],
@@ -29,15 +29,15 @@ export interface Parsed<R> {
 }
 
 export interface Query extends Parsed<QueryRequest> {
-  readonly sortBy: Place;
+  readonly sortBy: Field;
 }
 
 /** @throws ConcordError for every error that can be detected without reading rows */
 export function parseQuery(request: QueryRequest, machine: Machine): Query {
   const { revision, limit, countOnly, cursor, descending } = request;
-  requireWhole("revision", revision, 0);
-  requireWhole("limit", limit, 0);
-  const sortBy = placeOf(request.sortBy);
+  requireInteger("revision", revision, 0);
+  requireInteger("limit", limit, 0);
+  const sortBy = sortFieldOf(request.sortBy);
   const isPaged = sortBy === "key" && !countOnly;
   if (!isPaged && cursor.length > 0)
     throw invalidArgument("cursor is only for pages in the order of keys: a count or another order has one answer");
@@ -51,13 +51,13 @@ export function parseQuery(request: QueryRequest, machine: Machine): Query {
 
 /** @throws ConcordError as `parseQuery` does */
 export function parseDiff(request: DiffRequest, machine: Machine): Parsed<DiffRequest> {
-  requireWhole("fromRevision", request.fromRevision, 1);
-  requireWhole("toRevision", request.toRevision, 0);
-  requireWhole("limit", request.limit, 0);
+  requireInteger("fromRevision", request.fromRevision, 1);
+  requireInteger("toRevision", request.toRevision, 0);
+  requireInteger("limit", request.limit, 0);
   return { request, where: parseWhere(request.where), span: remainingSpan(request, false, machine), isPaged: true };
 }
 
-function placeOf(sortBy: string): Place {
+function sortFieldOf(sortBy: string): Field {
   if (sortBy === "" || sortBy.startsWith("/")) return parsePointer(sortBy, "sortBy");
   const field = SORTED_FIELDS.get(sortBy);
   if (field !== undefined) return field;
@@ -78,7 +78,7 @@ function remainingSpan(request: PagedRequest, descending: boolean, machine: Mach
   return spanAfter(span, cursor);
 }
 
-function requireWhole(name: string, value: number, least: number): void {
+function requireInteger(name: string, value: number, least: number): void {
   if (!Number.isSafeInteger(value) || value < least)
     throw invalidArgument(`${name} is ${value}, expected a whole number of at least ${least}`);
 }

@@ -1,7 +1,7 @@
-import { isVersionRefusal } from "../../codec/handshake.ts";
+import { isVersionRejection } from "../../codec/handshake.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Member } from "../../machine/commands.ts";
-import type { ProbeAnswer } from "../../transport/transport.ts";
+import type { ProbeResponse } from "../../transport/transport.ts";
 import type { Replica } from "./replica.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
@@ -19,53 +19,53 @@ export function findNewcomer(replica: Replica, name: string, peerUrls: readonly 
   const { environment, transport, machine } = replica;
   const member = { name, peerUrls, clientUrls: [], learner: true, joined: false };
   let open = true;
-  const settle = (error: Error | undefined, answer: ProbeAnswer | undefined): void => {
+  const settle = (error: Error | undefined, response: ProbeResponse | undefined): void => {
     if (!open) return;
     open = false;
     cancel();
     if (replica.stopped) done(failed("CONCORD_STOPPED"));
-    else if (answer === undefined && name === "")
+    else if (response === undefined && name === "")
       done(
         machine.founding.complete
           ? succeeded({ ...member, id: environment.randomId() })
           : failed("CONCORD_FOUNDING", "A member that does not run can be added when the founding is complete"),
       );
     else {
-      const refusal = refuseProbed(name, peerUrls, error, answer);
-      if (refusal !== undefined || answer === undefined)
-        done({ ok: false, error: refusal ?? new ConcordError("CONCORD_PEER_UNREACHABLE") });
-      else done(succeeded({ ...member, id: answer.memberId, name: answer.memberName }));
+      const rejection = rejectProbed(name, peerUrls, error, response);
+      if (rejection !== undefined || response === undefined)
+        done({ ok: false, error: rejection ?? new ConcordError("CONCORD_PEER_UNREACHABLE") });
+      else done(succeeded({ ...member, id: response.memberId, name: response.memberName }));
     }
   };
   const cancel = name === "" ? environment.timer(LOOK_MS, () => settle(undefined, undefined)) : (): void => undefined;
   transport.probe(peerUrls, settle);
 }
 
-function refuseProbed(
+function rejectProbed(
   name: string,
   urls: readonly string[],
   error: Error | undefined,
-  answer: ProbeAnswer | undefined,
+  response: ProbeResponse | undefined,
 ): ConcordError | undefined {
-  if (error !== undefined || answer === undefined)
+  if (error !== undefined || response === undefined)
     return new ConcordError(
       "CONCORD_PEER_UNREACHABLE",
       `Nobody answers at ${urls.join(", ")}: ${error?.message ?? ""}`,
     );
-  if (isVersionRefusal(answer.reason))
+  if (isVersionRejection(response.reason))
     return new ConcordError(
       "CONCORD_MEMBERS_TOO_OLD",
       `The member at ${urls.join(", ")} runs a release that is too old for this cluster: upgrade it, then add it`,
     );
-  if (answer.state !== "empty")
+  if (response.state !== "empty")
     return new ConcordError(
       "CONCORD_PEER_NOT_EMPTY",
-      `The member at ${urls.join(", ")} is not waiting to be added: ${answer.reason || `it belongs to cluster ${answer.clusterId}`}`,
+      `The member at ${urls.join(", ")} is not waiting to be added: ${response.reason || `it belongs to cluster ${response.clusterId}`}`,
     );
-  if (name !== "" && answer.memberName !== name)
+  if (name !== "" && response.memberName !== name)
     return new ConcordError(
       "CONCORD_PEER_NOT_EMPTY",
-      `The member at ${urls.join(", ")} is named "${answer.memberName}", wanted "${name}"`,
+      `The member at ${urls.join(", ")} is named "${response.memberName}", wanted "${name}"`,
     );
   return undefined;
 }

@@ -12,7 +12,7 @@ const SLICE_BYTES = 256 << 10;
 type Scheduler = Pick<Environment, "now"> & (Pick<Environment, "defer"> | { readonly pace: Pace });
 
 /** Writes the full state to a new checkpoint. A failure leaves no checkpoint behind. */
-export function writeWholeCheckpoint(
+export function writeFullCheckpoint(
   { slots, environment }: { readonly slots: CheckpointSlots; readonly environment: Scheduler },
   frozen: FrozenState,
   snapshot: SnapshotMeta,

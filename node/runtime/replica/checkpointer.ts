@@ -6,7 +6,7 @@ import type { CheckpointPointer, LogStore } from "../../storage/log-store.ts";
 import { checkpointSpanMax } from "../../storage/volume.ts";
 import { paced } from "./checkpoint-pace.ts";
 import type { CheckpointSlot, CheckpointSlots } from "./checkpoint-slots.ts";
-import { writeFrozen, writeWholeCheckpoint } from "./checkpoint-writing.ts";
+import { writeFrozen, writeFullCheckpoint } from "./checkpoint-writing.ts";
 import { membersConfiguration } from "./members-configuration.ts";
 import type { Replica } from "./replica.ts";
 import { WriteLoad } from "./write-load.ts";
@@ -191,7 +191,7 @@ export class Checkpointer {
     const cancelled = (): boolean => this.#stopped;
     const state = { machine, frozen, meta, pace };
     if (whole) {
-      writeWholeCheckpoint({ slots: this.#slots, environment }, frozen, meta, cancelled, (error, slot, commitMs) => {
+      writeFullCheckpoint({ slots: this.#slots, environment }, frozen, meta, cancelled, (error, slot, commitMs) => {
         if (slot === undefined) finish(error);
         else this.#replace(slot, state, (failure) => finish(failure, commitMs));
       });
@@ -232,7 +232,7 @@ export class Checkpointer {
     const spanLimit = Math.max(span, Math.min(2 * span, spanMax));
     const [bytes, entries] = [this.#bytes, this.#entries];
     // A checkpoint keeps compacted versions in memory, and they count towards the quota.
-    const isUrgent = (): boolean => this.#isAwaited || this.#log.full || !machine.hasRoom || this.#isOutdated(machine);
+    const isUrgent = (): boolean => this.#isAwaited || this.#log.full || !machine.hasSpace || this.#isOutdated(machine);
     const isAhead = (doneBytes: number): boolean =>
       this.#logBytes * this.#intervalsOf(this.#entries - entries, this.#bytes - bytes) <
       Math.min(spanLimit, (span * doneBytes) / costBytes);

@@ -1,7 +1,7 @@
-import { isVersionRefusal, protocolOf } from "../../codec/handshake.ts";
+import { isVersionRejection, protocolOf } from "../../codec/handshake.ts";
 import { isUnclaimed, type Member } from "../../machine/commands.ts";
 import type { Term } from "../../raft/types.ts";
-import type { ProbeAnswer } from "../../transport/transport.ts";
+import type { ProbeResponse } from "../../transport/transport.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 import type { Replica } from "./replica.ts";
 
@@ -73,37 +73,37 @@ export class MachineVersion {
   require(version: number, members: readonly Member[], deadline: number, done: Done<undefined>): void {
     const { environment, transport, memberId } = this.#replica;
     const others = members.filter(({ id }) => id !== memberId);
-    const asked = others.filter((member) => !isUnclaimed(member));
-    const answers = new Map<Member, ProbeAnswer | undefined>();
+    const requested = others.filter((member) => !isUnclaimed(member));
+    const responses = new Map<Member, ProbeResponse | undefined>();
     let open = true;
     const settle = (): void => {
       if (!open) return;
       open = false;
       cancel();
-      const obstacles = others.flatMap((member) => obstacleOf(member, answers.get(member)) ?? []);
+      const obstacles = others.flatMap((member) => obstacleOf(member, responses.get(member)) ?? []);
       const message = `Machine version ${version} needs all members to run a release that has it. ${obstacles.join(". ")}`;
       if (this.#replica.stopped) done(failed("CONCORD_STOPPED"));
       else done(obstacles.length === 0 ? succeeded(undefined) : failed("CONCORD_MEMBERS_TOO_OLD", message));
     };
     // Wait only half of the time, so that the caller still learns which members did not respond.
     const cancel = environment.timer(Math.max(0, deadline - environment.now()) / 2, settle);
-    if (asked.length === 0) settle();
-    for (const member of asked) {
-      const answered = (_error: Error | undefined, answer: ProbeAnswer | undefined): void => {
-        answers.set(member, answer);
-        if (answers.size === asked.length) settle();
+    if (requested.length === 0) settle();
+    for (const member of requested) {
+      const responded = (_error: Error | undefined, response: ProbeResponse | undefined): void => {
+        responses.set(member, response);
+        if (responses.size === requested.length) settle();
       };
-      transport.probe(member.peerUrls, answered, protocolOf(version));
+      transport.probe(member.peerUrls, responded, protocolOf(version));
     }
   }
 }
 
-function obstacleOf(member: Member, answer: ProbeAnswer | undefined): string | undefined {
+function obstacleOf(member: Member, response: ProbeResponse | undefined): string | undefined {
   const { id, name, drawnId = id } = member;
   const urls = member.peerUrls.join(", ");
   if (isUnclaimed(member)) return `Member ${id} was added at ${urls} and has never run: start it, or remove it`;
   // The member understood the probe, even if it rejected it: later members may have another cluster token.
-  if (answer?.memberId === id || answer?.memberId === drawnId) return undefined;
-  if (isVersionRefusal(answer?.reason ?? "")) return `Member "${name}" runs an older release: upgrade it`;
+  if (response?.memberId === id || response?.memberId === drawnId) return undefined;
+  if (isVersionRejection(response?.reason ?? "")) return `Member "${name}" runs an older release: upgrade it`;
   return `Member "${name}" does not answer at ${urls}: start it, or remove it`;
 }

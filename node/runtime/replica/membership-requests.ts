@@ -3,7 +3,7 @@ import type { AdminRequest, AdminResult, PeerMessage } from "../../codec/message
 import { ConcordError, ERROR_TABLE, type ErrorCode } from "../../contract/errors.ts";
 import { isUnclaimed, type Member } from "../../machine/commands.ts";
 import { quorumOf } from "../../raft/quorum.ts";
-import { type ConfigurationChange, type MemberId, NONE, type Refusal } from "../../raft/types.ts";
+import { type ConfigurationChange, type MemberId, NONE, type Rejection } from "../../raft/types.ts";
 import { findNewcomer } from "./additions.ts";
 import { type Environment, firstRequestNumber } from "../environment.ts";
 import type { Replica } from "./replica.ts";
@@ -11,7 +11,7 @@ import type { Situation } from "./quorum-watch.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
 /** Result of a completed membership request. */
-export interface MembershipAnswer {
+export interface MembershipResponse {
   readonly members: readonly Member[];
   readonly leader: MemberId;
 }
@@ -20,7 +20,7 @@ interface Request {
   readonly request: AdminRequest;
   readonly receivedAt: number;
   readonly deadline: number;
-  readonly done: Done<MembershipAnswer>;
+  readonly done: Done<MembershipResponse>;
   /** It came from another member, and is not forwarded again. */
   readonly forwarded: boolean;
   /** An earlier attempt may have succeeded, so finding the change already made counts as success. */
@@ -53,7 +53,7 @@ const TRANSFER_MS = 1_500;
 /** A promotion waits this long for a running learner to show that it keeps up, and at most half of its own time. */
 const KEEPING_UP_MS = 2_000;
 
-const REFUSALS: Readonly<Record<Refusal, ErrorCode>> = {
+const REJECTIONS: Readonly<Record<Rejection, ErrorCode>> = {
   notLeader: "CONCORD_NOT_LEADER",
   transferring: "CONCORD_CHANGE_IN_PROGRESS",
   tooManyUncommitted: "CONCORD_TOO_MANY_REQUESTS",
@@ -68,7 +68,11 @@ const REFUSALS: Readonly<Record<Refusal, ErrorCode>> = {
 };
 
 /** Errors meaning that the member is not, or no longer, the leader and did nothing. */
-const ASK_THE_NEXT: ReadonlySet<string> = new Set(["CONCORD_NOT_LEADER", "CONCORD_LEADER_CHANGED", "CONCORD_STOPPED"]);
+const TRY_NEXT_MEMBER: ReadonlySet<string> = new Set([
+  "CONCORD_NOT_LEADER",
+  "CONCORD_LEADER_CHANGED",
+  "CONCORD_STOPPED",
+]);
 
 /**
  * Membership changes, machine version changes and leadership transfers. Any member accepts them, and the leader
@@ -93,7 +97,7 @@ export class MembershipRequests {
     replica.onLeadershipChange(() => this.#onLeadershipChange());
   }
 
-  request(request: AdminRequest, timeoutMs: number, done: Done<MembershipAnswer>): void {
+  request(request: AdminRequest, timeoutMs: number, done: Done<MembershipResponse>): void {
     const receivedAt = this.#environment.now();
     this.#submit({ request, receivedAt, deadline: receivedAt + timeoutMs, done, forwarded: false, again: false });
   }
@@ -108,10 +112,10 @@ export class MembershipRequests {
       forwarded: true,
       again: false,
       done: (result) => {
-        const answer: AdminResult = result.ok
+        const response: AdminResult = result.ok
           ? { type: "ok", members: result.value.members, leader: result.value.leader }
           : { type: "failed", code: result.error.code, message: result.error.message };
-        this.#replica.send(from, { type: "forwardAdminReply", requestId: message.requestId, result: answer });
+        this.#replica.send(from, { type: "forwardAdminReply", requestId: message.requestId, result: response });
       },
     });
   }
@@ -122,7 +126,7 @@ export class MembershipRequests {
     this.#sent.delete(requestId);
     const { request } = sent;
     if (result.type === "ok") request.done(succeeded({ members: result.members, leader: result.leader }));
-    else if (ASK_THE_NEXT.has(result.code)) this.#retry(request, asCode(result.code));
+    else if (TRY_NEXT_MEMBER.has(result.code)) this.#retry(request, asCode(result.code));
     else if (result.code === "CONCORD_OUTCOME_UNKNOWN") this.#askAgain(sent);
     else request.done({ ok: false, error: new ConcordError(asCode(result.code), result.message) });
   }
@@ -134,12 +138,12 @@ export class MembershipRequests {
       const { request: asked } = request;
       if (asked.type !== "remove" || !this.#replica.machine.isRemoved(asked.id)) continue;
       this.#sent.delete(requestId);
-      request.done(succeeded(this.#answer()));
+      request.done(succeeded(this.#respond()));
     }
     const found = this.#inLog.get(index);
     if (found === undefined) return;
     this.#inLog.delete(index);
-    if (found.term === term) found.request.done(succeeded(this.#answer()));
+    if (found.term === term) found.request.done(succeeded(this.#respond()));
     else this.#retry(found.request, "CONCORD_LEADER_CHANGED");
   }
 
@@ -267,13 +271,13 @@ export class MembershipRequests {
     }
   }
 
-  #raiseVersion(request: Request, wanted: number): void {
+  #raiseVersion(request: Request, requested: number): void {
     const { machine, version, status } = this.#replica;
-    if (machine.version >= wanted) request.done(succeeded(this.#answer()));
+    if (machine.version >= requested) request.done(succeeded(this.#respond()));
     else if (!machine.founding.complete) this.#wait(request, "CONCORD_FOUNDING");
     else if (version.rising || status.configurationPending) this.#wait(request, "CONCORD_CHANGE_IN_PROGRESS");
     else
-      version.propose(wanted, request.deadline, (proposed) => {
+      version.propose(requested, request.deadline, (proposed) => {
         if (!proposed.ok) request.done(proposed);
         else this.#wait({ ...request, again: request.again || proposed.value }, "CONCORD_CHANGE_IN_PROGRESS");
       });
@@ -307,7 +311,7 @@ export class MembershipRequests {
     const isAny =
       request.request.type === "addVoter" || (request.request.type === "addLearner" && request.request.name === "");
     if (request.again && neighbour !== undefined && (name === "" || neighbour.name === name))
-      request.done(succeeded(this.#answer()));
+      request.done(succeeded(this.#respond()));
     else if (isAny && neighbour !== undefined) request.done(failed("CONCORD_PEER_URL_EXISTS"));
     else if (namesake !== undefined)
       request.done(
@@ -333,8 +337,8 @@ export class MembershipRequests {
   #change(request: Request, change: ConfigurationChange, data: Uint8Array): void {
     const result = this.#replica.core.proposeChange(change, data);
     if (!result.ok) {
-      const code = REFUSALS[result.reason];
-      if (request.again && this.#isDone(change)) request.done(succeeded(this.#answer()));
+      const code = REJECTIONS[result.reason];
+      if (request.again && this.#isDone(change)) request.done(succeeded(this.#respond()));
       else if (code === "CONCORD_NOT_LEADER") this.#retry(request, code);
       else if (code === "CONCORD_CHANGE_IN_PROGRESS" || this.#isTooEarly(result.reason, request, change))
         this.#wait(request, code);
@@ -349,7 +353,7 @@ export class MembershipRequests {
   }
 
   /** Whether the change was rejected only because this leader has not yet observed its peers for long enough. */
-  #isTooEarly(reason: Refusal, { receivedAt, deadline }: Request, { member }: ConfigurationChange): boolean {
+  #isTooEarly(reason: Rejection, { receivedAt, deadline }: Request, { member }: ConfigurationChange): boolean {
     const now = this.#environment.now();
     const isGreeting = now < this.#leaderSince + GREETING_MS;
     if (reason !== "learnerBehind") return reason === "wouldLoseQuorum" && isGreeting;
@@ -387,7 +391,7 @@ export class MembershipRequests {
     const { status, memberId } = this.#replica;
     const target = to === NONE ? this.#furthest() : to;
     if (target === memberId) {
-      request.done(succeeded(this.#answer()));
+      request.done(succeeded(this.#respond()));
     } else if (target === undefined || !status.peers.some((peer) => peer.id === target && !peer.learner)) {
       request.done(failed("CONCORD_BAD_LEADER_TRANSFEREE"));
     } else {
@@ -402,7 +406,7 @@ export class MembershipRequests {
     const moved = this.#transfers.filter(({ from }) => from !== leader);
     this.#transfers = this.#transfers.filter(({ from }) => from === leader);
     for (const { request } of moved) {
-      if (request.request.type === "transfer") request.done(succeeded(this.#answer()));
+      if (request.request.type === "transfer") request.done(succeeded(this.#respond()));
       else this.#retry(request, "CONCORD_NOT_LEADER");
     }
   }
@@ -415,7 +419,7 @@ export class MembershipRequests {
     for (const { request } of waiting) this.#submit(request);
   }
 
-  #answer(): MembershipAnswer {
+  #respond(): MembershipResponse {
     return { members: this.#replica.machine.members(), leader: this.#replica.core.leader };
   }
 }

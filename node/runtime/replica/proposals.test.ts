@@ -8,11 +8,11 @@ const LEADER = "00000000000000aa";
 
 describe("what becomes of a write", () => {
   let proposals: Proposals;
-  let answers: string[];
+  let responses: string[];
 
   beforeEach(() => {
     proposals = new Proposals(100);
-    answers = [];
+    responses = [];
   });
 
   function write(name: string, deadline = 1_000): Proposal {
@@ -20,7 +20,7 @@ describe("what becomes of a write", () => {
       command: { type: "compact", revision: 1 },
       deadline,
       forwarded: false,
-      done: (result) => answers.push(`${name} ${result.ok ? "ok" : result.error.code}`),
+      done: (result) => responses.push(`${name} ${result.ok ? "ok" : result.error.code}`),
     };
     return proposal;
   }
@@ -28,30 +28,30 @@ describe("what becomes of a write", () => {
   test("it is applied at its place in its term", () => {
     proposals.proposed(5, 2, write("a"));
     proposals.applied(4, 2, OUTCOME);
-    expect(answers).toEqual([]);
+    expect(responses).toEqual([]);
     proposals.applied(5, 2, OUTCOME);
-    expect(answers).toEqual(["a ok"]);
+    expect(responses).toEqual(["a ok"]);
   });
 
   test("an entry of another term at its place means that it never happens", () => {
     proposals.proposed(5, 2, write("a"));
     proposals.applied(5, 3, OUTCOME);
-    expect(answers).toEqual(["a CONCORD_LEADER_CHANGED"]);
+    expect(responses).toEqual(["a CONCORD_LEADER_CHANGED"]);
   });
 
   test("a place that is taken again was cut off before", () => {
     proposals.proposed(5, 2, write("old"));
     proposals.proposed(5, 4, write("new"));
-    expect(answers).toEqual(["old CONCORD_LEADER_CHANGED"]);
+    expect(responses).toEqual(["old CONCORD_LEADER_CHANGED"]);
     proposals.applied(5, 4, OUTCOME);
-    expect(answers).toEqual(["old CONCORD_LEADER_CHANGED", "new ok"]);
+    expect(responses).toEqual(["old CONCORD_LEADER_CHANGED", "new ok"]);
   });
 
   test("a snapshot jumps over it: nobody here knows", () => {
     proposals.proposed(5, 2, write("a"));
     proposals.proposed(9, 2, write("b"));
     proposals.skippedTo(7);
-    expect(answers).toEqual(["a CONCORD_OUTCOME_UNKNOWN"]);
+    expect(responses).toEqual(["a CONCORD_OUTCOME_UNKNOWN"]);
   });
 
   test("sent to the leader: the answer decides, a refusal sends it again", () => {
@@ -61,7 +61,7 @@ describe("what becomes of a write", () => {
     proposals.answered(ids[1]!, { error: new ConcordError("CONCORD_TOO_MANY_REQUESTS") });
     proposals.answered(ids[2]!, undefined);
     proposals.answered(99, { outcome: OUTCOME });
-    expect(answers).toEqual(["a ok", "b CONCORD_TOO_MANY_REQUESTS"]);
+    expect(responses).toEqual(["a ok", "b CONCORD_TOO_MANY_REQUESTS"]);
     expect(proposals.take()).toEqual([c]);
   });
 
@@ -70,7 +70,7 @@ describe("what becomes of a write", () => {
     proposals.sent("00000000000000bb", write("elsewhere"));
     proposals.add(write("waiting"));
     proposals.lost(LEADER);
-    expect(answers).toEqual(["sent CONCORD_OUTCOME_UNKNOWN"]);
+    expect(responses).toEqual(["sent CONCORD_OUTCOME_UNKNOWN"]);
     expect(proposals.unresolved).toBe(2);
   });
 
@@ -80,13 +80,13 @@ describe("what becomes of a write", () => {
     proposals.sent(LEADER, write("sent", 10));
     proposals.add(write("later", 11));
     proposals.expire(10, { noLeader: undefined, isLost: false });
-    expect(answers.sort()).toEqual([
+    expect(responses.sort()).toEqual([
       "in the log CONCORD_OUTCOME_UNKNOWN",
       "sent CONCORD_OUTCOME_UNKNOWN",
       "waiting CONCORD_TIMEOUT",
     ]);
     proposals.stop();
-    expect(answers.at(-1)).toBe("later CONCORD_STOPPED");
+    expect(responses.at(-1)).toBe("later CONCORD_STOPPED");
     expect(proposals.unresolved).toBe(0);
   });
 });

@@ -34,7 +34,7 @@ interface Sent {
   readonly to: MemberId;
   readonly proposal: Proposal;
   /** Deadline (monotonic ms) for a former leader to report the write's outcome. */
-  answerBy: number;
+  respondBy: number;
 }
 
 /** etcd's texts for writes of unknown outcome; its clients know them (api/v3rpc/rpctypes). */
@@ -97,7 +97,7 @@ export class Proposals {
 
   sent(to: MemberId, proposal: Proposal): number {
     const requestId = this.#nextRequestId++;
-    this.#sent.set(requestId, { to, proposal, answerBy: Number.POSITIVE_INFINITY });
+    this.#sent.set(requestId, { to, proposal, respondBy: Number.POSITIVE_INFINITY });
     return requestId;
   }
 
@@ -151,10 +151,10 @@ export class Proposals {
     }
   }
 
-  /** Gives `member`, no longer the leader, until `answerBy` to report the outcomes of the writes sent to it. */
-  leaderChanged(member: MemberId, answerBy: number): void {
+  /** Gives `member`, no longer the leader, until `respondBy` to report the outcomes of the writes sent to it. */
+  leaderChanged(member: MemberId, respondBy: number): void {
     for (const [, sent] of this.#sent.entries())
-      if (sent.to === member) sent.answerBy = Math.min(sent.answerBy, answerBy);
+      if (sent.to === member) sent.respondBy = Math.min(sent.respondBy, respondBy);
   }
 
   /** Fails writes that are past their deadline, and waiting writes once quorum is lost. */
@@ -170,10 +170,10 @@ export class Proposals {
       this.#inLog.take(index);
       proposal.done(failed("CONCORD_OUTCOME_UNKNOWN", noLeader));
     }
-    const isOverdue = ({ proposal, answerBy }: Sent): boolean => proposal.deadline <= now || answerBy <= now;
-    for (const [requestId, { proposal, answerBy }] of this.#sent.entries(isOverdue)) {
+    const isOverdue = ({ proposal, respondBy }: Sent): boolean => proposal.deadline <= now || respondBy <= now;
+    for (const [requestId, { proposal, respondBy }] of this.#sent.entries(isOverdue)) {
       this.#sent.take(requestId);
-      proposal.done(failed("CONCORD_OUTCOME_UNKNOWN", answerBy > now ? noLeader : LEADER_FAILED));
+      proposal.done(failed("CONCORD_OUTCOME_UNKNOWN", respondBy > now ? noLeader : LEADER_FAILED));
     }
   }
 

@@ -34,13 +34,13 @@ test("an election is waited for in silence; a lost majority is told, ever more r
   expect(watch.look(0)).toEqual({ noLeader: LOST, isLost: false });
   expect(watch.look(1_999).isLost).toBe(false);
   expect(lines).toEqual([]);
-  const toldAt: number[] = [];
+  const reportedAt: number[] = [];
   for (let now = 2_000; now < 24 * 3_600_000; now += 1_000) {
     const before = lines.length;
     expect(watch.look(now).isLost).toBe(true);
-    if (lines.length > before) toldAt.push(now);
+    if (lines.length > before) reportedAt.push(now);
   }
-  const pauses = toldAt.slice(1).map((at, position) => (at - (toldAt[position] ?? 0)) / 1_000);
+  const pauses = reportedAt.slice(1).map((at, position) => (at - (reportedAt[position] ?? 0)) / 1_000);
   expect(pauses.slice(0, 9)).toEqual([30, 60, 120, 240, 480, 960, 1_920, 3_600, 3_600]);
   expect(new Set(lines)).toEqual(new Set([`error ${LOST}`]));
 

@@ -29,7 +29,7 @@ export class QuorumWatch {
   /** Monotonic ms; undefined while there is a leader. */
   #leaderlessSince: number | undefined;
   #isOverdue = false;
-  #tellAt = 0;
+  #reportAt = 0;
   #pauseMs = 0;
 
   constructor(replica: Replica) {
@@ -55,7 +55,7 @@ export class QuorumWatch {
     const isLost = forMs >= ELECTION_MS && seen.filter(({ answers }) => answers).length < majorityOf(seen.length);
     const allowedMs = Math.max(OVERDUE_MIN_MS, OVERDUE_TIMEOUTS * core.electionTimeoutTicks * TICK_MS);
     this.#isOverdue = isLost || forMs >= allowedMs;
-    if (isLost || forMs >= UNDECIDED_MS) this.#tell(now, noLeader, seen);
+    if (isLost || forMs >= UNDECIDED_MS) this.#report(now, noLeader, seen);
     return { noLeader, isLost };
   }
 
@@ -68,10 +68,10 @@ export class QuorumWatch {
     }));
   }
 
-  #tell(now: number, noLeader: string, voters: readonly Voter[]): void {
-    if (this.#pauseMs > 0 && now < this.#tellAt) return;
+  #report(now: number, noLeader: string, voters: readonly Voter[]): void {
+    if (this.#pauseMs > 0 && now < this.#reportAt) return;
     this.#pauseMs = this.#pauseMs === 0 ? REMINDER_MS : Math.min(2 * this.#pauseMs, REMINDER_MAX_MS);
-    this.#tellAt = now + this.#pauseMs;
+    this.#reportAt = now + this.#pauseMs;
     const missing = voters.filter(({ answers }) => !answers).map(({ name }) => name);
     this.#replica.logger.error(noLeader, { code: "noLeader", missing, next: "concord status" });
   }

@@ -26,7 +26,7 @@ export class ReadRequests {
   repeated = 0;
   unconfirmed = 0;
   #collected: Waiter[] = [];
-  readonly #asked = new Pending<readonly Waiter[]>();
+  readonly #requested = new Pending<readonly Waiter[]>();
   #confirmed: Confirmed[] = [];
   #nextContext: number;
   #count = 0;
@@ -56,20 +56,20 @@ export class ReadRequests {
   /** Assigns the collected reads a ReadIndex context. */
   ask(): number {
     const context = this.#nextContext++;
-    this.#asked.set(context, this.#collected);
+    this.#requested.set(context, this.#collected);
     this.#collected = [];
     return context;
   }
 
   confirmed(context: number, index: number): void {
-    const waiters = this.#asked.take(context);
+    const waiters = this.#requested.take(context);
     if (waiters === undefined) return;
     this.#confirmed.push({ index, waiters });
   }
 
   /** Requeues unconfirmed reads for a later iteration. */
   failed(context: number): void {
-    const waiters = this.#asked.take(context);
+    const waiters = this.#requested.take(context);
     if (waiters === undefined) return;
     for (const waiter of waiters) {
       if (!waiter.isRepeated) this.repeated += 1;
@@ -97,8 +97,8 @@ export class ReadRequests {
       return true;
     };
     this.#collected = this.#collected.filter((waiter) => !late(waiter));
-    for (const [context, waiters] of this.#asked.entries())
-      this.#asked.set(
+    for (const [context, waiters] of this.#requested.entries())
+      this.#requested.set(
         context,
         waiters.filter((waiter) => !late(waiter)),
       );
@@ -109,8 +109,8 @@ export class ReadRequests {
   }
 
   stop(): void {
-    const asked = this.#asked.entries().flatMap(([context]) => this.#asked.take(context) ?? []);
-    const all = [...this.#collected, ...asked, ...this.#confirmed.flatMap((c) => c.waiters)];
+    const requested = this.#requested.entries().flatMap(([context]) => this.#requested.take(context) ?? []);
+    const all = [...this.#collected, ...requested, ...this.#confirmed.flatMap((c) => c.waiters)];
     this.#collected = [];
     this.#confirmed = [];
     for (const waiter of all) this.#settle(waiter, "CONCORD_STOPPED");

@@ -195,8 +195,8 @@ function outcomeOf(result: Settled<Outcome>): {
 }
 
 function electionStep(before: Role, now: Role): Election["step"] | undefined {
-  const asked = before === "preCandidate" || before === "candidate";
+  const requested = before === "preCandidate" || before === "candidate";
   if (now === "leader") return "won";
-  if (now === "follower") return asked ? "lost" : undefined;
-  return asked ? undefined : "campaign";
+  if (now === "follower") return requested ? "lost" : undefined;
+  return requested ? undefined : "campaign";
 }

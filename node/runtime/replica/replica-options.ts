@@ -3,7 +3,7 @@ import type { NodeHandle } from "../../observability/events.ts";
 import type { RaftCore } from "../../raft/core.ts";
 import type { Entry, MemberId } from "../../raft/types.ts";
 import type { LogStore } from "../../storage/log-store.ts";
-import type { Room } from "../../storage/volume.ts";
+import type { Capacity } from "../../storage/volume.ts";
 import type { Transport } from "../../transport/transport.ts";
 import type { CheckpointSlots } from "./checkpoint-slots.ts";
 import type { Environment, RuntimeLogger } from "../environment.ts";
@@ -36,5 +36,5 @@ export interface ReplicaOptions {
   /** Entries after which a checkpoint is written. @default 100 000 */
   readonly checkpointEntries?: number;
   /** Returns the size and free space of the data directory's volume. @default unlimited */
-  readonly room?: () => Room;
+  readonly room?: () => Capacity;
 }

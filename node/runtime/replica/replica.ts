@@ -20,7 +20,7 @@ import { LogHolds } from "./log-holds.ts";
 import { MachineVersion } from "./machine-version.ts";
 import { MembershipRequests } from "./membership-requests.ts";
 import { Outbox } from "./outbox.ts";
-import { Patience } from "./patience.ts";
+import { StallGrace } from "./patience.ts";
 import { PersistQueue } from "./persist-queue.ts";
 import { type Proposal, Proposals } from "./proposals.ts";
 import { Proposer } from "./proposer.ts";
@@ -30,7 +30,7 @@ import type { ReplicaOptions } from "./replica-options.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { Provenance } from "../inspection/provenance.ts";
 import { Queries } from "../queries/queries.ts";
-import { ReadTurns } from "../read-turns.ts";
+import { ReadScheduler } from "../read-turns.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
@@ -40,7 +40,7 @@ import { WatchHub } from "../watches/watch-hub.ts";
 /** Keys of apply work per iteration: about 2 ms. */
 const APPLY_UNITS = 1000;
 /** `Ready` batches handled per iteration before yielding. */
-const READIES_PER_TURN = 8;
+const READIES_PER_ITERATION = 8;
 
 /**
  * The loop that owns a member's state. Every input (a frame, a tick, a durable write, a request) goes to the core
@@ -52,7 +52,7 @@ const READIES_PER_TURN = 8;
 export class Replica {
   readonly proposals: Proposals;
   readonly reads: ReadRequests;
-  readonly turns: ReadTurns;
+  readonly turns: ReadScheduler;
   readonly queries: Queries;
   readonly watches: WatchHub;
   readonly membership: MembershipRequests;
@@ -77,11 +77,11 @@ export class Replica {
   readonly #expiry: Expiry;
   readonly #advanceListeners = new Set<() => void>();
   readonly #sweeper = new Sweeper();
-  readonly #patience = new Patience();
+  readonly #gracePeriod = new StallGrace();
   #machine: Machine;
   /** The members whose URLs the transport has. */
   #peersOf: readonly Member[] = [];
-  #turnScheduled = false;
+  #iterationScheduled = false;
   #stopped = false;
   #cancelTick: () => void = () => undefined;
 
@@ -95,7 +95,7 @@ export class Replica {
     this.proposals = new Proposals(firstRequestNumber(options.environment));
     this.reads = new ReadRequests(firstRequestNumber(options.environment));
     const machine = (): Machine => this.#machine;
-    this.turns = new ReadTurns(options.environment);
+    this.turns = new ReadScheduler(options.environment);
     this.queries = new Queries(this, options.machineOptions);
     this.watches = new WatchHub(machine, options.environment);
     this.#applyQueue = new ApplyQueue(machine, {
@@ -215,9 +215,9 @@ export class Replica {
       proposal.done(failed("CONCORD_STOPPED"));
       return;
     }
-    const refusal = this.#machine.check(proposal.command);
-    if (refusal !== undefined) {
-      proposal.done(succeeded(refusal));
+    const rejection = this.#machine.check(proposal.command);
+    if (rejection !== undefined) {
+      proposal.done(succeeded(rejection));
       return;
     }
     this.proposals.add(proposal);
@@ -308,10 +308,10 @@ export class Replica {
 
   /** Schedules an iteration, which handles everything that arrives before it as one batch. */
   schedule(): void {
-    if (this.#turnScheduled || this.#stopped) return;
-    this.#turnScheduled = true;
+    if (this.#iterationScheduled || this.#stopped) return;
+    this.#iterationScheduled = true;
     this.environment.defer(() => {
-      this.#turnScheduled = false;
+      this.#iterationScheduled = false;
       if (this.#stopped) return;
       try {
         this.#turn();
@@ -323,9 +323,10 @@ export class Replica {
 
   #turn(): void {
     if (this.#receiver.switching) return;
-    this.#askReads();
+    this.#requestReads();
     this.#propose();
-    for (let taken = 0; taken < READIES_PER_TURN && this.#core.hasReady(); taken += 1) this.#handle(this.#core.ready());
+    for (let taken = 0; taken < READIES_PER_ITERATION && this.#core.hasReady(); taken += 1)
+      this.#handle(this.#core.ready());
     // The peers can work on the new entries while this member applies the committed ones.
     if (this.#applyQueue.length > 0) this.transport.flush?.();
     const more = this.#applyQueue.run(APPLY_UNITS);
@@ -376,7 +377,7 @@ export class Replica {
     for (const chunk of ready.install) this.#receiver.receive(chunk);
   }
 
-  #askReads(): void {
+  #requestReads(): void {
     if (this.reads.collected > 0) this.#core.step({ type: "readIndex", context: this.reads.ask() });
   }
 
@@ -422,7 +423,7 @@ export class Replica {
       const now = this.environment.now();
       this.events.ticked(now - dueAt, this.#core);
       this.#sender.expire(now);
-      const isPatient = this.#patience.lasts(now, dueAt);
+      const isPatient = this.#gracePeriod.lasts(now, dueAt);
       this.watches.tick({ isPatient });
       this.#sweeper.tick(this.#machine, this.checkpointer.load);
       if (!isPatient) this.#expireRequests(now);

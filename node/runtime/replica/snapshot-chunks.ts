@@ -17,7 +17,7 @@ export async function* backupChunks(replica: Replica, term: Term): AsyncGenerato
   for (const chunks of snapshotChunks(machine, term)) {
     yield* chunks;
     // A backup keeps compacted versions in memory, and they count towards the quota.
-    const pauseMs = machine.hasRoom ? Math.floor(PAUSE_MS * checkpointer.load.level) : 0;
+    const pauseMs = machine.hasSpace ? Math.floor(PAUSE_MS * checkpointer.load.level) : 0;
     await new Promise<void>((resolve) => {
       if (pauseMs === 0) environment.defer(resolve);
       else environment.timer(pauseMs, resolve);

@@ -17,7 +17,7 @@ interface Sending {
   readonly chunks: Uint8Array[];
   ended: boolean;
   /** When the last chunk was requested, monotonic ms. */
-  askedAt: number;
+  requestedAt: number;
 }
 
 /** An idle transfer releases its frozen state after this long. */
@@ -44,12 +44,12 @@ export class SnapshotSender {
       this.#replica.step({ type: "snapshotUnavailable", to: request.to, transfer: request.transfer });
       return;
     }
-    sending.askedAt = this.#replica.environment.now();
+    sending.requestedAt = this.#replica.environment.now();
     this.#offer(request, sending);
   }
 
   expire(now: number): void {
-    for (const [to, { askedAt }] of this.#sending) if (now - askedAt > IDLE_MS) this.#end(to);
+    for (const [to, { requestedAt }] of this.#sending) if (now - requestedAt > IDLE_MS) this.#end(to);
   }
 
   /** Aborts all transfers when this member is no longer the leader. */
@@ -87,7 +87,7 @@ export class SnapshotSender {
       snapshot: meta,
       machine: frozen.meta,
     });
-    const sending = { transfer: request.transfer, meta, frozen, encoder, chunks: [], ended: false, askedAt: 0 };
+    const sending = { transfer: request.transfer, meta, frozen, encoder, chunks: [], ended: false, requestedAt: 0 };
     this.#sending.set(request.to, sending);
     logger.info("Sending a snapshot", { to: request.to, index: meta.index, transfer: request.transfer });
     this.#replica.events.snapshot("sending", request.to, meta.index);

@@ -14,7 +14,7 @@ export class Sweeper {
   tick(machine: Machine, load: Pick<WriteLoad, "isHeavy">): void {
     const before = machine.stats().versions;
     const paced = Math.ceil(UNITS_PER_CHANGE * (before - this.#versions));
-    const units = load.isHeavy && machine.hasRoom ? Math.min(UNITS_MAX, paced) : UNITS_MAX;
+    const units = load.isHeavy && machine.hasSpace ? Math.min(UNITS_MAX, paced) : UNITS_MAX;
     const isDone = machine.sweep(units);
     // Changes that created a key remove nothing and cost little, so they need not hold up the later ones.
     if (!isDone && units > 0 && machine.stats().versions === before) machine.sweep(UNITS_MAX - units);

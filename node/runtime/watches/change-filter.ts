@@ -28,8 +28,8 @@ export class ChangeFilter {
 
   #test(row: KeyValue, budget: Budget): boolean | undefined {
     const subject = new Subject(this.#rows.plain(row, budget));
-    const verdict = this.#where.test(subject);
+    const decision = this.#where.test(subject);
     budget.spend(subject.units);
-    return verdict;
+    return decision;
   }
 }

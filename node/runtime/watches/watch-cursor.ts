@@ -61,7 +61,7 @@ export class WatchCursor {
     this.position = next;
     this.#revision = batch.partial ? batch.revision - 1 : batch.revision;
     this.#hub.callAgain(this);
-    const events = this.#wanted(batch);
+    const events = this.#requested(batch);
     if (batch.revision >= this.#startRevision) this.#unread += unread;
     if (events.length === 0 && (batch.partial || (!this.#inRevision && this.#unread === 0))) return undefined;
     this.#inRevision = batch.partial;
@@ -104,7 +104,7 @@ export class WatchCursor {
   }
 
   /** Drops events before the start revision, for a watch that starts in the future. */
-  #wanted({ events }: WatchBatch): WatchBatch["events"] {
+  #requested({ events }: WatchBatch): WatchBatch["events"] {
     const first = events[0]?.event.row.modRevision ?? this.#startRevision;
     if (first >= this.#startRevision) return events;
     return events.filter(({ event }) => event.row.modRevision >= this.#startRevision);

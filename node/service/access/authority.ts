@@ -21,7 +21,7 @@ import { KeyRefresh } from "./key-refresh.ts";
 import { Observations } from "./observations.ts";
 import { tenantFull } from "./tenant-full.ts";
 import { limitedOwners, RequestRates, TokenUses } from "./usage.ts";
-import { isOfCluster, limitedRoleOf, refusalWithoutUsers } from "./without-users.ts";
+import { isOfCluster, limitedRoleOf, rejectionWithoutUsers } from "./without-users.ts";
 
 export type { Identity } from "./identity.ts";
 
@@ -33,17 +33,17 @@ export interface RateOptions {
   readonly delayMsMax?: number;
 }
 
-interface Verdict extends Identity {
+interface Decision extends Identity {
   readonly refusal: ConcordError | undefined;
   /** The first access that was denied. */
   readonly missing?: Access | undefined;
 }
 
 const NO_USERS: AccessView = new AccessTable();
-const ALLOWED: Verdict = { actor: undefined, user: undefined, refusal: undefined };
+const ALLOWED: Decision = { actor: undefined, user: undefined, refusal: undefined };
 
 /** Authorizes every request of every API, with everything it accesses. A denial does not reveal what exists. */
-export class Authority {
+export class Authorizer {
   readonly credentials: Credentials;
   readonly confirmations: Confirmations;
   readonly observations = new Observations();
@@ -87,13 +87,13 @@ export class Authority {
    * @throws ConcordError a denial, `CONCORD_TOO_MANY_REQUESTS`, or `CONCORD_NO_LEADER` if it cannot catch up
    */
   authorize(principal: Principal, accesses: readonly Access[], rate?: RateOptions): Identity | Promise<Identity> {
-    const verdict = this.#judge(principal, accesses);
+    const decision = this.#check(principal, accesses);
     const mayBeOutdated = this.mode === "on" || (principal.token !== undefined && this.access !== NO_USERS);
-    if (verdict.refusal === undefined || !mayBeOutdated) return this.#admit(principal, accesses, verdict, rate);
+    if (decision.refusal === undefined || !mayBeOutdated) return this.#admit(principal, accesses, decision, rate);
     return this.confirmations
       .confirm()
       .then(() => this.refreshKeysFor(principal))
-      .then(() => this.#admit(principal, accesses, this.#judge(principal, accesses), rate));
+      .then(() => this.#admit(principal, accesses, this.#check(principal, accesses), rate));
   }
 
   /** If the token is a JWT with an unknown key, gives its issuer the chance to download that key. */
@@ -116,13 +116,13 @@ export class Authority {
 
   /** Rechecks a request that was admitted earlier. @throws ConcordError if this member would deny it now. */
   recheck(principal: Principal, accesses: readonly Access[]): Identity {
-    return this.#require(principal, this.#judge(principal, accesses));
+    return this.#require(principal, this.#check(principal, accesses));
   }
 
   /** Tests an optional permission of an admitted request. False denies nothing, so it is not counted or audited. */
   may(principal: Principal, access: Access): boolean {
-    if (this.mode !== "on") return refusalWithoutUsers(principal, [access]) === undefined;
-    return this.#judge(principal, [access]).refusal === undefined;
+    if (this.mode !== "on") return rejectionWithoutUsers(principal, [access]) === undefined;
+    return this.#check(principal, [access]).refusal === undefined;
   }
 
   mayRead(principal: Principal, range: KeyRange): boolean {
@@ -132,14 +132,14 @@ export class Authority {
   /** Returns the readable parts of the range, in order, for a request that was admitted to `browse`. */
   readable(principal: Principal, range: KeyRange): readonly KeyRange[] {
     if (this.mayRead(principal, range)) return [range];
-    return this.#judge(principal, []).rights?.within("read", range) ?? [];
+    return this.#check(principal, []).rights?.within("read", range) ?? [];
   }
 
   /** Returns the tenants in whose prefix the principal may read at least one key. */
   tenantsOf(principal: Principal): Tenant[] {
     const tenants = this.access.all("tenant");
     if (tenants.length === 0 || this.mayRead(principal, ALL_KEYS)) return tenants;
-    const { rights } = this.#judge(principal, []);
+    const { rights } = this.#check(principal, []);
     return tenants.filter((tenant) => rights !== undefined && rights.within("read", rangeOfTenant(tenant)).length > 0);
   }
 
@@ -195,13 +195,13 @@ export class Authority {
   }
 
   /** Counts, audits and throws a denial. */
-  refuse(principal: Principal, user: Identity["user"], missing: Access | undefined, refusal: ConcordError): never {
+  refuse(principal: Principal, user: Identity["user"], missing: Access | undefined, rejection: ConcordError): never {
     this.observations.counts.denied += 1;
-    this.audit.refused(principal, user?.name, missing, refusal);
-    throw refusal;
+    this.audit.refused(principal, user?.name, missing, rejection);
+    throw rejection;
   }
 
-  #judge(principal: Principal, accesses: readonly Access[]): Verdict {
+  #check(principal: Principal, accesses: readonly Access[]): Decision {
     // The connection dates from when a token was enough. With auth off, it would have access to all keys.
     if (this.#mayWaiveCertificates && principal.kind === "anonymous" && principal.secure && !this.waivesCertificates)
       return {
@@ -209,11 +209,11 @@ export class Authority {
         refusal: new ConcordError("CONCORD_CREDENTIALS_MISSING", "A client certificate is required now"),
       };
     const state = this.#node.accessState();
-    if (state?.access.mode === "on") return this.#judgeByUsers(state, principal, accesses);
-    const refusal = refusalWithoutUsers(principal, accesses);
+    if (state?.access.mode === "on") return this.#checkByUsers(state, principal, accesses);
+    const refusal = rejectionWithoutUsers(principal, accesses);
     if (refusal !== undefined) return { ...ALLOWED, refusal, missing: accesses[0] };
     if (state === undefined || (state.access.mode === "off" && principal.token === undefined)) return ALLOWED;
-    const { actor, user, rights, missing } = this.#judgeByUsers(state, principal, accesses);
+    const { actor, user, rights, missing } = this.#checkByUsers(state, principal, accesses);
     if (state.access.mode === "observe" && missing !== undefined) {
       const name = user?.name ?? (principal.kind === "client" ? principal.name : "");
       const all = accesses.filter((each) => rights === undefined || !state.permits(rights, each));
@@ -222,46 +222,46 @@ export class Authority {
     return { actor, user, refusal: undefined };
   }
 
-  #judgeByUsers(state: AccessState, principal: Principal, accesses: readonly Access[]): Verdict {
+  #checkByUsers(state: AccessState, principal: Principal, accesses: readonly Access[]): Decision {
     if (principal.token === undefined && limitedRoleOf(principal) !== undefined && isOfCluster(principal)) {
-      const refusal = refusalWithoutUsers(principal, accesses);
+      const refusal = rejectionWithoutUsers(principal, accesses);
       return { ...ALLOWED, refusal, missing: refusal && accesses[0] };
     }
     const { access } = state;
     const identity = this.identify(principal, accesses);
     const rights = identity?.rights;
-    const refuses = access.mode === "on";
+    const rejects = access.mode === "on";
     if (identity === undefined || rights === undefined)
       return {
         ...ALLOWED,
-        refusal: refuses ? unproven(principal, this.credentials.jwtOf(principal, access).flaw) : undefined,
+        refusal: rejects ? unproven(principal, this.credentials.jwtOf(principal, access).flaw) : undefined,
         missing: accesses[0],
       };
     const { actor, user, otherUsers, isCombined } = identity;
     const missing = accesses.find((each) => !state.permits(rights, each));
-    const refusal = refuses && missing !== undefined ? lacking(user?.name ?? "", missing, otherUsers) : undefined;
+    const refusal = rejects && missing !== undefined ? lacking(user?.name ?? "", missing, otherUsers) : undefined;
     return { actor, user, rights, otherUsers, isCombined, refusal, missing };
   }
 
-  #require(principal: Principal, verdict: Verdict): Identity {
-    if (verdict.refusal === undefined) return verdict;
-    return this.refuse(principal, verdict.user, verdict.missing, verdict.refusal);
+  #require(principal: Principal, decision: Decision): Identity {
+    if (decision.refusal === undefined) return decision;
+    return this.refuse(principal, decision.user, decision.missing, decision.refusal);
   }
 
   #admit(
     principal: Principal,
     accesses: readonly Access[],
-    verdict: Verdict,
+    decision: Decision,
     rate: RateOptions | undefined,
   ): Identity | Promise<Identity> {
-    const { actor } = this.#require(principal, verdict);
-    if (actor !== undefined && principal.place !== undefined) principal.place.isProven = true;
+    const { actor } = this.#require(principal, decision);
+    if (actor !== undefined && principal.place !== undefined) principal.place.isVerified = true;
     // A request without accesses only authenticates, as when a session connects.
     const isCounted = this.mode === "on" && accesses.length > 0 && !principal.isCounted;
-    const delayMs = isCounted ? this.#count(verdict, rate) : 0;
+    const delayMs = isCounted ? this.#count(decision, rate) : 0;
     const token = actor?.kind === "token" ? this.access.get("token", actor.id) : undefined;
     if (token !== undefined) this.#uses.note(token, Date.now());
-    return delayMs === 0 ? verdict : setTimeout(delayMs, verdict, { ref: false });
+    return delayMs === 0 ? decision : setTimeout(delayMs, decision, { ref: false });
   }
 
   /** @returns how many ms the request must wait */

@@ -5,11 +5,11 @@ import type { User } from "../../machine/access/objects.ts";
 import { isSingleKey } from "../../machine/key-range.ts";
 import type { Principal } from "../principal.ts";
 
-const KEY_BYTES_SHOWN = 64;
+const KEY_BYTES_DISPLAYED = 64;
 
 /** The error for a principal that does not authenticate as any user. */
-export function unproven(principal: Principal, flaw = "The token is unknown, expired or revoked"): ConcordError {
-  if (principal.token !== undefined) return new ConcordError("CONCORD_TOKEN_INVALID", flaw);
+export function unproven(principal: Principal, violation = "The token is unknown, expired or revoked"): ConcordError {
+  if (principal.token !== undefined) return new ConcordError("CONCORD_TOKEN_INVALID", violation);
   if (principal.kind === "anonymous")
     return new ConcordError("CONCORD_CREDENTIALS_MISSING", "Auth is on, and the request has no token or certificate");
   if (principal.name === "")
@@ -29,7 +29,7 @@ function missingOf(access: Access): string {
     case "write":
     case "delete":
     case "browse": {
-      const key = JSON.stringify(Buffer.from(access.range.key.subarray(0, KEY_BYTES_SHOWN)).toString());
+      const key = JSON.stringify(Buffer.from(access.range.key.subarray(0, KEY_BYTES_DISPLAYED)).toString());
       if (access.type === "browse") return `may not read any of the range from ${key}`;
       return `may not ${access.type} ${isSingleKey(access.range) ? key : `all of the range from ${key}`}`;
     }
@@ -45,7 +45,7 @@ export function denied(user: string, why: string): ConcordError {
   return new ConcordError("CONCORD_PERMISSION_DENIED", `permission denied: "${user}" ${why}`, { details: { user } });
 }
 
-export function isAuthRefusal(error: unknown): error is ConcordError {
+export function isAuthRejection(error: unknown): error is ConcordError {
   const code = ConcordError.is(error) ? error.code : undefined;
   return (
     code === "CONCORD_PERMISSION_DENIED" || code === "CONCORD_TOKEN_INVALID" || code === "CONCORD_CREDENTIALS_MISSING"

@@ -2,7 +2,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { KeyRange } from "../../contract/operations.ts";
 import { type AuthMode, type Permission, ROOT } from "../../machine/access/objects.ts";
-import { flawOfPermission } from "../../machine/access/shape.ts";
+import { violationOfPermission } from "../../machine/access/shape.ts";
 import { compareBytes } from "../../machine/key-range.ts";
 import { authSetting, deleting, existing, newUser, putting } from "./changes.ts";
 import type { Plan } from "./service.ts";
@@ -59,12 +59,12 @@ export function addRole(name: string): Plan {
 export function grantPermission(name: string, permission: Permission | undefined): Plan {
   return (access) => {
     if (permission === undefined) throw new ConcordError("CONCORD_PERMISSION_NOT_GIVEN");
-    if (flawOfPermission(permission) !== undefined)
+    if (violationOfPermission(permission) !== undefined)
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", "invalid auth management");
     const role = existing(access, "role", name);
-    const place = role.permissions.findIndex((each) => isSameRange(each, permission));
+    const position = role.permissions.findIndex((each) => isSameRange(each, permission));
     const others = role.permissions.filter((each) => !isSameRange(each, permission));
-    return putting({ ...role, permissions: others.toSpliced(place < 0 ? others.length : place, 0, permission) });
+    return putting({ ...role, permissions: others.toSpliced(position < 0 ? others.length : position, 0, permission) });
   };
 }
 

@@ -1,8 +1,8 @@
 import type { Access } from "../../machine/access/accesses.ts";
 import type { AccessView } from "../../machine/access/table.ts";
 import type { Principal } from "../principal.ts";
-import type { Authority } from "./authority.ts";
-import { isAuthRefusal } from "./denials.ts";
+import type { Authorizer } from "./authority.ts";
+import { isAuthRejection } from "./denials.ts";
 
 /** An idle request ends at most this long after it loses its permission. */
 const PATROL_MS = 500;
@@ -17,23 +17,23 @@ export interface Guard {
 
 /** Ends watches, sessions and other long-running requests whose permission, user or credential is gone. */
 export class Guards {
-  readonly #authority: Authority;
-  readonly #guards = new Map<Guard, (refusal: Error) => void>();
+  readonly #authorizer: Authorizer;
+  readonly #guards = new Map<Guard, (rejection: Error) => void>();
   #patrol: NodeJS.Timeout | undefined;
 
-  constructor(authority: Authority) {
-    this.#authority = authority;
+  constructor(authorizer: Authorizer) {
+    this.#authorizer = authorizer;
   }
 
   /**
-   * @param onRefused - called at most once, from a timer
+   * @param onRejected - called at most once, from a timer
    * @throws ConcordError when the request is not allowed now
    */
-  add(principal: Principal, accesses: readonly Access[], onRefused: (refusal: Error) => void): Guard {
-    const check = checker(this.#authority, principal, accesses);
+  add(principal: Principal, accesses: readonly Access[], onRejected: (rejection: Error) => void): Guard {
+    const check = checker(this.#authorizer, principal, accesses);
     check();
     const guard: Guard = { check, release: () => this.#release(guard) };
-    this.#guards.set(guard, onRefused);
+    this.#guards.set(guard, onRejected);
     this.#patrol ??= setInterval(() => this.#review(), PATROL_MS).unref();
     return guard;
   }
@@ -46,12 +46,12 @@ export class Guards {
   }
 
   #review(): void {
-    if (this.#authority.mode === "off") return;
+    if (this.#authorizer.mode === "off") return;
     for (const [guard, onRefused] of this.#guards) {
       try {
         guard.check();
       } catch (error) {
-        if (!isAuthRefusal(error)) throw error;
+        if (!isAuthRejection(error)) throw error;
         guard.release();
         onRefused(error);
       }
@@ -60,20 +60,20 @@ export class Guards {
 }
 
 /** A grant is cached until the access table changes or the token expires. A denial is permanent. */
-function checker(authority: Authority, principal: Principal, accesses: readonly Access[]): () => void {
+function checker(authorizer: Authorizer, principal: Principal, accesses: readonly Access[]): () => void {
   let seen: AccessView | undefined;
   let writes = 0;
   let expiresMs = 0;
-  let refusal: Error | undefined;
+  let rejection: Error | undefined;
   return () => {
-    if (refusal !== undefined) throw refusal;
-    const { access } = authority;
+    if (rejection !== undefined) throw rejection;
+    const { access } = authorizer;
     if (access === seen && access.writes === writes && (expiresMs === 0 || Date.now() < expiresMs)) return;
     try {
-      const { actor } = authority.recheck(principal, accesses);
-      expiresMs = authority.credentials.expiryOf(actor, principal, access);
+      const { actor } = authorizer.recheck(principal, accesses);
+      expiresMs = authorizer.credentials.expiryOf(actor, principal, access);
     } catch (error) {
-      if (isAuthRefusal(error)) refusal = error;
+      if (isAuthRejection(error)) rejection = error;
       throw error;
     }
     seen = access;

@@ -1,6 +1,6 @@
 import type { Access } from "../../machine/access/accesses.ts";
 import type { Actor, StoredOf } from "../../machine/access/objects.ts";
-import type { Rights } from "../../machine/access/rights.ts";
+import type { Permissions } from "../../machine/access/rights.ts";
 import type { AccessState } from "../../runtime/node-api.ts";
 
 /** The authenticated identity of a request. An administrator's certificate has an actor but no user. */
@@ -8,7 +8,7 @@ export interface Identity {
   readonly actor: Actor | undefined;
   readonly user: StoredOf<"user"> | undefined;
   /** The permissions of the credential. For a JWT, they are the union of those of all its users. */
-  readonly rights?: Rights | undefined;
+  readonly rights?: Permissions | undefined;
   /** The other users of a JWT that matches several. */
   readonly otherUsers?: readonly StoredOf<"user">[] | undefined;
   /** True if the request needs the permissions of several users together, so that `actor` alone would be rejected. */
@@ -28,11 +28,11 @@ export function identityOf(
 ): Identity | undefined {
   const { access } = state;
   const [first] = actors;
-  const firstRights = first && access.rightsOf(first, nowMs);
-  if (first === undefined || firstRights === undefined) return undefined;
-  if (actors.length === 1) return { actor: first, user: access.userOf(first, nowMs), rights: firstRights };
+  const firstPermissions = first && access.permissionsOf(first, nowMs);
+  if (first === undefined || firstPermissions === undefined) return undefined;
+  if (actors.length === 1) return { actor: first, user: access.userOf(first, nowMs), rights: firstPermissions };
   const sufficient = actors.find((actor) => {
-    const own = access.rightsOf(actor, nowMs);
+    const own = access.permissionsOf(actor, nowMs);
     return own !== undefined && accesses.every((each) => state.permits(own, each));
   });
   const actor = sufficient ?? first;
@@ -41,7 +41,7 @@ export function identityOf(
   return {
     actor,
     user,
-    rights: access.rightsOfRoles([...new Set(users.flatMap(({ roles }) => roles))]),
+    rights: access.permissionsOfRoles([...new Set(users.flatMap(({ roles }) => roles))]),
     otherUsers: users.filter((each) => each !== user),
     isCombined: sufficient === undefined,
   };

@@ -3,7 +3,7 @@ import type { Actor, Issuer, StoredOf } from "../../machine/access/objects.ts";
 import type { AccessView } from "../../machine/access/table.ts";
 import { downloadUrlOf } from "../../security/jwks-download.ts";
 import { JwtVerifier, parseJwt, unknownIssuer } from "../../security/jwt.ts";
-import { type JwtClaims, type JwtFlaw, quoted } from "../../security/jwt-claims.ts";
+import { type JwtClaims, type JwtViolation, quoted } from "../../security/jwt-claims.ts";
 import { algorithmsToStore, keysToStore } from "../../security/jwt-keys.ts";
 import { BoundedMap } from "./bounded-map.ts";
 
@@ -13,7 +13,7 @@ const UNVERIFIED_MAX = 1_000;
 type SubjectActor = Extract<Actor, { kind: "subject" }>;
 
 /** The users that a JWT authenticates, or why there is none. */
-export interface JwtProof extends Partial<JwtFlaw> {
+export interface JwtProof extends Partial<JwtViolation> {
   /** One for each enabled user that has one of the token's subjects, ordered by name. */
   readonly actors: readonly Actor[];
   readonly expiresMs?: number;
@@ -24,7 +24,7 @@ export interface JwtProof extends Partial<JwtFlaw> {
 /** The result of one issuer's check of a token that it signed. */
 interface Verified {
   readonly issuer: StoredOf<"issuer">;
-  readonly claims: JwtClaims | JwtFlaw;
+  readonly claims: JwtClaims | JwtViolation;
 }
 
 const NO_JWT: JwtProof = { actors: [] };
@@ -93,12 +93,12 @@ export class Issuers {
 function proofOf(verified: readonly Verified[], access: AccessView, nowMs: number, thumbprint?: string): JwtProof {
   const actors = new Map<string, SubjectActor>();
   const unmatched: string[] = [];
-  let flaw = "";
+  let violation = "";
   let expiresMs = 0;
   for (const { issuer, claims: signed } of verified) {
     const claims = "flaw" in signed ? signed : validNow(signed, nowMs, thumbprint);
     if ("flaw" in claims) {
-      flaw ||= claims.flaw;
+      violation ||= claims.flaw;
       continue;
     }
     expiresMs = claims.expiresMs;
@@ -109,10 +109,10 @@ function proofOf(verified: readonly Verified[], access: AccessView, nowMs: numbe
     }
   }
   if (actors.size > 0) return { actors: [...actors.values()].sort((a, b) => (a.user < b.user ? -1 : 1)), expiresMs };
-  return { actors: [], flaw: unmatched.length === 0 ? flaw : noUser(unmatched, access) };
+  return { actors: [], flaw: unmatched.length === 0 ? violation : noUser(unmatched, access) };
 }
 
-function validNow(claims: JwtClaims, nowMs: number, thumbprint: string | undefined): JwtClaims | JwtFlaw {
+function validNow(claims: JwtClaims, nowMs: number, thumbprint: string | undefined): JwtClaims | JwtViolation {
   if (nowMs >= claims.expiresMs)
     return { flaw: `The JWT expired at ${new Date(claims.expiresMs).toISOString()}. Request a new one` };
   if (nowMs < claims.validFromMs)

@@ -2,7 +2,7 @@ import { setTimeout } from "node:timers/promises";
 import { ConcordError } from "../../contract/errors.ts";
 import type { IssuerRequest, RefreshStatus } from "../../contract/issuers.ts";
 import { type AccessChange, MEMBER, type StoredOf } from "../../machine/access/objects.ts";
-import { flawOf } from "../../machine/access/shape.ts";
+import { violationOf } from "../../machine/access/shape.ts";
 import type { Logger } from "../../observability/log.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 import { downloadKeys, type Environment } from "../../security/jwks-download.ts";
@@ -163,8 +163,8 @@ export class KeyRefresh {
   /** @returns false if the issuer has changed since the download began, so these keys may be stale */
   async #store({ name, epoch }: StoredOf<"issuer">, definition: IssuerRequest): Promise<boolean> {
     const change = putting(newIssuer(name, definition));
-    const flaw = flawOf(change);
-    if (flaw !== undefined) throw new ConcordError("CONCORD_INVALID_ARGUMENT", flaw);
+    const violation = violationOf(change);
+    if (violation !== undefined) throw new ConcordError("CONCORD_INVALID_ARGUMENT", violation);
     for (let attempt = 0; attempt < STORE_ATTEMPTS_MAX; attempt += 1) {
       await this.#node.barrier();
       const access = this.#node.accessState()?.access;

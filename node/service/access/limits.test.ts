@@ -25,8 +25,8 @@ describe("passwords", () => {
     ["a user", RIGHT.hash],
     ["a name that is nobody's", ""],
   ])("[C15] of 1000 guesses at once for %s, five are checked", async (_, hash) => {
-    const answers = await checker().guess(1000, { hash });
-    expect(answers).toEqual(answers.map((_, at) => (at < 5 ? false : PAUSED)));
+    const responses = await checker().guess(1000, { hash });
+    expect(responses).toEqual(responses.map((_, at) => (at < 5 ? false : PAUSED)));
   });
 
   test("pauses double, and do not show whether a guess is a password that others have used", async () => {

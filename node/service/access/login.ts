@@ -2,7 +2,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import { ACCESS_LIMITS } from "../../machine/access/shape.ts";
 import type { NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import type { Principal } from "../principal.ts";
-import type { Authority } from "./authority.ts";
+import type { Authorizer } from "./authority.ts";
 import type { PasswordChecks } from "./password-checks.ts";
 
 export interface Login {
@@ -14,12 +14,12 @@ export interface Login {
 /** Exchanges a name and a password for a token. */
 export class LoginService {
   readonly #node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
   readonly #passwords: PasswordChecks;
 
-  constructor(node: NodeApi, authority: Authority, passwords: PasswordChecks) {
+  constructor(node: NodeApi, authorizer: Authorizer, passwords: PasswordChecks) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
     this.#passwords = passwords;
   }
 
@@ -32,28 +32,30 @@ export class LoginService {
    * continue without a token.
    */
   login(principal: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
-    return this.#authority.audit.login(principal, "login", name, () => this.#login(principal, name, password, options));
+    return this.#authorizer.audit.login(principal, "login", name, () =>
+      this.#login(principal, name, password, options),
+    );
   }
 
   async #login(principal: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
     const { place } = principal;
     const withToken = { ...principal, token: password, sinceMs: undefined };
-    const authority = this.#authority;
+    const authorizer = this.#authorizer;
     const isCurrent = await this.#catchUp();
-    const { mode, observations } = authority;
+    const { mode, observations } = authorizer;
     if (mode === "off") throw new ConcordError("CONCORD_AUTH_NOT_ENABLED");
-    await authority.refreshKeysFor(withToken);
+    await authorizer.refreshKeysFor(withToken);
     try {
       const login = this.#byToken(name, withToken) ?? (await this.#byPassword(principal, name, password, options));
       if (login !== undefined) {
-        if (place !== undefined) place.isProven = true;
+        if (place !== undefined) place.isVerified = true;
         return login;
       }
     } catch (error) {
       if (mode === "on" || !ConcordError.is(error)) throw error;
     }
     // An unknown name may be a password that was typed into the wrong field.
-    const user = authority.access.get("user", name);
+    const user = authorizer.access.get("user", name);
     if (mode === "observe") {
       observations.wouldDeny(user?.name ?? "", principal, "login");
       throw new ConcordError("CONCORD_AUTH_NOT_ENABLED");
@@ -61,18 +63,18 @@ export class LoginService {
     if (!isCurrent) throw new ConcordError("CONCORD_NO_LEADER");
     observations.counts.denied += 1;
     // If the password is a JWT, this says what is wrong with it. It does not depend on the name.
-    throw new ConcordError("CONCORD_LOGIN_FAILED", authority.credentials.jwtOf(withToken, authority.access).flaw);
+    throw new ConcordError("CONCORD_LOGIN_FAILED", authorizer.credentials.jwtOf(withToken, authorizer.access).flaw);
   }
 
   /** Without a majority, a password that this member knows is still accepted. */
   async #catchUp(): Promise<boolean> {
     if (this.#node.header().isCutOff) return false;
-    const [{ status }] = await Promise.allSettled([this.#authority.confirmations.confirm()]);
+    const [{ status }] = await Promise.allSettled([this.#authorizer.confirmations.confirm()]);
     return status === "fulfilled";
   }
 
   #byToken(name: string, principal: Principal & { readonly token: string }): Login | undefined {
-    const { access, credentials } = this.#authority;
+    const { access, credentials } = this.#authorizer;
     const nowMs = Date.now();
     const actor = credentials
       .actorsOf(principal, access, nowMs)
@@ -88,9 +90,9 @@ export class LoginService {
     options?: RequestOptions,
   ): Promise<Login | undefined> {
     if (name.length > ACCESS_LIMITS.textLength) return undefined;
-    const user = this.#authority.access.get("user", name);
+    const user = this.#authorizer.access.get("user", name);
     const hash = user === undefined || user.disabled ? "" : user.passwordHash;
-    const actor = this.#authority.identify(principal, [])?.actor;
+    const actor = this.#authorizer.identify(principal, [])?.actor;
     const isSignedIn = actor?.kind === "login" && actor.user === name;
     const isRight = await this.#passwords.verify({
       name,
@@ -100,6 +102,6 @@ export class LoginService {
       isSignedIn,
     });
     // Use the user from before the check: if the password has changed since, the token is invalid from the start.
-    return isRight && user !== undefined ? this.#authority.credentials.issue(user, options) : undefined;
+    return isRight && user !== undefined ? this.#authorizer.credentials.issue(user, options) : undefined;
   }
 }

@@ -61,7 +61,7 @@ export class PasswordChecks {
         "CONCORD_INVALID_ARGUMENT",
         `The password is longer than ${LOGIN_LIMITS.passwordLength} characters`,
       );
-    this.#requireRoom(AUTHORISED);
+    this.#requireSpace(AUTHORISED);
     return this.#queue.run(AUTHORISED, async () => hashPassword(password));
   }
 
@@ -84,7 +84,7 @@ export class PasswordChecks {
     if (!this.#provenOrigins.has(origin)) {
       if (pauseMs > 0) throw paused(pauseMs);
       // Check this before the cache, because every comparison with it must count as a guess.
-      this.#requireRoom(address);
+      this.#requireSpace(address);
     }
     const isRight =
       (pauseMs === 0 && this.#right.has(secret)) || (await this.#check(origin, secret, { ...attempt, address }));
@@ -100,7 +100,7 @@ export class PasswordChecks {
     const before = this.#guessesOf(origin);
     const counted = { count: before.count + 1, lastAt: this.#now() };
     this.#guesses.set(origin, counted);
-    this.#requireRoom(address);
+    this.#requireSpace(address);
     const check = this.#queue.run(address, async () => verifyPassword(password, hash));
     this.#underWay.set(secret, check);
     if (!(await check.finally(() => this.#underWay.delete(secret)))) return false;
@@ -123,7 +123,7 @@ export class PasswordChecks {
     return Math.max(0, lastAt + backoffMs(count - freeGuesses, firstPauseMs, longestPauseMs) - this.#now());
   }
 
-  #requireRoom(lane: string): void {
+  #requireSpace(lane: string): void {
     const isFull = !lane.startsWith(AUTHORISED) && this.#queue.waiting >= LOGIN_LIMITS.waiting;
     if (isFull || this.#queue.waitingIn(lane) >= LOGIN_LIMITS.waitingOfAddress)
       throw new ConcordError("CONCORD_TOO_MANY_LOGINS", "Too many passwords are waiting to be checked");

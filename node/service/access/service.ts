@@ -12,15 +12,15 @@ import {
   ROOT,
   type StoredOf,
 } from "../../machine/access/objects.ts";
-import type { Rights } from "../../machine/access/rights.ts";
-import { flawOf } from "../../machine/access/shape.ts";
+import type { Permissions } from "../../machine/access/rights.ts";
+import { violationOf } from "../../machine/access/shape.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
 import { tenantConflict } from "../../machine/access/tenants.ts";
-import type { RefusedReason } from "../../machine/commands.ts";
+import type { RejectionReason } from "../../machine/commands.ts";
 import type { NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import type { Principal } from "../principal.ts";
 import { refusalOf } from "../refusals.ts";
-import type { Authority, Identity } from "./authority.ts";
+import type { Authorizer, Identity } from "./authority.ts";
 import { notFound, putting, withConsequences, withoutHistoryLimits } from "./changes.ts";
 import { denied } from "./denials.ts";
 import type { Observation } from "./observations.ts";
@@ -47,33 +47,33 @@ export interface AccessOptions extends RequestOptions {
 /** Manages users, roles, tokens and the auth mode. */
 export class AccessService {
   readonly #node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
   readonly #passwords: PasswordChecks;
   /** Serializes this member's changes, because all but one of several concurrent changes would be rejected. */
   #previous: Promise<unknown> = Promise.resolve();
   #queued = 0;
 
-  constructor(node: NodeApi, authority: Authority, passwords: PasswordChecks) {
+  constructor(node: NodeApi, authorizer: Authorizer, passwords: PasswordChecks) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
     this.#passwords = passwords;
   }
 
   /** Requires no credentials, since clients call it to learn whether they need any. */
   async status(): Promise<Pick<AccessView, "mode" | "authRevision">> {
-    if (!this.#node.header().isCutOff) await this.#authority.confirmations.confirm();
-    const { mode, authRevision } = this.#authority.access;
+    if (!this.#node.header().isCutOff) await this.#authorizer.confirmations.confirm();
+    const { mode, authRevision } = this.#authorizer.access;
     return { mode, authRevision };
   }
 
   /** Returns the principal's identity, and the permissions that it has while auth is on. */
-  async self(principal: Principal): Promise<Identity & { readonly rights: Rights | undefined }> {
+  async self(principal: Principal): Promise<Identity & { readonly rights: Permissions | undefined }> {
     // The console calls this first. Without a leader, its sign-in must not wait for a quorum round that will fail.
     const isStranger = principal.token === undefined && this.#node.header().isCutOff;
-    if (isStranger) this.#authority.recheck(principal, ANY_USER);
-    const { actor, user, rights } = await this.#authority.authorize(principal, ANY_USER);
+    if (isStranger) this.#authorizer.recheck(principal, ANY_USER);
+    const { actor, user, rights } = await this.#authorizer.authorize(principal, ANY_USER);
     // Unless auth is on, a request is admitted without its permissions.
-    return { actor, user, rights: rights ?? (actor && this.#authority.identify(principal, ANY_USER)?.rights) };
+    return { actor, user, rights: rights ?? (actor && this.#authorizer.identify(principal, ANY_USER)?.rights) };
   }
 
   /** A linearizable read. The state contains hashes, which `look` must not pass on. */
@@ -82,10 +82,10 @@ export class AccessService {
     look: (access: AccessView, self: StoredOf<"user"> | undefined) => T,
     { isOwn, ...options }: AccessOptions = {},
   ): Promise<T> {
-    await this.#authority.authorize(principal, isOwn === undefined ? MANAGE : ANY_USER);
+    await this.#authorizer.authorize(principal, isOwn === undefined ? MANAGE : ANY_USER);
     await this.#node.barrier(options);
     const identity = this.#identify(principal, isOwn);
-    this.#authority.audit.looked(principal, "readAccess", MANAGE);
+    this.#authorizer.audit.looked(principal, "readAccess", MANAGE);
     return look(this.#viewOf(principal, identity), identity.user);
   }
 
@@ -96,8 +96,8 @@ export class AccessService {
    * @throws ConcordError errors from `plan`, rejections from `apply`, `CONCORD_MEMBERS_TOO_OLD`
    */
   async change(principal: Principal, plan: Plan, options: AccessOptions = {}): Promise<void> {
-    await this.#authority.authorize(principal, options.isOwn === undefined ? MANAGE : ANY_USER);
-    await this.#authority.audit.change(principal, (onPlanned) =>
+    await this.#authorizer.authorize(principal, options.isOwn === undefined ? MANAGE : ANY_USER);
+    await this.#authorizer.audit.change(principal, (onPlanned) =>
       this.#inTurn(() => this.#attempt(principal, plan, onPlanned, options), options),
     );
   }
@@ -116,7 +116,7 @@ export class AccessService {
 
   /** Hashes a password for a later change, so that the log never contains it in plain text. */
   async hashPassword(principal: Principal, password: string): Promise<string> {
-    await this.#authority.authorize(principal, MANAGE);
+    await this.#authorizer.authorize(principal, MANAGE);
     return this.#passwords.hash(password);
   }
 
@@ -127,9 +127,9 @@ export class AccessService {
     next: string,
     options?: RequestOptions,
   ): Promise<void> {
-    const { user } = await this.#authority.authorize(principal, ANY_USER);
+    const { user } = await this.#authorizer.authorize(principal, ANY_USER);
     const { name = "", passwordHash: hash = "" } = user ?? {};
-    await this.#authority.audit.login(principal, "confirmPassword", name, async () => {
+    await this.#authorizer.audit.login(principal, "confirmPassword", name, async () => {
       if (!(await this.#passwords.verify({ name, password: current, hash, address: principal.address ?? "" })))
         throw new ConcordError("CONCORD_LOGIN_FAILED");
     });
@@ -143,35 +143,35 @@ export class AccessService {
 
   /** Returns the requests that this member would have denied, as recorded in observe mode. */
   async observations(principal: Principal): Promise<readonly Observation[]> {
-    await this.#authority.authorize(principal, MANAGE);
-    const identity = this.#authority.recheck(principal, MANAGE);
-    if (this.#limitedRightsOf(identity) !== undefined) this.#refuseBeyondTenant(principal, identity);
-    return this.#authority.observations.list();
+    await this.#authorizer.authorize(principal, MANAGE);
+    const identity = this.#authorizer.recheck(principal, MANAGE);
+    if (this.#limitedPermissionsOf(identity) !== undefined) this.#rejectBeyondTenant(principal, identity);
+    return this.#authorizer.observations.list();
   }
 
   #viewOf(principal: Principal, identity: Identity): AccessView {
-    const { access } = this.#authority;
-    const rights = this.#limitedRightsOf(identity);
-    if (rights === undefined || identity.user === undefined) return access;
-    return tenantView(access, identity.user, rights, () => this.#refuseBeyondTenant(principal, identity));
+    const { access } = this.#authorizer;
+    const permissions = this.#limitedPermissionsOf(identity);
+    if (permissions === undefined || identity.user === undefined) return access;
+    return tenantView(access, identity.user, permissions, () => this.#rejectBeyondTenant(principal, identity));
   }
 
   /** Undefined unless the caller has the capability `access` for some tenants only. */
-  #limitedRightsOf(identity: Identity): Rights | undefined {
-    const rights = this.#authority.mode === "on" ? identity.rights : undefined;
-    return rights?.has("access") === true && !rights.manages() ? rights : undefined;
+  #limitedPermissionsOf(identity: Identity): Permissions | undefined {
+    const permissions = this.#authorizer.mode === "on" ? identity.rights : undefined;
+    return permissions?.has("access") === true && !permissions.manages() ? permissions : undefined;
   }
 
-  #refuseBeyondTenant(principal: Principal, { user }: Identity): never {
-    const refusal = denied(user?.name ?? "", "manages only the users, roles and tokens of its tenant");
-    return this.#authority.refuse(principal, user, MANAGE[0], refusal);
+  #rejectBeyondTenant(principal: Principal, { user }: Identity): never {
+    const rejection = denied(user?.name ?? "", "manages only the users, roles and tokens of its tenant");
+    return this.#authorizer.refuse(principal, user, MANAGE[0], rejection);
   }
 
   #identify(principal: Principal, isOwn: AccessOptions["isOwn"]): Identity {
-    const authority = this.#authority;
-    if (isOwn === undefined) return authority.recheck(principal, MANAGE);
-    const identity = authority.recheck(principal, ANY_USER);
-    return isOwn(identity.user, authority.access) ? identity : authority.recheck(principal, MANAGE);
+    const authorizer = this.#authorizer;
+    if (isOwn === undefined) return authorizer.recheck(principal, MANAGE);
+    const identity = authorizer.recheck(principal, ANY_USER);
+    return isOwn(identity.user, authorizer.access) ? identity : authorizer.recheck(principal, MANAGE);
   }
 
   /** @returns false if the state has changed and the change must be planned again. */
@@ -182,14 +182,14 @@ export class AccessService {
     { isOwn, ...options }: AccessOptions,
   ): Promise<boolean> {
     await this.#node.barrier(options);
-    const { access } = this.#authority;
+    const { access } = this.#authorizer;
     const identity = this.#identify(principal, access.mode === "on" ? isOwn : undefined);
     const { user } = identity;
     const planned = plan(this.#viewOf(principal, identity), user);
     if (planned === undefined) return true;
     const command = { type: "access", epoch: access.epoch, ...withConsequences(access, planned) } as const;
-    const flaw = flawOf(command);
-    if (flaw !== undefined) throw new ConcordError("CONCORD_INVALID_ARGUMENT", flaw);
+    const violation = violationOf(command);
+    if (violation !== undefined) throw new ConcordError("CONCORD_INVALID_ARGUMENT", violation);
     onPlanned(command);
     const actor = actorOfChange(access, identity, command);
     if ((this.#node.accessState()?.version ?? 0) < ACCESS_VERSION) {
@@ -201,7 +201,7 @@ export class AccessService {
     const outcome = await this.#node.propose(command, { ...options, actor });
     const reason = outcome.ok ? undefined : outcome.reason;
     if (reason === "accessChanged" || reason === "unauthenticated") return false;
-    if (reason === "beyondOwnRights") throw beyondOwnRights(access, identity, command);
+    if (reason === "beyondOwnRights") throw beyondOwnPermissions(access, identity, command);
     if (reason !== undefined) throw rejectionOf(access, reason, command);
     // The change is committed, whether or not this member applies it in time.
     await Promise.allSettled([this.#node.barrier(options)]);
@@ -221,11 +221,11 @@ function actorOfChange(access: AccessView, identity: Identity, change: AccessCha
   const hasLimit = checked.puts.length + checked.deletes.length < change.puts.length + change.deletes.length;
   if (otherUsers === undefined && (!hasLimit || rights.isRoot)) return actor;
   if (mayChange(access, actor, rights, checked)) return MEMBER;
-  throw beyondOwnRights(access, identity, checked);
+  throw beyondOwnPermissions(access, identity, checked);
 }
 
 /** Names the one rule of `mayChange` that the change breaks. */
-function beyondOwnRights(
+function beyondOwnPermissions(
   access: AccessView,
   { user, rights }: Identity,
   { puts, deletes }: AccessChange,
@@ -257,7 +257,7 @@ function missingName(access: AccessView, kind: "user" | "role", { puts }: Access
   );
 }
 
-function rejectionOf(access: AccessView, reason: RefusedReason, change: AccessChange): ConcordError {
+function rejectionOf(access: AccessView, reason: RejectionReason, change: AccessChange): ConcordError {
   if (reason === "tenantConflict") return new ConcordError("CONCORD_TENANT_CONFLICT", tenantConflict(access, change));
   if (reason !== "userNotFound" && reason !== "roleNotFound") return refusalOf(reason);
   const kind = reason === "userNotFound" ? "user" : "role";

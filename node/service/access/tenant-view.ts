@@ -1,5 +1,5 @@
 import type { Kind, Stored, StoredOf, User } from "../../machine/access/objects.ts";
-import type { Rights } from "../../machine/access/rights.ts";
+import type { Permissions } from "../../machine/access/rights.ts";
 import type { AccessView } from "../../machine/access/table.ts";
 import { tenantOfName } from "../../machine/access/tenants.ts";
 
@@ -9,8 +9,8 @@ const KINDS_OF_TENANTS: readonly Kind[] = ["tenant", "user", "role", "token"];
  * Restricts the state to what a tenant administrator may see: those tenants' objects, and its own user. A lookup of any
  * other name is denied whether or not it exists. Token IDs reveal nothing, so other tokens are reported as missing.
  */
-export function tenantView(access: AccessView, self: User, rights: Rights, refuse: () => never): AccessView {
-  const manages = (tenant: string | undefined): boolean => tenant !== undefined && rights.manages(tenant);
+export function tenantView(access: AccessView, self: User, permissions: Permissions, reject: () => never): AccessView {
+  const manages = (tenant: string | undefined): boolean => tenant !== undefined && permissions.manages(tenant);
   const mayKnow = (kind: Kind, name: string): boolean => {
     if (kind === "user") return name === self.name || manages(tenantOfName(name));
     if (kind === "role") return self.roles.includes(name) || manages(tenantOfName(name) ?? name);
@@ -19,7 +19,7 @@ export function tenantView(access: AccessView, self: User, rights: Rights, refus
   const sees = (object: Stored): boolean =>
     object.kind === "token" ? mayKnow("user", object.user) : mayKnow(object.kind, object.name);
   const all = <K extends Kind>(kind: K): StoredOf<K>[] =>
-    KINDS_OF_TENANTS.includes(kind) ? access.all(kind).filter(sees) : refuse();
+    KINDS_OF_TENANTS.includes(kind) ? access.all(kind).filter(sees) : reject();
   const { mode, epoch, authRevision, writes } = access;
   return {
     mode,
@@ -29,17 +29,17 @@ export function tenantView(access: AccessView, self: User, rights: Rights, refus
     all,
     count: (kind) => all(kind).length,
     get(kind, name) {
-      if (kind !== "token" && !mayKnow(kind, name)) refuse();
+      if (kind !== "token" && !mayKnow(kind, name)) reject();
       const object = access.get(kind, name);
       return object !== undefined && sees(object) ? object : undefined;
     },
     tokensOf: (user) => access.tokensOf(user).filter(sees),
-    usageOf: (tenant) => (mayKnow("tenant", tenant) ? access.usageOf(tenant) : refuse()),
-    historyOf: (tenant) => (mayKnow("tenant", tenant) ? access.historyOf(tenant) : refuse()),
-    holderOf: refuse,
-    objectsOf: refuse,
-    rightsOfRoles: refuse,
+    usageOf: (tenant) => (mayKnow("tenant", tenant) ? access.usageOf(tenant) : reject()),
+    historyOf: (tenant) => (mayKnow("tenant", tenant) ? access.historyOf(tenant) : reject()),
+    holderOf: reject,
+    objectsOf: reject,
+    permissionsOfRoles: reject,
     userOf: (actor, nowMs) => access.userOf(actor, nowMs),
-    rightsOf: (actor, nowMs) => access.rightsOf(actor, nowMs),
+    permissionsOf: (actor, nowMs) => access.permissionsOf(actor, nowMs),
   };
 }

@@ -4,12 +4,12 @@ import type { Operation, PutOperation } from "../../contract/operations.ts";
 import { isReadOnly } from "../../machine/command-kind.ts";
 import { rangeOf } from "../../machine/operations.ts";
 import { type Access, accessesOf } from "../../machine/access/accesses.ts";
-import { refusalWithoutUsers } from "./without-users.ts";
+import { rejectionWithoutUsers } from "./without-users.ts";
 import { principalOf, type Principal } from "../principal.ts";
 
 function authorize(principal: Principal, accesses: readonly Access[]): void {
-  const refusal = refusalWithoutUsers(principal, accesses);
-  if (refusal !== undefined) throw refusal;
+  const rejection = rejectionWithoutUsers(principal, accesses);
+  if (rejection !== undefined) throw rejection;
 }
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -117,9 +117,9 @@ describe("who may do what", () => {
     ["a certificate without a role", client, 'and that of "app" has no such URI'],
     ["a member's certificate", { ...client, identity: member }, 'and that of "app" has "concord://uid/member/a"'],
     ["no certificate", nobody, "and none was presented"],
-  ])("a refusal names the certificate that is wanted, and what was shown: %s", (_what, principal, shown) => {
-    const wanted = 'permission denied: this needs a client certificate with the URI "concord://uid/role/admin", ';
-    expect(() => authorize(principal, [{ type: "operate" }])).toThrow(`${wanted}${shown}`);
+  ])("a refusal names the certificate that is wanted, and what was shown: %s", (_what, principal, displayed) => {
+    const expected = 'permission denied: this needs a client certificate with the URI "concord://uid/role/admin", ';
+    expect(() => authorize(principal, [{ type: "operate" }])).toThrow(`${expected}${displayed}`);
   });
 
   test("a refusal names the least role that is enough, and what a certificate is for", () => {
@@ -141,17 +141,17 @@ describe("who asks", () => {
   const admin = { subject: "op", identity: { type: "role", clusterUid: "uid", role: "admin" } } as const;
 
   test("an admin's certificate counts for its own cluster alone", () => {
-    const facts = { local: false, secure: true, certificate: admin };
-    expect(principalOf(facts, "uid").kind).toBe("admin");
-    expect(principalOf(facts, "other").kind).toBe("client");
-    expect(principalOf(facts, "").kind).toBe("client");
+    const info = { local: false, secure: true, certificate: admin };
+    expect(principalOf(info, "uid").kind).toBe("admin");
+    expect(principalOf(info, "other").kind).toBe("client");
+    expect(principalOf(info, "").kind).toBe("client");
   });
 
   test.each([true, false])("without a certificate nobody is known, local: %s", (local) => {
-    const facts = { local, secure: false };
-    expect(principalOf({ ...facts, certificate: undefined }, "uid")).toEqual({
+    const info = { local, secure: false };
+    expect(principalOf({ ...info, certificate: undefined }, "uid")).toEqual({
       kind: "anonymous",
-      ...facts,
+      ...info,
       clusterUid: "uid",
     });
   });

@@ -7,7 +7,7 @@ import { roleUri, identityUri } from "../../security/identity.ts";
 import type { Principal } from "../principal.ts";
 
 /** Returns an error naming the missing permission, or undefined if all accesses are allowed. */
-export function refusalWithoutUsers(principal: Principal, accesses: readonly Access[]): ConcordError | undefined {
+export function rejectionWithoutUsers(principal: Principal, accesses: readonly Access[]): ConcordError | undefined {
   const missing = accesses.find((access) => !allows(principal, access));
   if (missing === undefined) return undefined;
   return new ConcordError("CONCORD_PERMISSION_DENIED", `permission denied: ${whatIsMissing(principal, missing)}`);
@@ -76,8 +76,8 @@ function whatIsMissing(principal: Principal, { type }: Access): string {
     return "without TLS this is allowed from the member's own machine alone, else connect by https";
   const [least, ...others] = [...LIMITED.filter((each) => ROLES[each].includes(type)), "admin" as const];
   const orElse = others.length === 0 ? "" : ` (or the role ${others.join(" or ")})`;
-  const wanted = `this needs a client certificate with the URI "${roleUri(clusterUid, least)}"${orElse}`;
-  if (principal.kind === "anonymous") return `${wanted}, and none was presented`;
+  const requested = `this needs a client certificate with the URI "${roleUri(clusterUid, least)}"${orElse}`;
+  if (principal.kind === "anonymous") return `${requested}, and none was presented`;
   const uri = principal.identity === undefined ? "no such URI" : `"${identityUri(principal.identity)}"`;
-  return `${wanted}, and that of "${principal.name}" has ${uri}`;
+  return `${requested}, and that of "${principal.name}" has ${uri}`;
 }

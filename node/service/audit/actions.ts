@@ -1,11 +1,11 @@
 /** Describes the effect of a write for the audit log: which keys it put, and which it deleted. */
-import { type Action, type AuditEvent, type KeyForm, shownKey, type ShownRange } from "../../audit/line.ts";
+import { type Action, type AuditEvent, type KeyForm, formatKey, type DisplayedRange } from "../../audit/line.ts";
 import type { Operation } from "../../contract/operations.ts";
 import { ALL_KEYS } from "../../machine/access/rights.ts";
 import type { Command, Reply } from "../../machine/commands.ts";
 import { EMPTY, isSingleKey } from "../../machine/key-range.ts";
 import type { Machine } from "../../machine/machine.ts";
-import { KEYS_MAX, shownRange } from "./subjects.ts";
+import { KEYS_MAX, formatRange } from "./subjects.ts";
 
 /** The keys are hashed in one iteration of the event loop. */
 const LOOKUP_BYTES_MAX = 4 << 20;
@@ -19,7 +19,7 @@ export interface Effect extends Pick<AuditEvent, "actions" | "deleted"> {
 export function effectOf(command: Command, reply: Reply | undefined, form: KeyForm): Effect {
   if (reply?.type === "leaseRevoke") return { deleted: reply.deleted, hasUnnamedKeys: reply.deleted > 0 };
   if (!isWrite(command)) return { hasUnnamedKeys: false };
-  const actions: Partial<Record<Action, ShownRange[]>> = {};
+  const actions: Partial<Record<Action, DisplayedRange[]>> = {};
   let deleted: number | undefined;
   let hasUnnamedKeys = false;
   const visit = (operation: Operation, result: Reply | undefined): void => {
@@ -32,7 +32,7 @@ export function effectOf(command: Command, reply: Reply | undefined, form: KeyFo
     }
     const range = operation.type === "delete" ? operation : { key: operation.key, rangeEnd: EMPTY };
     const listed = (actions[operation.type] ??= []);
-    if (listed.length < KEYS_MAX) listed.push(shownRange(range, form));
+    if (listed.length < KEYS_MAX) listed.push(formatRange(range, form));
     if (result?.type !== "delete") return;
     deleted = (deleted ?? 0) + result.deleted;
     hasUnnamedKeys ||= result.deleted > 0 && !isSingleKey(range);
@@ -56,7 +56,7 @@ export function keysDeletedAt(machine: Machine, revision: number, form: KeyForm)
   return events
     .filter(({ type, row }) => type === "delete" && row.modRevision === revision)
     .slice(0, KEYS_MAX)
-    .map(({ row }) => shownKey(row.key, form));
+    .map(({ row }) => formatKey(row.key, form));
 }
 
 function isWrite(command: Command): command is Operation {

@@ -8,10 +8,10 @@ import type { AccessChange } from "../../machine/access/objects.ts";
 import type { Command, Outcome } from "../../machine/commands.ts";
 import { currentRequest } from "../../observability/channels.ts";
 import type { Eventually } from "../../runtime/eventually.ts";
-import type { NodeApi, ReadAnswer } from "../../runtime/node-api.ts";
+import type { NodeApi, ReadResponse } from "../../runtime/node-api.ts";
 import { digestOf } from "../../security/api-token.ts";
-import type { Authority } from "../access/authority.ts";
-import { isAuthRefusal } from "../access/denials.ts";
+import type { Authorizer } from "../access/authority.ts";
+import { isAuthRejection } from "../access/denials.ts";
 import type { Principal } from "../principal.ts";
 import { refusalOf } from "../refusals.ts";
 import { effectOf, keysDeletedAt } from "./actions.ts";
@@ -38,7 +38,7 @@ const LEVEL_OF_EVENT = { admin: LEVELS.access, write: LEVELS.writes, read: LEVEL
 
 /** Decides which requests get a line in the audit log, and what it says. */
 export class Auditor {
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
   readonly #node: NodeApi;
   readonly #log: AuditLog | undefined;
   readonly #level: Settings["audit"];
@@ -47,9 +47,9 @@ export class Auditor {
   readonly #recorded = new WeakSet<Error>();
 
   /** @param options - undefined for an embedded member, whose program is its only user */
-  constructor(authority: Authority, node: NodeApi, options: AuditOptions | undefined) {
+  constructor(authorizer: Authorizer, node: NodeApi, options: AuditOptions | undefined) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
     this.#log = options?.log;
     this.#level = options?.settings.audit ?? "off";
     this.#form = options?.settings.auditKeys ?? "hashed";
@@ -62,7 +62,7 @@ export class Auditor {
 
   /** Reading the audit log is itself audited. */
   async page(principal: Principal, query: AuditQuery, remote?: RemoteLog): Promise<AuditPage> {
-    await this.#authority.authorize(principal, [{ type: "audit" }]);
+    await this.#authorizer.authorize(principal, [{ type: "audit" }]);
     const log = remote ?? this.#log;
     if (log === undefined) throw new ConcordError("CONCORD_NOT_FOUND", "This member has no audit log");
     const page = await log.read(query);
@@ -76,9 +76,9 @@ export class Auditor {
     this.#log?.recordFolded({ event: "admin", operation, ...this.#who(principal), target, ...OK });
   }
 
-  refused(principal: Principal, user: string | undefined, missing: Access | undefined, refusal: ConcordError): void {
+  refused(principal: Principal, user: string | undefined, missing: Access | undefined, rejection: ConcordError): void {
     if (!this.#wants(LEVELS.access)) return;
-    this.#recorded.add(refusal);
+    this.#recorded.add(rejection);
     this.#log?.recordFolded({
       event: "refusal",
       operation: missing?.type ?? "status",
@@ -87,7 +87,7 @@ export class Auditor {
       token: digestOf(principal.token ?? "")?.id,
       ...connectionOf(principal),
       ...(missing && keysOf([missing], this.#form)),
-      ...failureOf(refusal),
+      ...failureOf(rejection),
     });
   }
 
@@ -96,7 +96,7 @@ export class Auditor {
     return this.#settle(check(), (result) => {
       if (!this.#wants(LEVELS.access)) return;
       // An unknown name may be a password that was typed into the wrong field.
-      const user = this.#authority.access.get("user", name)?.name;
+      const user = this.#authorizer.access.get("user", name)?.name;
       this.#log?.recordFolded({ event: "login", operation, user, ...connectionOf(principal), ...result });
     });
   }
@@ -111,7 +111,7 @@ export class Auditor {
   change(principal: Principal, run: (onPlanned: (change: AccessChange) => void) => Promise<void>): Promise<void> {
     const record = this.#beginAdmin(principal, "changeAccess");
     let target: object | undefined;
-    const running = run((change) => (target = changeTarget(change, this.#authority.access, this.#form)));
+    const running = run((change) => (target = changeTarget(change, this.#authorizer.access, this.#form)));
     return this.#settle(running, (result) => record({ target, ...result }));
   }
 
@@ -139,7 +139,7 @@ export class Auditor {
   }
 
   /** Records a read of keys. `authorized` includes its admission, so the user is looked up afterwards. */
-  read<T extends ReadAnswer | { readonly revision: number }>(
+  read<T extends ReadResponse | { readonly revision: number }>(
     principal: Principal,
     operation: string,
     accesses: readonly Access[],
@@ -173,15 +173,15 @@ export class Auditor {
 
   #wants(level: number): boolean {
     if (this.#level !== "auto") return LEVELS[this.#level] >= level;
-    return level === LEVELS.access && this.#authority.mode !== "off";
+    return level === LEVELS.access && this.#authorizer.mode !== "off";
   }
 
   /** Captures the caller first: a change may revoke its credential, or switch auth and thus the default level. */
   #beginAdmin(principal: Principal, operation: string): (result: Result) => void {
-    const wasWanted = this.#wants(LEVELS.access);
+    const wasRequested = this.#wants(LEVELS.access);
     const who = this.#who(principal);
     return (result) => {
-      if (!wasWanted && !this.#wants(LEVELS.access)) return;
+      if (!wasRequested && !this.#wants(LEVELS.access)) return;
       const event = { event: "admin", operation, ...who, ...result } as const;
       // Tools repeat what fails, such as the promotion of a learner. A list of changes may be too large to keep.
       if (result.outcome === "failed" && !("changes" in (result.target ?? {}))) this.#log?.recordFolded(event);
@@ -193,8 +193,8 @@ export class Auditor {
     principal: Principal,
     accesses: readonly Access[] = [],
   ): Pick<AuditEvent, "user" | "otherUsers" | "token" | "subject" | "certificate" | "door" | "from" | "trace"> {
-    const { access, credentials } = this.#authority;
-    const identity = this.#authority.identify(principal, accesses);
+    const { access, credentials } = this.#authorizer;
+    const identity = this.#authorizer.identify(principal, accesses);
     const actor = identity?.actor ?? credentials.actorOf(principal, access, Date.now());
     return {
       user: identity?.user?.name,
@@ -206,9 +206,9 @@ export class Auditor {
   }
 
   /** Observes `work` and returns the same promise, so responses keep their order whether or not they are recorded. */
-  #settle<T>(work: Promise<T>, record: (result: Result, value?: T) => void, judge?: (value: T) => Result): Promise<T> {
+  #settle<T>(work: Promise<T>, record: (result: Result, value?: T) => void, check?: (value: T) => Result): Promise<T> {
     work.then(
-      (value) => record(judge?.(value) ?? OK, value),
+      (value) => record(check?.(value) ?? OK, value),
       (error: unknown) => {
         if (!(error instanceof Error && this.#recorded.has(error))) record(failureOf(error));
       },
@@ -234,12 +234,12 @@ function connectionOf(principal: Principal): Pick<AuditEvent, "certificate" | "d
   };
 }
 
-function resultOf(answer: Outcome | ReadAnswer | { readonly revision: number }): Result {
-  if (!("ok" in answer)) return { outcome: "ok", revision: answer.revision };
-  if (!answer.ok) return failureOf(refusalOf(answer.reason));
-  const { revision, reply } = answer;
+function resultOf(response: Outcome | ReadResponse | { readonly revision: number }): Result {
+  if (!("ok" in response)) return { outcome: "ok", revision: response.revision };
+  if (!response.ok) return failureOf(refusalOf(response.reason));
+  const { revision, reply } = response;
   const succeeded = reply.type === "txn" ? reply.succeeded : undefined;
-  const result = { outcome: "ok", revision, succeeded, replayed: "replayed" in answer ? true : undefined } as const;
+  const result = { outcome: "ok", revision, succeeded, replayed: "replayed" in response ? true : undefined } as const;
   return reply.type === "leaseGrant" ? { ...result, target: leaseTarget(reply.id) } : result;
 }
 
@@ -247,6 +247,6 @@ function resultOf(answer: Outcome | ReadAnswer | { readonly revision: number }):
 function failureOf(error: unknown): Result {
   if (!ConcordError.is(error)) return { outcome: "unknown", code: "CONCORD_INTERNAL" };
   const { code, outcome } = error;
-  const isDenied = code === "CONCORD_LOGIN_FAILED" || code === "CONCORD_TOO_MANY_LOGINS" || isAuthRefusal(error);
+  const isDenied = code === "CONCORD_LOGIN_FAILED" || code === "CONCORD_TOO_MANY_LOGINS" || isAuthRejection(error);
   return { outcome: isDenied ? "denied" : outcome, code };
 }

@@ -1,5 +1,5 @@
 /** Describes the targets of a request for the audit log. Fields are picked explicitly, so no value or hash leaks. */
-import { type AuditEvent, type KeyForm, shownKey, type ShownRange } from "../../audit/line.ts";
+import { type AuditEvent, type KeyForm, formatKey, type DisplayedRange } from "../../audit/line.ts";
 import type { KeyRange } from "../../contract/operations.ts";
 import { leaseText } from "../../contract/text.ts";
 import type { Access } from "../../machine/access/accesses.ts";
@@ -20,12 +20,12 @@ export function keysOf(
   const read = new Set<KeyRange>();
   for (const access of accesses)
     if ("range" in access) (access.type === "read" || access.type === "browse" ? read : changed).add(access.range);
-  const shown = (ranges: Set<KeyRange>): ShownRange[] | undefined =>
-    ranges.size === 0 ? undefined : [...ranges].slice(0, KEYS_MAX).map((range) => shownRange(range, form));
+  const format = (ranges: Set<KeyRange>): DisplayedRange[] | undefined =>
+    ranges.size === 0 ? undefined : [...ranges].slice(0, KEYS_MAX).map((range) => formatRange(range, form));
   const omitted = Math.max(0, changed.size - KEYS_MAX) + Math.max(0, read.size - KEYS_MAX);
   return {
-    keys: shown(changed.size > 0 ? changed : read),
-    keysRead: changed.size > 0 ? shown(read) : undefined,
+    keys: format(changed.size > 0 ? changed : read),
+    keysRead: changed.size > 0 ? format(read) : undefined,
     keysOmitted: omitted > 0 ? omitted : undefined,
   };
 }
@@ -68,7 +68,7 @@ function fieldsOf(object: AccessObject, before: AccessView, form: KeyForm): obje
       return { roles, subjects, disabled, requestsPerSecond, passwordChanged, loggedOut };
     }
     case "role": {
-      const permissions = object.permissions.map((each) => ({ verbs: each.verbs, keys: shownRange(each, form) }));
+      const permissions = object.permissions.map((each) => ({ verbs: each.verbs, keys: formatRange(each, form) }));
       return { permissions, capabilities: object.capabilities };
     }
     case "token":
@@ -78,13 +78,13 @@ function fieldsOf(object: AccessObject, before: AccessView, form: KeyForm): obje
       return { ...rules, keys: keys.map(({ kid }) => kid ?? "") };
     }
     case "tenant":
-      return { prefix: shownKey(Buffer.from(object.prefix), form), limits: object.limits };
+      return { prefix: formatKey(Buffer.from(object.prefix), form), limits: object.limits };
     case "setting":
       return object.name === AUTH_SETTING ? { value: object.value } : {};
   }
 }
 
-export function shownRange(range: KeyRange, form: KeyForm): ShownRange {
-  const start = shownKey(range.key, form);
-  return isSingleKey(range) ? start : [start, shownKey(range.rangeEnd, form)];
+export function formatRange(range: KeyRange, form: KeyForm): DisplayedRange {
+  const start = formatKey(range.key, form);
+  return isSingleKey(range) ? start : [start, formatKey(range.rangeEnd, form)];
 }

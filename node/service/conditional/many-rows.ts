@@ -8,7 +8,7 @@ import type { RowDifference } from "../../contract/wire/query-types.ts";
 import type { Outcome } from "../../machine/commands.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 import { putOf } from "../../machine/operations.ts";
-import { answerOf } from "../refusals.ts";
+import { responseOf } from "../refusals.ts";
 import { canKeepTtl, ifUnchanged, type WriteLimits } from "./guard.ts";
 
 /** Every member accepts 500 operations, whatever `--max-txn-ops` allows etcd's clients. */
@@ -79,6 +79,6 @@ export function txnOf(batch: readonly RowChange[]): TxnOperation {
  * @throws ConcordError if the txn was rejected.
  */
 export function missedOf(batch: readonly RowChange[], outcome: Outcome): RowChange[] {
-  const succeeded = answerOf(outcome, "txn").reply.replies.map((reply) => reply.type === "txn" && reply.succeeded);
+  const succeeded = responseOf(outcome, "txn").reply.replies.map((reply) => reply.type === "txn" && reply.succeeded);
   return batch.filter((_, index) => succeeded[index] !== true);
 }

@@ -15,7 +15,7 @@ import { checkCommand, LIMIT_CEILINGS } from "../../machine/limits.ts";
 import { putOf, rangeOf } from "../../machine/operations.ts";
 import { applyPatch, parsePatch, type Patch } from "../../query/merge-patch.ts";
 import { parseWhere, Subject, type Where } from "../../query/where.ts";
-import { type Answer, answerOf, refusalOf } from "../refusals.ts";
+import { type AppliedReply, responseOf, refusalOf } from "../refusals.ts";
 import { canKeepTtl, ifUnchanged, type WriteLimits } from "./guard.ts";
 
 /** A mod revision that no row has, not even a missing one. */
@@ -39,7 +39,7 @@ export interface Attempt {
 }
 
 /** The request as the client sent it, without its `where`. The value of a merge is its patch. */
-export function askedPut(request: RowRequest): PutOperation {
+export function requestedPut(request: RowRequest): PutOperation {
   if (request.type === "putWhere") return request.put;
   const { key, patch, ttlMs } = request;
   return putOf({ key, value: patch, lease: 0n, ...(ttlMs === 0 ? {} : { ttlMs }) });
@@ -47,7 +47,7 @@ export function askedPut(request: RowRequest): PutOperation {
 
 /** @throws ConcordError for a request that is invalid regardless of the row. */
 export function parseRowWrite(request: RowRequest, { valueBytesMax }: WriteLimits): RowWrite {
-  const put = askedPut(request);
+  const put = requestedPut(request);
   if (put.value.length > valueBytesMax) throw requestTooLarge("A value", valueBytesMax);
   if (put.ttlMs !== undefined && !(Number.isInteger(put.ttlMs) && put.ttlMs > 0))
     throw new ConcordError("CONCORD_INVALID_ARGUMENT", `ttlMs is ${put.ttlMs}, expected a whole number above 0`);
@@ -62,7 +62,7 @@ export function attemptOn({ put, where, patch }: RowWrite, row: KeyValue | undef
   // The machine rejects a txn that reads a future revision and records nothing, so the key or number can be reused.
   const unrecorded: Operation[] = [rangeOf({ key, rangeEnd: EMPTY, revision: Number.MAX_SAFE_INTEGER })];
   try {
-    requireFit(where, row);
+    requireMatch(where, row);
     const next = patch === undefined ? put : merged(put, patch, row, limits);
     return { txn: ifUnchanged(row?.modRevision ?? 0, next, unrecorded), refusal: undefined };
   } catch (refusal) {
@@ -77,25 +77,25 @@ export function attemptOn({ put, where, patch }: RowWrite, row: KeyValue | undef
  * @returns undefined if a concurrent write won, and the row must be read again
  * @throws ConcordError if the request has failed.
  */
-export function resultOf({ refusal }: Attempt, outcome: Outcome): Answer<"put"> | undefined {
+export function resultOf({ refusal }: Attempt, outcome: Outcome): AppliedReply<"put"> | undefined {
   if (!outcome.ok && outcome.reason === "futureRevision") {
     if (refusal !== undefined) throw refusal;
     return undefined;
   }
-  const answer = answerOf(outcome, "txn");
-  const [reply] = answer.reply.replies;
-  if (reply?.type === "put") return { ...answer, reply };
-  if (refusal !== undefined && !answer.replayed) throw refusal;
-  throw unfit("The row did not fit when this request was first sent; a new attempt needs a new idempotency key");
+  const response = responseOf(outcome, "txn");
+  const [reply] = response.reply.replies;
+  if (reply?.type === "put") return { ...response, reply };
+  if (refusal !== undefined && !response.replayed) throw refusal;
+  throw mismatch("The row did not fit when this request was first sent; a new attempt needs a new idempotency key");
 }
 
-function requireFit(where: Where, row: KeyValue | undefined): void {
+function requireMatch(where: Where, row: KeyValue | undefined): void {
   if (where.text === "") return;
-  if (row === undefined) throw unfit("The key has no row, and a missing row fits no where");
-  const fits = where.test(new Subject(row));
-  if (fits === false) throw unfit("The row does not fit the where");
-  if (fits === undefined)
-    throw unfit("The where cannot judge the row: its value, or a text or number in it, is too large");
+  if (row === undefined) throw mismatch("The key has no row, and a missing row fits no where");
+  const matches = where.test(new Subject(row));
+  if (matches === false) throw mismatch("The row does not fit the where");
+  if (matches === undefined)
+    throw mismatch("The where cannot judge the row: its value, or a text or number in it, is too large");
 }
 
 function merged(put: PutOperation, patch: Patch, row: KeyValue | undefined, limits: WriteLimits): PutOperation {
@@ -115,6 +115,6 @@ function merged(put: PutOperation, patch: Patch, row: KeyValue | undefined, limi
   );
 }
 
-function unfit(message: string): ConcordError {
+function mismatch(message: string): ConcordError {
   return new ConcordError("CONCORD_CONDITION_FAILED", message);
 }

@@ -8,7 +8,7 @@ import type {
 } from "../../contract/wire/query-types.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
-import { answerOf } from "../refusals.ts";
+import { responseOf } from "../refusals.ts";
 import type { WriteLimits } from "./guard.ts";
 import { batchesOf, deletionOf, isAlive, missedOf, reversalOf, type RowChange, txnOf } from "./many-rows.ts";
 import type { Steps } from "./steps.ts";
@@ -29,7 +29,7 @@ export async function deletePage(steps: Steps, request: DeleteWhereRequest): Pro
   const page = await steps.read((options) => node.query(query, "strong", options));
   const writer = new PageWriter(steps, page.revision, "repeat the delete");
   let { unread } = page.reply;
-  const stillFitting = async ({ operation: { key } }: RowChange): Promise<RowChange[]> => {
+  const stillMatching = async ({ operation: { key } }: RowChange): Promise<RowChange[]> => {
     const one = { ...query, key, rangeEnd: EMPTY, cursor: EMPTY };
     // A member that has not applied the txn yet catches up first.
     const { reply } = await steps.read((options) =>
@@ -42,7 +42,7 @@ export async function deletePage(steps: Steps, request: DeleteWhereRequest): Pro
   for (let left = page.reply.rows.map(deletionOf); left.length > 0;) {
     const again: RowChange[] = [];
     await writer.eachBatch(left, async (batch) => {
-      for (const missed of await writer.write(batch)) again.push(...(await stillFitting(missed)));
+      for (const missed of await writer.write(batch)) again.push(...(await stillMatching(missed)));
     });
     left = again;
   }
@@ -89,7 +89,7 @@ async function hasReappeared(
 ): Promise<boolean> {
   if (modRevision !== 0 || node.header().revision === until) return false;
   const since = { type: "history", key, fromRevision: until + 1, toRevision: 0, limit: 1 } as const;
-  return answerOf(await node.read(since, "eventual"), "history").reply.rows.length > 0;
+  return responseOf(await node.read(since, "eventual"), "history").reply.rows.length > 0;
 }
 
 /** Proposes the txns of a page, and tracks what they changed. */

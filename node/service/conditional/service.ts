@@ -11,12 +11,12 @@ import { accessesOf } from "../../machine/access/accesses.ts";
 import type { Verb } from "../../machine/access/objects.ts";
 import { singleKeyRange } from "../../machine/range.ts";
 import type { NodeApi, ProposeOptions } from "../../runtime/node-api.ts";
-import type { Authority, Identity } from "../access/authority.ts";
+import type { Authorizer, Identity } from "../access/authority.ts";
 import type { IdempotencyKeys, WriteOptions } from "../idempotency.ts";
 import type { Principal } from "../principal.ts";
-import { type Answer, answerOf } from "../refusals.ts";
+import { type AppliedReply, responseOf } from "../refusals.ts";
 import type { WriteLimits } from "./guard.ts";
-import { askedPut, attemptOn, parseRowWrite, resultOf, type RowRequest } from "./one-row.ts";
+import { requestedPut, attemptOn, parseRowWrite, resultOf, type RowRequest } from "./one-row.ts";
 import { deletePage, revertPage, type Written } from "./pages.ts";
 import { type Admitted, Steps } from "./steps.ts";
 
@@ -27,7 +27,7 @@ import { type Admitted, Steps } from "./steps.ts";
  */
 export class ConditionalService {
   readonly #node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
   readonly #keys: IdempotencyKeys;
   readonly #limits: () => WriteLimits;
   /** For each key that is being written, a promise that settles when its last queued write ends. */
@@ -35,21 +35,21 @@ export class ConditionalService {
 
   constructor(
     node: NodeApi,
-    authority: Authority,
+    authorizer: Authorizer,
     keys: IdempotencyKeys,
     limits: { readonly maxRequestBytes: number },
   ) {
     this.#node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
     this.#keys = keys;
     this.#limits = () => ({ machineVersion: node.accessState()?.version ?? 1, valueBytesMax: limits.maxRequestBytes });
   }
 
-  put(principal: Principal, request: PutWhereRequest, options: WriteOptions = {}): Promise<Answer<"put">> {
+  put(principal: Principal, request: PutWhereRequest, options: WriteOptions = {}): Promise<AppliedReply<"put">> {
     return this.#writeRow(principal, request, options);
   }
 
-  merge(principal: Principal, request: MergeRequest, options: WriteOptions = {}): Promise<Answer<"put">> {
+  merge(principal: Principal, request: MergeRequest, options: WriteOptions = {}): Promise<AppliedReply<"put">> {
     return this.#writeRow(principal, request, options);
   }
 
@@ -66,24 +66,24 @@ export class ConditionalService {
     return this.#writePage(principal, request, verbs, options, (steps) => revertPage(steps, request, this.#limits));
   }
 
-  #writeRow(principal: Principal, request: RowRequest, options: WriteOptions): Promise<Answer<"put">> {
-    const asked = askedPut(request);
-    const get = singleKeyRange(asked.key, 0);
-    const accesses = [...accessesOf(asked), ...accessesOf(get)];
+  #writeRow(principal: Principal, request: RowRequest, options: WriteOptions): Promise<AppliedReply<"put">> {
+    const requested = requestedPut(request);
+    const get = singleKeyRange(requested.key, 0);
+    const accesses = [...accessesOf(requested), ...accessesOf(get)];
     // The digest covers what the client sent, because the txn differs between attempts.
     const optionsOf = (identity: Identity): ProposeOptions =>
-      this.#keys.options(principal, identity, asked, options, [request.type, request.where]);
+      this.#keys.options(principal, identity, requested, options, [request.type, request.where]);
     return this.#run({ principal, operation: request.type, accesses, options }, (steps) => {
       const write = parseRowWrite(request, this.#limits());
-      return this.#inTurn(asked.key, steps, async (leave) => {
+      return this.#inTurn(requested.key, steps, async (leave) => {
         for (;;) {
           const read = await steps.read((left) => this.#node.read(get, "strong", left));
-          const attempt = attemptOn(write, answerOf(read, "range").reply.rows[0], this.#limits());
+          const attempt = attemptOn(write, responseOf(read, "range").reply.rows[0], this.#limits());
           if (attempt.refusal !== undefined && !isNamed(options)) throw attempt.refusal;
           // That txn changes no row, so the many clients that lose the race for a job need not wait for each other.
           if (attempt.refusal !== undefined) leave();
-          const answer = resultOf(attempt, await steps.propose(attempt.txn, optionsOf));
-          if (answer !== undefined) return answer;
+          const response = resultOf(attempt, await steps.propose(attempt.txn, optionsOf));
+          if (response !== undefined) return response;
         }
       });
     });
@@ -108,9 +108,9 @@ export class ConditionalService {
   }
 
   async #run<T>(request: Admitted, work: (steps: Steps) => Promise<T>): Promise<T> {
-    const admitted = this.#authority.authorize(request.principal, request.accesses);
+    const admitted = this.#authorizer.authorize(request.principal, request.accesses);
     if (admitted instanceof Promise) await admitted;
-    const steps = new Steps(this.#node, this.#authority, request);
+    const steps = new Steps(this.#node, this.#authorizer, request);
     try {
       return await work(steps);
     } finally {

@@ -1,10 +1,10 @@
-import { PatientTimeout } from "../../client/patient-timeout.ts";
+import { StallTolerantTimeout } from "../../client/patient-timeout.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { KeyRange, TxnOperation } from "../../contract/operations.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import type { Outcome } from "../../machine/commands.ts";
 import type { NodeApi, ProposeOptions, QueryOptions, RequestOptions } from "../../runtime/node-api.ts";
-import type { Authority, Identity } from "../access/authority.ts";
+import type { Authorizer, Identity } from "../access/authority.ts";
 import type { Principal } from "../principal.ts";
 
 const TIMEOUT_MS = 5_000;
@@ -22,17 +22,17 @@ export interface Admitted {
 /** The reads and txns of one admitted request. They share its timeout, and each is authorized again. */
 export class Steps {
   readonly node: NodeApi;
-  readonly #authority: Authority;
+  readonly #authorizer: Authorizer;
   readonly #request: Admitted;
-  readonly #timeout: PatientTimeout;
+  readonly #timeout: StallTolerantTimeout;
   #isOver = false;
   #wake: (() => void) | undefined;
 
-  constructor(node: NodeApi, authority: Authority, request: Admitted) {
+  constructor(node: NodeApi, authorizer: Authorizer, request: Admitted) {
     this.node = node;
-    this.#authority = authority;
+    this.#authorizer = authorizer;
     this.#request = { ...request, principal: { ...request.principal, isCounted: true } };
-    this.#timeout = new PatientTimeout(() => {
+    this.#timeout = new StallTolerantTimeout(() => {
       this.#isOver = true;
       this.#wake?.();
     }, request.options.timeoutMs ?? TIMEOUT_MS);
@@ -47,17 +47,17 @@ export class Steps {
   async read<T extends { readonly revision: number }>(read: (options: QueryOptions) => T | Promise<T>): Promise<T> {
     if (this.#isOver) throw new ConcordError("CONCORD_TIMEOUT", "Other writers kept changing the row; try again");
     const { principal, operation, accesses } = this.#request;
-    const mayRead = (range: KeyRange): boolean => this.#authority.mayRead(principal, range);
-    const answer = () => this.#authority.reading(principal, accesses, () => read({ ...this.#options(), mayRead }));
+    const mayRead = (range: KeyRange): boolean => this.#authorizer.mayRead(principal, range);
+    const respond = () => this.#authorizer.reading(principal, accesses, () => read({ ...this.#options(), mayRead }));
     const reads = accesses.filter(({ type }) => type === "read");
-    return this.#authority.audit.read(principal, operation, reads, answer);
+    return this.#authorizer.audit.read(principal, operation, reads, respond);
   }
 
   propose(txn: TxnOperation, optionsOf = ({ actor }: Identity): ProposeOptions => ({ actor })): Promise<Outcome> {
     const { principal, operation } = this.#request;
     const propose = (identity: Identity): Promise<Outcome> =>
       this.node.propose(txn, { ...optionsOf(identity), ...this.#options() });
-    return this.#authority.writing(principal, txn, propose, operation);
+    return this.#authorizer.writing(principal, txn, propose, operation);
   }
 
   close(): void {

@@ -214,7 +214,7 @@ export class RequestLoad implements ResponseMemory {
   }
 
   /** Runs `steps` to their end, one in each turn. @throws ConcordError `CONCORD_CANCELLED` if the client left */
-  async inTurns<T>(steps: Generator<undefined, T, undefined>): Promise<T> {
+  async inSlices<T>(steps: Generator<undefined, T, undefined>): Promise<T> {
     for (;;) {
       await this.turn();
       this.#checkOpen();

@@ -7,7 +7,7 @@ import { join } from "node:path";
  * LevelDB drops the unreadable part of its log and then deletes the file. It never modifies files in place, so the
  * links preserve the original bytes and take no extra space.
  */
-export class FoundFiles {
+export class ExistingFiles {
   readonly #database: string;
   readonly #kept: string;
 

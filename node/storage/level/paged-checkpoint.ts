@@ -5,7 +5,7 @@ import { CodecError, NewerFormatError } from "../../codec/bytes.ts";
 import type { CheckpointMeta, LoadedCheckpoint, Pace, Page } from "../checkpoint-store.ts";
 import { newerData } from "../newer-data.ts";
 import { type Change, Database, DamagedFilesError } from "./database.ts";
-import { FoundFiles } from "./found-files.ts";
+import { ExistingFiles } from "./found-files.ts";
 import { OpenGuard } from "./guard.ts";
 import type { JobQueue } from "./job-queue.ts";
 import { PageTable, PageTotals } from "./page-table.ts";
@@ -17,7 +17,7 @@ import { Witness } from "./witness.ts";
 /** Batch limits: about a millisecond of event loop time, and little data for LevelDB to duplicate in memory. */
 const BATCH_BYTES_MAX = 1 << 20;
 const BATCH_ROWS_MAX = 200;
-const PAGES_PER_TURN = 1000;
+const PAGES_PER_ITERATION = 1000;
 const UNMAP_BYTES_MIN = 32 << 20;
 
 /**
@@ -43,7 +43,7 @@ export class PagedCheckpoint {
   readonly #database: Database;
   readonly #guard: OpenGuard;
   readonly #witness: Witness;
-  readonly #found: FoundFiles;
+  readonly #found: ExistingFiles;
   /** Nothing was read since the files were opened. */
   #unread = true;
   #table = new PageTable();
@@ -63,7 +63,7 @@ export class PagedCheckpoint {
     this.#path = path;
     this.#groupId = options.groupId;
     this.#database = new Database(join(path, "db"), options.jobs);
-    this.#found = new FoundFiles(join(path, "db"), join(path, "as-found"));
+    this.#found = new ExistingFiles(join(path, "db"), join(path, "as-found"));
     this.#guard = new OpenGuard(join(path, "opening"));
     this.#witness = new Witness(join(path, "witness"), options.groupId);
   }
@@ -147,7 +147,7 @@ export class PagedCheckpoint {
       for (const rows of write.apply()) {
         this.#obsolete.push(...rows);
         pages += 1;
-        if (pages % PAGES_PER_TURN === 0) await setImmediate();
+        if (pages % PAGES_PER_ITERATION === 0) await setImmediate();
         if (this.#stopped) return;
       }
       await this.#removeObsolete();

@@ -87,7 +87,7 @@ export class CheckpointScan {
       this.obsolete.push(place);
       return;
     }
-    if (this.#candidate !== undefined) this.obsolete.push(placeOf(this.#candidate));
+    if (this.#candidate !== undefined) this.obsolete.push(obsoleteRowOf(this.#candidate));
     this.#candidate = { number, generation, row };
   }
 
@@ -115,6 +115,6 @@ export class CheckpointScan {
   }
 }
 
-function placeOf({ number, generation }: Candidate): ObsoleteRow {
+function obsoleteRowOf({ number, generation }: Candidate): ObsoleteRow {
   return { number, generation };
 }

@@ -6,12 +6,12 @@ import {
   decodePayload,
   groupBytesMax,
   GroupEncoder,
-  isPayloadWhole,
+  isPayloadComplete,
   recordsBytesMax,
 } from "./group.ts";
 import type { LogRecord } from "./record.ts";
 
-const PLACE = { groupId: 3, generation: 9, offset: 4096, previousCrc: 0xdeadbeef };
+const POSITION = { groupId: 3, generation: 9, offset: 4096, previousCrc: 0xdeadbeef };
 
 /** Lengths near the boundaries between payloads, sectors and the list of escaped sectors. */
 const length = fc.oneof(fc.integer({ min: 0, max: 2100 }), fc.integer({ min: 200_000, max: 201_000 }));
@@ -24,8 +24,8 @@ function entriesOf(lengths: readonly number[], fill: number): LogRecord[] {
 }
 
 function inSegment(bytes: Uint8Array): Uint8Array {
-  const segment = new Uint8Array(PLACE.offset + bytes.length);
-  segment.set(bytes, PLACE.offset);
+  const segment = new Uint8Array(POSITION.offset + bytes.length);
+  segment.set(bytes, POSITION.offset);
   return segment;
 }
 
@@ -35,33 +35,35 @@ describe("group", () => {
     fc.assert(
       fc.property(fc.array(length, { minLength: 1, maxLength: 4 }), fc.constantFrom(0, 0, 0xff), (lengths, fill) => {
         const records = entriesOf(lengths, fill);
-        const { bytes, crc } = encoder.encode(PLACE, "data", 1, records);
+        const { bytes, crc } = encoder.encode(POSITION, "data", 1, records);
         expect(bytes.length % SECTOR_BYTES).toBe(0);
         expect(bytes.length).toBeLessThanOrEqual(groupBytesMax(recordsBytesMax(records)));
         for (let at = 0; at < bytes.length; at += SECTOR_BYTES) expect(isZeroSector(bytes, at)).toBe(false);
         const segment = inSegment(bytes);
-        const header = decodeGroupHeader(segment, PLACE);
+        const header = decodeGroupHeader(segment, POSITION);
         if (typeof header === "string") throw new Error(header);
-        expect(header).toMatchObject({ type: "data", crc, previousCrc: PLACE.previousCrc, end: segment.length });
-        expect(isPayloadWhole(segment, PLACE.offset, header)).toBe(true);
-        const group = decodePayload(segment, PLACE.offset, header);
+        expect(header).toMatchObject({ type: "data", crc, previousCrc: POSITION.previousCrc, end: segment.length });
+        expect(isPayloadComplete(segment, POSITION.offset, header)).toBe(true);
+        const group = decodePayload(segment, POSITION.offset, header);
         if (typeof group === "string") throw new Error(group);
-        expect(Buffer.compare(encoder.encode(PLACE, "data", 1, group.records).bytes, bytes)).toBe(0);
+        expect(Buffer.compare(encoder.encode(POSITION, "data", 1, group.records).bytes, bytes)).toBe(0);
       }),
       { seed: 7, numRuns: 200 },
     );
   });
 
   it("is valid only where it was written", () => {
-    const segment = inSegment(new GroupEncoder().encode(PLACE, "data", 1, entriesOf([10], 1)).bytes);
+    const segment = inSegment(new GroupEncoder().encode(POSITION, "data", 1, entriesOf([10], 1)).bytes);
     for (const other of [{ groupId: 4 }, { generation: 8 }])
-      expect(decodeGroupHeader(segment, { ...PLACE, ...other })).toContain("Group belongs to group id 3, generation 9");
+      expect(decodeGroupHeader(segment, { ...POSITION, ...other })).toContain(
+        "Group belongs to group id 3, generation 9",
+      );
     const moved = new Uint8Array(segment.length + SECTOR_BYTES);
-    moved.set(segment.subarray(PLACE.offset), PLACE.offset + SECTOR_BYTES);
-    expect(decodeGroupHeader(moved, { ...PLACE, offset: PLACE.offset + SECTOR_BYTES })).toContain(
+    moved.set(segment.subarray(POSITION.offset), POSITION.offset + SECTOR_BYTES);
+    expect(decodeGroupHeader(moved, { ...POSITION, offset: POSITION.offset + SECTOR_BYTES })).toContain(
       "offset 4096; wanted",
     );
-    expect(decodeGroupHeader(segment.subarray(0, PLACE.offset + 100), PLACE)).toBe(
+    expect(decodeGroupHeader(segment.subarray(0, POSITION.offset + 100), POSITION)).toBe(
       "Segment ends inside a group header",
     );
   });

@@ -32,7 +32,7 @@ const GROUP_TYPES = { start: 1, data: 2, seal: 3 } as const;
 export type GroupType = keyof typeof GROUP_TYPES;
 
 /** A group's location. A copy of the group is invalid anywhere else. */
-export interface GroupPlace {
+export interface GroupPosition {
   readonly groupId: number;
   readonly generation: number;
   readonly offset: number;
@@ -73,14 +73,14 @@ export class GroupEncoder {
 
   /** @returns the sector-aligned bytes and the group's checksum */
   encode(
-    place: GroupPlace,
+    position: GroupPosition,
     type: GroupType,
     term: Term,
     records: readonly LogRecord[],
   ): { bytes: Uint8Array; crc: number } {
     const writer = this.#writer.reset();
-    writer.u32(GROUP_MAGIC).u8(FORMAT_VERSION).u8(GROUP_TYPES[type]).u8(0).u8(0).u32(0).u32(place.groupId);
-    writer.u53(place.generation).u32(place.offset).u32(0).u32(0).u32(place.previousCrc);
+    writer.u32(GROUP_MAGIC).u8(FORMAT_VERSION).u8(GROUP_TYPES[type]).u8(0).u8(0).u32(0).u32(position.groupId);
+    writer.u53(position.generation).u32(position.offset).u32(0).u32(0).u32(position.previousCrc);
     writer.u53(firstIndex(records)).u53(term).u32(0).u32(0);
     for (const record of records) writeRecord(writer, record);
     writer.patchU32(LENGTH_AT, writer.length - GROUP_HEADER_BYTES);
@@ -118,12 +118,15 @@ export class GroupEncoder {
 
 /** Encodes the one-sector seal that ends a segment and records that segment `next` holds a durable group. */
 export function encodeStartedSeal(groupId: number, at: Position & { readonly crc: number }, next: number): Uint8Array {
-  const place = { groupId, generation: at.generation, offset: at.offset, previousCrc: at.crc };
-  return new GroupEncoder().encode(place, "seal", 0, [{ type: "seal", next, started: true }]).bytes;
+  const position = { groupId, generation: at.generation, offset: at.offset, previousCrc: at.crc };
+  return new GroupEncoder().encode(position, "seal", 0, [{ type: "seal", next, started: true }]).bytes;
 }
 
 /** @returns the header, or a description of why the bytes are not a valid header for this location */
-export function decodeGroupHeader(segment: Uint8Array, place: Omit<GroupPlace, "previousCrc">): GroupHeader | string {
+export function decodeGroupHeader(
+  segment: Uint8Array,
+  place: Omit<GroupPosition, "previousCrc">,
+): GroupHeader | string {
   const { offset } = place;
   if (offset + SECTOR_BYTES > segment.length) return "Segment ends inside a group header";
   const bytes = segment.subarray(offset, offset + GROUP_HEADER_BYTES);
@@ -149,7 +152,7 @@ export function decodeGroupHeader(segment: Uint8Array, place: Omit<GroupPlace, "
 }
 
 /** Returns whether everything after the header matches its checksum. */
-export function isPayloadWhole(segment: Uint8Array, offset: number, header: GroupHeader): boolean {
+export function isPayloadComplete(segment: Uint8Array, offset: number, header: GroupHeader): boolean {
   return crc32(segment.subarray(offset + GROUP_HEADER_BYTES, header.end)) === header.payloadCrc;
 }
 

@@ -5,7 +5,7 @@ import type { LogIdentity, LogStore, OpenedLog, RecoveredLog } from "../log-stor
 import { GROUPS_OFFSET, roundToSector, SECTOR_BYTES, segmentGeneration } from "./format.ts";
 import { encodeStartedSeal, GroupEncoder, recordsBytesMax } from "./group.ts";
 import { copiedBytesMax, type WalOptions, walSettings, type WalSettings } from "./options.ts";
-import { factsOf, followRecord, type LogRecord, type Position } from "./record.ts";
+import { infoOf, followRecord, type LogRecord, type Position } from "./record.ts";
 import { type LiveSegment, noteIndexes, recoverLog, type RecoveredFiles } from "./recover.ts";
 import { createSegment, PREPARING_NAME } from "./segment-pool.ts";
 import { checkName, storageFailed, WriteAheadLog } from "./write-ahead-log.ts";
@@ -75,7 +75,7 @@ function beginLog(
 ): WriteAheadLog {
   const { previous, generation, format, records } = beginning;
   const encoder = new GroupEncoder();
-  const all: LogRecord[] = [{ type: "start", previous, facts: factsOf(state) }, ...records];
+  const all: LogRecord[] = [{ type: "start", previous, facts: infoOf(state) }, ...records];
   for (const record of records) followRecord(state, record);
   const place = { groupId: settings.groupId, generation, offset: GROUPS_OFFSET, previousCrc: beginning.crc };
   const group = encoder.encode(place, "start", state.hardState.term, all);
@@ -99,12 +99,16 @@ function beginLog(
  * small: otherwise every start of a quiet member would leave a segment behind.
  */
 function continueLog(disk: Disk, directory: string, settings: WalSettings, found: RecoveredFiles): WriteAheadLog {
-  const { moved, cutCrc } = found.tail;
+  const { moved, truncatedCrc } = found.tail;
   const generation = found.generationMax + 1;
   const { state, ...beginning } = beginAnew(settings, found.log) ?? goOn(found);
   const store = beginLog(disk, directory, settings, state, { ...beginning, generation, format: found.format });
   try {
-    markContinued(disk, `${directory}/${moved.name}`, settings.groupId, { ...moved, crc: cutCrc, next: generation });
+    markContinued(disk, `${directory}/${moved.name}`, settings.groupId, {
+      ...moved,
+      crc: truncatedCrc,
+      next: generation,
+    });
   } catch (error) {
     store.abandon();
     throw error;
@@ -119,14 +123,14 @@ function continueLog(disk: Disk, directory: string, settings: WalSettings, found
 type Continuation = Omit<Beginning, "generation" | "format"> & { readonly state: LogState };
 
 function goOn({ tail, live }: RecoveredFiles): Continuation {
-  const { facts, cut, cutCrc, records, moved } = tail;
+  const { facts, cut, truncatedCrc, records, moved } = tail;
   const state = new LogState(facts.identity);
   state.hardState = facts.hardState;
   state.checkpoint = facts.checkpoint;
   state.lastIndex = facts.lastIndex;
   // If the last segment's only group moves, that segment is no longer part of the log.
   const older = cut.generation === moved.generation ? live : live.slice(0, -1);
-  return { state, previous: cut, crc: cutCrc, records, older };
+  return { state, previous: cut, crc: truncatedCrc, records, older };
 }
 
 /** Starts over with a single segment. Returns undefined if the entries after the checkpoint are too large to copy. */

@@ -12,7 +12,7 @@ export interface Position {
 }
 
 /** The state of the log at one position, without its entries. */
-export interface LogFacts {
+export interface LogInfo {
   readonly identity: LogIdentity;
   readonly hardState: HardState;
   readonly checkpoint: CheckpointPointer;
@@ -23,7 +23,7 @@ export interface LogFacts {
 /** A record in a group. Records take effect in order. */
 export type LogRecord =
   /** First record of a segment: the preceding state and position. `previous.generation` is 0 if the log starts here. */
-  | { readonly type: "start"; readonly previous: Position; readonly facts: LogFacts }
+  | { readonly type: "start"; readonly previous: Position; readonly facts: LogInfo }
   | { readonly type: "identity"; readonly identity: LogIdentity }
   | { readonly type: "hardState"; readonly hardState: HardState }
   | { readonly type: "checkpoint"; readonly checkpoint: CheckpointPointer; readonly reset: boolean }
@@ -136,7 +136,7 @@ export function followRecord(state: LogState, record: LogRecord): void {
   else if (record.type === "entries") state.addEntries(record.entries);
 }
 
-export function factsOf(state: LogState): LogFacts {
+export function infoOf(state: LogState): LogInfo {
   const { identity, hardState, checkpoint, lastIndex } = state;
   return { identity, hardState, checkpoint, lastIndex };
 }

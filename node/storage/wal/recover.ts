@@ -7,7 +7,7 @@ import type { LogDamage, LogIdentity, RecoveredLog } from "../log-store.ts";
 import { newerData } from "../newer-data.ts";
 import { segmentGeneration } from "./format.ts";
 import type { DecodedGroup } from "./group.ts";
-import type { LogFacts, LogRecord, Position } from "./record.ts";
+import type { LogInfo, LogRecord, Position } from "./record.ts";
 import { Replay } from "./replay.ts";
 import { failedScan, type ScannedSegment, scanSegment } from "./scan.ts";
 
@@ -30,9 +30,9 @@ export interface RecoveredFiles {
   readonly tail: {
     readonly records: readonly LogRecord[];
     /** State before those records. */
-    readonly facts: LogFacts;
+    readonly facts: LogInfo;
     readonly cut: Position;
-    readonly cutCrc: number;
+    readonly truncatedCrc: number;
     /** Location of the group being moved. */
     readonly moved: Position & { readonly name: string };
   };
@@ -131,7 +131,7 @@ function readChain(reader: SegmentReader): Chain {
   for (const generation of reader.generations) {
     const segment = reader.scan(generation);
     if (segment === undefined) continue;
-    refuseDamage(segment);
+    rejectDamage(segment);
     if (startOf(segment) !== undefined) {
       tail = segment;
       break;
@@ -166,7 +166,7 @@ function readPredecessor(reader: SegmentReader, segment: ScannedSegment, at: Pos
     throw new DamageFound(segment.name, 0, `Segment claims to follow generation ${at.generation}`);
   const older = reader.scan(at.generation, at.offset);
   if (older === undefined) return undefined;
-  refuseDamage(older);
+  rejectDamage(older);
   const last = older.groups.at(-1);
   if (last?.end !== at.offset || last.crc !== segment.groups[0]?.previousCrc)
     throw new DamageFound(
@@ -177,7 +177,7 @@ function readPredecessor(reader: SegmentReader, segment: ScannedSegment, at: Pos
   return older;
 }
 
-function refuseDamage(segment: ScannedSegment): void {
+function rejectDamage(segment: ScannedSegment): void {
   if (segment.end.type === "damaged") throw new DamageFound(segment.name, segment.end.offset, segment.end.reason);
 }
 
@@ -195,11 +195,11 @@ function checkSeal(segment: ScannedSegment, newer: readonly ScannedSegment[]): v
 /** Detects files copied in from another member or cluster. */
 function checkIdentity(segment: ScannedSegment, tail: ScannedSegment): void {
   const identity = segment.header?.identity;
-  const wanted = startOf(tail)?.facts.identity;
-  if (identity === undefined || wanted === undefined) return;
+  const requested = startOf(tail)?.facts.identity;
+  if (identity === undefined || requested === undefined) return;
   // Either identity may predate joining the cluster: the header's, or the tail's if this is a newer prepared segment.
-  const isEarlier = identity.clusterId === "" && wanted.clusterId !== "";
-  const fault = isEarlier ? identityFault(identity, wanted) : identityFault(wanted, identity);
+  const isEarlier = identity.clusterId === "" && requested.clusterId !== "";
+  const fault = isEarlier ? identityFault(identity, requested) : identityFault(requested, identity);
   if (fault !== undefined) throw new DamageFound(segment.name, 0, `Segment is from elsewhere: ${fault}`);
 }
 
@@ -225,11 +225,11 @@ function replayChain(reader: SegmentReader, chain: Chain): RecoveredFiles {
     throw new DamageFound(tail?.name ?? "", 0, "Log has no first group");
   const replay = new Replay(start);
   const live: LiveSegment[] = [];
-  let facts: LogFacts = start.facts;
+  let facts: LogInfo = start.facts;
   for (const segment of chain.segments) {
     live.push({ name: segment.name, generation: segment.generation, bytes: segment.header?.bytes ?? 0, maxIndex: 0 });
     for (const group of segment.groups) {
-      if (group === moved) facts = factsOf(replay);
+      if (group === moved) facts = infoOf(replay);
       replayGroup(replay, segment, group, live);
     }
   }
@@ -286,17 +286,20 @@ function capIndexes(live: readonly LiveSegment[], index: Index): void {
   for (const segment of live) segment.maxIndex = Math.min(segment.maxIndex, index);
 }
 
-function factsOf(replay: Replay): LogFacts {
+function infoOf(replay: Replay): LogInfo {
   const { identity, hardState, checkpoint, lastIndex } = replay.state;
   return { identity, hardState, checkpoint, lastIndex };
 }
 
 /** Returns where to truncate the log in order to rewrite the group `moved`, and the records to rewrite. */
-function cutOf(tail: ScannedSegment, moved: DecodedGroup): { records: LogRecord[]; cut: Position; cutCrc: number } {
+function cutOf(
+  tail: ScannedSegment,
+  moved: DecodedGroup,
+): { records: LogRecord[]; cut: Position; truncatedCrc: number } {
   const records = moved.records.filter((record) => record.type !== "seal" && record.type !== "start");
   const start = moved.type === "start" ? startOf(tail) : undefined;
   const cut = start?.previous ?? { generation: tail.generation, offset: moved.offset };
-  return { records, cut, cutCrc: moved.previousCrc };
+  return { records, cut, truncatedCrc: moved.previousCrc };
 }
 
 /** Adds context to a corruption report: the log's owner and how much is intact before the corruption. */

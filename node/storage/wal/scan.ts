@@ -3,9 +3,9 @@ import {
   decodeGroupHeader,
   type DecodedGroup,
   decodePayload,
-  type GroupPlace,
+  type GroupPosition,
   type GroupHeader,
-  isPayloadWhole,
+  isPayloadComplete,
 } from "./group.ts";
 import {
   decodeSegmentHeader,
@@ -83,17 +83,17 @@ function readGroups(bytes: Uint8Array, header: SegmentHeader, limits: ScanLimits
 }
 
 /** Returns the group at `place`, or how the segment ends there. */
-function readGroup(bytes: Uint8Array, place: GroupPlace, first: boolean): DecodedGroup | SegmentEnd {
-  const { offset } = place;
-  if (isZeroSector(bytes, offset)) return endAtZeros(bytes, place);
-  const header = decodeGroupHeader(bytes, place);
+function readGroup(bytes: Uint8Array, position: GroupPosition, first: boolean): DecodedGroup | SegmentEnd {
+  const { offset } = position;
+  if (isZeroSector(bytes, offset)) return endAtZeros(bytes, position);
+  const header = decodeGroupHeader(bytes, position);
   if (typeof header === "string") return damaged(offset, header);
   // The first group follows one in another segment: the code that links the segments compares the two.
-  if (!first && header.previousCrc !== place.previousCrc)
+  if (!first && header.previousCrc !== position.previousCrc)
     return damaged(offset, "Group does not follow the group before it");
   if (first !== (header.type === "start") && !(first && header.type === "seal"))
     return damaged(offset, `Group of type "${header.type}" at a place where it cannot be`);
-  if (!isPayloadWhole(bytes, offset, header)) return endAtBadPayload(bytes, place, header);
+  if (!isPayloadComplete(bytes, offset, header)) return endAtBadPayload(bytes, position, header);
   const group = decodePayload(bytes, offset, header);
   if (typeof group === "string") return damaged(offset, group);
   const misplaced = misplacedRecord(header, group.records);
@@ -101,21 +101,21 @@ function readGroup(bytes: Uint8Array, place: GroupPlace, first: boolean): Decode
 }
 
 /** Classifies a zero sector where the next group would start: a clean end, a torn group or corruption. */
-function endAtZeros(bytes: Uint8Array, place: GroupPlace): SegmentEnd {
-  const { offset } = place;
+function endAtZeros(bytes: Uint8Array, position: GroupPosition): SegmentEnd {
+  const { offset } = position;
   let torn = false;
   for (let at = offset + SECTOR_BYTES; at < bytes.length; at += SECTOR_BYTES) {
     if (isZeroSector(bytes, at)) continue;
     torn = true;
-    if (typeof decodeGroupHeader(bytes, { ...place, offset: at }) !== "string")
+    if (typeof decodeGroupHeader(bytes, { ...position, offset: at }) !== "string")
       return damaged(offset, `Sector is all zero, a group at offset ${at} follows`);
   }
   return { type: torn ? "torn" : "clean", offset };
 }
 
 /** Classifies a group whose header is intact but whose payload is not. */
-function endAtBadPayload(bytes: Uint8Array, place: GroupPlace, header: GroupHeader): SegmentEnd {
-  const { offset } = place;
+function endAtBadPayload(bytes: Uint8Array, position: GroupPosition, header: GroupHeader): SegmentEnd {
+  const { offset } = position;
   for (let at = header.end; at < bytes.length; at += SECTOR_BYTES)
     if (!isZeroSector(bytes, at))
       return damaged(offset, `Checksum of a group is wrong, and bytes at offset ${at} follow`);

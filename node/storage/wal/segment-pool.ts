@@ -33,7 +33,7 @@ export class SegmentPool {
   /** Minimum size of the requested segment. */
   #bytesMin = 0;
   #ready: PreparedSegment | undefined;
-  #wanted = false;
+  #requested = false;
   #taker: Taken | undefined;
   #recyclable: string | undefined;
   readonly #rewrites: { readonly name: string; readonly bytes: Uint8Array; readonly position: number }[] = [];
@@ -65,7 +65,7 @@ export class SegmentPool {
 
   /** Ensures that a segment is being prepared or is ready. */
   prepare(): void {
-    this.#wanted = true;
+    this.#requested = true;
     this.#run();
   }
 
@@ -93,7 +93,7 @@ export class SegmentPool {
     const ready = this.#ready;
     if (ready === undefined || ready.bytes >= this.#bytesMin) return;
     this.#ready = undefined;
-    this.#wanted = true;
+    this.#requested = true;
     ready.file.close();
     this.#removable.push(ready.name);
   }
@@ -129,8 +129,8 @@ export class SegmentPool {
       this.#start((done) => this.#rewrite(rewrite.name, rewrite.bytes, rewrite.position, done));
       return;
     }
-    if (this.#wanted && this.#ready === undefined) {
-      this.#wanted = false;
+    if (this.#requested && this.#ready === undefined) {
+      this.#requested = false;
       this.#start((done) => this.#makeSegment(done));
       return;
     }
@@ -141,7 +141,7 @@ export class SegmentPool {
 
   #start(job: Job): void {
     this.#running = true;
-    const asked = this.#taker !== undefined;
+    const requested = this.#taker !== undefined;
     job((error) => {
       this.#running = false;
       if (this.#closed !== undefined) {
@@ -151,11 +151,15 @@ export class SegmentPool {
       const taker = this.#taker;
       if (taker !== undefined) this.#dropSmall();
       // A background failure from before the segment was requested is retried once instead of reported.
-      if (taker !== undefined && (asked || error === undefined) && (error !== undefined || this.#ready !== undefined)) {
+      if (
+        taker !== undefined &&
+        (requested || error === undefined) &&
+        (error !== undefined || this.#ready !== undefined)
+      ) {
         this.#taker = undefined;
         const ready = this.#ready;
         this.#ready = undefined;
-        this.#wanted = error === undefined;
+        this.#requested = error === undefined;
         taker(error, ready);
       }
       this.#run();

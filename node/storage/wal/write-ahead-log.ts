@@ -15,7 +15,7 @@ import {
 } from "./format.ts";
 import { encodeStartedSeal, groupBytesMax, type GroupEncoder, type GroupType, recordsBytesMax } from "./group.ts";
 import type { WalSettings } from "./options.ts";
-import { factsOf, followRecord, type LogRecord, type Position } from "./record.ts";
+import { infoOf, followRecord, type LogRecord, type Position } from "./record.ts";
 import { type LiveSegment, noteIndexes } from "./recover.ts";
 import { type PreparedSegment, SegmentPool } from "./segment-pool.ts";
 
@@ -41,7 +41,7 @@ export class WriteAheadLog implements LogStore {
   /** Format of the last segment with a durable group, which is the format that recovery sees. */
   #format: number;
   /** No group is written into a segment of an older format than this. */
-  #formatWanted: number;
+  #formatRequested: number;
   /** Where the next group goes. */
   #offset: number;
   /** Checksum of the last group. */
@@ -87,7 +87,7 @@ export class WriteAheadLog implements LogStore {
     this.#encoder = begun.encoder;
     this.#active = begun.active;
     this.#format = begun.active.format;
-    this.#formatWanted = begun.active.format;
+    this.#formatRequested = begun.active.format;
     this.#offset = begun.offset;
     this.#crc = begun.crc;
     this.#live = begun.live;
@@ -111,7 +111,7 @@ export class WriteAheadLog implements LogStore {
   append(group: LogGroup, done: Done): void {
     invariant(!this.#closed && this.#closing === undefined, "Log is open");
     if (this.#failure !== undefined) {
-      refuse(done, this.#failure);
+      reject(done, this.#failure);
       return;
     }
     if (group.identity !== undefined) checkName(group.identity);
@@ -125,7 +125,7 @@ export class WriteAheadLog implements LogStore {
   raiseFormat(format: number): void {
     invariant(!this.#closed && this.#closing === undefined, "Log is open");
     invariant(format <= SEGMENT_FORMAT_MAX, "A log has a format that this program reads");
-    this.#formatWanted = Math.max(this.#formatWanted, format);
+    this.#formatRequested = Math.max(this.#formatRequested, format);
     this.#flush();
   }
 
@@ -190,7 +190,7 @@ export class WriteAheadLog implements LogStore {
   /** Writes the next group when no write is under way: the one place where a write begins. */
   #flush(): void {
     if (this.#busy || this.#failure !== undefined) return;
-    if (this.format < this.#formatWanted) {
+    if (this.format < this.#formatRequested) {
       this.#busy = true;
       this.#reformat(this.#active, (error, segment) => {
         this.#active = segment;
@@ -215,11 +215,11 @@ export class WriteAheadLog implements LogStore {
 
   /** Rewrites the header in place. Sector writes are atomic, and a new segment would need time and space. */
   #reformat(segment: PreparedSegment, done: (error: Error | undefined, segment: PreparedSegment) => void): void {
-    if (segment.format === this.#formatWanted) {
+    if (segment.format === this.#formatRequested) {
       done(undefined, segment);
       return;
     }
-    const raised = { ...segment, format: this.#formatWanted };
+    const raised = { ...segment, format: this.#formatRequested };
     segment.file.writeAndSync([encodeSegmentHeader(raised)], 0, (error) => {
       if (error === undefined) this.#reformat(raised, done);
       else done(error, segment);
@@ -242,7 +242,7 @@ export class WriteAheadLog implements LogStore {
 
   /** Returns the minimum size of a segment that starts with these records. */
   #segmentBytesFor(recordBytes: number): number {
-    const start: LogRecord = { type: "start", previous: { generation: 0, offset: 0 }, facts: factsOf(this.#written) };
+    const start: LogRecord = { type: "start", previous: { generation: 0, offset: 0 }, facts: infoOf(this.#written) };
     return GROUPS_OFFSET + groupBytesMax(recordsBytesMax([start]) + recordBytes) + SECTOR_BYTES;
   }
 
@@ -297,7 +297,7 @@ export class WriteAheadLog implements LogStore {
    */
   #beginSegment(next: PreparedSegment, end: Position & { readonly crc: number }, sealed: string): void {
     const previous = { generation: end.generation, offset: end.offset };
-    const start: LogRecord = { type: "start", previous, facts: factsOf(this.#written) };
+    const start: LogRecord = { type: "start", previous, facts: infoOf(this.#written) };
     this.#crc = end.crc;
     this.#active.file.close();
     this.#active = next;
@@ -443,6 +443,6 @@ export function storageFailed(what: string, cause: Error | undefined): ConcordEr
 }
 
 /** Defers the failure, because callbacks must never run synchronously. */
-function refuse(done: Done, error: Error): void {
+function reject(done: Done, error: Error): void {
   queueMicrotask(() => done(error));
 }

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { connect as connectPlain, isIP, type LookupFunction, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { decodeHelloAnswer, encodeHello, type Hello, type HelloAnswer } from "../../codec/handshake.ts";
+import { decodeHelloResponse, encodeHello, type Hello, type HelloResponse } from "../../codec/handshake.ts";
 import { tlsFailure } from "../../certificates/tls-failure.ts";
 import { parsePeerUrl, type PeerAddress } from "./address.ts";
 import { Connection } from "./connection.ts";
@@ -21,7 +21,7 @@ export interface DialContext {
 /** A handshake response. The caller owns the connection. */
 export interface Answered {
   readonly connection: Connection;
-  readonly answer: HelloAnswer;
+  readonly answer: HelloResponse;
   /** The member that the peer's certificate names, where certificates name members. */
   readonly certificateName: string | undefined;
 }
@@ -44,17 +44,17 @@ export function dial(
   context: DialContext,
   url: string,
   hello: Hello,
-  done: (error: Error | undefined, answered: Answered | undefined) => void,
+  done: (error: Error | undefined, responded: Answered | undefined) => void,
 ): () => void {
   let socket: Socket | undefined;
   let connection: Connection | undefined;
   let finished = false;
-  const settle = (error: Error | undefined, answered?: Answered): void => {
+  const settle = (error: Error | undefined, responded?: Answered): void => {
     if (finished) return;
     finished = true;
     clearTimeout(timer);
     if (error === undefined) {
-      done(undefined, answered);
+      done(undefined, responded);
       return;
     }
     connection?.destroy(error.message);
@@ -74,7 +74,7 @@ export function dial(
           connection.destroy(`the peer sent a ${kind} in place of an answer`);
           return;
         }
-        settle(undefined, { connection, answer: decodeHelloAnswer(payload), certificateName });
+        settle(undefined, { connection, answer: decodeHelloResponse(payload), certificateName });
       },
       onEnd: (reason) => settle(new Error(`No answer to the handshake: ${reason}`)),
     });
@@ -125,9 +125,9 @@ function open(
       ALPNProtocols: [PEER_PROTOCOL],
       rejectUnauthorized: !credentials.acceptsAnyone,
       checkServerIdentity: (name, certificate) => {
-        const verdict = credentials.judgePeer(new X509Certificate(certificate.raw), "server", name);
-        if (!verdict.ok) return new CertificateError(verdict.reason);
-        certificateName = verdict.memberName;
+        const decision = credentials.checkPeer(new X509Certificate(certificate.raw), "server", name);
+        if (!decision.ok) return new CertificateError(decision.reason);
+        certificateName = decision.memberName;
         return undefined;
       },
     },

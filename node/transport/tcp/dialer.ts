@@ -1,5 +1,5 @@
 import type { Hello } from "../../codec/handshake.ts";
-import { judgeAnswer } from "../admission.ts";
+import { checkResponse } from "../admission.ts";
 import type { TransportLogger } from "../logger.ts";
 import type { Peer, TransportIdentity } from "../transport.ts";
 import type { Connection } from "./connection.ts";
@@ -85,25 +85,25 @@ export class Dialer {
       return;
     }
     const peer = this.#peer;
-    this.#cancelDial = dial(this.#context, url, this.#context.hello(peer), (error, answered) => {
+    this.#cancelDial = dial(this.#context, url, this.#context.hello(peer), (error, responded) => {
       this.#cancelDial = undefined;
-      if (answered === undefined) this.#retry(error?.message ?? "no answer");
-      else this.#judge(peer, answered);
+      if (responded === undefined) this.#retry(error?.message ?? "no answer");
+      else this.#check(peer, responded);
     });
   }
 
-  #judge(peer: Peer, answered: Answered): void {
-    const { connection, answer } = answered;
+  #check(peer: Peer, responded: Answered): void {
+    const { connection, answer } = responded;
     if (answer.type === "accepted") connection.protocolVersion = answer.protocolVersion;
-    const verdict = judgeAnswer(this.#context.identity(), peer, answer, answered.certificateName);
-    if (verdict.type === "accepted") {
+    const decision = checkResponse(this.#context.identity(), peer, answer, responded.certificateName);
+    if (decision.type === "accepted") {
       this.#becomeConnected(connection);
       return;
     }
     connection.becomeSession({ onFrame: () => undefined, onEnd: () => undefined });
     connection.destroy("the handshake failed");
-    this.#retry(verdict.type === "removed" ? "this member was removed from the cluster" : verdict.reason);
-    if (verdict.type === "removed") this.#events.onRemoved();
+    this.#retry(decision.type === "removed" ? "this member was removed from the cluster" : decision.reason);
+    if (decision.type === "removed") this.#events.onRemoved();
   }
 
   #becomeConnected(connection: Connection): void {

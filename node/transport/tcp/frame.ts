@@ -83,9 +83,9 @@ export class FrameDecoder {
   push(bytes: Uint8Array): void {
     let rest = bytes;
     for (;;) {
-      const wanted = this.#header === undefined ? FRAME_HEADER_BYTES : this.#header.length;
-      if (this.#held + rest.length < wanted) break;
-      const needed = wanted - this.#held;
+      const requested = this.#header === undefined ? FRAME_HEADER_BYTES : this.#header.length;
+      if (this.#held + rest.length < requested) break;
+      const needed = requested - this.#held;
       const whole = this.#take(rest.subarray(0, needed));
       rest = rest.subarray(needed);
       this.#advance(whole);

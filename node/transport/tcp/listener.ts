@@ -1,6 +1,6 @@
 import { createServer as createPlainServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer, type TLSSocket } from "node:tls";
-import { decodeHello, encodeHelloAnswer, type Hello, type HelloAnswer } from "../../codec/handshake.ts";
+import { decodeHello, encodeHelloResponse, type Hello, type HelloResponse } from "../../codec/handshake.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { certificateFault, tlsFailure } from "../../certificates/tls-failure.ts";
 import type { TransportLogger } from "../logger.ts";
@@ -11,7 +11,7 @@ import type { PeerCredentials } from "../credentials.ts";
 import { PEER_PROTOCOL } from "./dial.ts";
 import type { FrameKind } from "./frame.ts";
 import type { TransportLimits } from "./limits.ts";
-import { answerStranger, strangerOf } from "./misdirected.ts";
+import { respondToForeignClient, foreignProtocolOf } from "./misdirected.ts";
 import { removeStaleSocket } from "./socket-file.ts";
 
 export interface ListenerContext {
@@ -23,13 +23,13 @@ export interface ListenerContext {
 
 export interface ListenerEvents {
   /** Responds to a hello. `certificateName` is the member named in the peer's certificate, if any. */
-  onHello(hello: Hello, certificateName: string | undefined): HelloAnswer;
+  onHello(hello: Hello, certificateName: string | undefined): HelloResponse;
   /** Called when a hello was accepted and the response queued. It must call `becomeSession` synchronously. */
   onSession(hello: Hello, connection: Connection): void;
 }
 
 /** Number of peers whose last rejection is remembered, so that it is logged once instead of on every attempt. */
-const REFUSALS_REMEMBERED_MAX = 256;
+const REJECTIONS_REMEMBERED_MAX = 256;
 
 /** Accepts connections on one listen URL, authenticates them, and passes on those that become sessions. */
 export class Listener {
@@ -39,7 +39,7 @@ export class Listener {
   readonly #server: Server;
   /** Every open connection without a session, oldest first, with the timer that closes it. */
   readonly #pending = new Map<Socket, NodeJS.Timeout>();
-  readonly #refusals = new Map<string, string>();
+  readonly #rejections = new Map<string, string>();
   #closed = false;
   #material: unknown;
 
@@ -128,13 +128,13 @@ export class Listener {
     server.on("tlsClientError", (error: Error & { readonly code?: string }, socket) => {
       const reason = tlsFailure(error, "the certificate of the peer") ?? error.message;
       if (error.code === "ECONNRESET") this.#context.logger.debug("TLS handshake of a peer failed", { reason });
-      else this.#logRefusal("", remoteOf(socket), reason);
+      else this.#logRejection("", remoteOf(socket), reason);
       socket.destroy();
     });
     server.on("secureConnection", (socket) => {
       // Members negotiate the peer protocol; clients negotiate another one or none.
-      if (socket.alpnProtocol === PEER_PROTOCOL) this.#judge(socket, credentials);
-      else this.#unlessStranger(socket, () => this.#judge(socket, credentials));
+      if (socket.alpnProtocol === PEER_PROTOCOL) this.#check(socket, credentials);
+      else this.#unlessStranger(socket, () => this.#check(socket, credentials));
     });
     return server;
   }
@@ -165,13 +165,16 @@ export class Listener {
   /** Proceeds with a connection once its first bytes show that it is not a client dialling the peer address. */
   #unlessStranger(socket: Socket, proceed: () => void): void {
     socket.once("data", (first: Buffer) => {
-      const stranger = strangerOf(first);
+      const stranger = foreignProtocolOf(first);
       if (stranger === "tls") {
-        this.#logRefusal("", remoteOf(socket), "it speaks TLS, and this address does not");
+        this.#logRejection("", remoteOf(socket), "it speaks TLS, and this address does not");
         socket.destroy();
       } else if (stranger === "http") {
-        this.#logRefusal("", remoteOf(socket), "it speaks HTTP: clients connect to --listen-client-urls");
-        answerStranger(socket, `${this.url} is for members only; clients use another address, usually port 2379`);
+        this.#logRejection("", remoteOf(socket), "it speaks HTTP: clients connect to --listen-client-urls");
+        respondToForeignClient(
+          socket,
+          `${this.url} is for members only; clients use another address, usually port 2379`,
+        );
       } else {
         socket.pause();
         socket.unshift(first);
@@ -181,7 +184,7 @@ export class Listener {
     });
   }
 
-  #judge(socket: TLSSocket, credentials: PeerCredentials): void {
+  #check(socket: TLSSocket, credentials: PeerCredentials): void {
     if (credentials.acceptsAnyone) {
       this.#handshake(socket, undefined, undefined);
       return;
@@ -198,35 +201,35 @@ export class Listener {
       this.#handshake(socket, undefined, `the certificate was not accepted: ${fault} (${code})`);
       return;
     }
-    const verdict = credentials.judgePeer(certificate, "client", "");
-    if (verdict.ok) this.#handshake(socket, verdict.memberName, undefined);
-    else this.#handshake(socket, undefined, verdict.reason);
+    const decision = credentials.checkPeer(certificate, "client", "");
+    if (decision.ok) this.#handshake(socket, decision.memberName, undefined);
+    else this.#handshake(socket, undefined, decision.reason);
   }
 
   #handshake(socket: Socket, certificateName: string | undefined, rejection: string | undefined): void {
     const accepted = acceptedSocket(socket);
     const connection: Connection = new Connection(socket, this.#context.groupId, this.#context.limits, {
       onFrame: (kind, payload) => {
-        const { hello, answer } = this.#answer(kind, payload, certificateName, rejection);
-        connection.send("answer", [encodeHelloAnswer(answer)]);
+        const { hello, answer } = this.#respond(kind, payload, certificateName, rejection);
+        connection.send("answer", [encodeHelloResponse(answer)]);
         if (answer.type === "accepted" && hello !== undefined && this.#settlePending(accepted)) {
           connection.protocolVersion = answer.protocolVersion;
           this.#events.onSession(hello, connection);
           return;
         }
-        this.#refuse(connection, hello, answer);
+        this.#reject(connection, hello, answer);
       },
       onEnd: () => undefined,
     });
     if (socket.destroyed) connection.destroy("the peer is gone");
   }
 
-  #answer(
+  #respond(
     kind: FrameKind,
     payload: Uint8Array,
     certificateName: string | undefined,
     rejection: string | undefined,
-  ): { readonly hello: Hello | undefined; readonly answer: HelloAnswer } {
+  ): { readonly hello: Hello | undefined; readonly answer: HelloResponse } {
     if (rejection !== undefined) return { hello: undefined, answer: { type: "refused", reason: rejection } };
     if (kind !== "hello")
       return { hello: undefined, answer: { type: "refused", reason: `a ${kind} came in place of a hello` } };
@@ -240,16 +243,16 @@ export class Listener {
   }
 
   /** The pending entry stays until the socket has closed, so that lingering connections count. */
-  #refuse(connection: Connection, hello: Hello | undefined, answer: HelloAnswer): void {
-    if (answer.type === "refused") this.#logRefusal(hello?.from.name ?? "", connection.remote, answer.reason);
+  #reject(connection: Connection, hello: Hello | undefined, response: HelloResponse): void {
+    if (response.type === "refused") this.#logRejection(hello?.from.name ?? "", connection.remote, response.reason);
     connection.finish("answered");
   }
 
-  #logRefusal(from: string, remote: string, reason: string): void {
+  #logRejection(from: string, remote: string, reason: string): void {
     const peer = `${from} ${remote.slice(0, remote.lastIndexOf(":"))}`;
-    const known = this.#refusals.get(peer) === reason;
-    if (!known && this.#refusals.size >= REFUSALS_REMEMBERED_MAX) this.#refusals.clear();
-    this.#refusals.set(peer, reason);
+    const known = this.#rejections.get(peer) === reason;
+    if (!known && this.#rejections.size >= REJECTIONS_REMEMBERED_MAX) this.#rejections.clear();
+    this.#rejections.set(peer, reason);
     this.#context.logger[known ? "debug" : "info"]("Refused a peer", { from, remote, reason });
   }
 }

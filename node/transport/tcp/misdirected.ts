@@ -7,13 +7,13 @@ const TLS_HANDSHAKE = 0x16;
 const LINGER_MS = 1_000;
 
 /** Detects an HTTP or TLS client from a connection's first bytes. */
-export function strangerOf(first: Buffer): "http" | "tls" | undefined {
+export function foreignProtocolOf(first: Buffer): "http" | "tls" | undefined {
   if (first[0] === TLS_HANDSHAKE) return "tls";
   return HTTP.test(first.subarray(0, 16).toString("latin1")) ? "http" : undefined;
 }
 
 /** Tells a client that it has the wrong address. Simply closing the connection would hide the cause from its user. */
-export function answerStranger(socket: Socket, detail: string): void {
+export function respondToForeignClient(socket: Socket, detail: string): void {
   const body = JSON.stringify({ title: "connection refused", status: 421, code: "CONCORD_INVALID_ARGUMENT", detail });
   socket.end(
     "HTTP/1.1 421 Misdirected Request\r\nContent-Type: application/problem+json\r\n" +

@@ -1,5 +1,5 @@
 import type { Hello } from "../../codec/handshake.ts";
-import type { ProbeAnswer } from "../transport.ts";
+import type { ProbeResponse } from "../transport.ts";
 import { type Answered, CertificateError, dial, type DialContext } from "./dial.ts";
 
 /**
@@ -13,14 +13,14 @@ export function probe(
   context: DialContext,
   urls: readonly string[],
   hello: Hello,
-  done: (error: Error | undefined, answer: ProbeAnswer | undefined) => void,
+  done: (error: Error | undefined, response: ProbeResponse | undefined) => void,
 ): () => void {
   let cancelDial: (() => void) | undefined;
   let finished = false;
-  const settle = (error: Error | undefined, answer?: ProbeAnswer): void => {
+  const settle = (error: Error | undefined, response?: ProbeResponse): void => {
     if (finished) return;
     finished = true;
-    done(error, answer);
+    done(error, response);
   };
   const next = (at: number, failure: Error): void => {
     const url = urls[at];
@@ -29,10 +29,10 @@ export function probe(
       settle(failure);
       return;
     }
-    cancelDial = dial(context, url, hello, (error, answered) => {
+    cancelDial = dial(context, url, hello, (error, responded) => {
       cancelDial = undefined;
-      if (answered !== undefined) settle(undefined, readAnswer(answered));
-      else if (error instanceof CertificateError) settle(undefined, refusal(error.message));
+      if (responded !== undefined) settle(undefined, readResponse(responded));
+      else if (error instanceof CertificateError) settle(undefined, rejection(error.message));
       else next(at + 1, error ?? failure);
     });
   };
@@ -43,18 +43,18 @@ export function probe(
   };
 }
 
-function readAnswer({ connection, answer, certificateName }: Answered): ProbeAnswer {
+function readResponse({ connection, answer, certificateName }: Answered): ProbeResponse {
   connection.becomeSession({ onFrame: () => undefined, onEnd: () => undefined });
   connection.destroy("the probe is answered");
-  if (answer.type === "refused") return refusal(answer.reason);
-  if (answer.type !== "probed") return refusal(`the peer answered a probe with "${answer.type}"`);
+  if (answer.type === "refused") return rejection(answer.reason);
+  if (answer.type !== "probed") return rejection(`the peer answered a probe with "${answer.type}"`);
   const { reply } = answer;
   if (certificateName === undefined || certificateName === reply.memberName) return reply;
-  return refusal(
+  return rejection(
     `certificate mismatch: the certificate is of member "${certificateName}", the handshake of "${reply.memberName}"`,
   );
 }
 
-function refusal(reason: string): ProbeAnswer {
+function rejection(reason: string): ProbeResponse {
   return { state: "refused", memberId: "", memberName: "", clusterId: "", formerId: "", members: [], reason };
 }

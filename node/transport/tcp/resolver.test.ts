@@ -14,8 +14,8 @@ describe("resolv.conf", () => {
     ["domain a\nsearch b c ; comment", { search: ["b", "c"], dots: 1 }],
     ["options ndots:99", { search: [], dots: 15 }],
     ["", { search: [], dots: 1 }],
-  ])("%j", (text, wanted) => {
-    expect(parseResolvConf(text)).toEqual(wanted);
+  ])("%j", (text, expected) => {
+    expect(parseResolvConf(text)).toEqual(expected);
   });
 
   it.each([
@@ -23,8 +23,8 @@ describe("resolv.conf", () => {
     ["m1.peers.ns.svc", 3, ["m1.peers.ns.svc", "m1.peers.ns.svc.ns.test", "m1.peers.ns.svc.test"]],
     ["m1", 1, ["m1.ns.test", "m1.test", "m1"]],
     ["m1.", 5, ["m1"]],
-  ])("%s with ndots %i", (host, dots, wanted) => {
-    expect(candidateNames(host, { search: ["ns.test", "test."], dots })).toEqual(wanted);
+  ])("%s with ndots %i", (host, dots, expected) => {
+    expect(candidateNames(host, { search: ["ns.test", "test."], dots })).toEqual(expected);
   });
 });
 

@@ -181,11 +181,11 @@ export function candidateNames(host: string, configuration: ResolvConf): readonl
 
 /** Addresses that a hosts file gives a name, in the order of its lines. */
 export function hostsAddresses(text: string, host: string): readonly LookupAddress[] {
-  const wanted = host.toLowerCase().replace(/\.$/, "");
+  const requested = host.toLowerCase().replace(/\.$/, "");
   const found: LookupAddress[] = [];
   for (const line of text.split("\n")) {
     const [address = "", ...names] = line.replace(/#.*$/, "").trim().split(/\s+/);
-    if (isIP(address) !== 0 && names.some((name) => name.toLowerCase() === wanted))
+    if (isIP(address) !== 0 && names.some((name) => name.toLowerCase() === requested))
       found.push({ address, family: isIP(address) });
   }
   return found;

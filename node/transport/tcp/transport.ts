@@ -1,10 +1,10 @@
-import { ASIDE_VERSION, type Hello, type HelloAnswer } from "../../codec/handshake.ts";
+import { ASIDE_VERSION, type Hello, type HelloResponse } from "../../codec/handshake.ts";
 import { InvariantError } from "../../raft/assert.ts";
 import type { MemberId } from "../../raft/types.ts";
-import { answerHello, probeHello, requireSameMember, sessionHello } from "../admission.ts";
+import { respondToHello, probeHello, requireSameMember, sessionHello } from "../admission.ts";
 import type { TransportLogger } from "../logger.ts";
 import { ASIDE_BYTES_MAX, type AsideOutcome } from "../questions.ts";
-import type { Peer, ProbeAnswer, Transport, TransportHandler, TransportIdentity } from "../transport.ts";
+import type { Peer, ProbeResponse, Transport, TransportHandler, TransportIdentity } from "../transport.ts";
 import type { Connection } from "./connection.ts";
 import type { PeerCredentials } from "../credentials.ts";
 import type { DialContext } from "./dial.ts";
@@ -136,9 +136,11 @@ export class TcpTransport implements Transport {
 
   setPeers(peers: readonly Peer[]): void {
     if (this.#closed) return;
-    const wanted = new Map(peers.filter((peer) => peer.id !== this.#identity.memberId).map((peer) => [peer.id, peer]));
-    for (const [id, dialer] of this.#dialers) if (!wanted.has(id)) this.#dropPeer(id, dialer);
-    for (const [id, peer] of wanted) {
+    const requested = new Map(
+      peers.filter((peer) => peer.id !== this.#identity.memberId).map((peer) => [peer.id, peer]),
+    );
+    for (const [id, dialer] of this.#dialers) if (!requested.has(id)) this.#dropPeer(id, dialer);
+    for (const [id, peer] of requested) {
       const dialer = this.#dialers.get(id);
       if (dialer === undefined) this.#addPeer(peer);
       else dialer.setPeer(peer);
@@ -170,8 +172,8 @@ export class TcpTransport implements Transport {
     const connection = this.#connectionTo(to);
     if (connection === undefined || connection.ended) return "dropped";
     if (connection.protocolVersion < ASIDE_VERSION) return "unsupported";
-    const hasRoom = connection.bufferedBytes + ASIDE_BYTES_MAX < this.#limits.bufferBytesMax / 2;
-    return hasRoom && connection.send("aside", [payload]) ? "sent" : "dropped";
+    const hasSpace = connection.bufferedBytes + ASIDE_BYTES_MAX < this.#limits.bufferBytesMax / 2;
+    return hasSpace && connection.send("aside", [payload]) ? "sent" : "dropped";
   }
 
   connected(member: MemberId): boolean {
@@ -180,12 +182,12 @@ export class TcpTransport implements Transport {
 
   probe(
     urls: readonly string[],
-    done: (error: Error | undefined, answer: ProbeAnswer | undefined) => void,
+    done: (error: Error | undefined, response: ProbeResponse | undefined) => void,
     minimumVersion?: number,
   ): void {
-    const cancel = probe(this.#dialContext, urls, probeHello(this.#identity, minimumVersion), (error, answer) => {
+    const cancel = probe(this.#dialContext, urls, probeHello(this.#identity, minimumVersion), (error, response) => {
       this.#probes.delete(cancel);
-      done(error, answer);
+      done(error, response);
     });
     this.#probes.add(cancel);
     if (this.#closed) cancel();
@@ -257,12 +259,12 @@ export class TcpTransport implements Transport {
     if (this.#handler?.isRemoved(id) === true) incoming?.destroy("the member was removed");
   }
 
-  #onHello(hello: Hello, certificateName: string | undefined): HelloAnswer {
+  #onHello(hello: Hello, certificateName: string | undefined): HelloResponse {
     const handler = this.#handler;
     if (handler === undefined || this.#closed) return { type: "refused", reason: "this member is closing" };
     if (hello.kind === "session" && !this.#links.has(hello.from.id) && this.#links.size >= this.#limits.sessionsMax)
       return { type: "refused", reason: `too many members are connected, at most ${this.#limits.sessionsMax}` };
-    return answerHello(this.#identity, handler, hello, certificateName);
+    return respondToHello(this.#identity, handler, hello, certificateName);
   }
 
   #onSession(hello: Hello, connection: Connection): void {

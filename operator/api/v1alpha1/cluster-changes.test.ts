@@ -8,7 +8,7 @@ import { clusterChanges } from "./cluster-changes.ts";
 const MEBIBYTES: Readonly<Record<string, number>> = { "500Mi": 500, "1Gi": 1024, "2Gi": 2048 };
 
 /** What the API server says to a change. The rules are written in what its language and this one have in common. */
-function refusals(
+function rejections(
   oldSpec: ConcordClusterSpec,
   spec: ConcordClusterSpec,
   status: ConcordClusterStatus,
@@ -44,39 +44,39 @@ const READY: ConcordClusterStatus = { ...VOTING, bootstrapTime: "2026-01-01T00:0
 describe("what may change about a cluster", () => {
   it("is everything, where nothing changes", () => {
     for (const spec of [{}, restoring("a"), { storage: { size: "2Gi", storageClassName: "fast" } }])
-      for (const status of [BEGINNING, CHOSEN, VOTING, READY]) expect(refusals(spec, spec, status)).toEqual([]);
+      for (const status of [BEGINNING, CHOSEN, VOTING, READY]) expect(rejections(spec, spec, status)).toEqual([]);
   });
 
   it("takes bootstrap away only once it has done its work", () => {
     for (const status of [BEGINNING, CHOSEN, VOTING])
-      expect(refusals(restoring("a"), {}, status)).toEqual([expect.stringContaining("would start empty")]);
-    expect(refusals(restoring("a"), {}, READY)).toEqual([]);
-    expect(refusals(restoring("a"), { bootstrap: {} }, READY)).toEqual([]);
+      expect(rejections(restoring("a"), {}, status)).toEqual([expect.stringContaining("would start empty")]);
+    expect(rejections(restoring("a"), {}, READY)).toEqual([]);
+    expect(rejections(restoring("a"), { bootstrap: {} }, READY)).toEqual([]);
   });
 
   it("corrects the backup to begin with until its data is there, and then names the next step", () => {
-    for (const status of [BEGINNING, CHOSEN]) expect(refusals(restoring("a"), restoring("b"), status)).toEqual([]);
+    for (const status of [BEGINNING, CHOSEN]) expect(rejections(restoring("a"), restoring("b"), status)).toEqual([]);
     for (const status of [VOTING, READY])
-      expect(refusals(restoring("a"), restoring("b"), status)).toEqual([expect.stringContaining("ConcordOperation")]);
+      expect(rejections(restoring("a"), restoring("b"), status)).toEqual([expect.stringContaining("ConcordOperation")]);
   });
 
   it("gives a cluster a backup to begin with only before an empty member may found it", () => {
-    expect(refusals({}, restoring("a"), BEGINNING)).toEqual([]);
+    expect(rejections({}, restoring("a"), BEGINNING)).toEqual([]);
     for (const status of [CHOSEN, READY])
-      expect(refusals({}, restoring("a"), status)).toEqual([expect.stringContaining("ConcordOperation")]);
+      expect(rejections({}, restoring("a"), status)).toEqual([expect.stringContaining("ConcordOperation")]);
   });
 
   it("corrects volumes that hold nothing, and no others", () => {
     const typo = { storage: { size: "2Gi", storageClassName: "fsat" } };
     for (const spec of [{}, { storage: {} }, { storage: { size: "1Gi", storageClassName: "fast" } }]) {
-      expect(refusals(typo, spec, BEGINNING)).toEqual([]);
-      expect(refusals(typo, spec, READY)).toEqual([
+      expect(rejections(typo, spec, BEGINNING)).toEqual([]);
+      expect(rejections(typo, spec, READY)).toEqual([
         expect.stringContaining("size cannot shrink"),
         expect.stringContaining("storageClassName cannot change"),
       ]);
     }
-    expect(refusals({}, { storage: { size: "500Mi" } }, READY)).toHaveLength(1);
-    expect(refusals({ storage: { size: "500Mi" } }, { storage: { size: "2Gi" } }, READY)).toEqual([]);
-    expect(refusals({ storage: { size: "1Gi" } }, {}, READY)).toEqual([]);
+    expect(rejections({}, { storage: { size: "500Mi" } }, READY)).toHaveLength(1);
+    expect(rejections({ storage: { size: "500Mi" } }, { storage: { size: "2Gi" } }, READY)).toEqual([]);
+    expect(rejections({ storage: { size: "1Gi" } }, {}, READY)).toEqual([]);
   });
 });

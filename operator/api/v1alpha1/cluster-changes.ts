@@ -21,7 +21,7 @@ const sizeOf = storage(
 const classOf = storage("storageClassName", (value) => value, "'(default)'");
 
 /** A founder was chosen: from here on, volumes may hold data. */
-const IS_FOUNDED = "has(self.status.clusterID)";
+const IS_BOOTSTRAPPED = "has(self.status.clusterID)";
 /** A restore in place needs `bootstrap` no more than a cluster that goes on. */
 const HAS_BEGUN = "(has(self.status.bootstrapTime) || has(self.status.renewal))";
 const HAS_VOTERS = "(has(self.status.quorum) && self.status.quorum.voters > 0)";
@@ -40,7 +40,7 @@ export const clusterChanges: readonly Rule[] = [
     fieldPath: ".spec.bootstrap",
   },
   {
-    rule: `(${restores("oldSelf")}) || !(${restores("self")}) || !(${IS_FOUNDED} || ${HAS_BEGUN})`,
+    rule: `(${restores("oldSelf")}) || !(${restores("self")}) || !(${IS_BOOTSTRAPPED} || ${HAS_BEGUN})`,
     message: RESTORE_LATER,
     fieldPath: ".spec.bootstrap",
   },
@@ -50,13 +50,13 @@ export const clusterChanges: readonly Rule[] = [
     fieldPath: ".spec.bootstrap",
   },
   {
-    rule: `!${IS_FOUNDED} || ${sizeOf("self")}.compareTo(${sizeOf("oldSelf")}) >= 0`,
+    rule: `!${IS_BOOTSTRAPPED} || ${sizeOf("self")}.compareTo(${sizeOf("oldSelf")}) >= 0`,
     message:
       "storage.size cannot shrink once volumes hold data (default 1Gi): make a backup, and create a smaller cluster with bootstrap.restore",
     fieldPath: ".spec.storage",
   },
   {
-    rule: `!${IS_FOUNDED} || ${classOf("self")} == ${classOf("oldSelf")}`,
+    rule: `!${IS_BOOTSTRAPPED} || ${classOf("self")} == ${classOf("oldSelf")}`,
     message:
       "storage.storageClassName cannot change once volumes hold data: make a backup, and create another cluster with bootstrap.restore",
     fieldPath: ".spec.storage",

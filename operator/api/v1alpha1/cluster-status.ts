@@ -16,7 +16,7 @@ export const MemberStatusEntry = Type.Object({
 });
 export type MemberStatusEntry = Static<typeof MemberStatusEntry>;
 
-export const FoundingStatus = Type.Object(
+export const BootstrapStatus = Type.Object(
   {
     member: Type.String(),
     memberID: Type.String({
@@ -30,7 +30,7 @@ export const FoundingStatus = Type.Object(
       "The one data directory that may found the cluster, and how many members must vote before the first write.",
   },
 );
-export type FoundingStatus = Static<typeof FoundingStatus>;
+export type BootstrapStatus = Static<typeof BootstrapStatus>;
 
 export const RenewalStatus = Type.Object(
   {
@@ -91,7 +91,7 @@ export const ConcordClusterStatus = Type.Object({
       description: "Id of the cluster. It changes only when the cluster is restored or recovered in place.",
     }),
   ),
-  founding: Type.Optional(FoundingStatus),
+  founding: Type.Optional(BootstrapStatus),
   renewal: Type.Optional(RenewalStatus),
   relocation: Type.Optional(RelocationStatus),
   bootstrapTime: Type.Optional(

@@ -3,7 +3,7 @@ import { CLUSTER_ID, newCluster, NOW, runningCluster, statefulSet } from "../../
 import type { ConcordClusterStatus } from "../../api/v1alpha1/cluster-status.ts";
 import { isDecisive } from "../actions.ts";
 import type { ShipperPod, ShipperReport } from "../observed.ts";
-import type { Observed, ShipperFacts } from "../observed.ts";
+import type { Observed, ShipperInfo } from "../observed.ts";
 import { plan } from "../plan.ts";
 import { conditionOf } from "../status/status.ts";
 
@@ -19,9 +19,9 @@ const POD: ShipperPod = {
   ...{ name: "demo-shipper-0", uid: "p", nodeName: "node-1", templateHash: "t" },
   ...{ deleting: false, overdue: false, isNodeSilent: false },
 };
-const SHIPPER: ShipperFacts = { pod: POD, trouble: "", report: REPORT, lastReport: undefined };
+const SHIPPER: ShipperInfo = { pod: POD, trouble: "", report: REPORT, lastReport: undefined };
 
-function observed(isReady: boolean, shipper: ShipperFacts | undefined, status: ConcordClusterStatus = {}): Observed {
+function observed(isReady: boolean, shipper: ShipperInfo | undefined, status: ConcordClusterStatus = {}): Observed {
   const running = runningCluster(SPEC, [1]);
   const set = { ...statefulSet(2), name: "demo-shipper", templateHash: "t", readyReplicas: isReady ? 1 : 0 };
   return {
@@ -61,7 +61,7 @@ describe("a continuous backup", () => {
     expect(planned(true, { ...SHIPPER, report: former }).status.continuousBackup).toEqual({ path: PATH });
   });
 
-  it.each<[string, Partial<ShipperFacts> | undefined]>([
+  it.each<[string, Partial<ShipperInfo> | undefined]>([
     ["StatefulSet demo-shipper has no pod yet", undefined],
     ["has no pod yet: FailedCreate: no quota", { pod: undefined, trouble: "FailedCreate: no quota" }],
     ["Node node-1 does not answer", { pod: { ...POD, isNodeSilent: true }, report: undefined }],
@@ -69,8 +69,8 @@ describe("a continuous backup", () => {
     ['Pod demo-shipper-0 does not run: secret "s3" not found', { trouble: 'secret "s3" not found' }],
     ["AccessDenied (403)", { report: { ...REPORT, fault: "AccessDenied (403)" } }],
     ["first full backup", {}],
-  ])("that is behind says why: %s", (message, facts) => {
-    const condition = conditionFor(false, facts && { ...SHIPPER, ...facts });
+  ])("that is behind says why: %s", (message, info) => {
+    const condition = conditionFor(false, info && { ...SHIPPER, ...info });
     expect(condition).toMatchObject({ status: "False", reason: "Behind" });
     expect(condition?.message).toContain(message);
   });

@@ -4,7 +4,7 @@ import { shipperName } from "../../resources/names.ts";
 import { compact } from "../../resources/object.ts";
 import { continuousPath } from "../../resources/shipper.ts";
 import type { DeleteObjectAction } from "../actions.ts";
-import type { StatefulSetFacts, ShipperReport } from "../observed.ts";
+import type { StatefulSetInfo, ShipperReport } from "../observed.ts";
 import { formatTime } from "../time.ts";
 import type { View } from "../view.ts";
 
@@ -18,15 +18,15 @@ export function backupCondition(view: View): ConditionValue {
   if (view.hibernating) return { status: "False", reason: "Hibernated", message: "The members are stopped" };
   return isShipping(view)
     ? { status: "True", reason: "Shipping", message: "" }
-    : { status: "False", reason: "Behind", message: whyBehind(view) };
+    : { status: "False", reason: "Behind", message: lagReason(view) };
 }
 
-const statefulSetOf = ({ observed: { cluster, statefulSets } }: View): StatefulSetFacts | undefined =>
+const statefulSetOf = ({ observed: { cluster, statefulSets } }: View): StatefulSetInfo | undefined =>
   statefulSets.find(({ name }) => name === shipperName(cluster));
 
 const isShipping = (view: View): boolean => (statefulSetOf(view)?.readyReplicas ?? 0) > 0;
 
-function whyBehind(view: View): string {
+function lagReason(view: View): string {
   const { cluster, shipper } = view.observed;
   if (!view.founded) return "The backup starts when the cluster is founded";
   const { pod, report, trouble = "" } = shipper ?? {};

@@ -1,4 +1,4 @@
-import type { JobFacts } from "../observed.ts";
+import type { JobInfo } from "../observed.ts";
 import type { Condition } from "../../api/v1alpha1/parts.ts";
 import type { ConditionValue } from "../../api/v1alpha1/conditions.ts";
 import { compact } from "../../resources/object.ts";
@@ -6,7 +6,7 @@ import type { DeleteObjectAction } from "../actions.ts";
 import { conditionOf, dateConditions } from "../status/status.ts";
 
 /** A Job of the same name may be made once it is gone. */
-export const deleteJob = ({ name, uid }: JobFacts, reason: string): DeleteObjectAction => ({
+export const deleteJob = ({ name, uid }: JobInfo, reason: string): DeleteObjectAction => ({
   type: "deleteObject",
   apiVersion: "batch/v1",
   kind: "Job",
@@ -34,17 +34,17 @@ export const isOver = ({ status }: { readonly status: FiniteStatus }): boolean =
 export const hasSucceeded = ({ status }: { readonly status: FiniteStatus }): boolean =>
   conditionOf(status.conditions, "Succeeded")?.status === "True";
 
-/** The status of something that ends once, after a look at it. @param facts - what is new besides the outcome */
+/** The status of something that ends once, after a look at it. @param info - what is new besides the outcome */
 export function finiteStatus<Status extends FiniteStatus>(
   { status, generation }: { readonly status: Status; readonly generation: number },
   outcome: Outcome,
-  facts: Partial<Status>,
+  info: Partial<Status>,
   now: number,
 ): Status {
   return compact({
     ...status,
     observedGeneration: generation,
-    ...facts,
+    ...info,
     conditions: outcomeConditions(outcome, status.conditions, generation, now),
   });
 }

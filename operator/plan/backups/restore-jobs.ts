@@ -1,7 +1,7 @@
 import { contentHash } from "../../resources/hash.ts";
 import { ANNOTATION } from "../../resources/labels.ts";
 import { deleteJob } from "./finite.ts";
-import type { Observed, JobFacts } from "../observed.ts";
+import type { Observed, JobInfo } from "../observed.ts";
 import { act, wait, type Step } from "../step.ts";
 
 /** So that a Job is known as one for what `bootstrap.restore` said before it was corrected. */
@@ -12,13 +12,13 @@ export function restoreAnnotations({ cluster }: Observed): Readonly<Record<strin
 }
 
 /** Whether it works, or has worked, for what `bootstrap.restore` does not say any more. */
-export function isFormer(observed: Observed, job: JobFacts | undefined): job is JobFacts {
-  const wanted = restoreAnnotations(observed)[ANNOTATION.restoreHash];
-  return wanted !== undefined && job?.restoreHash !== undefined && job.restoreHash !== wanted;
+export function isFormer(observed: Observed, job: JobInfo | undefined): job is JobInfo {
+  const desired = restoreAnnotations(observed)[ANNOTATION.restoreHash];
+  return desired !== undefined && job?.restoreHash !== undefined && job.restoreHash !== desired;
 }
 
 /** A Job for something else must be gone, with its pods, before the next one begins: the first that ends founds the cluster. */
-export function formerJobStep(observed: Observed, jobs: readonly (JobFacts | undefined)[]): Step | undefined {
+export function formerJobStep(observed: Observed, jobs: readonly (JobInfo | undefined)[]): Step | undefined {
   const former = jobs.find((job) => isFormer(observed, job));
   if (former === undefined) return undefined;
   const why = "bootstrap.restore was changed";

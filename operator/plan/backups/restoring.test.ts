@@ -11,7 +11,7 @@ import {
   statefulSet,
   waitingReport,
 } from "../../../test/support/operator-observed.ts";
-import { type GrantFoundingAction, isDecisive } from "../actions.ts";
+import { type GrantBootstrapAction, isDecisive } from "../actions.ts";
 import { plan, type Plan } from "../plan.ts";
 import { conditionOf } from "../status/status.ts";
 
@@ -84,7 +84,7 @@ describe("a cluster that begins with a backup", () => {
     const going = chosen({ job: { ...outdated, deleting: true } });
     expect(going.actions.filter(isDecisive)).toEqual([]);
     expect(progress(going)).toContain("Waiting for Job demo-restore to end");
-    const begun = chosen({}).actions.find(isDecisive) as GrantFoundingAction;
+    const begun = chosen({}).actions.find(isDecisive) as GrantBootstrapAction;
     const restoreHash = begun.job?.metadata.annotations?.["concord.io/restore-hash"];
     const present = { ...job("running", "no such object"), restoreHash };
     expect(restoreHash).toBeDefined();

@@ -2,27 +2,27 @@ import type { ConcordClusterSpec } from "../../api/v1alpha1/cluster.ts";
 import { effectiveSpec, type EffectiveSpec } from "../../api/v1alpha1/defaults.ts";
 import type { ConcordOperationSpec, ConcordOperationStatus } from "../../api/v1alpha1/operation.ts";
 import { ANNOTATION } from "../../resources/labels.ts";
-import { authoritySecretName, type ClusterName, issuedAuthorityName, memberSecretName } from "../../resources/names.ts";
+import { caSecretName, type ClusterName, issuedCaName, memberSecretName } from "../../resources/names.ts";
 import { buildTlsSecret } from "../../resources/secrets.ts";
 import { identitySecretNames } from "../access.ts";
-import type { Authority, AuthorityChange, IssueAuthorityAction } from "../actions.ts";
+import type { CaKind, CaChange, IssueCaAction } from "../actions.ts";
 import { discardedMembers } from "../members/discard.ts";
-import type { CertificateFacts, SecretFacts } from "../observed.ts";
+import type { CertificateInfo, SecretInfo } from "../observed.ts";
 import { formatTime, parseTime } from "../time.ts";
 import type { MemberView, View } from "../view.ts";
 
 /** What is planned for one authority, and what others may rest on meanwhile. */
-export interface AuthorityPlan {
-  readonly action: IssueAuthorityAction | undefined;
+export interface CaPlan {
+  readonly action: IssueCaAction | undefined;
   /** Unix milliseconds of the next change that time alone brings. */
   readonly dueAt: number;
   /** Undefined while there is no usable authority. */
-  readonly current: CurrentAuthority | undefined;
+  readonly current: CurrentCa | undefined;
   /** Why there is none, or why the one that is wanted is not taken. */
   readonly fault: string | undefined;
 }
 
-export interface CurrentAuthority {
+export interface CurrentCa {
   /** Fingerprint of the key that signs. */
   readonly publicKey: string;
   /** Fingerprints of what holders trust: one certificate, two while a key is changed. */
@@ -49,7 +49,7 @@ export const keyRotation = (
 });
 
 /** When to renew: ahead of the end, but never in the first half of a life that was cut short. */
-export function renewalTime(certificate: CertificateFacts | undefined, renewBeforeSeconds: number): number {
+export function renewalTime(certificate: CertificateInfo | undefined, renewBeforeSeconds: number): number {
   if (certificate === undefined) return 0;
   const life = certificate.notAfter - certificate.notBefore;
   return certificate.notAfter - Math.min(renewBeforeSeconds * 1000, life / 2);
@@ -65,13 +65,13 @@ export function renewalTime(certificate: CertificateFacts | undefined, renewBefo
  *
  * So it is with a key that a person asks for, and with one that another Secret or an issuer gives.
  */
-export function planAuthority(view: View, authority: Authority, rotation: KeyRotation, now: number): AuthorityPlan {
+export function planCa(view: View, authority: CaKind, rotation: KeyRotation, now: number): CaPlan {
   const cluster = view.observed.cluster;
-  const name = authoritySecretName(cluster, authority);
+  const name = caSecretName(cluster, authority);
   const secret = secretOf(view, name);
   const { "tls.crt": signing, "ca.crt": bundle, "issuer.crt": roots } = secret?.certificates ?? {};
   const usable = signing?.keyMatches === true && bundle !== undefined;
-  const given = givenAuthority(view, authority);
+  const given = givenCa(view, authority);
   const { change, dueAt, reason } = usable
     ? nextChange(
         view,
@@ -104,12 +104,12 @@ export function planAuthority(view: View, authority: Authority, rotation: KeyRot
 }
 
 interface NextChange {
-  readonly change: AuthorityChange | undefined;
+  readonly change: CaChange | undefined;
   readonly dueAt: number;
   readonly reason: string;
 }
 
-function firstChange(secret: SecretFacts | undefined, given: GivenAuthority | undefined, now: number): NextChange {
+function firstChange(secret: SecretInfo | undefined, given: GivenCa | undefined, now: number): NextChange {
   const reason = secret === undefined ? "there is none" : "it is damaged";
   // Wait for the authority that the spec names: one of our own would have to be rotated out at once.
   if (given !== undefined && given.certificate === undefined) return { change: undefined, dueAt: Infinity, reason };
@@ -118,30 +118,30 @@ function firstChange(secret: SecretFacts | undefined, given: GivenAuthority | un
 
 function nextChange(
   view: View,
-  authority: Authority,
+  ca: CaKind,
   {
     signing,
     bundle,
     since,
     given,
   }: {
-    readonly signing: CertificateFacts;
-    readonly bundle: CertificateFacts;
+    readonly signing: CertificateInfo;
+    readonly bundle: CertificateInfo;
     readonly since: string | undefined;
-    readonly given: GivenAuthority | undefined;
+    readonly given: GivenCa | undefined;
   },
   { keys, overlapMs }: KeyRotation,
   now: number,
 ): NextChange {
-  const next = secretOf(view, authoritySecretName(view.observed.cluster, authority))?.certificates["next.crt"];
+  const next = secretOf(view, caSecretName(view.observed.cluster, ca))?.certificates["next.crt"];
   const overlapEnds = (parseTime(since ?? "") ?? 0) + overlapMs;
   const wait = { change: undefined, dueAt: overlapEnds > now ? overlapEnds : Infinity, reason: "" };
   if (next !== undefined) {
-    const ready = now >= overlapEnds && isTrusted(view, authority, bundle.fingerprints);
+    const ready = now >= overlapEnds && isTrusted(view, ca, bundle.fingerprints);
     return ready ? { change: "promote", dueAt: now, reason: "everybody trusts the new key" } : wait;
   }
   if (bundle.fingerprints.length > 1) {
-    const ready = now >= overlapEnds && isShown(view, authority, signing.publicKeyFingerprint);
+    const ready = now >= overlapEnds && isDisplayed(view, ca, signing.publicKeyFingerprint);
     return ready ? { change: "retire", dueAt: now, reason: "the new key signs everything" } : wait;
   }
   if (given !== undefined) {
@@ -163,7 +163,7 @@ function nextChange(
   }
   if (keys.includes(signing.publicKeyFingerprint))
     return { change: "introduce", dueAt: now, reason: "a ConcordOperation requests it" };
-  const dueAt = renewalTime(signing, Math.floor(view.spec.tls[authority].caDurationSeconds / 3));
+  const dueAt = renewalTime(signing, Math.floor(view.spec.tls[ca].caDurationSeconds / 3));
   return { change: "renew", dueAt, reason: "it ends soon" };
 }
 
@@ -180,13 +180,11 @@ const staying = (view: View): readonly MemberView[] => {
 };
 
 /** Certificates under one key, in the Secrets of all who hold something of the authority; undefined where there are none. */
-function held(view: View, authority: Authority, what: "leaf" | "trust"): readonly (CertificateFacts | undefined)[] {
+function held(view: View, ca: CaKind, what: "leaf" | "trust"): readonly (CertificateInfo | undefined)[] {
   const { cluster } = view.observed;
-  const identities = authority === "client" ? identitySecretNames(cluster) : [];
+  const identities = ca === "client" ? identitySecretNames(cluster) : [];
   return [
-    ...staying(view).map(
-      ({ name }) => secretOf(view, memberSecretName(name))?.certificates[MEMBER_KEYS[authority][what]],
-    ),
+    ...staying(view).map(({ name }) => secretOf(view, memberSecretName(name))?.certificates[MEMBER_KEYS[ca][what]]),
     ...identities.map((name) => secretOf(view, name)?.certificates[what === "leaf" ? "tls.crt" : "ca.crt"]),
   ];
 }
@@ -197,74 +195,68 @@ const allRunning = (view: View, test: (member: MemberView) => boolean): boolean 
     .filter(({ pod }) => pod?.running === true && !pod.deleting)
     .every(test);
 
-function isTrusted(view: View, authority: Authority, wanted: readonly string[]): boolean {
-  const hasAll = (trusted: readonly string[] = []): boolean => wanted.every((each) => trusted.includes(each));
+function isTrusted(view: View, ca: CaKind, desired: readonly string[]): boolean {
+  const hasAll = (trusted: readonly string[] = []): boolean => desired.every((each) => trusted.includes(each));
   return (
-    held(view, authority, "trust").every((bundle) => hasAll(bundle?.fingerprints)) &&
-    allRunning(view, ({ report }) => hasAll(report?.tls[authority]?.trusted))
+    held(view, ca, "trust").every((bundle) => hasAll(bundle?.fingerprints)) &&
+    allRunning(view, ({ report }) => hasAll(report?.tls[ca]?.trusted))
   );
 }
 
-function isShown(view: View, authority: Authority, publicKey: string): boolean {
-  const isGiven = authority === "client" && view.spec.tls.client.serverSecret !== undefined;
-  const leaves = held(view, authority, "leaf").slice(isGiven ? staying(view).length : 0);
+function isDisplayed(view: View, ca: CaKind, publicKey: string): boolean {
+  const isGiven = ca === "client" && view.spec.tls.client.serverSecret !== undefined;
+  const leaves = held(view, ca, "leaf").slice(isGiven ? staying(view).length : 0);
   return (
     leaves.every((leaf) => leaf?.issuerPublicKeyFingerprint === publicKey) &&
     allRunning(view, ({ name, report }) => {
-      const leaf = secretOf(view, memberSecretName(name))?.certificates[MEMBER_KEYS[authority].leaf];
-      return leaf !== undefined && report?.tls[authority]?.certificate === leaf.fingerprints[0];
+      const leaf = secretOf(view, memberSecretName(name))?.certificates[MEMBER_KEYS[ca].leaf];
+      return leaf !== undefined && report?.tls[ca]?.certificate === leaf.fingerprints[0];
     })
   );
 }
 
-interface GivenAuthority {
+interface GivenCa {
   readonly secretName: string;
-  readonly certificate: CertificateFacts | undefined;
+  readonly certificate: CertificateInfo | undefined;
   readonly fault: string | undefined;
 }
 
 /** Name of the Secret that gives an authority; undefined: the operator makes it. */
-export function givenAuthorityName(
-  cluster: ClusterName,
-  { tls }: Pick<EffectiveSpec, "tls">,
-  authority: Authority,
-): string | undefined {
-  const { issuerRef, caSecret } = tls[authority];
-  return issuerRef === undefined ? caSecret : issuedAuthorityName(cluster, authority);
+export function givenCaName(cluster: ClusterName, { tls }: Pick<EffectiveSpec, "tls">, ca: CaKind): string | undefined {
+  const { issuerRef, caSecret } = tls[ca];
+  return issuerRef === undefined ? caSecret : issuedCaName(cluster, ca);
 }
 
 /** All Secrets of other people that a spec refers to for certificates. */
 export function givenSecretNames(cluster: ClusterName, spec: ConcordClusterSpec): readonly string[] {
   const effective = effectiveSpec(spec, "");
-  const authorities = (["client", "peer"] as const).map((authority) =>
-    givenAuthorityName(cluster, effective, authority),
-  );
+  const authorities = (["client", "peer"] as const).map((ca) => givenCaName(cluster, effective, ca));
   return [...new Set([...authorities, effective.tls.client.serverSecret])].filter((name) => name !== undefined);
 }
 
 /** The authority that another Secret is to give; undefined: the operator makes its own. */
-function givenAuthority(view: View, authority: Authority): GivenAuthority | undefined {
-  const secretName = givenAuthorityName(view.observed.cluster, view.spec, authority);
+function givenCa(view: View, ca: CaKind): GivenCa | undefined {
+  const secretName = givenCaName(view.observed.cluster, view.spec, ca);
   if (secretName === undefined) return undefined;
   const secret = view.observed.givenSecrets.find(({ name }) => name === secretName);
   const certificate = secret?.certificates["tls.crt"];
-  if (secret === undefined) return { secretName, certificate: undefined, fault: absence(view, authority, secretName) };
+  if (secret === undefined) return { secretName, certificate: undefined, fault: absence(view, ca, secretName) };
   return certificate?.keyMatches === true && certificate.isAuthority
     ? { secretName, certificate, fault: undefined }
     : { secretName, certificate: undefined, fault: `Secret ${secretName} holds no certificate authority with its key` };
 }
 
 /** Who was to make the Secret. */
-function absence({ spec, observed }: View, authority: Authority, secretName: string): string {
+function absence({ spec, observed }: View, ca: CaKind, secretName: string): string {
   const fault = `There is no Secret ${secretName}`;
-  if (spec.tls[authority].issuerRef === undefined) return fault;
+  if (spec.tls[ca].issuerRef === undefined) return fault;
   const isCertificate = ({ kind, name }: { readonly kind: string; readonly name: string }) =>
     kind === "Certificate" && name === secretName;
-  const refusal = observed.refusals.find(isCertificate);
-  if (refusal !== undefined) return `${fault}: ${refusal.message}`;
-  const asked = observed.objects.some(isCertificate);
-  return `${fault}: ${asked ? `Certificate ${secretName} says what cert-manager waits for` : "cert-manager was asked for it"}`;
+  const rejection = observed.refusals.find(isCertificate);
+  if (rejection !== undefined) return `${fault}: ${rejection.message}`;
+  const requested = observed.objects.some(isCertificate);
+  return `${fault}: ${requested ? `Certificate ${secretName} says what cert-manager waits for` : "cert-manager was asked for it"}`;
 }
 
-export const secretOf = (view: View, name: string): SecretFacts | undefined =>
+export const secretOf = (view: View, name: string): SecretInfo | undefined =>
   view.observed.secrets.find((secret) => secret.name === name && !secret.deleting);

@@ -3,7 +3,7 @@ import { ANNOTATION } from "../../resources/labels.ts";
 import { clientSecretName, type ClusterName } from "../../resources/names.ts";
 import type { CopyClientSecretAction } from "../actions.ts";
 import { secretOf } from "./authority.ts";
-import type { ClientCopyFacts, SecretFacts } from "../observed.ts";
+import type { ClientCopyInfo, SecretInfo } from "../observed.ts";
 import type { View } from "../view.ts";
 
 /** Which Secrets of other namespaces get the client's certificate, and what keeps them from it. */
@@ -21,7 +21,7 @@ const LOOK_AGAIN_MS = 5_000;
 export const clientCopies = (
   cluster: ClusterName,
   { tls }: ConcordClusterSpec,
-): readonly Pick<ClientCopyFacts, "namespace" | "name">[] =>
+): readonly Pick<ClientCopyInfo, "namespace" | "name">[] =>
   (tls?.client?.copies ?? []).map(({ namespace, secretName }) => ({
     namespace,
     name: secretName ?? clientSecretName(cluster),
@@ -50,8 +50,8 @@ interface CopyPlan {
 
 function planCopy(
   { observed: { cluster, refusals } }: View,
-  { namespace, name, secret, unreadable }: ClientCopyFacts,
-  source: SecretFacts | undefined,
+  { namespace, name, secret, unreadable }: ClientCopyInfo,
+  source: SecretInfo | undefined,
 ): CopyPlan {
   const place = `Secret ${namespace}/${name}`;
   if (unreadable !== undefined) {
@@ -70,14 +70,14 @@ function planCopy(
   const object = { apiVersion: "v1", kind: "Secret", metadata: { name, namespace } };
   // A refusal holds for the Secret as it was and for what was to be written.
   const hash = `${resourceVersion} ${source.resourceVersion}`;
-  const refusal = refusals.find((each) => each.kind === "Secret" && each.name === name && each.hash === hash);
+  const rejection = refusals.find((each) => each.kind === "Secret" && each.name === name && each.hash === hash);
   return {
-    ...(refusal?.retry === false ? {} : { action: { type: "copyClientSecret", object, resourceVersion, hash } }),
-    ...(refusal === undefined ? {} : { fault: `${place} cannot be filled: ${refusal.message}` }),
+    ...(rejection?.retry === false ? {} : { action: { type: "copyClientSecret", object, resourceVersion, hash } }),
+    ...(rejection === undefined ? {} : { fault: `${place} cannot be filled: ${rejection.message}` }),
   };
 }
 
-const isSame = (copy: SecretFacts, source: SecretFacts): boolean =>
+const isSame = (copy: SecretInfo, source: SecretInfo): boolean =>
   copy.certificates["tls.crt"]?.keyMatches === true &&
   ["ca.crt", "tls.crt"].every((key) => {
     const [has = [], wanted = []] = [copy, source].map(({ certificates }) => certificates[key]?.fingerprints);

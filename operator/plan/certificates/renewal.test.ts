@@ -1,14 +1,14 @@
 import { describe, expect, it, test } from "vitest";
 import { NOW, newCluster } from "../../../test/support/operator-observed.ts";
 import type { IssueLeavesAction } from "../actions.ts";
-import type { CertificateFacts, Observed, SecretFacts } from "../observed.ts";
+import type { CertificateInfo, Observed, SecretInfo } from "../observed.ts";
 import { keyRotation } from "./authority.ts";
 import { planTls } from "./renewal.ts";
 import { buildView } from "../view.ts";
 
 const DAY_MS = 86_400_000;
 
-function certificate(overrides: Partial<CertificateFacts> = {}): CertificateFacts {
+function certificate(overrides: Partial<CertificateInfo> = {}): CertificateInfo {
   return {
     notBefore: NOW,
     notAfter: NOW + 90 * DAY_MS,
@@ -25,7 +25,7 @@ function certificate(overrides: Partial<CertificateFacts> = {}): CertificateFact
   };
 }
 
-const secret = (name: string, certificates: Record<string, CertificateFacts>): SecretFacts => ({
+const secret = (name: string, certificates: Record<string, CertificateInfo>): SecretInfo => ({
   kind: "Secret",
   name,
   uid: name,
@@ -40,7 +40,7 @@ const secret = (name: string, certificates: Record<string, CertificateFacts>): S
   keys: [],
 });
 
-const authority = (name: string): SecretFacts => {
+const authority = (name: string): SecretInfo => {
   const own = certificate({ publicKeyFingerprint: name, fingerprints: [name], notAfter: NOW + 3650 * DAY_MS });
   return secret(`demo-${name}-ca`, { "tls.crt": own, "ca.crt": own });
 };
@@ -70,11 +70,11 @@ const due = (observed: Observed, now = NOW): readonly string[] =>
     (action) => action.secret.metadata.name,
   );
 
-const change = (observed: Observed, name: string, key: string, facts: Partial<CertificateFacts>): Observed => ({
+const change = (observed: Observed, name: string, key: string, info: Partial<CertificateInfo>): Observed => ({
   ...observed,
   secrets: observed.secrets.map((item) =>
     item.name === name
-      ? { ...item, certificates: { ...item.certificates, [key]: { ...item.certificates[key]!, ...facts } } }
+      ? { ...item, certificates: { ...item.certificates, [key]: { ...item.certificates[key]!, ...info } } }
       : item,
   ),
 });
@@ -82,7 +82,7 @@ const change = (observed: Observed, name: string, key: string, facts: Partial<Ce
 test("an authority whose key has two ids is introduced a second time, so that nobody is locked out", () => {
   const given = certificate({ isAuthority: true, fingerprints: ["given"], publicKeyFingerprint: "client" });
   const signing = { ...given, subjectKeyId: "sha256" };
-  const planned = (trusted: Partial<CertificateFacts>) => {
+  const planned = (trusted: Partial<CertificateInfo>) => {
     const observed = complete();
     const own = secret("demo-client-ca", { "tls.crt": signing, "ca.crt": { ...given, ...trusted } });
     const { cluster } = observed;
@@ -133,8 +133,8 @@ describe("certificates", () => {
     ["the key does not belong to it", "demo-m1-tls", "peer.crt", { keyMatches: false }],
     ["another CA signed it", "demo-client-tls", "tls.crt", { issuerPublicKeyFingerprint: "stranger" }],
     ["it trusts another CA", "demo-admin-tls", "ca.crt", { fingerprints: ["stranger"] }],
-  ])("are issued anew when %s", (_, name, key, facts) => {
-    expect(due(change(complete(), name, key, facts))).toEqual([name]);
+  ])("are issued anew when %s", (_, name, key, info) => {
+    expect(due(change(complete(), name, key, info))).toEqual([name]);
   });
 
   it("compare IPv6 addresses by value", () => {

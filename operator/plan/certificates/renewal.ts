@@ -1,22 +1,22 @@
 import { adminSecretName } from "../../resources/names.ts";
 import { buildMemberSecret, buildTlsSecret } from "../../resources/secrets.ts";
 import { knowsBackupRole } from "../access.ts";
-import type { Authority, IssueAuthorityAction, IssueLeavesAction, LeafRequest } from "../actions.ts";
-import { type AuthorityPlan, type KeyRotation, planAuthority, renewalTime, secretOf } from "./authority.ts";
+import type { CaKind, IssueCaAction, IssueLeavesAction, LeafRequest } from "../actions.ts";
+import { type CaPlan, type KeyRotation, planCa, renewalTime, secretOf } from "./authority.ts";
 import { adminHolder, backupHolder, clientHolder, type Holder, memberHolder } from "./certificate-holders.ts";
-import type { SecretFacts } from "../observed.ts";
+import type { SecretInfo } from "../observed.ts";
 import type { View } from "../view.ts";
 
 /** Which certificates are due, and when to look again. */
 export interface TlsPlan {
-  readonly actions: readonly (IssueAuthorityAction | IssueLeavesAction)[];
+  readonly actions: readonly (IssueCaAction | IssueLeavesAction)[];
   /** Unix milliseconds at which the next certificate falls due. */
   readonly nextDueAt: number;
   /** What keeps certificates from being as the spec wants them; empty: nothing. */
   readonly faults: readonly string[];
 }
 
-type Authorities = Readonly<Record<Authority, AuthorityPlan>>;
+type Authorities = Readonly<Record<CaKind, CaPlan>>;
 
 /**
  * Compares the certificates there are with those there should be. Authorities come first (`authority.ts`); whatever they say,
@@ -25,8 +25,8 @@ type Authorities = Readonly<Record<Authority, AuthorityPlan>>;
  * @param members names of the members that have, or are about to have, a pod
  */
 export function planTls(view: View, members: readonly string[], rotation: KeyRotation, now: number): TlsPlan {
-  const client = planAuthority(view, "client", rotation, now);
-  const peer = planAuthority(view, "peer", rotation, now);
+  const client = planCa(view, "client", rotation, now);
+  const peer = planCa(view, "peer", rotation, now);
   const authorities = { client, peer };
   const server = givenServer(view);
   const holders = [
@@ -102,14 +102,14 @@ function planHolder(
   };
 }
 
-const isComing = ({ current, action }: AuthorityPlan): boolean => current !== undefined || action !== undefined;
+const isComing = ({ current, action }: CaPlan): boolean => current !== undefined || action !== undefined;
 
 /** What is wrong with the certificates of a Secret, apart from their age. */
-function faultOf(view: View, secret: SecretFacts, holder: Holder, authorities: Authorities): string | undefined {
+function faultOf(view: View, secret: SecretInfo, holder: Holder, authorities: Authorities): string | undefined {
   for (const { key, authority, withRoots, alsoOf } of holder.trust) {
     const trusted = secret.certificates[key]?.fingerprints ?? [];
     const { bundle = [], roots = [] } = authorities[authority].current ?? {};
-    const others = givenFacts(view, alsoOf)?.["ca.crt"]?.fingerprints ?? [];
+    const others = givenInfo(view, alsoOf)?.["ca.crt"]?.fingerprints ?? [];
     if (!sameSet(trusted, [...bundle, ...(withRoots ? roots : []), ...others])) {
       return `${key} does not hold the certificates of the ${authority} CA`;
     }
@@ -121,7 +121,7 @@ function faultOf(view: View, secret: SecretFacts, holder: Holder, authorities: A
   return undefined;
 }
 
-function leafFault(secret: SecretFacts, leaf: LeafRequest, authorities: Authorities): string | undefined {
+function leafFault(secret: SecretInfo, leaf: LeafRequest, authorities: Authorities): string | undefined {
   const certificate = secret.certificates[leaf.certificateKey];
   if (certificate?.keyMatches !== true) return `${leaf.certificateKey} is missing or has no key`;
   if (certificate.issuerPublicKeyFingerprint !== authorities[leaf.authority].current?.publicKey) {
@@ -132,13 +132,13 @@ function leafFault(secret: SecretFacts, leaf: LeafRequest, authorities: Authorit
   return sameSet(names, present) ? undefined : `the names in ${leaf.certificateKey} changed`;
 }
 
-function givenFault(view: View, secret: SecretFacts, { certificateKey, givenBy }: LeafRequest): string | undefined {
-  const given = givenFacts(view, givenBy)?.["tls.crt"]?.fingerprints[0];
+function givenFault(view: View, secret: SecretInfo, { certificateKey, givenBy }: LeafRequest): string | undefined {
+  const given = givenInfo(view, givenBy)?.["tls.crt"]?.fingerprints[0];
   const present = secret.certificates[certificateKey]?.fingerprints[0];
   return given === present ? undefined : `Secret ${givenBy ?? ""} holds another certificate`;
 }
 
-const givenFacts = (view: View, name: string | undefined): SecretFacts["certificates"] | undefined =>
+const givenInfo = (view: View, name: string | undefined): SecretInfo["certificates"] | undefined =>
   view.observed.givenSecrets.find((secret) => secret.name === name)?.certificates;
 
 /** Whether a name in a certificate is good for a host: as it is, or with `*` for its first label (RFC 6125). */

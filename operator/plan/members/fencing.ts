@@ -5,8 +5,8 @@ import { majority, isLeader, type ConfirmedLeader, type MemberView, type View } 
 
 /** Of those that a person names, only as many as a majority can do without. */
 function isFenced(view: View, { name }: MemberView): boolean {
-  const wanted = view.observed.cluster.spec.fencedMembers ?? [];
-  const present = view.members.filter((member) => wanted.includes(member.name)).map((member) => member.name);
+  const desired = view.observed.cluster.spec.fencedMembers ?? [];
+  const present = view.members.filter((member) => desired.includes(member.name)).map((member) => member.name);
   return present.slice(0, view.members.length - majority(view.members.length)).includes(name);
 }
 
@@ -19,8 +19,8 @@ export function fenceStep(view: View, leader: ConfirmedLeader): Step | undefined
   const member = view.members.find((each) => isFenced(view, each) && each.pod !== undefined);
   if (member === undefined) return undefined;
   if (isStopped(view, member)) return wait("Fencing", `Waiting for ${member.name} to stop`);
-  const refusal = mayStop(view, leader, member);
-  if (refusal !== undefined) return refusal;
+  const rejection = mayStop(view, leader, member);
+  if (rejection !== undefined) return rejection;
   if (isLeader(view, member)) return transferStep(leader, "Fencing", "it will be stopped", heirsOf(view)[0]);
   return { ...wait("Fencing", `Stopping ${member.name}`), stopMember: member.name };
 }

@@ -1,5 +1,5 @@
 import { volumeClaimName } from "../../resources/names.ts";
-import { foundingAuth } from "../access.ts";
+import { bootstrapAuth } from "../access.ts";
 import { mayGrant } from "../invariants.ts";
 import { restoring } from "../backups/restoring.ts";
 import { act, blocked, wait, type Step } from "../step.ts";
@@ -15,14 +15,14 @@ import { targetOf, type MemberView, type View } from "../view.ts";
  *
  * From step 2 on there is no way back to step 1, whatever is lost.
  */
-export function foundingStep(view: View): Step | undefined {
+export function bootstrapStep(view: View): Step | undefined {
   if (view.leader !== undefined) return undefined;
   if (view.clusterId === undefined) return chooseFounder(view);
-  const founding = view.observed.cluster.status.founding;
-  const founder = view.members.find((member) => member.name === founding?.member);
+  const bootstrap = view.observed.cluster.status.founding;
+  const founder = view.members.find((member) => member.name === bootstrap?.member);
   const joined = view.members.some((member) => member.recorded?.id !== undefined);
-  if (view.founded || joined || founding === undefined || founder === undefined) return undefined;
-  return grant(view, founder, founding.size);
+  if (view.founded || joined || bootstrap === undefined || founder === undefined) return undefined;
+  return grant(view, founder, bootstrap.size);
 }
 
 function chooseFounder(view: View): Step | undefined {
@@ -59,11 +59,11 @@ const isEmpty = (member: MemberView, clusterUid: string): boolean =>
   member.pod?.deleting === false;
 
 function grant(view: View, founder: MemberView, size: number): Step {
-  const founding = view.observed.cluster.status.founding;
-  const lost = founder.claim !== undefined && founder.claim.uid !== founding?.volumeClaimUID;
+  const bootstrap = view.observed.cluster.status.founding;
+  const lost = founder.claim !== undefined && founder.claim.uid !== bootstrap?.volumeClaimUID;
   if (lost || founder.claim === undefined) {
-    const refusal = mayGrant(view, founder);
-    return refusal ?? blocked("Founding", "FoundOnce", `The volume of ${founder.name} is gone`, { terminal: true });
+    const rejection = mayGrant(view, founder);
+    return rejection ?? blocked("Founding", "FoundOnce", `The volume of ${founder.name} is gone`, { terminal: true });
   }
   if (founder.report === undefined) return wait("Founding", `Waiting for ${founder.name} to answer`);
   if (founder.report.state !== "waiting") return wait("Founding", `Waiting for ${founder.name} to lead`);
@@ -80,7 +80,7 @@ function grant(view: View, founder: MemberView, size: number): Step {
     size,
     volumeClaimName: volumeClaimName(cluster, founder.serial),
     volumeClaimUid: founder.claim.uid,
-    auth: foundingAuth(cluster, founder.report),
+    auth: bootstrapAuth(cluster, founder.report),
     job: restore?.job,
   });
 }

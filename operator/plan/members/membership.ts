@@ -14,9 +14,9 @@ export function removeStep(
   why: string,
 ): Step | undefined {
   if (member.configured === undefined) return undefined;
-  const refusal = mayRemove(view, leader, member);
-  if (refusal !== undefined)
-    return { ...refusal, reason, message: `${member.name} cannot be removed yet (${why}). ${refusal.message}` };
+  const rejection = mayRemove(view, leader, member);
+  if (rejection !== undefined)
+    return { ...rejection, reason, message: `${member.name} cannot be removed yet (${why}). ${rejection.message}` };
   if (isLeader(view, member)) {
     return transferStep(leader, reason, `${member.name} will be removed: ${why}`, heirsOf(view)[0]);
   }

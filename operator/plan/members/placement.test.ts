@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { mayRunOn } from "./placement.ts";
-import type { NodeFacts } from "../observed.ts";
+import type { NodeInfo } from "../observed.ts";
 
-const node = (facts: Partial<NodeFacts> = {}): NodeFacts => ({
+const node = (info: Partial<NodeInfo> = {}): NodeInfo => ({
   ...{ name: "a", gone: false, silentMs: 0, labels: { disk: "ssd", size: "8" }, taints: [] },
-  ...facts,
+  ...info,
 });
 const pods = (spec: object) => ({
   ...{ apiVersion: "apps/v1", kind: "StatefulSet", metadata: { name: "demo-m1", namespace: "default" } },

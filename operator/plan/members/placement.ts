@@ -1,5 +1,5 @@
 import type { KubernetesObject } from "../../resources/object.ts";
-import type { NodeFacts } from "../observed.ts";
+import type { NodeInfo } from "../observed.ts";
 
 interface Expression {
   readonly key: string;
@@ -34,7 +34,7 @@ interface PodSpec {
  * Whether the scheduler would consider a node for the pods of a StatefulSet: its labels, taints and whether it answers. Free
  * memory and the reach of volumes are not looked at: these only a try can tell.
  */
-export function mayRunOn(statefulSet: KubernetesObject, node: NodeFacts): boolean {
+export function mayRunOn(statefulSet: KubernetesObject, node: NodeInfo): boolean {
   const { spec = {} } = (statefulSet as { readonly spec?: { readonly template?: { readonly spec?: PodSpec } } }).spec
     ?.template ?? { spec: {} };
   const { nodeSelector = {}, tolerations = [], affinity } = spec;
@@ -55,7 +55,7 @@ export function mayRunOn(statefulSet: KubernetesObject, node: NodeFacts): boolea
   );
 }
 
-const covers = (toleration: Toleration, taint: NodeFacts["taints"][number]): boolean =>
+const covers = (toleration: Toleration, taint: NodeInfo["taints"][number]): boolean =>
   (toleration.effect === undefined || toleration.effect === taint.effect) &&
   (toleration.operator === "Exists"
     ? toleration.key === undefined || toleration.key === taint.key

@@ -4,7 +4,7 @@ import { clientUrl, verifyJobName } from "../../resources/names.ts";
 import { compact } from "../../resources/object.ts";
 import { ownerReference } from "../../resources/owner.ts";
 import { retireStep } from "./discard.ts";
-import type { OperationFacts, RestoredFrom } from "../observed.ts";
+import type { OperationInfo, RestoredFrom } from "../observed.ts";
 import { targetFlags } from "../backups/restoring.ts";
 import { act, wait, type Step } from "../step.ts";
 import { done, failed, step, type TaskPlan } from "../tasks.ts";
@@ -23,7 +23,7 @@ const HOLDING: ReadonlySet<string> = new Set(["founding", "running"]);
  *
  * The volumes of former members stay: what was wrong about the decision can still be found there.
  */
-export function planRenewal(view: View, operation: OperationFacts): TaskPlan {
+export function planRenewal(view: View, operation: OperationInfo): TaskPlan {
   const { spec, uid } = operation;
   const renewal = view.observed.cluster.status.renewal;
   if (renewal?.operationUID === uid) return progress(view, renewal);
@@ -57,7 +57,7 @@ export function planRenewal(view: View, operation: OperationFacts): TaskPlan {
 }
 
 /** Looks whether the backup can be restored, in a Job, while the cluster runs. @returns undefined when it can */
-function verify(view: View, { uid }: OperationFacts, source: RestoredFrom): TaskPlan | undefined {
+function verify(view: View, { uid }: OperationInfo, source: RestoredFrom): TaskPlan | undefined {
   const { cluster, verification } = view.observed;
   if (verification === undefined) {
     const job = buildSnapshotJob({
@@ -73,8 +73,8 @@ function verify(view: View, { uid }: OperationFacts, source: RestoredFrom): Task
     });
     return step(act("RunningOperation", `Check that ${source.location} can be restored`, { type: "createJob", job }));
   }
-  const trouble = verification.message === "" ? "" : `: ${verification.message}`;
-  if (verification.state === "running") return step(wait("RunningOperation", `Checking ${source.location}${trouble}`));
+  const problem = verification.message === "" ? "" : `: ${verification.message}`;
+  if (verification.state === "running") return step(wait("RunningOperation", `Checking ${source.location}${problem}`));
   if (verification.state === "succeeded") return undefined;
   return failed("UnusableBackup", `${source.location} cannot be restored: ${verification.message}`);
 }

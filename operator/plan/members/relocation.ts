@@ -42,8 +42,8 @@ export const handOver = ({ name }: MemberView, why: string): WaitStep => ({
 /** Whether the other one can come first. Else the old one goes first, which frees its node. */
 export const mayHandOver = (view: View, member: MemberView): boolean => {
   const { relocation } = view.observed.cluster.status;
-  const isWhole = view.members.filter((each) => isVoter(each)).every((each) => isHealthy(view, each));
-  return isWhole && isVoter(member) && (relocation === undefined || relocation.member === member.name);
+  const isComplete = view.members.filter((each) => isVoter(each)).every((each) => isHealthy(view, each));
+  return isComplete && isVoter(member) && (relocation === undefined || relocation.member === member.name);
 };
 
 /** What status says of it from now on. */

@@ -11,9 +11,9 @@ const NEW = { image: { tag: "2" } };
 /** Three members on an old image; those in `updated` run the wanted one. */
 function outdated(spec: ConcordClusterSpec, updated: readonly number[] = []): Observed {
   const old = runningCluster({ replicas: 3 }, [1, 2, 3]);
-  const wanted = { replicas: 3, ...NEW, ...spec };
-  const observed = { ...old, cluster: { ...old.cluster, spec: wanted, generation: 2 } };
-  const current = runningCluster(wanted, [1, 2, 3]);
+  const expected = { replicas: 3, ...NEW, ...spec };
+  const observed = { ...old, cluster: { ...old.cluster, spec: expected, generation: 2 } };
+  const current = runningCluster(expected, [1, 2, 3]);
   return {
     ...observed,
     pods: old.pods.map((each, at) => (updated.includes(at + 1) ? (current.pods[at] ?? each) : each)),

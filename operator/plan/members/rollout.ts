@@ -106,8 +106,8 @@ export function rolloutStep(view: View, leader: ConfirmedLeader): Step | undefin
   if (member.pod?.deleting === true) return wait("RollingUpdate", `Waiting for ${member.name} to restart`);
   const closed = closedWindow(view, pending);
   if (closed !== undefined) return closed;
-  const refusal = mayRestart(view, leader, member);
-  if (refusal !== undefined) return wait("RollingUpdate", refusal.message);
+  const rejection = mayRestart(view, leader, member);
+  if (rejection !== undefined) return wait("RollingUpdate", rejection.message);
   const young = view.members.find((other) => isVoter(other) && isUpdated(view, other) && readyMs(other) < minReadyMs);
   if (young !== undefined) {
     return wait("RollingUpdate", `Waiting until ${young.name} has been ready for ${minReadyMs / 1000} seconds`);

@@ -10,7 +10,7 @@ import {
 } from "../../../test/support/operator-observed.ts";
 import { contentHash } from "../../resources/hash.ts";
 import { isDecisive } from "../actions.ts";
-import type { Observed, VolumeClaimFacts } from "../observed.ts";
+import type { Observed, VolumeClaimInfo } from "../observed.ts";
 import { plan } from "../plan.ts";
 import { claimOf } from "./unused-claims.ts";
 import { buildView } from "../view.ts";
@@ -18,23 +18,23 @@ import { buildView } from "../view.ts";
 const SPEC = { replicas: 1, storage: { storageClassName: "fast" } };
 
 /** The API server refuses the claim of a member as it is wanted now. */
-function refused(observed: Observed, serial: number): Observed {
+function rejected(observed: Observed, serial: number): Observed {
   const hash = contentHash(claimOf(buildView(observed), serial));
-  const refusal = { kind: "PersistentVolumeClaim", name: claim(serial).name, hash, message: "spec is immutable" };
-  return { ...observed, refusals: [{ reason: "ObjectRefused", retry: false, ...refusal }] };
+  const rejection = { kind: "PersistentVolumeClaim", name: claim(serial).name, hash, message: "spec is immutable" };
+  return { ...observed, refusals: [{ reason: "ObjectRefused", retry: false, ...rejection }] };
 }
 
 /** One member whose volume is as the spec wanted it before. */
-function beginning(changed: Partial<VolumeClaimFacts>, answers: boolean): Observed {
+function beginning(changed: Partial<VolumeClaimInfo>, responses: boolean): Observed {
   const { members } = plan(newCluster(SPEC), NOW).status;
   const observed = {
     ...newCluster(SPEC, { members: members!, nextMemberSerial: 2 }),
     statefulSets: [statefulSet(1)],
-    pods: [{ ...pod(1, ""), ready: false, running: answers, labels: {} }],
+    pods: [{ ...pod(1, ""), ready: false, running: responses, labels: {} }],
     volumeClaims: [{ ...claim(1), ...changed }],
-    reports: answers ? [waitingReport(1)] : [],
+    reports: responses ? [waitingReport(1)] : [],
   };
-  return refused(observed, 1);
+  return rejected(observed, 1);
 }
 
 const deletionIn = (observed: Observed) => plan(observed, NOW).actions.find(isDecisive);
@@ -59,7 +59,7 @@ describe("a volume claim that does not change to what is wanted", () => {
   });
 
   it("stays, and is reported, once its member joined", () => {
-    const observed = refused(runningCluster(SPEC, [1]), 1);
+    const observed = rejected(runningCluster(SPEC, [1]), 1);
     expect(deletionIn(observed)).toBeUndefined();
     expect(plan(observed, NOW).status.conditions).toContainEqual(
       expect.objectContaining({ type: "Stalled", reason: "ObjectRefused" }),

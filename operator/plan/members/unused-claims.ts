@@ -18,7 +18,7 @@ export function isReplaceable(view: View, member: MemberView): boolean {
   if (!isUnused) return false;
   const hash = contentHash(claimOf(view, serial));
   return view.observed.refusals.some(
-    (refusal) => refusal.reason === "ObjectRefused" && refusal.name === claim.name && refusal.hash === hash,
+    (rejection) => rejection.reason === "ObjectRefused" && rejection.name === claim.name && rejection.hash === hash,
   );
 }
 

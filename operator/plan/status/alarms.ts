@@ -1,7 +1,7 @@
 import type { View } from "../view.ts";
 
 /** What a person can do about a full store. */
-export const MAKE_ROOM = "Delete keys and compact, or raise config.quotaBackendBytes or storage.size";
+export const FREE_SPACE = "Delete keys and compact, or raise config.quotaBackendBytes or storage.size";
 
 /** Names of the members whose alarm is set. @param alarms - their Raft ids */
 export function fullMembers({ members }: Pick<View, "members">, alarms: readonly string[]): string {

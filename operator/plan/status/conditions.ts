@@ -1,13 +1,13 @@
 import type { MemberStatusEntry } from "../../api/v1alpha1/cluster-status.ts";
 import type { ConditionType, ConditionValue } from "../../api/v1alpha1/conditions.ts";
-import { fullMembers, MAKE_ROOM } from "./alarms.ts";
+import { fullMembers, FREE_SPACE } from "./alarms.ts";
 import { backupCondition } from "../backups/continuous-backup.ts";
 import { isRemoved } from "../members/present-members.ts";
-import type { Refusal } from "../observed.ts";
+import type { Rejection } from "../observed.ts";
 import type { Step } from "../step.ts";
 import { criticalZone, mayFail, sharedNodes } from "../members/redundancy.ts";
 import { remarksOn } from "./remarks.ts";
-import { type MemberTrouble, troubleText } from "./troubles.ts";
+import { type MemberProblem, problemText } from "./troubles.ts";
 import { isUpdated, isVoter, majority, type View } from "../view.ts";
 
 /** What the conditions are read off. */
@@ -18,13 +18,13 @@ export interface Situation {
   /** What keeps certificates from being as the spec wants them. */
   readonly faults: readonly string[];
   /** Objects that are not, or do not stay, as the spec wants them. */
-  readonly refusals: readonly Refusal[];
+  readonly refusals: readonly Rejection[];
   readonly voters: number;
   /** Voters whose pod is ready. */
   readonly healthy: number;
   readonly members: readonly MemberStatusEntry[];
   /** What keeps members from starting or following. */
-  readonly troubles: readonly MemberTrouble[];
+  readonly troubles: readonly MemberProblem[];
   readonly deadlinePassed: boolean;
   /** Founded, and no quorum was ever seen ready: its members start for the first time. */
   readonly starting: boolean;
@@ -141,12 +141,12 @@ const VAGUE: ReadonlySet<string> = new Set([
 ]);
 
 /** With why members do not start or follow. */
-function explained(value: ConditionValue, troubles: readonly MemberTrouble[]): ConditionValue {
-  const parts = [value.message.replace(/\.$/, ""), troubleText(troubles)].filter((part) => part !== "");
+function explained(value: ConditionValue, problems: readonly MemberProblem[]): ConditionValue {
+  const parts = [value.message.replace(/\.$/, ""), problemText(problems)].filter((part) => part !== "");
   return { ...value, message: parts.join(". ") };
 }
 
-const withReason = (value: ConditionValue, [first]: readonly MemberTrouble[]): ConditionValue =>
+const withReason = (value: ConditionValue, [first]: readonly MemberProblem[]): ConditionValue =>
   first !== undefined && VAGUE.has(value.reason) ? { ...value, reason: first.reason } : value;
 
 function readyCondition(
@@ -196,7 +196,7 @@ function degradedCondition({ view, voters, healthy, starting, completing }: Situ
 }
 
 const noSpaceText = (view: View, alarms: readonly string[]): string =>
-  `Writes are refused: the store of ${fullMembers(view, alarms)} is full. ${MAKE_ROOM}`;
+  `Writes are refused: the store of ${fullMembers(view, alarms)} is full. ${FREE_SPACE}`;
 
 /** Was removed, and the rest of it goes when its node answers again: nobody waits for that. */
 const isLeftBehind = (view: View, name: string): boolean =>

@@ -1,5 +1,5 @@
-import { cutText } from "../../../node/text/cut-text.ts";
-import type { ConcordClusterStatus, FoundingStatus, MemberStatusEntry } from "../../api/v1alpha1/cluster-status.ts";
+import { truncateText } from "../../../node/text/cut-text.ts";
+import type { ConcordClusterStatus, BootstrapStatus, MemberStatusEntry } from "../../api/v1alpha1/cluster-status.ts";
 import type { ConditionValue } from "../../api/v1alpha1/conditions.ts";
 import type { Condition } from "../../api/v1alpha1/parts.ts";
 import { selectorLabels } from "../../resources/labels.ts";
@@ -12,12 +12,12 @@ import { isRemoved } from "../members/present-members.ts";
 import { isStopped } from "../members/fencing.ts";
 import { lossOf } from "../members/replacement.ts";
 import { isHibernated } from "../members/hibernation.ts";
-import type { Refusal } from "../observed.ts";
+import type { Rejection } from "../observed.ts";
 import { nodeTolerance, zoneTolerance } from "../members/redundancy.ts";
 import { relocationStatus } from "../members/relocation.ts";
 import type { Step } from "../step.ts";
 import { formatTime, parseTime } from "../time.ts";
-import { troublesOf } from "./troubles.ts";
+import { problemsOf } from "./troubles.ts";
 import { isHealthy, isLeader, isUpdated, majority, type MemberView, type View } from "../view.ts";
 
 /** A status with a longer message is refused, and with it everything else that it says. */
@@ -33,14 +33,14 @@ export interface StatusOptions {
   readonly forgotten: ReadonlySet<string>;
   /** Of certificates that others are to give. */
   readonly faults: readonly string[];
-  readonly refusals: readonly Refusal[];
+  readonly refusals: readonly Rejection[];
 }
 
 /** The status the cluster should have. Equal situations give equal values, so that a steady state writes nothing. */
 export function planStatus(view: View, options: StatusOptions, now: number): ConcordClusterStatus {
   const previous = view.observed.cluster.status;
   const generation = view.observed.cluster.generation;
-  const founding = foundingOf(view, options.step);
+  const founding = bootstrapOf(view, options.step);
   const members = memberEntries(view, options);
   const quorum = quorumOf(view, members);
   const deadlinePassed = (parseTime(previous.progressDeadlineTime ?? "") ?? Infinity) <= now;
@@ -53,7 +53,7 @@ export function planStatus(view: View, options: StatusOptions, now: number): Con
     voters: quorum.voters,
     healthy: quorum.healthy,
     members,
-    troubles: view.hibernating ? [] : troublesOf(view),
+    troubles: view.hibernating ? [] : problemsOf(view),
     starting: isFirstTime(previous, "Available"),
     completing: isFirstTime(previous, "Degraded") && !deadlinePassed,
     deadlinePassed,
@@ -87,7 +87,7 @@ export function planStatus(view: View, options: StatusOptions, now: number): Con
   }) as ConcordClusterStatus;
 }
 
-function foundingOf(view: View, step: Step | undefined): FoundingStatus | undefined {
+function bootstrapOf(view: View, step: Step | undefined): BootstrapStatus | undefined {
   const chosen = step?.type === "wait" ? step.found : undefined;
   if (chosen === undefined) return view.observed.cluster.status.founding;
   return {
@@ -190,7 +190,7 @@ export function dateConditions(
   return values.map(([type, value]) => {
     const before = conditionOf(previous, type);
     const lastTransitionTime = before?.status === value.status ? before.lastTransitionTime : formatTime(now);
-    const message = cutText(value.message, MESSAGE_BYTES_MAX);
+    const message = truncateText(value.message, MESSAGE_BYTES_MAX);
     return { type, ...value, message, observedGeneration: generation, lastTransitionTime };
   });
 }

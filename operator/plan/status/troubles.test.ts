@@ -6,7 +6,7 @@ import { toleratedFailures } from "../members/redundancy.ts";
 import { conditionOf } from "./status.ts";
 
 const unready = { ready: false, readyMs: 0, running: false };
-const said = (observed: Observed, type = "Ready"): string => {
+const reported = (observed: Observed, type = "Ready"): string => {
   const condition = conditionOf(plan(observed, NOW).status.conditions, type);
   return `${condition?.status ?? ""} ${condition?.reason ?? ""}: ${condition?.message ?? ""}`;
 };
@@ -18,14 +18,14 @@ describe("the status says why a member does not start", () => {
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3], {
       2: { pod: { ...unready, trouble }, silent: true, inactive: true },
     });
-    expect(said(observed)).toMatch(/^False ImagePullBackOff: .*demo-m2: ImagePullBackOff: concord:9.9.9 cannot/);
-    expect(said(observed, "Reconciling")).toContain("demo-m2: ImagePullBackOff");
+    expect(reported(observed)).toMatch(/^False ImagePullBackOff: .*demo-m2: ImagePullBackOff: concord:9.9.9 cannot/);
+    expect(reported(observed, "Reconciling")).toContain("demo-m2: ImagePullBackOff");
   });
 
   it("ends with the next step, once for all members that have the same trouble", () => {
     const trouble = { reason: "Unschedulable", message: "0/3 nodes are available." };
     const stuck = { pod: { ...unready, trouble }, silent: true, inactive: true };
-    const text = said(runningCluster({ replicas: 5 }, [1, 2, 3, 4, 5], { 4: stuck, 5: stuck }));
+    const text = reported(runningCluster({ replicas: 5 }, [1, 2, 3, 4, 5], { 4: stuck, 5: stuck }));
     expect(text).toMatch(/demo-m4: .* available\. demo-m5: .* available\. Add nodes, .* relax spec\.scheduling$/);
     expect(text.match(/Add nodes/g)).toHaveLength(1);
   });
@@ -35,8 +35,8 @@ describe("the status says why a member does not start", () => {
       ...runningCluster({ replicas: 3 }, [1, 2, 3], { 2: { pod: unready, silent: true, inactive: true } }),
       nodes: [node("node-1"), node("node-2", 20_000), node("node-3")],
     };
-    expect(said(observed)).toMatch(/^False NodeNotReady: .*demo-m2: NodeNotReady: node node-2 does not answer/);
-    expect(said(observed)).toContain("for 600 seconds, another member takes its place");
+    expect(reported(observed)).toMatch(/^False NodeNotReady: .*demo-m2: NodeNotReady: node node-2 does not answer/);
+    expect(reported(observed)).toContain("for 600 seconds, another member takes its place");
   });
 
   it("tells what only Events know: of a claim first, then of the pod that is not made", () => {
@@ -52,20 +52,20 @@ describe("the status says why a member does not start", () => {
       incidents,
     };
     const pending = { ...made, volumeClaims: [{ ...claim(1), phase: "Pending" }] };
-    expect(said(pending)).toMatch(/^False ProvisioningFailed: .*volume claim .*: storageclass "fats" not found/);
-    expect(said(made)).toMatch(/^False FailedCreate: .*demo-m1: FailedCreate: exceeded quota/);
+    expect(reported(pending)).toMatch(/^False ProvisioningFailed: .*volume claim .*: storageclass "fats" not found/);
+    expect(reported(made)).toMatch(/^False FailedCreate: .*demo-m1: FailedCreate: exceeded quota/);
   });
 
   it("never says Ready while writes are refused", () => {
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3], { 1: { report: { alarms: ["0000000000000002"] } } });
-    expect(said(observed)).toMatch(/^False NoSpace: Writes are refused: the store of demo-m2 is full/);
+    expect(reported(observed)).toMatch(/^False NoSpace: Writes are refused: the store of demo-m2 is full/);
   });
 
   it("remarks on what was most likely not meant", () => {
-    expect(said(runningCluster({ replicas: 2 }, [1, 2]))).toContain("2 members survive no more failures than 1");
+    expect(reported(runningCluster({ replicas: 2 }, [1, 2]))).toContain("2 members survive no more failures than 1");
     const fenced = runningCluster({ replicas: 3, fencedMembers: ["demo-m9"] }, [1, 2, 3]);
-    expect(said(fenced)).toContain("fencedMembers names demo-m9, but the members are demo-m1, demo-m2, demo-m3");
-    expect(said(runningCluster({ replicas: 3 }, [1, 2, 3]))).toBe("True AsSpecified: 3 of 3 voters are ready");
+    expect(reported(fenced)).toContain("fencedMembers names demo-m9, but the members are demo-m1, demo-m2, demo-m3");
+    expect(reported(runningCluster({ replicas: 3 }, [1, 2, 3]))).toBe("True AsSpecified: 3 of 3 voters are ready");
   });
 });
 
@@ -94,7 +94,7 @@ describe("how many may fail", () => {
 
   it("says which members share a node, and that another one is missing", () => {
     const observed = cluster([1, 2, 3], [1, 2], ["node-1", "node-3"]);
-    expect(said(observed, "Degraded")).toBe(
+    expect(reported(observed, "Degraded")).toBe(
       "True SharedNode: demo-m1 and demo-m2 run on node-1: 0 more nodes may fail. Only 2 nodes are available: add one",
     );
     expect(plan(observed, NOW).status.quorum?.faultTolerance).toBe(0);
@@ -111,7 +111,7 @@ describe("how many may fail", () => {
   const three = runningCluster({ replicas: 3 }, [1, 2, 3]);
 
   it("names the zone that no majority can do without", () => {
-    const zoned = (zones: string): string => said(inZones(three, zones), "Degraded");
+    const zoned = (zones: string): string => reported(inZones(three, zones), "Degraded");
     expect(zoned("a b c")).toBe("False FullRedundancy: 1 more member may fail");
     expect(zoned("a b a")).toContain("If zone a fails, where demo-m1 and demo-m3 run, writes stop");
     expect(zoned("a a a")).toBe("False FullRedundancy: 1 more member may fail");
@@ -119,7 +119,7 @@ describe("how many may fail", () => {
 
   it("names that zone also while members share a node", () => {
     const observed = inZones(cluster([1, 2, 3, 4, 5], [1, 2], []), "a a a b b");
-    expect(said(observed, "Degraded")).toMatch(/demo-m1 and demo-m2 run on node-1.*If zone a fails/);
+    expect(reported(observed, "Degraded")).toMatch(/demo-m1 and demo-m2 run on node-1.*If zone a fails/);
   });
 
   it.each([
@@ -138,8 +138,8 @@ describe("how many may fail", () => {
   });
 
   it("warns nobody where there is one node alone, or where no more is to be had", () => {
-    expect(said(cluster([1, 2, 3], [1, 2, 3], ["node-1"]), "Degraded")).toMatch(/^False OneNode/);
+    expect(reported(cluster([1, 2, 3], [1, 2, 3], ["node-1"]), "Degraded")).toMatch(/^False OneNode/);
     const five = cluster([1, 2, 3, 4, 5], [1, 2], ["node-1", "node-3", "node-4", "node-5"]);
-    expect(said(five, "Degraded")).toMatch(/^False FullRedundancy: .*1 more node may fail/);
+    expect(reported(five, "Degraded")).toMatch(/^False FullRedundancy: .*1 more node may fail/);
   });
 });

@@ -1,20 +1,20 @@
 import { isRemoved } from "../members/present-members.ts";
 import { isStopped } from "../members/fencing.ts";
-import type { Trouble } from "../observed.ts";
+import type { Problem } from "../observed.ts";
 import type { MemberView, View } from "../view.ts";
 
 /** What keeps one member from starting or following. */
-export interface MemberTrouble extends Trouble {
+export interface MemberProblem extends Problem {
   readonly member: string;
 }
 
 /** Of all members that should run and are not ready, as far as anybody says why. */
-export const troublesOf = (view: View): readonly MemberTrouble[] =>
+export const problemsOf = (view: View): readonly MemberProblem[] =>
   view.members
     .filter((member) => !isRemoved(view, member) && !isStopped(view, member) && member.pod?.ready !== true)
     .flatMap((member) => {
-      const trouble = troubleOf(view, member);
-      return trouble === undefined ? [] : [{ member: member.name, ...trouble }];
+      const problem = problemOf(view, member);
+      return problem === undefined ? [] : [{ member: member.name, ...problem }];
     });
 
 const CORRECT_TEMPLATE = "Correct spec.podTemplate, or create the object that is missing";
@@ -41,18 +41,18 @@ const NEXT_STEPS: Readonly<Record<string, string>> = {
 };
 
 /** `prod-m4: Unschedulable: 0/3 nodes are available: 3 Insufficient memory. Add nodes, …`, with each next step once. */
-export function troubleText(troubles: readonly MemberTrouble[]): string {
-  const causes = troubles.map(({ member, reason, message }) =>
+export function problemText(problems: readonly MemberProblem[]): string {
+  const causes = problems.map(({ member, reason, message }) =>
     [member, reason, message.replace(/\.$/, "")].filter((part) => part !== "").join(": "),
   );
-  const steps = new Set(troubles.flatMap(({ reason }) => NEXT_STEPS[reason] ?? []));
+  const steps = new Set(problems.flatMap(({ reason }) => NEXT_STEPS[reason] ?? []));
   return [...causes, ...steps].join(". ");
 }
 
 /** The cause that lies deepest: a pod on a node that is gone, or without its volume, only says that it waits. */
-function troubleOf(view: View, member: MemberView): Trouble | undefined {
+function problemOf(view: View, member: MemberView): Problem | undefined {
   const { pod, claim, statefulSet, report, configured } = member;
-  const incidentOf = (object: { readonly uid: string } | undefined): Trouble | undefined => {
+  const incidentOf = (object: { readonly uid: string } | undefined): Problem | undefined => {
     const incident = view.observed.incidents.find(({ uid }) => uid === object?.uid);
     return incident && { reason: incident.reason, message: incident.message };
   };

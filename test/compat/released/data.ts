@@ -34,7 +34,7 @@ export function writesOf(round: 1 | 2): readonly HttpRequest[] {
     ...{ keyText: `many/${round}/${String(at).padStart(3, "0")}`, valueText: `${round} ${at * at}` },
     ...(at % 7 === 0 ? { ttlSeconds: (10 + at) * DAY } : {}),
   }));
-  const founded: readonly HttpRequest[] = [
+  const bootstrapped: readonly HttpRequest[] = [
     post("/api/v1/leases", { id: LEASE, ttlSeconds: 20 * DAY }),
     post("/api/v1/leases", { id: EMPTY_LEASE, ttlSeconds: 30 * DAY }),
     post(`/api/v1/locks/${encodeURIComponent("jobs/nightly")}`, { leaseId: LEASE }),
@@ -45,7 +45,7 @@ export function writesOf(round: 1 | 2): readonly HttpRequest[] {
     json("PUT", `/api/v1/elections/scheduler/${EMPTY_LEASE}`, { fencingToken: 3, valueText: "node-7, busy" }),
   ];
   return [
-    ...(round === 1 ? founded : renewed),
+    ...(round === 1 ? bootstrapped : renewed),
     post("/api/v1/bulk/put", { items: many }),
     post("/api/v1/bulk/put", {
       items: [

@@ -15,7 +15,7 @@ export interface HttpRequest {
   readonly messages?: number;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: unknown;
@@ -26,7 +26,7 @@ const OTHER_HEADERS =
   /^(cache-control|connection|content-length|date|keep-alive|transfer-encoding|x-content-type-options)$/;
 
 /** REST, the admin API and etcd's JSON gateway. */
-export async function askHttp(url: string, request: HttpRequest): Promise<HttpAnswer> {
+export async function sendHttp(url: string, request: HttpRequest): Promise<HttpResponse> {
   const { method, path, headers = {}, body = null, messages } = request;
   const cancel = new AbortController();
   const response = await fetch(url + path, { method, headers, body, signal: cancel.signal });
@@ -67,7 +67,7 @@ export interface EtcdRequest {
   readonly answers?: number;
 }
 
-export interface EtcdAnswer {
+export interface EtcdResponse {
   readonly code: number;
   readonly details: string;
   readonly messages: readonly unknown[];
@@ -87,7 +87,7 @@ export class EtcdClient implements Disposable {
     });
   }
 
-  async ask({ service, method, metadata = {}, messages, answers = Infinity }: EtcdRequest): Promise<EtcdAnswer> {
+  async ask({ service, method, metadata = {}, messages, answers = Infinity }: EtcdRequest): Promise<EtcdResponse> {
     const called = (this.#definitions[service] as ServiceDefinition)[method]!;
     const { path, requestStream, requestSerialize, responseDeserialize } = called;
     const given = new Metadata();
@@ -135,9 +135,9 @@ export class SessionClient implements Disposable {
     if (this.#socket.readyState === WebSocket.CONNECTING) await once(this.#socket, "open");
     this.#socket.send(Buffer.from(frame, "hex"));
     while (this.#received.length < records) await once(this.#socket, "records");
-    const answers = this.#received;
+    const responses = this.#received;
     this.#received = [];
-    return answers.toSorted((a, b) => a.id - b.id);
+    return responses.toSorted((a, b) => a.id - b.id);
   }
 
   [Symbol.dispose](): void {

@@ -11,7 +11,7 @@ import {
   type Secrets,
   TOKEN_REQUESTS,
 } from "./access.ts";
-import { askHttp } from "./doors.ts";
+import { sendHttp } from "./doors.ts";
 import { json, post, remove } from "./http-requests.ts";
 import { ReleasedMember, type ReleasedProgram } from "./program.ts";
 import { moveIntoCheckpoint, type Recorder, revisionAt, ship, writeAll } from "./recorder.ts";
@@ -46,7 +46,7 @@ export async function recordAccess(program: ReleasedProgram, recorder: Recorder,
   await stopShipping(await revisionAt(url, asRoot));
 
   const questions = accessQuestions(secrets, checkpointed);
-  await recorder.record("data/access.jsonl", url, questions, (request) => askHttp(url, request), asRoot);
+  await recorder.record("data/access.jsonl", url, questions, (request) => sendHttp(url, request), asRoot);
   await member.stop("SIGKILL");
   recorder.archive(directory, "access");
   writeFileSync(release.path("data/secrets.json"), JSON.stringify(secrets));

@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { loadAll } from "js-yaml";
 import { FakeCluster } from "../../support/fake-apiserver/index.ts";
 import { attemptsOf, compactAt, questionsAbout, writesOf } from "./data.ts";
-import { askHttp, EtcdClient, type HttpRequest, SessionClient } from "./doors.ts";
+import { sendHttp, EtcdClient, type HttpRequest, SessionClient } from "./doors.ts";
 import { get } from "./http-requests.ts";
 import {
   commandNames,
@@ -20,7 +20,7 @@ import { ReleasedMember, ReleasedProgram, stopped, until } from "./program.ts";
 import { recordAccess } from "./record-access.ts";
 import { moveIntoCheckpoint, Recorder, revisionAt, ship, writeAll } from "./recorder.ts";
 import { Release } from "./release.ts";
-import { ADMIN, answerOfCommand, COMMANDS, ETCD, GATEWAY, REST, SESSION } from "./sessions.ts";
+import { ADMIN, responseOfCommand, COMMANDS, ETCD, GATEWAY, REST, SESSION } from "./sessions.ts";
 
 // node test/compat/released/record.ts <checkout> [name]
 //
@@ -59,9 +59,9 @@ async function recordData(): Promise<void> {
     const revision = await revisionAt(url);
     const compacted = since + Math.floor((revision - since) / 3);
     await writeAll(url, [compactAt(compacted)]);
-    const ask = (request: HttpRequest) => askHttp(url, request);
-    await recorder.record(`data/${name}.jsonl`, url, questionsAbout(round, compacted, revision), ask);
-    await recorder.record(`data/${name}-attempts.jsonl`, url, attemptsOf(round), ask);
+    const query = (request: HttpRequest) => sendHttp(url, request);
+    await recorder.record(`data/${name}.jsonl`, url, questionsAbout(round, compacted, revision), query);
+    await recorder.record(`data/${name}-attempts.jsonl`, url, attemptsOf(round), query);
   };
 
   let member = await ReleasedMember.start(program, directory);
@@ -89,12 +89,12 @@ async function recordData(): Promise<void> {
 }
 
 /** Records the responses of each API. @returns the machine version of a new cluster */
-async function recordDoors(): Promise<number> {
+async function recordApis(): Promise<number> {
   const member = await ReleasedMember.start(program, join(work, "doors"));
   const { url } = member;
   for (const name of ["rpc", "lock", "election"])
     cpSync(join(checkout, `node/api/etcd/${name}.proto`), release.path(`doors/${name}.proto`));
-  const http = (request: HttpRequest) => askHttp(url, request);
+  const http = (request: HttpRequest) => sendHttp(url, request);
   await recorder.record("doors/rest.jsonl", url, REST, http);
   await recorder.record("doors/admin.jsonl", url, ADMIN, http);
   await recorder.record("doors/gateway.jsonl", url, GATEWAY, http);
@@ -103,7 +103,7 @@ async function recordDoors(): Promise<number> {
   using session = new SessionClient(url);
   await recorder.record("doors/session.jsonl", url, SESSION, (step) => session.ask(step));
   await recorder.record("doors/commands.jsonl", url, COMMANDS, async ({ argv, stdin = "" }) =>
-    answerOfCommand(await program.concord(argv, { url, stdin })),
+    responseOfCommand(await program.concord(argv, { url, stdin })),
   );
   const checked = await program.concord(["config", "check", release.path("node.yaml")]);
   if (checked.status !== 0) throw new Error(checked.err);
@@ -162,7 +162,7 @@ async function recordOperator(): Promise<void> {
 
 for (const name of ["program.md", "resources.yaml", "node.yaml"]) takeOver(name);
 await recordLibrary();
-const machineVersion = await recordDoors();
+const machineVersion = await recordApis();
 await recordData();
 if (machineVersion >= 2) await recordAccess(program, recorder, join(work, "access"));
 await recordOperator();

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FILLER } from "./data.ts";
-import { askHttp, type HttpRequest } from "./doors.ts";
+import { sendHttp, type HttpRequest } from "./doors.ts";
 import { get, type Headers, post } from "./http-requests.ts";
 import { type ReleasedProgram, stopped, until } from "./program.ts";
 import type { Release } from "./release.ts";
@@ -25,17 +25,17 @@ export class Recorder {
   }
 
   /** Sends the requests in order, and saves each with its response. */
-  async record<Request, Answer>(
+  async record<Request, Reply>(
     name: string,
     url: string,
     requests: readonly Request[],
-    ask: (request: Request) => Promise<Answer>,
+    query: (request: Request) => Promise<Reply>,
     headers: Headers = {},
   ): Promise<void> {
     const names = await Names.at(url, headers);
-    const exchanges: Exchange<Request, Answer>[] = [];
+    const exchanges: Exchange<Request, Reply>[] = [];
     for (const request of requests)
-      exchanges.push({ request, answer: names.hidden(await ask(await names.filled(request))) });
+      exchanges.push({ request, answer: names.hidden(await query(await names.filled(request))) });
     this.writeLines(name, exchanges);
   }
 
@@ -50,7 +50,7 @@ export class Recorder {
 export async function writeAll(url: string, requests: readonly HttpRequest[]): Promise<readonly unknown[]> {
   const bodies: unknown[] = [];
   for (const request of requests) {
-    const { status, body } = await askHttp(url, request);
+    const { status, body } = await sendHttp(url, request);
     if (status >= 300) throw new Error(`${request.method} ${request.path}: ${JSON.stringify(body)}`);
     bodies.push(body);
   }
@@ -58,7 +58,7 @@ export async function writeAll(url: string, requests: readonly HttpRequest[]): P
 }
 
 export async function revisionAt(url: string, headers: Headers = {}): Promise<number> {
-  return ((await askHttp(url, get("/admin/v1/status", headers))).body as { readonly revision: number }).revision;
+  return ((await sendHttp(url, get("/admin/v1/status", headers))).body as { readonly revision: number }).revision;
 }
 
 /**

@@ -34,8 +34,8 @@ export class Release {
     return JSON.parse(this.text(name));
   }
 
-  exchanges<Request, Answer>(name: string): readonly Exchange<Request, Answer>[] {
+  exchanges<Request, Reply>(name: string): readonly Exchange<Request, Reply>[] {
     const lines = this.text(name).trimEnd().split("\n");
-    return lines.map((line) => JSON.parse(line) as Exchange<Request, Answer>);
+    return lines.map((line) => JSON.parse(line) as Exchange<Request, Reply>);
   }
 }

@@ -1,10 +1,10 @@
-import { askHttp } from "./doors.ts";
+import { sendHttp } from "./doors.ts";
 import { get, type Headers } from "./http-requests.ts";
 
 /** A request with the answer of the release, a line of a `.jsonl` file. */
-export interface Exchange<Request, Answer> {
+export interface Exchange<Request, Reply> {
   readonly request: Request;
-  readonly answer: Answer;
+  readonly answer: Reply;
 }
 
 /** What is named otherwise wherever it is asked: in files stands a placeholder. */
@@ -20,7 +20,7 @@ export class Names {
 
   /** @param headers - credentials, if the member at `url` has auth on */
   static async at(url: string, headers: Headers = {}): Promise<Names> {
-    const status = await askHttp(url, get("/admin/v1/status", headers));
+    const status = await sendHttp(url, get("/admin/v1/status", headers));
     const { clusterId, id, version, members } = status.body as MemberStatus;
     const decimal = (hex: string): string => BigInt(`0x${hex}`).toString();
     return new Names(url, [
@@ -32,8 +32,8 @@ export class Names {
     ]);
   }
 
-  hidden<T>(answer: T): T {
-    let text = JSON.stringify(answer);
+  hidden<T>(response: T): T {
+    let text = JSON.stringify(response);
     for (const [name, placeholder] of this.#placeholders) text = text.replaceAll(name, placeholder);
     return JSON.parse(text) as T;
   }
@@ -42,7 +42,7 @@ export class Names {
     let text = JSON.stringify(request);
     for (const [name, placeholder] of this.#placeholders) text = text.replaceAll(placeholder, name);
     if (text.includes("<revision>")) {
-      const { revision } = (await askHttp(this.#url, get("/admin/v1/status"))).body as MemberStatus;
+      const { revision } = (await sendHttp(this.#url, get("/admin/v1/status"))).body as MemberStatus;
       text = text.replaceAll("<revision>", String(revision));
     }
     return JSON.parse(text) as T;
@@ -54,16 +54,16 @@ export class Names {
  *
  * @returns what is missing in the answers, or different
  */
-export async function changesSince<Request, Answer>(
-  exchanges: readonly Exchange<Request, Answer>[],
+export async function changesSince<Request, Reply>(
+  exchanges: readonly Exchange<Request, Reply>[],
   url: string,
-  ask: (request: Request) => Promise<Answer>,
+  query: (request: Request) => Promise<Reply>,
   headers: Headers = {},
 ): Promise<readonly string[]> {
   const names = await Names.at(url, headers);
   const changes: string[] = [];
   for (const { request, answer } of exchanges) {
-    const today = names.hidden(await ask(await names.filled(request)));
+    const today = names.hidden(await query(await names.filled(request)));
     changes.push(...differences(answer, today).map((change) => `${JSON.stringify(request)}: ${change}`));
   }
   return changes;
@@ -88,21 +88,21 @@ const VARYING = new Set([
 const TTL_TOLERANCE = 0.01;
 
 /** What an answer lacks of the recorded one, or has otherwise. Fields may have been added. */
-export function differences(recorded: unknown, answer: unknown, at = "answer"): readonly string[] {
-  if (typeof recorded !== typeof answer || Array.isArray(recorded) !== Array.isArray(answer) || answer === null)
-    return recorded === answer ? [] : [`${at} is ${JSON.stringify(answer)}, was ${JSON.stringify(recorded)}`];
+export function differences(recorded: unknown, response: unknown, at = "answer"): readonly string[] {
+  if (typeof recorded !== typeof response || Array.isArray(recorded) !== Array.isArray(response) || response === null)
+    return recorded === response ? [] : [`${at} is ${JSON.stringify(response)}, was ${JSON.stringify(recorded)}`];
   const name = /[^.\]]*$/.exec(at)?.[0] ?? "";
   if (VARYING.has(name)) return [];
   if (typeof recorded === "object" && recorded !== null) {
-    const fields = answer as Readonly<Record<string, unknown>>;
+    const fields = response as Readonly<Record<string, unknown>>;
     const length = Array.isArray(recorded) ? differences(recorded.length, fields["length"], `${at}.length`) : [];
     return [
       ...length,
       ...Object.entries(recorded).flatMap(([field, value]) => differences(value, fields[field], `${at}.${field}`)),
     ];
   }
-  if (recorded === answer) return [];
-  const isNear = Math.abs(Number(answer) - Number(recorded)) <= TTL_TOLERANCE * Number(recorded);
+  if (recorded === response) return [];
+  const isNear = Math.abs(Number(response) - Number(recorded)) <= TTL_TOLERANCE * Number(recorded);
   if (/ttl/i.test(name) && isNear) return [];
-  return [`${at} is ${JSON.stringify(answer)}, was ${JSON.stringify(recorded)}`];
+  return [`${at} is ${JSON.stringify(response)}, was ${JSON.stringify(recorded)}`];
 }

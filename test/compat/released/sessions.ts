@@ -137,26 +137,32 @@ export const GATEWAY: readonly HttpRequest[] = [
   gateway("kv/range", { key: 7 }),
 ];
 
-const ask = (service: string, method: string, ...messages: readonly object[]): EtcdRequest => ({
+const request = (service: string, method: string, ...messages: readonly object[]): EtcdRequest => ({
   service: `etcdserverpb.${service}`,
   ...{ method, messages },
 });
 const ALL = { key: text("e/"), range_end: text("e0") };
 
 export const ETCD: readonly EtcdRequest[] = [
-  ask("KV", "Put", { key: text("e/a"), value: text("1") }),
-  ask("KV", "Put", { key: text("e/a"), value: text("2"), prev_kv: true }),
-  { ...ask("KV", "Put", { key: text("e/b"), value: text("3") }), metadata: { "idempotency-key": "e-1" } },
-  { ...ask("KV", "Put", { key: text("e/b"), value: text("3") }), metadata: { "idempotency-key": "e-1" } },
-  ask("KV", "Put", { key: text("e/a"), ignore_value: true, ignore_lease: true }),
-  ask("KV", "Put", { key: text("e/c"), value: text("4"), lease: "12345" }),
-  ask("KV", "Put", { value: text("no key") }),
-  ask("KV", "Range", ALL),
-  ask("KV", "Range", { ...ALL, limit: 1, keys_only: true, sort_order: "DESCEND", sort_target: "VALUE" }),
-  ask("KV", "Range", { ...ALL, serializable: true, count_only: true, min_mod_revision: 1, max_create_revision: 9999 }),
-  ask("KV", "Range", { ...ALL, revision: 999_999 }),
-  ask("KV", "RangeStream", ALL),
-  ask("KV", "Txn", {
+  request("KV", "Put", { key: text("e/a"), value: text("1") }),
+  request("KV", "Put", { key: text("e/a"), value: text("2"), prev_kv: true }),
+  { ...request("KV", "Put", { key: text("e/b"), value: text("3") }), metadata: { "idempotency-key": "e-1" } },
+  { ...request("KV", "Put", { key: text("e/b"), value: text("3") }), metadata: { "idempotency-key": "e-1" } },
+  request("KV", "Put", { key: text("e/a"), ignore_value: true, ignore_lease: true }),
+  request("KV", "Put", { key: text("e/c"), value: text("4"), lease: "12345" }),
+  request("KV", "Put", { value: text("no key") }),
+  request("KV", "Range", ALL),
+  request("KV", "Range", { ...ALL, limit: 1, keys_only: true, sort_order: "DESCEND", sort_target: "VALUE" }),
+  request("KV", "Range", {
+    ...ALL,
+    serializable: true,
+    count_only: true,
+    min_mod_revision: 1,
+    max_create_revision: 9999,
+  }),
+  request("KV", "Range", { ...ALL, revision: 999_999 }),
+  request("KV", "RangeStream", ALL),
+  request("KV", "Txn", {
     compare: [
       { key: text("e/a"), target: "VALUE", result: "EQUAL", value: text("2") },
       { ...ALL, target: "CREATE", result: "GREATER", create_revision: 0 },
@@ -169,18 +175,21 @@ export const ETCD: readonly EtcdRequest[] = [
       { request_txn: { failure: [], success: [{ request_range: ALL }] } },
     ],
   }),
-  { ...ask("Watch", "Watch", { create_request: { ...ALL, start_revision: "<revision>", prev_kv: true } }), answers: 2 },
   {
-    ...ask("Watch", "Watch", { create_request: { ...ALL, watch_id: 7 } }, { cancel_request: { watch_id: 7 } }),
+    ...request("Watch", "Watch", { create_request: { ...ALL, start_revision: "<revision>", prev_kv: true } }),
     answers: 2,
   },
-  ask("Lease", "LeaseGrant", { TTL: DAY, ID: 4711 }),
-  ask("Lease", "LeaseGrant", { TTL: DAY, ID: 4711 }),
-  ask("KV", "Put", { key: text("e/leased"), value: text("6"), lease: 4711 }),
-  ask("Lease", "LeaseTimeToLive", { ID: 4711, keys: true }),
-  ask("Lease", "LeaseTimeToLive", { ID: 4712 }),
-  ask("Lease", "LeaseLeases", {}),
-  { ...ask("Lease", "LeaseKeepAlive", { ID: 4711 }, { ID: 4712 }), answers: 2 },
+  {
+    ...request("Watch", "Watch", { create_request: { ...ALL, watch_id: 7 } }, { cancel_request: { watch_id: 7 } }),
+    answers: 2,
+  },
+  request("Lease", "LeaseGrant", { TTL: DAY, ID: 4711 }),
+  request("Lease", "LeaseGrant", { TTL: DAY, ID: 4711 }),
+  request("KV", "Put", { key: text("e/leased"), value: text("6"), lease: 4711 }),
+  request("Lease", "LeaseTimeToLive", { ID: 4711, keys: true }),
+  request("Lease", "LeaseTimeToLive", { ID: 4712 }),
+  request("Lease", "LeaseLeases", {}),
+  { ...request("Lease", "LeaseKeepAlive", { ID: 4711 }, { ID: 4712 }), answers: 2 },
   { service: "v3lockpb.Lock", method: "Lock", messages: [{ name: text("lock"), lease: 4711 }] },
   { service: "v3lockpb.Lock", method: "Unlock", messages: [{ key: text("lock/1267") }] },
   {
@@ -190,21 +199,21 @@ export const ETCD: readonly EtcdRequest[] = [
   },
   { service: "v3electionpb.Election", method: "Leader", messages: [{ name: text("boss") }] },
   { service: "v3electionpb.Election", method: "Observe", messages: [{ name: text("boss") }], answers: 1 },
-  ask("Lease", "LeaseRevoke", { ID: 4711 }),
-  ask("Lease", "LeaseRevoke", { ID: 4711 }),
+  request("Lease", "LeaseRevoke", { ID: 4711 }),
+  request("Lease", "LeaseRevoke", { ID: 4711 }),
   { service: "v3electionpb.Election", method: "Leader", messages: [{ name: text("boss") }] },
-  ask("KV", "Compact", { revision: "<revision>", physical: true }),
-  ask("KV", "Compact", { revision: 1 }),
-  ask("KV", "Range", { ...ALL, revision: 2 }),
-  { ...ask("Watch", "Watch", { create_request: { ...ALL, start_revision: 2 } }), answers: 2 },
-  ask("KV", "DeleteRange", { ...ALL, prev_kv: true }),
-  ask("Cluster", "MemberList", { linearizable: true }),
-  ask("Cluster", "MemberPromote", { ID: 5 }),
-  ask("Maintenance", "Status", {}),
-  ask("Maintenance", "Alarm", { action: "GET" }),
-  ask("Maintenance", "Defragment", {}),
-  ask("Maintenance", "HashKV", {}),
-  ask("Auth", "AuthStatus", {}),
+  request("KV", "Compact", { revision: "<revision>", physical: true }),
+  request("KV", "Compact", { revision: 1 }),
+  request("KV", "Range", { ...ALL, revision: 2 }),
+  { ...request("Watch", "Watch", { create_request: { ...ALL, start_revision: 2 } }), answers: 2 },
+  request("KV", "DeleteRange", { ...ALL, prev_kv: true }),
+  request("Cluster", "MemberList", { linearizable: true }),
+  request("Cluster", "MemberPromote", { ID: 5 }),
+  request("Maintenance", "Status", {}),
+  request("Maintenance", "Alarm", { action: "GET" }),
+  request("Maintenance", "Defragment", {}),
+  request("Maintenance", "HashKV", {}),
+  request("Auth", "AuthStatus", {}),
 ];
 
 const ID = 0x5e55n;
@@ -331,7 +340,7 @@ export const COMMANDS: readonly CommandLine[] = [
 ];
 
 /** Of a failure, the code is for programs and the rest for people. */
-export const answerOfCommand = ({ status, out, err }: Result): object => ({
+export const responseOfCommand = ({ status, out, err }: Result): object => ({
   ...{ status, code: /\bCONCORD_[A-Z_]+\b/.exec(err)?.[0] ?? "" },
   out: out.split("\n").map((line) => (/^[{[]/.test(line) ? (JSON.parse(line) as unknown) : line)),
 });

@@ -1,5 +1,5 @@
 import { ConcordError, ERROR_TABLE, type ErrorCode } from "../../../node/contract/errors.ts";
-import type { BackendAnswer, BackendWatch } from "../../../node/client/store/backend.ts";
+import type { BackendResponse, BackendWatch } from "../../../node/client/store/backend.ts";
 import type { RequestSettings, SessionRequest, WatchRequest } from "../../../node/contract/wire/types.ts";
 
 /** What not every door has. */
@@ -27,12 +27,12 @@ export interface Observer {
 }
 
 /** A way into the store, spoken of in one language so that one suite asks all of them the same. */
-export interface Door {
+export interface Api {
   readonly name: string;
   /** Why it does not have a feature: the rules that need it are skipped there, and the table says so. */
   readonly lacks: Partial<Readonly<Record<Feature, string>>>;
   /** @throws ConcordError with the code of the one table. */
-  carryOut(request: SessionRequest, settings?: RequestSettings): Promise<BackendAnswer>;
+  carryOut(request: SessionRequest, settings?: RequestSettings): Promise<BackendResponse>;
   /** Resolves when it has begun. */
   watch(request: Omit<WatchRequest, "fragment">): Promise<Pick<BackendWatch, "next" | "cancel">>;
   /** Of a door that has observers. */

@@ -1,12 +1,12 @@
 import { ConcordError } from "../../../node/contract/errors.ts";
-import type { BackendAnswer } from "../../../node/client/store/backend.ts";
+import type { BackendResponse } from "../../../node/client/store/backend.ts";
 import type { Compare, KeyValue, Operation, OperationReply } from "../../../node/contract/operations.ts";
 import type { RequestSettings, SessionReply, SessionRequest } from "../../../node/contract/wire/types.ts";
 import { etcdClient, type EtcdMessage, type EtcdRow, type EtcdTestClient } from "../../support/open-doors.ts";
-import { type Door, errorOfText } from "./door.ts";
+import { type Api, errorOfText } from "./door.ts";
 import { openServer } from "./member.ts";
 
-const LACKS: Door["lacks"] = {
+const LACKS: Api["lacks"] = {
   "row ttl": "etcd's rows have no time of their own",
   history: "etcd has no such method",
   "content type": "etcd's rows have none",
@@ -20,7 +20,7 @@ const LACKS: Door["lacks"] = {
 };
 
 /** etcd's gRPC, through a plain client over the wire definition. */
-export async function etcdDoor(): Promise<Door> {
+export async function etcdApi(): Promise<Api> {
   const server = await openServer();
   const etcd = etcdClient(`127.0.0.1:${server.port}`);
   return {
@@ -89,7 +89,7 @@ async function carryOut(
   etcd: EtcdTestClient,
   request: SessionRequest,
   settings: RequestSettings,
-): Promise<BackendAnswer> {
+): Promise<BackendResponse> {
   switch (request.type) {
     case "range":
     case "put":
@@ -101,7 +101,7 @@ async function carryOut(
       return { revision: Number(message.header.revision), reply: operationReply(request, message) };
     }
     case "compact":
-      return answer(await call(etcd, "KV", "Compact", { revision: request.revision }, settings), { type: "compact" });
+      return respond(await call(etcd, "KV", "Compact", { revision: request.revision }, settings), { type: "compact" });
     case "leaseGrant": {
       const message = await call(
         etcd,
@@ -110,10 +110,10 @@ async function carryOut(
         { ID: String(request.id), TTL: request.ttlSeconds },
         settings,
       );
-      return answer(message, { type: "leaseGrant", id: BigInt(message.ID), ttlSeconds: Number(message.TTL) });
+      return respond(message, { type: "leaseGrant", id: BigInt(message.ID), ttlSeconds: Number(message.TTL) });
     }
     case "leaseRevoke":
-      return answer(await call(etcd, "Lease", "LeaseRevoke", { ID: String(request.id) }, settings), {
+      return respond(await call(etcd, "Lease", "LeaseRevoke", { ID: String(request.id) }, settings), {
         type: "leaseRevoke",
         deleted: 0,
       });
@@ -122,28 +122,28 @@ async function carryOut(
       stream.send({ ID: String(request.id) });
       const message = await stream.next();
       stream.finish();
-      return answer(message, { type: "leaseKeepAlive", ttlSeconds: Number(message.TTL) });
+      return respond(message, { type: "leaseKeepAlive", ttlSeconds: Number(message.TTL) });
     }
     case "leaseTimeToLive": {
-      const wanted = { ID: String(request.id), keys: request.keys };
-      const message = await call(etcd, "Lease", "LeaseTimeToLive", wanted);
+      const expected = { ID: String(request.id), keys: request.keys };
+      const message = await call(etcd, "Lease", "LeaseTimeToLive", expected);
       const ttl = Number(message.TTL);
       const keys = message.keys.map((key) => Uint8Array.from(key));
       const left = { ttlSeconds: ttl < 0 ? undefined : ttl, grantedSeconds: Number(message.grantedTTL), keys };
-      return answer(message, { type: "leaseTimeToLive", ...left });
+      return respond(message, { type: "leaseTimeToLive", ...left });
     }
     case "leases": {
       const message = await call(etcd, "Lease", "LeaseLeases", {});
-      return answer(message, { type: "leases", ids: message.leases.map(({ ID }) => BigInt(ID)) });
+      return respond(message, { type: "leases", ids: message.leases.map(({ ID }) => BigInt(ID)) });
     }
     case "lock":
     case "campaign": {
       const { name, lease } = request;
-      const wanted = { name: utf8(name), lease: String(lease) };
+      const expected = { name: utf8(name), lease: String(lease) };
       const { key } =
         request.type === "lock"
-          ? await call(etcd, "Lock", "Lock", wanted)
-          : (await call(etcd, "Election", "Campaign", { ...wanted, value: request.value })).leader;
+          ? await call(etcd, "Lock", "Lock", expected)
+          : (await call(etcd, "Election", "Campaign", { ...expected, value: request.value })).leader;
       // etcd's clients take the create revision for a fencing token.
       const { kvs } = await call(etcd, "KV", "Range", { key });
       return at({ type: request.type, key, lease, fencingToken: Number(kvs[0]?.create_revision) });
@@ -176,11 +176,11 @@ async function carryOut(
 const utf8 = (text: string): Buffer => Buffer.from(text, "utf8");
 
 /** Of what has no revision that anybody asks for. */
-function at(reply: SessionReply): BackendAnswer {
+function at(reply: SessionReply): BackendResponse {
   return { revision: 0, reply };
 }
 
-function answer(message: EtcdMessage, reply: SessionReply): BackendAnswer {
+function respond(message: EtcdMessage, reply: SessionReply): BackendResponse {
   return { revision: Number(message.header.revision), reply };
 }
 

@@ -1,4 +1,4 @@
-import { Doors } from "../../../node/api/doors.ts";
+import { ApiServer } from "../../../node/api/doors.ts";
 import { openMember } from "../../../node/assembly.ts";
 import { SILENT_LOGGER } from "../../../node/observability/log.ts";
 
@@ -30,7 +30,7 @@ export async function openServer(): Promise<{ readonly url: string; readonly por
     },
   });
   await assembled.node.ready({ timeoutMs: 60_000 });
-  const doors = new Doors(
+  const server = new ApiServer(
     assembled.node,
     {
       name,
@@ -63,13 +63,13 @@ export async function openServer(): Promise<{ readonly url: string; readonly por
     },
     { logger: SILENT_LOGGER, tls: undefined, version: "0.0.0-test" },
   );
-  const { clientUrls } = await doors.open();
+  const { clientUrls } = await server.open();
   const [url = ""] = clientUrls;
   return {
     url,
     port: Number(new URL(url).port),
     async close() {
-      await doors.close();
+      await server.close();
       await assembled.close();
     },
   };

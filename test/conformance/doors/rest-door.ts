@@ -1,6 +1,6 @@
 import { request as httpRequest } from "node:http";
 import { ConcordError, isErrorCode } from "../../../node/contract/errors.ts";
-import type { BackendAnswer } from "../../../node/client/store/backend.ts";
+import type { BackendResponse } from "../../../node/client/store/backend.ts";
 import type { Compare, KeyValue, Operation, OperationReply } from "../../../node/contract/operations.ts";
 import type {
   Change,
@@ -11,16 +11,16 @@ import type {
   SessionRequest,
 } from "../../../node/contract/wire/types.ts";
 import type { Row, TxnResult } from "../../../node/contract/rest.ts";
-import { type Door, errorOfText } from "./door.ts";
+import { type Api, errorOfText } from "./door.ts";
 import { openServer } from "./member.ts";
 
-const LACKS: Door["lacks"] = {
+const LACKS: Api["lacks"] = {
   progress: "SSE has events of its own for it",
   observers: "the leader is asked for, and its key watched, as the client does it",
 };
 
 /** REST, with JSON bodies. */
-export async function restDoor(): Promise<Door> {
+export async function restApi(): Promise<Api> {
   const server = await openServer();
   const { url } = server;
   return {
@@ -32,7 +32,7 @@ export async function restDoor(): Promise<Door> {
   };
 }
 
-interface Answer {
+interface Reply {
   readonly body: Record<string, unknown> & { readonly revision?: number };
   readonly headers: Headers;
 }
@@ -47,7 +47,7 @@ async function send(
     readonly settings?: RequestSettings;
     readonly type?: string;
   } = {},
-): Promise<Answer> {
+): Promise<Reply> {
   const { settings = {}, bytes, body, type } = options;
   const { level, minRevision, maxStalenessMs, idempotencyKey, compress } = settings;
   const query = new URLSearchParams();
@@ -56,7 +56,7 @@ async function send(
   if (maxStalenessMs !== undefined) query.set("maxStalenessMs", String(maxStalenessMs));
   if (compress !== undefined) query.set("compress", String(compress));
   const separator = path.includes("?") ? "&" : "?";
-  const answer = await fetch(`${url}${path}${query.size === 0 ? "" : `${separator}${query.toString()}`}`, {
+  const response = await fetch(`${url}${path}${query.size === 0 ? "" : `${separator}${query.toString()}`}`, {
     method,
     headers: {
       ...(body === undefined ? {} : { "content-type": "application/json" }),
@@ -66,18 +66,18 @@ async function send(
     ...(bytes === undefined ? {} : { body: Buffer.from(bytes) }),
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
-  const parsed = (await answer.json()) as Answer["body"];
-  if (answer.ok) return { body: parsed, headers: answer.headers };
+  const parsed = (await response.json()) as Reply["body"];
+  if (response.ok) return { body: parsed, headers: response.headers };
   const { code, detail, message, compactRevision } = parsed;
   // The JSON gateway speaks as etcd does.
   if (typeof message === "string") throw errorOfText(message);
-  if (!isErrorCode(code)) throw new Error(`${method} ${path} gave ${answer.status} without a code`);
+  if (!isErrorCode(code)) throw new Error(`${method} ${path} gave ${response.status} without a code`);
   throw new ConcordError(code, String(detail), { details: { compactRevision } });
 }
 
-async function carryOut(url: string, request: SessionRequest, settings: RequestSettings): Promise<BackendAnswer> {
+async function carryOut(url: string, request: SessionRequest, settings: RequestSettings): Promise<BackendResponse> {
   const hex = (id: bigint): string => BigInt.asUintN(64, id).toString(16).padStart(16, "0");
-  const { body, headers } = await ((): Promise<Answer> => {
+  const { body, headers } = await ((): Promise<Reply> => {
     switch (request.type) {
       case "put": {
         if (request.previous || request.ignoreValue || request.ignoreLease)
@@ -142,7 +142,7 @@ async function carryOut(url: string, request: SessionRequest, settings: RequestS
       default:
         throw new Error(`The suite asks for no ${request.type}`);
     }
-  })().catch((error: unknown): Answer => {
+  })().catch((error: unknown): Reply => {
     // What REST says by a status, the others say by an answer.
     const gone = ConcordError.is(error) && /^CONCORD_(LEASE_NOT_FOUND|NOT_FOUND|ELECTION_NO_LEADER)$/.test(error.code);
     if (!gone || !["leaseKeepAlive", "leaseTimeToLive", "writeRevision", "leader"].includes(request.type)) throw error;
@@ -168,7 +168,7 @@ function txn(
   success: readonly Operation[],
   failure: readonly Operation[],
   settings: RequestSettings,
-): Promise<Answer> {
+): Promise<Reply> {
   return send(url, "POST", "/api/v1/txn", { body: txnJson(compares, success, failure), settings });
 }
 
@@ -274,7 +274,7 @@ function operationReply(result: TxnResult): OperationReply {
   return { type: "txn", succeeded: inner?.succeeded === true, replies: (inner?.results ?? []).map(operationReply) };
 }
 
-function replyOf(request: SessionRequest, body: Answer["body"]): SessionReply {
+function replyOf(request: SessionRequest, body: Reply["body"]): SessionReply {
   const results = (body["results"] ?? []) as readonly TxnResult[];
   switch (request.type) {
     case "put":
@@ -336,7 +336,7 @@ function replyOf(request: SessionRequest, body: Answer["body"]): SessionReply {
 const percent = (key: Uint8Array): string => Buffer.from(key).toString("hex").replaceAll(/../g, "%$&");
 
 /** Server-Sent Events, read as they come. */
-async function openWatch(url: string, request: Parameters<Door["watch"]>[0]): ReturnType<Door["watch"]> {
+async function openWatch(url: string, request: Parameters<Api["watch"]>[0]): ReturnType<Api["watch"]> {
   const query = [
     `key=${percent(request.key)}`,
     ...(request.rangeEnd.length === 0 ? [] : [`rangeEnd=${percent(request.rangeEnd)}`]),

@@ -1,19 +1,19 @@
 import { ConcordError } from "../../../node/contract/errors.ts";
 import { SessionTester } from "../../support/session-tester.ts";
-import type { Door } from "./door.ts";
+import type { Api } from "./door.ts";
 import { openServer } from "./member.ts";
 
 /** The frames of the session protocol themselves. */
-export async function sessionDoor(): Promise<Door> {
+export async function sessionApi(): Promise<Api> {
   const server = await openServer();
   const session = await SessionTester.connect(server.url);
   return {
     name: "session",
     lacks: { observers: "the leader is asked for, and its key watched, as the client does it" },
     async carryOut(request, settings = {}) {
-      const answer = await session.request(request, settings);
-      if (answer.type === "answer") return answer;
-      const { code, message, revision, compactRevision } = answer;
+      const response = await session.request(request, settings);
+      if (response.type === "answer") return response;
+      const { code, message, revision, compactRevision } = response;
       throw new ConcordError(code, message, { details: { revision, compactRevision } });
     },
     async watch(request) {

@@ -1,38 +1,38 @@
 import { connect } from "../../../node/client/connect.ts";
 import { ConcordError } from "../../../node/contract/errors.ts";
-import type { BackendAnswer } from "../../../node/client/store/backend.ts";
+import type { BackendResponse } from "../../../node/client/store/backend.ts";
 import { type Leadership, Lock } from "../../../node/client/store/contest.ts";
 import type { Row } from "../../../node/client/store/row.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { KeyValue, Operation } from "../../../node/contract/operations.ts";
 import type { Change, RequestSettings, SessionReply, SessionRequest } from "../../../node/contract/wire/types.ts";
 import { Concord } from "../../../node/index.ts";
-import type { Door } from "./door.ts";
+import type { Api } from "./door.ts";
 import { openServer } from "./member.ts";
 
-const LACKS: Door["lacks"] = {
+const LACKS: Api["lacks"] = {
   "said to be replayed": "the methods return the outcome of the first attempt, and no more",
   progress: "an iteration of changes has no marks between them",
 };
 
 /** `Concord.open` of the library. */
-export async function embeddedDoor(): Promise<Door> {
+export async function embeddedApi(): Promise<Api> {
   const store = await Concord.open({ memory: true, autoCompaction: { mode: "off" } });
-  return storeDoor("embedded", store, () => store.close());
+  return storeApi("embedded", store, () => store.close());
 }
 
 /** `connect` of `concord-kv/client`. */
-export async function clientDoor(name: string, transport: "session" | "rest"): Promise<Door> {
+export async function clientApi(name: string, transport: "session" | "rest"): Promise<Api> {
   const server = await openServer();
   const client = await connect({ endpoints: [server.url], transport });
-  return storeDoor(name, client, async () => {
+  return storeApi(name, client, async () => {
     await client.close();
     await server.close();
   });
 }
 
 /** The methods that a program calls, as the suite's requests ask for them. */
-function storeDoor(name: string, store: KeyValueStore, close: () => Promise<void>): Door {
+function storeApi(name: string, store: KeyValueStore, close: () => Promise<void>): Api {
   const held = new Map<string, Lock | Leadership>();
   return {
     name,
@@ -77,7 +77,7 @@ async function carryOut(
   request: SessionRequest,
   settings: RequestSettings,
   held: Map<string, Lock | Leadership>,
-): Promise<BackendAnswer> {
+): Promise<BackendResponse> {
   const { level, ...options } = settings;
   switch (request.type) {
     case "range": {
@@ -181,13 +181,13 @@ async function one(
   store: KeyValueStore,
   operation: Operation,
   { idempotencyKey, compress }: RequestSettings,
-): Promise<BackendAnswer> {
+): Promise<BackendResponse> {
   const { revision, replies } = await store.txn({ then: [operation] }, { idempotencyKey, compress });
   return { revision, reply: replies[0]! };
 }
 
 /** Of what has no revision in these methods. */
-function at(reply: SessionReply): BackendAnswer {
+function at(reply: SessionReply): BackendResponse {
   return { revision: 0, reply };
 }
 

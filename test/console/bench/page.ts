@@ -4,7 +4,7 @@ import { paced, startMembers } from "./members.ts";
 import { quantile } from "../../support/quantile.ts";
 import { report, spread } from "./report.ts";
 
-const VERDICT_MS = 1000;
+const RESULT_MS = 1000;
 const ROUNDS = 9;
 const CHANGES = 100_000;
 const TASK_MS = 100;
@@ -12,7 +12,7 @@ const TASK_MS = 100;
 const GROWTH_BYTES = 2 * 2 ** 20;
 
 /** With an empty cache each time, and by the page's own clock, which starts with the navigation. */
-export async function measureVerdict(browser: Browser): Promise<void> {
+export async function measureResult(browser: Browser): Promise<void> {
   await using members = await startMembers(3);
   const times = [];
   for (let round = 0; round < ROUNDS; round += 1) {
@@ -29,7 +29,7 @@ export async function measureVerdict(browser: Browser): Promise<void> {
     const marked = await page.waitForFunction(() => performance.getEntriesByName("verdict")[0]?.startTime);
     times.push((await marked.jsonValue())!);
   }
-  report("from opening the page to the verdict", `${spread(times)} ms`, quantile(times, 0.5) <= VERDICT_MS);
+  report("from opening the page to the verdict", `${spread(times)} ms`, quantile(times, 0.5) <= RESULT_MS);
 }
 
 /** Single puts for a minute, with values shown. */

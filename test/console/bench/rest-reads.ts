@@ -43,24 +43,24 @@ async function read({ url }: Members): Promise<number> {
   const request = `GET /api/v1/kv/key HTTP/1.1\r\nHost: ${host}\r\n\r\n`;
   const until = performance.now() + ROUND_MS;
   let count = 0;
-  const keepAsking = (): Promise<void> =>
+  const keepRequesting = (): Promise<void> =>
     new Promise((resolve, reject) => {
-      let answer = "";
+      let response = "";
       const socket = connect({ host: hostname, port: Number(port), noDelay: true }, () => socket.write(request));
       socket
         .setEncoding("latin1")
         .on("error", reject)
         .on("close", () => resolve());
       socket.on("data", (chunk: string) => {
-        answer += chunk;
-        if (!answer.startsWith("HTTP/1.1 200")) socket.destroy(new Error(answer));
-        if (!answer.includes(VALUE)) return;
-        answer = "";
+        response += chunk;
+        if (!response.startsWith("HTTP/1.1 200")) socket.destroy(new Error(response));
+        if (!response.includes(VALUE)) return;
+        response = "";
         count += 1;
         if (performance.now() < until) socket.write(request);
         else socket.end();
       });
     });
-  await Promise.all(Array.from({ length: CONNECTIONS }, keepAsking));
+  await Promise.all(Array.from({ length: CONNECTIONS }, keepRequesting));
   return count;
 }

@@ -6,10 +6,10 @@ import { useBrowser } from "../support/journey.ts";
 const openProfile = useBrowser();
 
 /** `CONCORD_SCENES=keys,locks` checks only these. */
-const wanted = process.env["CONCORD_SCENES"]?.split(",");
+const expected = process.env["CONCORD_SCENES"]?.split(",");
 
 test("16. axe finds nothing on any page, in both themes, at 390 and 1440 px, and none scrolls sideways", async () => {
-  const scenes = (await allScenes()).filter(({ name }) => wanted?.includes(name) ?? true);
+  const scenes = (await allScenes()).filter(({ name }) => expected?.includes(name) ?? true);
   const found: string[] = [];
   const views = new Set<string>();
   await tour(await openProfile(), scenes, async (page, name, { theme, width }) => {

@@ -1,18 +1,18 @@
 import { expect, onTestFinished, test } from "vitest";
-import { openDoors } from "../../support/open-doors.ts";
+import { startTestServer } from "../../support/open-doors.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { launchBrowser } from "../support/browser.ts";
 import { sees } from "../support/journey.ts";
 
 test("with TLS the console loads over HTTP/2, and its WebSocket still connects", async () => {
   const { tls } = await serverTls();
-  const doors = await openDoors({ tls, clientCertAuth: false, clusterUid: "" });
-  onTestFinished(() => doors.close());
+  const server = await startTestServer({ tls, clientCertAuth: false, clusterUid: "" });
+  onTestFinished(() => server.close());
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());
   const page = await browser.newPage({ ignoreHTTPSErrors: true });
   const received = new Promise((resolve) => page.on("websocket", (socket) => socket.once("framereceived", resolve)));
-  await page.goto(`${doors.url}/console/`);
+  await page.goto(`${server.url}/console/`);
   await received;
   await sees(page.locator("body"), "Live");
   const protocols = await page.evaluate(() =>

@@ -13,8 +13,8 @@ test("10. a lock shows its holder, its queue and why it is held; after a revoke 
   await cluster.addUser("report", { permissions: [jobs] });
   await cluster.addUser("mara", { permissions: [jobs, { verbs: ["read"], keyText: "search/leader/", prefix: true }] });
   const credentials = { user: "report", password: PASSWORD };
-  const patience = { timeoutMs: WAIT_MS, connectTimeoutMs: WAIT_MS };
-  await using report = await connect({ endpoints: [cluster.members.urls[1]!], credentials, ...patience });
+  const gracePeriod = { timeoutMs: WAIT_MS, connectTimeoutMs: WAIT_MS };
+  await using report = await connect({ endpoints: [cluster.members.urls[1]!], credentials, ...gracePeriod });
   const lease = await report.lease(3600);
   await report.lock("jobs/nightly", { lease, holder: "nightly run" });
   await report.put("jobs/progress", "half", { lease: lease.id });

@@ -36,7 +36,7 @@ test("the page of docs/develop/browsers.md watches a key from another origin wit
   const output = page.locator("output");
   await page.goto(allowed);
   await sees(output, /^not set$/);
-  const shown = await output.evaluateHandle((element) => {
+  const displayed = await output.evaluateHandle((element) => {
     const texts: string[] = [];
     new MutationObserver((records) => {
       for (const { addedNodes } of records) texts.push(addedNodes[0]?.textContent ?? "");
@@ -59,7 +59,7 @@ test("the page of docs/develop/browsers.md watches a key from another origin wit
   await cluster.client.delete(KEY);
   await cluster.members.restart(2);
   await expect
-    .poll(() => shown.jsonValue(), { timeout: WAIT_MS })
+    .poll(() => displayed.jsonValue(), { timeout: WAIT_MS })
     .toEqual(["on: ü", "new token", "member down", "not set"]);
 
   const send = (path: string, method = "GET") =>

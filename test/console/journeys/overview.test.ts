@@ -11,16 +11,16 @@ const openProfile = useBrowser();
 const CONCORD = join(import.meta.dirname, "../../../node/cli/concord.js");
 
 const region = (page: Page, name: string): Locator => page.getByRole("region", { name, exact: true });
-const verdict = (page: Page): Locator => region(page, "State of the cluster");
+const result = (page: Page): Locator => region(page, "State of the cluster");
 const member = (page: Page, name: string): Locator =>
   page.getByRole("row").filter({ has: page.getByRole("cell", { name, exact: true }) });
 
-const isWell = (page: Page): Promise<void> => sees(verdict(page).getByRole("status"), WELL);
+const isWell = (page: Page): Promise<void> => sees(result(page).getByRole("status"), WELL);
 
 /** The greeting is for a healthy cluster, which this one is not while the machine is too busy. */
 async function greeted(page: Page): Promise<void> {
   await page.getByRole("link", { name: /^(First steps|Go to the overview)$/ }).waitFor();
-  if ((await verdict(page).innerText()).includes("Everything works")) return;
+  if ((await result(page).innerText()).includes("Everything works")) return;
   await goTo(page, "#/overview?view=start");
 }
 
@@ -82,9 +82,9 @@ test("2. and 3. A member stops and comes back; then the majority is lost, and at
   await isWell(page);
 
   await servers[2]!.stop();
-  await sees(verdict(page).getByRole("status"), /^c is not responding$/);
+  await sees(result(page).getByRole("status"), /^c is not responding$/);
   await sees(
-    verdict(page),
+    result(page),
     /Since \d\d:\d\d:\d\d, .* Reads and writes still work\. If one more member fails, writes stop/,
   );
   await sees(page.getByRole("list", { name: "What to do" }), "members remove c");
@@ -97,9 +97,9 @@ test("2. and 3. A member stops and comes back; then the majority is lost, and at
 
   await Promise.all([servers[1]!.stop(), servers[2]!.stop()]);
   const lost = /Writes fail: a cannot reach the other 2 members\s+Since \d\d:\d\d:\d\d/;
-  await sees(verdict(page), lost);
+  await sees(result(page), lost);
   await sees(member(page, "b"), /Not responding\s+since \d\d:\d\d:\d\d/);
-  await sees(verdict(page), "Default reads fail too");
+  await sees(result(page), "Default reads fail too");
   await sees(region(page, "Members"), /b\s+Not responding[^]*Client address http:\S+\s+Peer address \S+\s+c\s/);
   await expect.poll(() => page.getByRole("button", { name: /^Remove/ }).count(), { timeout: WAIT_MS }).toBe(0);
   await page.getByRole("link", { name: "Read first what would be lost" }).click();
@@ -112,12 +112,12 @@ test("2. and 3. A member stops and comes back; then the majority is lost, and at
 
   const phone = await (await openProfile({ viewport: { width: 320, height: 640 } })).tab(cluster.url);
   await signIn(phone, "ann", PASSWORD);
-  await sees(verdict(phone), lost);
+  await sees(result(phone), lost);
   await sees(phone.getByRole("main"), "Charts and events need the capability monitor");
   expect(await phone.getByRole("button", { name: /^Remove/ }).count()).toBe(0);
 
   await servers[0]!.stop();
-  await sees(verdict(phone), /This page cannot reach a\s.*Last known state, at \d\d:\d\d:\d\d: Writes fail/s);
+  await sees(result(phone), /This page cannot reach a\s.*Last known state, at \d\d:\d\d:\d\d: Writes fail/s);
   await sees(phone.getByRole("main"), /Overview\s+As of \d\d:\d\d:\d\d/);
 });
 
@@ -142,7 +142,7 @@ test("An operator compares settings, takes a backup, moves the leadership and re
   await page.getByRole("button", { name: "Remove: c" }).click();
   await page.getByLabel("to confirm").fill("c");
   await page.getByRole("button", { name: "Remove member" }).click();
-  await sees(verdict(page), "A single failure stops writes");
+  await sees(result(page), "A single failure stops writes");
   const { health } = await cluster.admin.storeStatus();
   expect(health?.members.map(({ name, role }) => `${name} ${role}`)).toEqual(["a follower", "b leader"]);
 });

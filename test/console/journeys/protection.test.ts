@@ -77,7 +77,7 @@ test("14. a page of another site can neither frame, read nor write, and markup s
     const socket = new WebSocket(`${url.replace("http", "ws")}/api/v1/session`, "concord.v1");
     const session = await new Promise((resolve) => (socket.onopen = socket.onerror = ({ type }) => resolve(type)));
     const read = await fetch(`${url}/api/v1/kv/secret`).then(
-      (answer) => answer.text(),
+      (response) => response.text(),
       () => "refused",
     );
     return { session, read };

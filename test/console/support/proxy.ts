@@ -18,16 +18,16 @@ export function proxyBelow(prefix: string, { url: member }: { url: string }, aut
     if (authorization !== undefined && headers.authorization !== authorization)
       return void response.writeHead(401, { "www-authenticate": 'Basic realm="proxy"' }).end();
     const options = { method, path: url.slice(prefix.length), headers: { ...headers, "x-forwarded-for": "192.0.2.7" } };
-    const passed = httpRequest(member, options, (answer) => {
-      answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
+    const passed = httpRequest(member, options, (reply) => {
+      reply.pipe(response.writeHead(reply.statusCode!, reply.headers));
     });
     request.pipe(passed.on("error", () => response.destroy()));
   });
   return server.on("upgrade", ({ url = "", headers }, browser) => {
     const passed = httpRequest(member, { path: url.slice(prefix.length), headers }).end();
     passed.on("error", () => browser.destroy());
-    passed.on("upgrade", (answer, socket) => {
-      const lines = Object.entries(answer.headers).map(([name, value]) => `${name}: ${String(value)}\r\n`);
+    passed.on("upgrade", (response, socket) => {
+      const lines = Object.entries(response.headers).map(([name, value]) => `${name}: ${String(value)}\r\n`);
       browser.write(`HTTP/1.1 101 Switching Protocols\r\n${lines.join("")}\r\n`);
       pipeline(browser, socket, browser, () => undefined);
     });

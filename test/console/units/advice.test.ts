@@ -22,8 +22,8 @@ type Members = readonly Partial<MemberHealth>[];
 
 /** The findings are the real ones. The first member leads unless it says otherwise, and serves the page. */
 function statusOf(given: Members, more: Partial<ClusterStatus> = {}): ClusterStatus {
-  const members = given.map((member, place): MemberHealth => ({
-    ...{ id: `${place}`, name: `m${place + 1}`, role: place === 0 ? "leader" : "follower", answers: true },
+  const members = given.map((member, position): MemberHealth => ({
+    ...{ id: `${position}`, name: `m${position + 1}`, role: position === 0 ? "leader" : "follower", answers: true },
     ...{ peerUrls: [], clientUrls: [], alarms: [], state: "serving", version: "0.9.2", ...member },
   }));
   const awaited = more.awaited ?? [];
@@ -35,7 +35,7 @@ function statusOf(given: Members, more: Partial<ClusterStatus> = {}): ClusterSta
   };
 }
 
-const oldest = (told: Partial<StoreStatus>): ClusterStatus =>
+const oldest = (reported: Partial<StoreStatus>): ClusterStatus =>
   ofOlderMember({
     ...{
       state: "serving",
@@ -55,7 +55,7 @@ const oldest = (told: Partial<StoreStatus>): ClusterStatus =>
       leases: 0,
       alarms: [],
       valueBytesMax: 1,
-      ...told,
+      ...reported,
     },
   });
 

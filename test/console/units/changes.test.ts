@@ -14,7 +14,7 @@ test("the feed counts all changes and holds the last, the newest first", () => {
   expect(feed.count).toBe(2 * HELD_MAX + 5);
   expect(feed.held().map(({ id }) => id + 1)).toEqual(Array.from({ length: HELD_MAX }, (_, at) => feed.count - at));
   feed.add(deletion(9000, true, "x".repeat(5000)), 0);
-  expect(feed.held()[0]).toMatchObject({ isKeyCut: true, key: { length: 1024 } });
+  expect(feed.held()[0]).toMatchObject({ isKeyTruncated: true, key: { length: 1024 } });
 });
 
 test("a watch that starts again leaves a gap only where revisions were passed, and a search keeps it", () => {

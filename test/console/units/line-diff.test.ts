@@ -20,10 +20,10 @@ test("edits lead from one text to the other, are as few as possible, and are sho
     const edits = editsBetween(before, after);
     expect(applied(before, edits)).toEqual(after);
     expect(edits.reduce((kept, { from, to }) => kept - (to - from), before.length)).toBe(commonLength(before, after));
-    const shown = diffLines(before, edits).filter(({ kind }) => kind !== "skipped");
-    expect(shown.filter((line) => (line.kind === "removed" ? before : after)[line.number - 1] !== line.text)).toEqual(
-      [],
-    );
+    const displayed = diffLines(before, edits).filter(({ kind }) => kind !== "skipped");
+    expect(
+      displayed.filter((line) => (line.kind === "removed" ? before : after)[line.number - 1] !== line.text),
+    ).toEqual([]);
   }
 });
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { readablePrefixes } from "../../../node/console/cluster/readable.ts";
 import { reasonOf, standingOf } from "../../../node/console/pages/locks/reasons.ts";
-import { shownKey, utf8 } from "../../../node/console/text/bytes.ts";
+import { formatKey, utf8 } from "../../../node/console/text/bytes.ts";
 import type { Caller, Permission } from "../../../node/contract/access.ts";
 
 test.each([
@@ -32,6 +32,6 @@ test("a limited user gets the widest prefixes that are readable as a whole", () 
     { verbs: ["read"], keyText: "x", rangeEndText: "z" },
   ];
   const caller = { permissions, capabilities: [] } as unknown as Caller;
-  const within = (prefix: string): string[] => readablePrefixes(caller, utf8(prefix)).map(shownKey);
+  const within = (prefix: string): string[] => readablePrefixes(caller, utf8(prefix)).map(formatKey);
   expect(["", "j", "shop/j", "logs/"].map(within)).toEqual([["jobs/a/", "shop/", "x"], ["jobs/a/"], ["shop/j"], []]);
 });

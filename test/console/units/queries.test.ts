@@ -5,10 +5,10 @@ import { effectOf, keptFrom, wrongTarget } from "../../../node/console/pages/wat
 import type { IndexStatus } from "../../../node/contract/wire/query-types.ts";
 
 const QUERY = { prefix: "a/", where: '{"/n": 1}', sort: "", descending: false };
-const FOUND = { keys: 5000, looked: 5000, matched: 3 };
+const BOOTSTRAP = { keys: 5000, looked: 5000, matched: 3 };
 const INDEX: IndexStatus = { name: "n", prefix: "", path: "/n", state: "ready", reason: "", entries: 0, bytes: 0 };
 
-test.each<[string, string, Partial<typeof FOUND>, IndexStatus[] | undefined, string | undefined]>([
+test.each<[string, string, Partial<typeof BOOTSTRAP>, IndexStatus[] | undefined, string | undefined]>([
   ["No index covers /n below a/", '{"and": [{"/n": {"gt": 1}}]}', {}, [{ ...INDEX, prefix: "a/b" }], "/n"],
   ["No index covers /m", '{"/n": 1, "/m": null}', {}, [INDEX], "/m"],
   ["An index needs a test", '{"or": [{"/n": 1}], "/m": {"contains": "x"}, "version": 1}', {}, [], undefined],
@@ -18,7 +18,7 @@ test.each<[string, string, Partial<typeof FOUND>, IndexStatus[] | undefined, str
   ["So few keys", QUERY.where, { keys: 20 }, [], undefined],
   ["More than a quarter of them fit", QUERY.where, { matched: 1251 }, [], undefined],
 ])("the plan says: %s", (text, where, found, indexes, path) => {
-  const plan = planOf({ ...QUERY, where }, { ...FOUND, ...found }, indexes);
+  const plan = planOf({ ...QUERY, where }, { ...BOOTSTRAP, ...found }, indexes);
   expect(plan.text).toContain(text);
   expect(plan.wanted?.path).toBe(path);
 });

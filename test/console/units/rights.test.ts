@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { permittedKeys } from "../../../node/client/permitted-keys.ts";
 import { allows, includesRole } from "../../../node/console/cluster/rights.ts";
 import type { Caller } from "../../../node/contract/access.ts";
-import { Rights, rightsOfRole } from "../../../node/machine/access/rights.ts";
+import { Permissions, permissionsOfRole } from "../../../node/machine/access/rights.ts";
 
 const NOBODY: Caller = { auth: "on", roles: [], permissions: [], capabilities: [] };
 
@@ -11,7 +11,7 @@ test("a verb is allowed on a range exactly if each key of it is in some permissi
   const point = fc.integer({ min: 250, max: 255 });
   const span = fc.uniqueArray(point, { minLength: 2, maxLength: 2 }).map((ends) => ends.toSorted() as [number, number]);
   const granted = fc.array(fc.tuple(span, fc.constantFrom("read", "write")), { maxLength: 6 });
-  const answers = new Set<boolean>();
+  const responses = new Set<boolean>();
   fc.assert(
     fc.property(granted, span, (spans, [from, to]) => {
       const permissions = spans.map(([[start, end], verb]) => ({
@@ -19,13 +19,13 @@ test("a verb is allowed on a range exactly if each key of it is in some permissi
         ...permittedKeys({ key: Uint8Array.of(start), rangeEnd: Uint8Array.of(end) }),
       }));
       const isIn = (key: number) => spans.some(([[start, end], verb]) => verb === "read" && start <= key && key < end);
-      const answer = allows({ ...NOBODY, permissions }, "read", { from: Uint8Array.of(from), to: Uint8Array.of(to) });
-      answers.add(answer);
-      return answer === Array.from({ length: to - from }, (_, at) => from + at).every(isIn);
+      const response = allows({ ...NOBODY, permissions }, "read", { from: Uint8Array.of(from), to: Uint8Array.of(to) });
+      responses.add(response);
+      return response === Array.from({ length: to - from }, (_, at) => from + at).every(isIn);
     }),
     { seed: 25, numRuns: 500 },
   );
-  expect(answers.size).toBe(2);
+  expect(responses.size).toBe(2);
 });
 
 test("a key is not the prefix of its name, and only an empty prefix is every key", () => {
@@ -63,19 +63,19 @@ test("the page and the member agree on whether a role has rights that the caller
       permissions: fc.array(range, { maxLength }),
       capabilities: fc.subarray(["audit"] as const),
     });
-  const answers = new Set<boolean>();
+  const responses = new Set<boolean>();
   fc.assert(
     fc.property(role(6), role(2), (...both) => {
       const [own, other] = both.map((each) => ({
         ...each,
         permissions: each.permissions.map((keys) => ({ verbs: keys.verbs, ...permittedKeys(keys) })),
       }));
-      const [ownRights, otherRights] = both.map((each) => rightsOfRole({ kind: "role", ...each }));
-      const answer = includesRole({ ...NOBODY, ...own }, other!);
-      answers.add(answer);
-      return answer === new Rights([ownRights!]).includes(otherRights!);
+      const [ownRights, otherRights] = both.map((each) => permissionsOfRole({ kind: "role", ...each }));
+      const response = includesRole({ ...NOBODY, ...own }, other!);
+      responses.add(response);
+      return response === new Permissions([ownRights!]).includes(otherRights!);
     }),
     { seed: 25, numRuns: 1000 },
   );
-  expect(answers.size).toBe(2);
+  expect(responses.size).toBe(2);
 });

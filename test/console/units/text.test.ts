@@ -2,7 +2,14 @@ import { execFileSync } from "node:child_process";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { keyLink, link, parseAddress } from "../../../node/console/text/address.ts";
-import { compareBytes, editableKey, shownKey, typedKey, utf8, visibleLines } from "../../../node/console/text/bytes.ts";
+import {
+  compareBytes,
+  editableKey,
+  formatKey,
+  typedKey,
+  utf8,
+  visibleLines,
+} from "../../../node/console/text/bytes.ts";
 import { measured, size } from "../../../node/console/text/numbers.ts";
 import { shellWord } from "../../../node/text/shell.ts";
 import { duration, moment, relative } from "../../../node/console/text/times.ts";
@@ -13,9 +20,9 @@ const anyKey = fc.oneof(fc.uint8Array(), fc.string({ unit: awkward }).map(utf8))
 
 describe("keys", () => {
   test("what would be invisible, or is no text, is shown as what it is", () => {
-    expect(shownKey(utf8("invoice\u202efdp.exe\n"))).toBe("invoice\\u202efdp.exe\\u000a");
-    expect(shownKey(utf8("\ufeffgrüße/🔑"))).toBe("\\ufeffgrüße/🔑");
-    expect(shownKey(Uint8Array.of(0xff, 0))).toBe("base64:/wA=");
+    expect(formatKey(utf8("invoice\u202efdp.exe\n"))).toBe("invoice\\u202efdp.exe\\u000a");
+    expect(formatKey(utf8("\ufeffgrüße/🔑"))).toBe("\\ufeffgrüße/🔑");
+    expect(formatKey(Uint8Array.of(0xff, 0))).toBe("base64:/wA=");
     expect(visibleLines("a\tb\n\u2066c\0")).toBe("a\tb\n\\u2066c\\u0000");
   });
 

@@ -72,15 +72,15 @@ export async function list<T extends KubeObject = KubeObject>(
 export async function until<T>(
   what: string,
   timeoutMs: number,
-  ask: () => Promise<T | undefined | false>,
+  request: () => Promise<T | undefined | false>,
   everyMs = 500,
 ): Promise<T> {
   const deadlineMs = Date.now() + timeoutMs;
   let problem: unknown;
   for (;;) {
     try {
-      const answer = await ask();
-      if (answer !== undefined && answer !== false) return answer;
+      const response = await request();
+      if (response !== undefined && response !== false) return response;
       problem = undefined;
     } catch (error) {
       problem = error;

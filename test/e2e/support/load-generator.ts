@@ -17,17 +17,17 @@ interface Put {
   readonly key: Buffer;
   readonly value: Buffer;
 }
-interface PutAnswer {
+interface PutResponse {
   readonly header: { readonly raft_term: number };
 }
-interface RangeAnswer {
+interface RangeResponse {
   readonly kvs: readonly { readonly key: Buffer; readonly value: Buffer }[];
   readonly more: boolean;
 }
-interface Method<Request, Answer> {
+interface Method<Request, Reply> {
   readonly path: string;
   readonly requestSerialize: (request: Request) => Buffer;
-  readonly responseDeserialize: (message: Buffer) => Answer;
+  readonly responseDeserialize: (message: Buffer) => Reply;
 }
 
 const [target = "", workersText = "8", channelsText = "4", pauseText = "0"] = process.argv.slice(2);
@@ -39,17 +39,17 @@ const PAGE = 2000;
 const UNSURE = new Set([1, 2, 4, 13, 14]);
 
 const messages = protobuf.parse(readFileSync(PROTO, "utf8"), { keepCase: true }).root;
-function methodOf<Request extends object, Answer>(name: string): Method<Request, Answer> {
+function methodOf<Request extends object, Reply>(name: string): Method<Request, Reply> {
   const [request, answer] = [`${name}Request`, `${name}Response`].map((type) => messages.lookupType(type));
   if (request === undefined || answer === undefined) throw new Error(`${name} is no method`);
   const form = { longs: Number, defaults: true, arrays: true };
   return {
     path: `/etcdserverpb.KV/${name}`,
     requestSerialize: (message) => request.encode(request.fromObject(message)).finish() as Buffer,
-    responseDeserialize: (bytes) => answer.toObject(answer.decode(bytes), form) as Answer,
+    responseDeserialize: (bytes) => answer.toObject(answer.decode(bytes), form) as Reply,
   };
 }
-const kv = { Put: methodOf<Put, PutAnswer>("Put"), Range: methodOf<object, RangeAnswer>("Range") };
+const kv = { Put: methodOf<Put, PutResponse>("Put"), Range: methodOf<object, RangeResponse>("Range") };
 const read = (name: string): Buffer => readFileSync(`/tls/${name}`);
 /** The Secret of a ConcordUser has a token in place of a certificate. */
 const hasToken = existsSync("/tls/token");
@@ -73,13 +73,13 @@ class CallError extends Error {
 class Channel {
   #session: ClientHttp2Session | undefined;
 
-  async call<Request, Answer>(method: Method<Request, Answer>, request: Request): Promise<Answer> {
+  async call<Request, Reply>(method: Method<Request, Reply>, request: Request): Promise<Reply> {
     const message = method.requestSerialize(request);
     const frame = Buffer.alloc(PREFIX_BYTES + message.length);
     frame.writeUInt32BE(message.length, 1);
     frame.set(message, PREFIX_BYTES);
-    const answer = await this.#exchange(method.path, frame);
-    return method.responseDeserialize(answer.subarray(PREFIX_BYTES));
+    const response = await this.#exchange(method.path, frame);
+    return method.responseDeserialize(response.subarray(PREFIX_BYTES));
   }
 
   #exchange(path: string, frame: Buffer): Promise<Buffer> {
@@ -175,10 +175,10 @@ async function readBack(): Promise<Map<string, string>> {
   let key = Buffer.from("load/");
   for (;;) {
     const request = { key, range_end: Buffer.from("load0"), limit: PAGE };
-    const answer = await retried(() => (channels[0] as Channel).call(kv.Range, request));
-    for (const kv of answer.kvs) found.set(kv.key.toString(), kv.value.toString());
-    const last = answer.kvs.at(-1);
-    if (!answer.more || last === undefined) return found;
+    const response = await retried(() => (channels[0] as Channel).call(kv.Range, request));
+    for (const kv of response.kvs) found.set(kv.key.toString(), kv.value.toString());
+    const last = response.kvs.at(-1);
+    if (!response.more || last === undefined) return found;
     key = Buffer.concat([last.key, Buffer.from([0])]);
   }
 }

@@ -36,8 +36,8 @@ createServer(tls, (request, response) => {
     });
     return;
   }
-  const upstream = forward(endpoint, { method, path, headers }, (answer) => {
-    answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers));
+  const upstream = forward(endpoint, { method, path, headers }, (reply) => {
+    reply.pipe(response.writeHead(reply.statusCode ?? 502, reply.headers));
   });
   request.pipe(upstream).on("error", () => response.destroy());
 }).listen(8443);

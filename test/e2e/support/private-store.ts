@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { createAuthority, issueCertificate } from "../../../node/certificates/pki.ts";
+import { createCa, issueCertificate } from "../../../node/certificates/pki.ts";
 import { CONTAINER_SECURITY, podSecurity } from "../../../operator/resources/pod-security.ts";
 import { apply, kubectl, run, until } from "./kubectl.ts";
 
@@ -24,8 +24,8 @@ export async function startPrivateStore(
 ): Promise<PrivateStore> {
   const host = `${NAME}.${namespace}.svc`;
   const endpoint = `https://${host}:${PORT}`;
-  const authority = await createAuthority({ commonName: "Private CA", days: 1 });
-  const leaf = await issueCertificate(authority, {
+  const ca = await createCa({ commonName: "Private CA", days: 1 });
+  const leaf = await issueCertificate(ca, {
     commonName: NAME,
     days: 1,
     dnsNames: [host],
@@ -51,7 +51,7 @@ export async function startPrivateStore(
   };
   await apply(
     object("ServiceAccount", WRITER),
-    { ...object("Secret", `${NAME}-ca`), stringData: { "ca.crt": authority.certificate } },
+    { ...object("Secret", `${NAME}-ca`), stringData: { "ca.crt": ca.certificate } },
     {
       ...object("Secret", NAME),
       stringData: { "server.mts": program, "tls.crt": leaf.certificate, "tls.key": leaf.privateKey },

@@ -16,7 +16,7 @@ import {
   marksIn,
   type Period,
   type Recording,
-  type Verdict,
+  type Result,
 } from "./ledger.ts";
 
 export interface LoadOptions {
@@ -187,12 +187,12 @@ export class Load {
         if (name !== "broken" || !this.isBroken) left += await this.#waiting(`endpoints/${name}`);
       for (const party of this.#people) {
         if (party.kind === "broken" && this.isBroken) continue;
-        const arrivals = this.#endpoints.get("healthy")!.events(party.person);
+        const pendingMembers = this.#endpoints.get("healthy")!.events(party.person);
         const finished = new Set(
-          arrivals.filter(({ data }) => data.status !== "accepted").map(({ data }) => data.text),
+          pendingMembers.filter(({ data }) => data.status !== "accepted").map(({ data }) => data.text),
         );
         left += party.entries.filter(({ marks }) => !finished.has(marks.at(-1))).length;
-        const changed = arrivals.reduce((highest, { data }) => Math.max(highest, data.changed), 0);
+        const changed = pendingMembers.reduce((highest, { data }) => Math.max(highest, data.changed), 0);
         left += party.followers.filter((events) => (events.at(-1)?.data.changed ?? 0) < changed).length;
       }
       if (left < least) [least, sinceMs] = [left, performance.now()];
@@ -202,7 +202,7 @@ export class Load {
   }
 
   /** Repairs the broken parts, lets the queues drain, and checks the ledger. */
-  async verdict(times: Pick<Recording, "periods" | "faults">): Promise<Verdict> {
+  async verdict(times: Pick<Recording, "periods" | "faults">): Promise<Result> {
     await this.drain();
     this.findings.count(
       "7 messages that waited for the broken account",

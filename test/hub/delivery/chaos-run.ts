@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Prng } from "../../support/prng.ts";
 import { HUB_ENV, Load, type LoadOptions } from "./chaos-load.ts";
 import { HubProcess } from "./hub-process.ts";
-import type { Verdict } from "./ledger.ts";
+import type { Result } from "./ledger.ts";
 
 export interface ChaosOptions extends LoadOptions {
   /** For how long the hub runs between kills, in total. */
@@ -12,7 +12,7 @@ export interface ChaosOptions extends LoadOptions {
 }
 
 /** Runs one hub under load and faults, and checks the ledger. The seed fixes the choices, but not their timing. */
-export async function runChaos(options: ChaosOptions): Promise<Verdict> {
+export async function runChaos(options: ChaosOptions): Promise<Result> {
   await using parts = new AsyncDisposableStack();
   const log = parts.adopt(openSync(join(options.directory, "hub.log"), "a"), closeSync);
   const flags = ["--flush-after=300ms", "--partitions=4"];

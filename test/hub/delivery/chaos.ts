@@ -10,7 +10,7 @@ import { runChaos } from "./chaos-run.ts";
 // npm run chaos -- hub --scale=kafka|concord [--only=REGEX] [--seconds=20] [--rate=20] [--seed=N]
 // docs/hub/testing.md describes the runs and their ledger.
 
-const VIOLATIONS_SHOWN = 30;
+const VIOLATIONS_DISPLAYED = 30;
 const HEADINGS: Record<string, string> = { gap: "Longest gap in ms", memory: "Resident memory of a hub in MB" };
 
 function exit(message: string): never {
@@ -49,6 +49,6 @@ const rows = Object.entries(figures).map(([label, value]) => {
 for (const [heading, lines] of Map.groupBy(rows, (row) => row.heading))
   console.log(`\n${heading}\n${lines.map(({ line }) => line).join("\n")}`);
 console.log(`\n${violations.length} violations`);
-for (const violation of violations.slice(0, VIOLATIONS_SHOWN)) console.log(violation);
+for (const violation of violations.slice(0, VIOLATIONS_DISPLAYED)) console.log(violation);
 if (violations.length === 0) rmSync(directory, { recursive: true });
 else process.exitCode = 1;

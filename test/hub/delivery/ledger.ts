@@ -73,7 +73,7 @@ export interface Recording {
   readonly repairedMs: number;
 }
 
-export interface Verdict {
+export interface Result {
   /** Counts and latencies by their label, which starts with the rule. */
   readonly figures: Record<string, number>;
   readonly violations: string[];
@@ -86,7 +86,7 @@ const STORED_AS = { in: "received", out: "accepted", group: "of groups and their
 
 export const marksIn = (text: string): string[] => [...new Set(text.match(/mk\d+[a-z]/g))];
 
-export class Findings implements Verdict {
+export class Findings implements Result {
   readonly figures: Record<string, number> = {};
   readonly violations: string[] = [];
 
@@ -103,7 +103,7 @@ export class Findings implements Verdict {
   }
 }
 
-export function check(recording: Recording, findings = new Findings()): Verdict {
+export function check(recording: Recording, findings = new Findings()): Result {
   for (const conversation of recording.conversations) {
     const stored = storedByMark(conversation, findings);
     checkOutcomes(conversation, stored, recording.healthyEndpoint, findings);
@@ -212,14 +212,14 @@ function checkChannel({ person, shown }: Conversation, stored: ReadonlyMap<strin
 /** Rules 3 and 4 for an endpoint: every change arrives, in order, and a repeated one has the same id and content. */
 function checkEndpoint({ person, events, history }: Conversation, endpoint: string, findings: Findings): void {
   type Arrival = Conversation["events"][string][number];
-  const arrivals = new Map<number, Arrival>();
+  const pendingMembers = new Map<number, Arrival>();
   const statuses = new Map<string, number>();
   for (const arrival of events[endpoint] ?? []) {
     const { id, changed, status } = arrival.data;
     const name = `change ${changed} of ${person} at "${endpoint}"`;
-    const earlier = arrivals.get(changed);
+    const earlier = pendingMembers.get(changed);
     if (earlier === undefined) {
-      findings.require(changed === arrivals.size + 1, 3, `${name} came after change ${arrivals.size}`);
+      findings.require(changed === pendingMembers.size + 1, 3, `${name} came after change ${pendingMembers.size}`);
       const rank = (SENDING_STATUSES as readonly string[]).indexOf(status);
       findings.require(rank >= (statuses.get(id) ?? rank), 3, `${name} moves the status back to ${status}`);
       statuses.set(id, rank);
@@ -236,12 +236,16 @@ function checkEndpoint({ person, events, history }: Conversation, endpoint: stri
       findings.require(cause !== undefined, 4, `${name} was repeated ${timesOf(earlier, arrival)}`);
       findings.count(`4 repeated events with the same webhook-id, after ${cause ?? "no fault"}`);
     }
-    arrivals.set(changed, arrival);
+    pendingMembers.set(changed, arrival);
   }
   const name = `"${endpoint}" for ${person}`;
-  findings.require(arrivals.size === history.changed, 3, `${name} got ${arrivals.size} of ${history.changed} changes`);
-  const ids = new Set([...arrivals.values()].map(({ webhookId }) => webhookId));
-  findings.require(ids.size === arrivals.size, 4, `${name} got different events with one webhook-id`);
+  findings.require(
+    pendingMembers.size === history.changed,
+    3,
+    `${name} got ${pendingMembers.size} of ${history.changed} changes`,
+  );
+  const ids = new Set([...pendingMembers.values()].map(({ webhookId }) => webhookId));
+  findings.require(ids.size === pendingMembers.size, 4, `${name} got different events with one webhook-id`);
 }
 
 /** Rule 3 for reads and followers. A follower may skip a change only if it gets the whole message later. */
@@ -300,12 +304,12 @@ function checkIsolation(
 ): Latency[] {
   const latencies: Latency[] = [];
   for (const { person, entries, shown, events } of conversations.filter(({ isHealthy }) => isHealthy)) {
-    const arrivals = {
+    const pendingMembers = {
       out: new Map(shown.flatMap(({ marks, atMs }) => marks.map((mark) => [mark, atMs] as const))),
       in: new Map(events[healthyEndpoint]?.map(({ data, atMs }) => [data.text, atMs] as const).reverse()),
     };
     for (const { marks, direction, startedMs } of entries) {
-      const arrivedMs = arrivals[direction === "out" ? "out" : "in"].get(marks.at(-1)!) ?? Infinity;
+      const arrivedMs = pendingMembers[direction === "out" ? "out" : "in"].get(marks.at(-1)!) ?? Infinity;
       findings.require(arrivedMs < repairedMs, 7, `${marks.at(-1)} of ${person} waited for the broken parts`);
       const what = direction === "out" ? "request to channel" : "channel to endpoint";
       if (direction !== "group") latencies.push({ startedMs, ms: arrivedMs - startedMs, what });

@@ -10,14 +10,14 @@ import { FAULTS } from "../model/rig.ts";
 import { DeliveryRig, NEVER_MS, until } from "./rig.ts";
 
 const ANN = "4915112345678";
-const said = (rig: DeliveryRig, text: string) =>
+const reported = (rig: DeliveryRig, text: string) =>
   rig.channel.hook({ messages: [{ from: "ann", channelId: text, text }] });
 
 test("a hook and its concurrent repetition are confirmed only when the message is durable", async () => {
   const rig = await DeliveryRig.open();
   const { reached, release } = rig.storage.hold(/journal.append/);
   let confirmed = 0;
-  const receiving = [1, 2].map(() => rig.receive(said(rig, "Hello")).then(() => (confirmed += 1)));
+  const receiving = [1, 2].map(() => rig.receive(reported(rig, "Hello")).then(() => (confirmed += 1)));
   await reached;
   for (let turn = 0; turn < 10; turn++) await nextIteration();
   const early = confirmed;
@@ -31,9 +31,9 @@ test.each(FAULTS)(
   async (fault) => {
     const rig = await DeliveryRig.open();
     rig.storage.arm(fault, 0, /journal.append/);
-    await expect(rig.receive(said(rig, "Hello"))).rejects.toMatchObject({ outcome: "unknown" });
+    await expect(rig.receive(reported(rig, "Hello"))).rejects.toMatchObject({ outcome: "unknown" });
     if (rig.storage.isCrashed) await rig.restart();
-    await rig.receive(said(rig, "Hello"));
+    await rig.receive(reported(rig, "Hello"));
     expect(await rig.history("shop:ann")).toMatchObject([{ text: "Hello", status: "received", changed: 1 }]);
   },
 );
@@ -50,10 +50,10 @@ test("a signature covers the raw bytes, not the JSON that they encode", async ()
 
 test("a deleted message does not come back with a repeated delivery", async () => {
   const rig = await DeliveryRig.open();
-  await rig.receive(said(rig, "Hello"));
+  await rig.receive(reported(rig, "Hello"));
   await rig.engine.delete("shop:ann", (await rig.history("shop:ann"))[0]!.id);
   await rig.engine.flush();
-  await rig.receive(said(rig, "Hello"));
+  await rig.receive(reported(rig, "Hello"));
   expect(await rig.history("shop:ann")).toEqual([]);
 });
 

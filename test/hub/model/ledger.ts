@@ -15,16 +15,16 @@ interface Write {
 export function writeOf(number: number): Write {
   const step = number % 10;
   const round = number - step;
-  const answer = `m${round + 1}`;
+  const response = `m${round + 1}`;
   // Messages of an earlier round are usually in a file by now.
   const earlier = (offset: number) => `m${Math.max(0, round - 20) + offset}`;
   const update = (id: string, patch: Parameters<Engine["update"]>[2], text: string): Write => ({
     send: (engine, person) => engine.update(person, id, patch),
     apply: (texts) => texts.set(id, text),
   });
-  if (step === 4) return update(answer, { delta: "b", offset: 1 }, "ab");
-  if (step === 5) return update(answer, { delta: "c", offset: 2 }, "abc");
-  if (step === 6) return update(answer, { status: "complete" }, "abc");
+  if (step === 4) return update(response, { delta: "b", offset: 1 }, "ab");
+  if (step === 5) return update(response, { delta: "c", offset: 2 }, "abc");
+  if (step === 6) return update(response, { status: "complete" }, "abc");
   if (step === 7) return update(earlier(2), { text: `edit ${number}` }, `edit ${number}`);
   if (step === 9) {
     const id = `m${round + 3}`;

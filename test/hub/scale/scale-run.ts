@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { residentBytesOf } from "../../bench/system.ts";
 import { HUB_ENV, Load, type LoadOptions } from "../delivery/chaos-load.ts";
-import type { FaultPeriod, Period, Verdict } from "../delivery/ledger.ts";
+import type { FaultPeriod, Period, Result } from "../delivery/ledger.ts";
 import { Deployment } from "./deployment.ts";
 import type { Host } from "./network.ts";
 
@@ -35,7 +35,7 @@ interface Target {
 }
 
 /** Runs three hubs, three members and optionally three brokers under load, fails them in turn, and checks the ledger. */
-export async function runAtScale(options: ScaleOptions): Promise<Verdict> {
+export async function runAtScale(options: ScaleOptions): Promise<Result> {
   const { directory, journal, steps } = options;
   const hasKafka = journal === "kafka";
   await using parts = new AsyncDisposableStack();

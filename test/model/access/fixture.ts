@@ -18,9 +18,9 @@ import {
   type Verb,
   VERBS,
 } from "../../../node/machine/access/objects.ts";
-import type { Command, Outcome, RefusedReason } from "../../../node/machine/commands.ts";
+import type { Command, Outcome, RejectionReason } from "../../../node/machine/commands.ts";
 import type { Idempotency } from "../../../node/machine/machine.ts";
-import { bytes, Fixture, FOUND, OPTIONS } from "../machine-fixture.ts";
+import { bytes, Fixture, BOOTSTRAP, OPTIONS } from "../machine-fixture.ts";
 
 export function allow(key: string, rangeEnd = "", verbs: readonly Verb[] = VERBS): Permission {
   return { verbs, key: bytes(key), rangeEnd: bytes(rangeEnd) };
@@ -71,8 +71,8 @@ export const auth = (value: string): Setting => ({ kind: "setting", name: AUTH_S
 export const login = (name: string, loginId = "first"): Actor => ({ kind: "login", user: name, loginId });
 export const AUTH_ON: readonly AccessObject[] = [user(ROOT, [ROOT]), auth("on")];
 
-export type Verdict = "ok" | RefusedReason;
-export const verdictOf = (outcome: Outcome): Verdict => (outcome.ok ? "ok" : outcome.reason);
+export type Result = "ok" | RejectionReason;
+export const resultOf = (outcome: Outcome): Result => (outcome.ok ? "ok" : outcome.reason);
 
 /** A machine with users. Commands reach it by way of their bytes, as through a log. */
 export class AccessFixture extends Fixture {
@@ -80,7 +80,7 @@ export class AccessFixture extends Fixture {
   nowMs = 1;
 
   constructor(access: readonly AccessObject[] = AUTH_ON) {
-    super(OPTIONS, { ...FOUND, initial: { version: ACCESS_VERSION, access } });
+    super(OPTIONS, { ...BOOTSTRAP, initial: { version: ACCESS_VERSION, access } });
   }
 
   applyAs(actor: Actor | undefined, given: Command, idempotency?: Idempotency): Outcome {
@@ -89,11 +89,11 @@ export class AccessFixture extends Fixture {
     return this.machine.apply({ ...header, index: this.machine.appliedIndex + 1 }, command);
   }
 
-  verdict(actor: Actor | undefined, command: Command): Verdict {
-    return verdictOf(this.applyAs(actor, command));
+  verdict(actor: Actor | undefined, command: Command): Result {
+    return resultOf(this.applyAs(actor, command));
   }
 
-  change({ puts = [], deletes = [] }: Partial<AccessChange>, actor: Actor = MEMBER): Verdict {
+  change({ puts = [], deletes = [] }: Partial<AccessChange>, actor: Actor = MEMBER): Result {
     return this.verdict(actor, { type: "access", epoch: this.machine.access.epoch, puts, deletes });
   }
 

@@ -94,19 +94,19 @@ export class Oracle {
       this.users.set(name, { ...user, roles: user.roles.filter((role) => role === ROOT || this.#roles.has(role)) });
   }
 
-  rightsOfRoles(roles: readonly string[]): Set<string> {
+  permissionsOfRoles(roles: readonly string[]): Set<string> {
     return new Set(roles.flatMap((role) => (role === ROOT ? EVERYTHING : (this.#roles.get(role) ?? []))));
   }
 
   /** Undefined if the actor proves nobody. */
-  rightsOf(actor: Actor | undefined, nowMs: number): Set<string> | undefined {
+  permissionsOf(actor: Actor | undefined, nowMs: number): Set<string> | undefined {
     if (actor === undefined) return undefined;
     if (actor.kind === "member") return new Set(EVERYTHING);
     const token = actor.kind === "token" ? this.tokens.get(actor.id) : undefined;
     if (token !== undefined && token.expiresMs > 0 && nowMs >= token.expiresMs) return undefined;
     const user = this.users.get(actor.kind === "token" ? (token?.user ?? "") : actor.user);
     if (user?.disabled !== false || (actor.kind === "login" && actor.loginId !== user.loginId)) return undefined;
-    return this.rightsOfRoles(user.roles.filter((role) => token?.roles?.includes(role) ?? true));
+    return this.permissionsOfRoles(user.roles.filter((role) => token?.roles?.includes(role) ?? true));
   }
 }
 

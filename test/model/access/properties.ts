@@ -8,7 +8,7 @@ import type { Machine, PageBytes } from "../../../node/machine/machine.ts";
 import { isAccessPage } from "../../../node/machine/pages/access-pages.ts";
 import { load, named, pagesOf, range } from "../machine-fixture.ts";
 import { Draw, LEASES, USERS } from "./draw.ts";
-import { AccessFixture, login, type Verdict, verdictOf } from "./fixture.ts";
+import { AccessFixture, login, type Result, resultOf } from "./fixture.ts";
 import { needsOf, Oracle } from "./oracle.ts";
 import { delegationInTenant, limits } from "./tenant-properties.ts";
 
@@ -17,9 +17,9 @@ const STEPS = 100;
 export interface Property {
   readonly name: string;
   /** Runs that never come to these verdicts prove nothing. */
-  readonly reaches: readonly Verdict[];
+  readonly reaches: readonly Result[];
   /** Yields the verdict of each step. @throws AssertionError */
-  run(draw: Draw): Iterable<Verdict>;
+  run(draw: Draw): Iterable<Result>;
 }
 
 const decisions: Property = {
@@ -34,26 +34,26 @@ const decisions: Property = {
     for (let step = 0; step < STEPS; step += 1) {
       const [actor, command] = [draw.actor(), leasesOnly ? draw.leaseCommand() : draw.command()];
       const needs = needsOf(command, (id) => keysOfLease(at, id));
-      const expected = (nowMs: number): Verdict => {
-        const rights = oracle.rightsOf(actor, nowMs);
-        if (rights === undefined) return "unauthenticated";
-        return needs.every((need) => rights.has(need)) ? "ok" : "permissionDenied";
+      const expected = (nowMs: number): Result => {
+        const permissions = oracle.permissionsOf(actor, nowMs);
+        if (permissions === undefined) return "unauthenticated";
+        return needs.every((need) => permissions.has(need)) ? "ok" : "permissionDenied";
       };
-      assert.equal(atDoor(at, actor, command), expected(at.nowMs), "The door decides otherwise");
+      assert.equal(atApi(at, actor, command), expected(at.nowMs), "The door decides otherwise");
 
       const change = draw.chance(0.25) ? draw.change() : undefined;
       if (change !== undefined && !hasSetting(change) && at.change(change) === "ok") oracle.follow(change);
       if (draw.chance(0.1)) at.nowMs += 1;
-      assert(oracle.rightsOf({ kind: "certificate", user: ROOT }, at.nowMs)?.has(ROOT), "Root is locked out");
+      assert(oracle.permissionsOf({ kind: "certificate", user: ROOT }, at.nowMs)?.has(ROOT), "Root is locked out");
 
       // Tokens expire at the door only.
-      const wanted = expected(0);
-      const before = wanted === "ok" ? undefined : contentOf(at);
-      const verdict = at.verdict(actor, command);
-      const isDenied = verdict === "unauthenticated" || verdict === "permissionDenied";
-      assert.equal(isDenied ? verdict : "ok", wanted, "Apply decides otherwise");
+      const desired = expected(0);
+      const before = desired === "ok" ? undefined : contentOf(at);
+      const result = at.verdict(actor, command);
+      const isDenied = result === "unauthenticated" || result === "permissionDenied";
+      assert.equal(isDenied ? result : "ok", desired, "Apply decides otherwise");
       if (isDenied) assert.deepEqual(contentOf(at), before, "A refused command has changed something");
-      yield verdict;
+      yield result;
     }
   },
 };
@@ -65,14 +65,15 @@ const delegation: Property = {
     const world = draw.world();
     const [at, oracle] = [new AccessFixture(world), new Oracle(world)];
     const controlled = [draw.credential()];
-    const had = oracle.rightsOf(controlled[0], at.nowMs);
+    const had = oracle.permissionsOf(controlled[0], at.nowMs);
     if (had === undefined || had.has(ROOT)) return;
-    const beyond = (rights: Iterable<string> = []): string[] => [...rights].filter((right) => !had.has(right)).sort();
+    const beyond = (permissions: Iterable<string> = []): string[] =>
+      [...permissions].filter((right) => !had.has(right)).sort();
     /** For each user who has more: what that is, and the credentials that prove it. */
     const outOfReach = (): unknown =>
       [ROOT, ...USERS].map((name) => {
         const user = oracle.users.get(name);
-        const more = beyond(oracle.rightsOfRoles(user?.roles ?? []));
+        const more = beyond(oracle.permissionsOfRoles(user?.roles ?? []));
         const tokens = [...oracle.tokens.values()].filter(
           (token) =>
             token.user === name && !controlled.some((actor) => actor.kind === "token" && actor.id === token.name),
@@ -82,10 +83,10 @@ const delegation: Property = {
     const untouched = outOfReach();
     for (let step = 0; step < STEPS; step += 1) {
       const [actor, change] = [draw.pick(controlled), draw.change()];
-      const administers = oracle.rightsOf(actor, at.nowMs)?.has("access") === true;
-      const verdict = at.change(change, actor);
-      yield verdict;
-      if (verdict !== "ok") continue;
+      const administers = oracle.permissionsOf(actor, at.nowMs)?.has("access") === true;
+      const result = at.change(change, actor);
+      yield result;
+      if (result !== "ok") continue;
       oracle.follow(change);
       assert(!hasSetting(change), "Only root changes settings");
       // Whoever writes a user or a token knows its secret.
@@ -95,7 +96,7 @@ const delegation: Property = {
         if (object.kind === "token") controlled.push({ kind: "token", id: object.name });
       }
       for (const each of controlled)
-        assert.deepEqual(beyond(oracle.rightsOf(each, at.nowMs)), [], "Rights were gained");
+        assert.deepEqual(beyond(oracle.permissionsOf(each, at.nowMs)), [], "Rights were gained");
       assert.deepEqual(outOfReach(), untouched, "Rights were given away, or a user who has more was changed");
     }
   },
@@ -121,7 +122,7 @@ const reloading: Property = {
       const actor = draw.chance(0.3) ? MEMBER : draw.actor();
       const idempotency = draw.chance(0.2) ? named(step) : undefined;
       // A door's questions reach one member only.
-      atDoor(steady, draw.actor(), draw.leaseCommand());
+      atApi(steady, draw.actor(), draw.leaseCommand());
       const outcome = steady.applyAs(actor, command, idempotency);
       assert.deepEqual(restless.applyAs(actor, command, idempotency), outcome, "The outcomes differ");
       const state = accessStateOf(steady.machine);
@@ -133,7 +134,7 @@ const reloading: Property = {
           state,
           "A checkpoint is stale",
         );
-      yield verdictOf(outcome);
+      yield resultOf(outcome);
     }
   },
 };
@@ -141,21 +142,21 @@ const reloading: Property = {
 export const PROPERTIES = { decisions, delegation, reloading, limits, delegationInTenant };
 
 /** Runs the seeds from 1 on. @returns the verdicts that occurred */
-export function check(property: Property, seeds: number): Set<Verdict> {
-  const verdicts = new Set<Verdict>();
+export function check(property: Property, seeds: number): Set<Result> {
+  const results = new Set<Result>();
   for (let seed = 1; seed <= seeds; seed += 1)
     try {
-      for (const verdict of property.run(new Draw(seed))) verdicts.add(verdict);
+      for (const result of property.run(new Draw(seed))) results.add(result);
     } catch (cause) {
       throw new Error(`Violation with seed ${seed}: ${String(cause)}`, { cause });
     }
-  return verdicts;
+  return results;
 }
 
-function atDoor({ machine, nowMs }: AccessFixture, actor: Actor | undefined, command: Command): Verdict {
-  const rights = actor === undefined ? undefined : machine.access.rightsOf(actor, nowMs);
-  if (rights === undefined) return "unauthenticated";
-  return accessesOf(command).every((access) => machine.permits(rights, access)) ? "ok" : "permissionDenied";
+function atApi({ machine, nowMs }: AccessFixture, actor: Actor | undefined, command: Command): Result {
+  const permissions = actor === undefined ? undefined : machine.access.permissionsOf(actor, nowMs);
+  if (permissions === undefined) return "unauthenticated";
+  return accessesOf(command).every((access) => machine.permits(permissions, access)) ? "ok" : "permissionDenied";
 }
 
 function hasSetting({ puts, deletes }: AccessChange): boolean {

@@ -19,8 +19,8 @@ import {
   tenant,
   token,
   user,
-  type Verdict,
-  verdictOf,
+  type Result,
+  resultOf,
 } from "./fixture.ts";
 import type { Property } from "./properties.ts";
 
@@ -56,14 +56,14 @@ export const limits: Property = {
         for (const each of tenants.values())
           assert.deepEqual(at.machine.access.usageOf(each.name), usageIn(expected, each), "The usage differs");
       };
-      const verdict = applyInSlices(at, command, () => checkUsage(before));
+      const result = applyInSlices(at, command, () => checkUsage(before));
       const isFull = [...tenants.values()].some((each) => isOverfilled(each, before, after));
-      if (!["duplicateKey", "keyNotFound", "notCounter"].includes(verdict))
-        assert.equal(verdict, isFull ? "tenantFull" : "ok");
-      if (verdict === "ok") rows = after;
+      if (!["duplicateKey", "keyNotFound", "notCounter"].includes(result))
+        assert.equal(result, isFull ? "tenantFull" : "ok");
+      if (result === "ok") rows = after;
       else assert.equal(at.hash(), hash, "A refused write has changed something");
       checkUsage(rows);
-      yield verdict;
+      yield result;
     }
     at.machine.checkInvariants();
   },
@@ -124,11 +124,11 @@ function isOverfilled(each: Tenant, before: Rows, after: Rows): boolean {
   );
 }
 
-function applyInSlices({ machine }: AccessFixture, command: Command, between: () => void): Verdict {
+function applyInSlices({ machine }: AccessFixture, command: Command, between: () => void): Result {
   machine.start({ index: machine.appliedIndex + 1, clusterTimeMs: 0, wallTimeMs: 0, actor: MEMBER }, command);
   for (;;) {
     const outcome = machine.advance(1);
-    if (outcome !== undefined) return verdictOf(outcome);
+    if (outcome !== undefined) return resultOf(outcome);
     between();
   }
 }

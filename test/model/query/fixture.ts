@@ -6,7 +6,7 @@ import type { DiffReply, DiffRequest, QueryReply, QueryRequest } from "../../../
 import type { Command } from "../../../node/machine/commands.ts";
 import { Queries, type QueryHost, type RunOptions } from "../../../node/runtime/queries/queries.ts";
 import { parseDiff, parseQuery } from "../../../node/runtime/queries/requests.ts";
-import { ReadTurns } from "../../../node/runtime/read-turns.ts";
+import { ReadScheduler } from "../../../node/runtime/read-turns.ts";
 import { bytes, Fixture, OPTIONS, put } from "../machine-fixture.ts";
 
 const PAGED = { key: bytes("k/"), rangeEnd: bytes("k0"), where: "", cursor: bytes(""), limit: 0 };
@@ -38,7 +38,7 @@ export class QueryFixture extends Fixture implements QueryHost {
     now: (): number => (this.#nowMs += 2),
     defer: (callback: () => void): void => void this.#deferred.push(callback),
   };
-  readonly turns = new ReadTurns(this.environment);
+  readonly turns = new ReadScheduler(this.environment);
   readonly warnings: string[] = [];
   readonly logger = { warn: (message: string): void => void this.warnings.push(message) };
   readonly limits = { quotaBytes: OPTIONS.quotaBytes };

@@ -16,7 +16,7 @@ function fill(count: number, valueOf = (n: number): unknown => ({ n })): void {
   for (let n = 0; n < count; n += 1) fixture.write(put(`k/${String(n).padStart(6, "0")}`, JSON.stringify(valueOf(n))));
 }
 
-function ask(request: Partial<QueryRequest>, options?: Partial<RunOptions>): Promise<QueryReply> {
+function query(request: Partial<QueryRequest>, options?: Partial<RunOptions>): Promise<QueryReply> {
   const reply = fixture.query(queryOf(request), options);
   fixture.settle();
   return reply;
@@ -43,14 +43,14 @@ describe("a query", () => {
     [{ limit: -1 }, "limit is -1"],
     [{ revision: 1.5 }, "revision is 1.5"],
   ])("with %j is refused: %s", async (request, message) => {
-    await expect(ask(request)).rejects.toThrow(message);
-    await expect(ask(request)).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
+    await expect(query(request)).rejects.toThrow(message);
+    await expect(query(request)).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
   });
 
   test("or diff answers with copies, which stay when the store reuses its memory", async () => {
     fill(3);
     const shapes = [{}, { sortBy: "/n" }, { sortBy: "/n", keysOnly: true }];
-    const replies = [...(await Promise.all(shapes.map((shape) => ask(shape)))), await fixture.diff(diffOf())];
+    const replies = [...(await Promise.all(shapes.map((shape) => query(shape)))), await fixture.diff(diffOf())];
     const before = JSON.stringify(replies, (_, value: unknown) => (typeof value === "bigint" ? "" : value));
     expectNoPins();
     for (const key of ["x/000007", "x/000008", "x/000009"]) fixture.write(put(key, "another"));
@@ -61,11 +61,11 @@ describe("a query", () => {
     fill(5);
     fixture.write({ type: "compact", revision: 4 });
     const future = { code: "CONCORD_FUTURE_REVISION" };
-    await expect(ask({ revision: 3 })).rejects.toMatchObject({
+    await expect(query({ revision: 3 })).rejects.toMatchObject({
       code: "CONCORD_COMPACTED",
       details: { compactRevision: 4 },
     });
-    await expect(ask({}, { minRevision: 7 })).rejects.toMatchObject(future);
+    await expect(query({}, { minRevision: 7 })).rejects.toMatchObject(future);
     await expect(fixture.diff(diffOf({ fromRevision: 4, toRevision: 7 }))).rejects.toMatchObject(future);
     expectNoPins();
   });
@@ -77,7 +77,7 @@ describe("a query", () => {
     expect(await counted).toMatchObject({ count: 990 });
     const pages: QueryReply[] = [];
     for (let cursor: Uint8Array | undefined = bytes(""); cursor !== undefined; cursor = pages.at(-1)?.cursor)
-      pages.push(await ask({ cursor }, { timeoutMs: 1 }));
+      pages.push(await query({ cursor }, { timeoutMs: 1 }));
     expect(pages.length).toBeGreaterThan(5);
     expect(pages.flatMap(({ rows }) => rows.map((row) => row.modRevision))).toEqual(
       Array.from({ length: 1000 }, (_, n) => n + 2),
@@ -86,7 +86,7 @@ describe("a query", () => {
 
   test("that times out or is cancelled leaves no pin behind", async () => {
     fill(500);
-    await expect(ask({ sortBy: "/n" }, { timeoutMs: 5 })).rejects.toMatchObject({ code: "CONCORD_TIMEOUT" });
+    await expect(query({ sortBy: "/n" }, { timeoutMs: 5 })).rejects.toMatchObject({ code: "CONCORD_TIMEOUT" });
     const controller = new AbortController();
     const cancelled = fixture.query(queryOf(), { signal: controller.signal });
     controller.abort();
@@ -98,23 +98,23 @@ describe("a query", () => {
   test("[C82] limits its answer by the plain size of the values", async () => {
     const large = compressed(put("", new Uint8Array(1_500_000)));
     for (let n = 0; n < 50; n += 1) fixture.write({ ...large, key: bytes(`k/${n}`) });
-    expect((await ask({})).count).toBe(6);
-    await expect(ask({ sortBy: "mod" })).rejects.toMatchObject({ code: "CONCORD_REQUEST_TOO_LARGE" });
-    expect((await ask({ sortBy: "mod", keysOnly: true })).rows).toHaveLength(50);
+    expect((await query({})).count).toBe(6);
+    await expect(query({ sortBy: "mod" })).rejects.toMatchObject({ code: "CONCORD_REQUEST_TOO_LARGE" });
+    expect((await query({ sortBy: "mod", keysOnly: true })).rows).toHaveLength(50);
   });
 
   test("counts a damaged value as unread, unless it has no need of the value", async () => {
     fill(8);
     const whole = compressed(put("k/damaged", '{"n":1}'));
     fixture.write({ ...whole, value: whole.value.slice(0, -1) });
-    expect(await ask({})).toMatchObject({ count: 8, unread: 1 });
-    expect(await ask({ sortBy: "mod" })).toMatchObject({ count: 8, unread: 1 });
-    expect(await ask({ where: '{"not":{"/n":1}}', keysOnly: true })).toMatchObject({ count: 7, unread: 1 });
-    expect(await ask({ where: '{"key":"k/damaged"}', keysOnly: true })).toMatchObject({ count: 1, unread: 0 });
+    expect(await query({})).toMatchObject({ count: 8, unread: 1 });
+    expect(await query({ sortBy: "mod" })).toMatchObject({ count: 8, unread: 1 });
+    expect(await query({ where: '{"not":{"/n":1}}', keysOnly: true })).toMatchObject({ count: 7, unread: 1 });
+    expect(await query({ where: '{"key":"k/damaged"}', keysOnly: true })).toMatchObject({ count: 1, unread: 0 });
     expect(await fixture.diff(diffOf({ fromRevision: 9 }))).toMatchObject({ differences: [], unread: 1 });
     fixture.write(define("n", "k/", "/n"));
     fixture.settle();
-    expect(await ask({ where: '{"/n":1}' })).toMatchObject({ count: 1, unread: 1, explanation: { index: "n" } });
+    expect(await query({ where: '{"/n":1}' })).toMatchObject({ count: 1, unread: 1, explanation: { index: "n" } });
   });
 });
 
@@ -123,7 +123,7 @@ describe("an index", () => {
     fill(100, (n) => ({ n, tenth: n % 10 }));
     for (const name of ["tenth", "n"]) fixture.write(define(name, "k/", `/${name}`));
     fixture.settle();
-    const how = async (where: string, limit = 0): Promise<unknown> => (await ask({ where, limit })).explanation;
+    const how = async (where: string, limit = 0): Promise<unknown> => (await query({ where, limit })).explanation;
     expect(await how('{"/tenth":3,"/n":{"lt":5}}')).toMatchObject({ index: "n", entries: 5, looked: 5, matched: 1 });
     expect(await how('{"/tenth":3,"/n":{"lt":20}}')).toMatchObject({ index: "tenth", entries: 10 });
     expect(await how('{"/tenth":3}', 2)).toMatchObject({ index: "tenth", looked: 2 });
@@ -161,7 +161,7 @@ describe("an index", () => {
     fixture.settle();
     expect(fixture.queries.activity.indexes[0]?.bytes).toBeLessThan(500);
     for (const where of ['{"/__proto__/x":4999}', '{"/__proto__/x":{"startsWith":"z"}}'])
-      expect(await ask({ where, keysOnly: true })).toMatchObject({ count: 1, explanation: { index: "x" } });
+      expect(await query({ where, keysOnly: true })).toMatchObject({ count: 1, explanation: { index: "x" } });
   });
 
   test("is dropped if it is the largest when memory is short, until it is defined again", async () => {
@@ -170,7 +170,7 @@ describe("an index", () => {
     fixture.write(define("small", "k/00000", "/n"));
     fill(100);
     expect(await states()).toEqual({ large: "noSpace", small: "ready" });
-    expect(await ask({ where: '{"/n":50}' })).toMatchObject({ count: 1 });
+    expect(await query({ where: '{"/n":50}' })).toMatchObject({ count: 1 });
     fixture.write(define("small", "k/00000", "/n"));
     expect(await fixture.queries.indexes()).toMatchObject([{ state: "noSpace" }, { state: "ready" }]);
     expect(fixture.warnings).toHaveLength(1);
@@ -197,7 +197,7 @@ describe("an index", () => {
     fixture.write(define("n", "", "/n"));
     fixture.settle();
     fill(110_000);
-    const page = await ask({ ...ALL, where: '{"/n":109999}' });
+    const page = await query({ ...ALL, where: '{"/n":109999}' });
     expect(page).toMatchObject({ rows: [], cursor: bytes("k/099998"), explanation: { looked: 100_000 } });
     fixture.write(remove("k/00001", "k0"));
     fixture.turn();

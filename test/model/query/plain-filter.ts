@@ -21,25 +21,25 @@ export const TOO_LONG = JSON.stringify(Array<number>(10_001).fill(0));
 /** With unknown between false and true, "and" is the minimum and "or" the maximum. */
 export const [NO, UNKNOWN, YES] = [0, 0.5, 1];
 
-export function judge(filter: Filter, row: PlainRow): number {
-  const verdicts = Object.entries(filter).map(([name, test]) => {
-    if (name === "not") return YES - judge(test as Filter, row);
-    if (name === "and") return Math.min(YES, ...(test as Filter[]).map((each) => judge(each, row)));
-    if (name === "or") return Math.max(NO, ...(test as Filter[]).map((each) => judge(each, row)));
+export function evaluate(filter: Filter, row: PlainRow): number {
+  const results = Object.entries(filter).map(([name, test]) => {
+    if (name === "not") return YES - evaluate(test as Filter, row);
+    if (name === "and") return Math.min(YES, ...(test as Filter[]).map((each) => evaluate(each, row)));
+    if (name === "or") return Math.max(NO, ...(test as Filter[]).map((each) => evaluate(each, row)));
     const { exists, ...operators }: Operators = isScalar(test) ? { eq: test } : (test as Operators);
-    if (isUnread(row, name)) return UNKNOWN;
+    if (isSkipped(row, name)) return UNKNOWN;
     if (exists !== undefined) return Number(valuesAt(row, name).length > 0 === exists);
     const passesAll = (value: Scalar): boolean => Object.entries(operators).every((each) => passes(value, ...each));
     return Math.max(NO, ...scalarsAt(row, name).map((value) => Number(passesAll(value))));
   });
-  return Math.min(YES, ...verdicts);
+  return Math.min(YES, ...results);
 }
 
 export function scalarsAt(row: PlainRow, place: string): Scalar[] {
   return valuesAt(row, place).flat(Infinity).filter(isScalar);
 }
 
-export function isUnread(row: PlainRow, place: string): boolean {
+export function isSkipped(row: PlainRow, place: string): boolean {
   return !(place in row) && row.value === TOO_LONG;
 }
 
@@ -60,7 +60,7 @@ function passes(value: Scalar, operator: string, operand: Scalar | readonly Scal
 
 function valuesAt(row: PlainRow, place: string): unknown[] {
   if (place in row) return [row[place as keyof PlainRow]].filter((value) => value !== undefined);
-  if (isUnread(row, place)) return [];
+  if (isSkipped(row, place)) return [];
   try {
     return descend(JSON.parse(row.value), place.split("/").slice(1));
   } catch {

@@ -6,7 +6,7 @@ import { Prng } from "../../support/prng.ts";
 import { bytes, put, remove, txn } from "../machine-fixture.ts";
 import { drawFilter, drawKey, drawRange, drawValue, PATHS } from "./draw.ts";
 import { compressed, define, diffOf, QueryFixture, queryOf } from "./fixture.ts";
-import { compare, type Filter, isUnread, judge, type PlainRow, scalarsAt, UNKNOWN, YES } from "./plain-filter.ts";
+import { compare, type Filter, isSkipped, evaluate, type PlainRow, scalarsAt, UNKNOWN, YES } from "./plain-filter.ts";
 
 const STEPS = 200;
 const SORTED_FIELDS: Record<string, string> = { mod: "modRevision", create: "createRevision" };
@@ -139,7 +139,7 @@ class Run {
       sortBy,
       revision,
     });
-    const expected = answerOf(request, filter, this.#stateAt(revision));
+    const expected = responseOf(request, filter, this.#stateAt(revision));
     const newest = this.#fixture.machine.revision;
     const mayRead = prng.chance(0.7);
     const reply = await this.#fixture.query(request, { mayRead: () => mayRead });
@@ -163,7 +163,7 @@ class Run {
       .filter(({ before, after }) => before !== after);
     const expected = pageOf(changed, request.limit, ({ before, after }) => {
       if (before?.value === after?.value && before?.contentType === after?.contentType) return 0;
-      return Math.max(...[before, after].map((row) => (row === undefined ? 0 : judge(filter, row))));
+      return Math.max(...[before, after].map((row) => (row === undefined ? 0 : evaluate(filter, row))));
     });
     const { differences, unread, cursor } = await this.#fixture.diff(request);
     const items = differences.map(({ before, after }) => ({
@@ -208,13 +208,13 @@ interface Page<T> {
   readonly cursor: Uint8Array | undefined;
 }
 
-function answerOf(request: QueryRequest, filter: Filter, state: State): Page<PlainRow> & { readonly count: number } {
+function responseOf(request: QueryRequest, filter: Filter, state: State): Page<PlainRow> & { readonly count: number } {
   const { sortBy, countOnly, descending, keysOnly, limit } = request;
   const isPaged = sortBy === "key" && !countOnly;
   const place = countOnly ? "key" : (SORTED_FIELDS[sortBy] ?? sortBy);
   const rows = keysOf(request, [...state.keys()], isPaged && descending).map((key) => state.get(key)!);
   const page = pageOf(rows, isPaged ? limit : 0, (row) =>
-    Math.min(judge(filter, row), isUnread(row, place) ? UNKNOWN : YES),
+    Math.min(evaluate(filter, row), isSkipped(row, place) ? UNKNOWN : YES),
   );
   const sign = descending ? -1 : 1;
   const items = page.items
@@ -235,14 +235,14 @@ function answerOf(request: QueryRequest, filter: Filter, state: State): Page<Pla
 function pageOf<T extends { readonly key: string }>(
   all: readonly T[],
   limit: number,
-  verdictOf: (item: T) => number,
+  resultOf: (item: T) => number,
 ): Page<T> {
   const items: T[] = [];
   let unread = 0;
   for (const item of all) {
-    const verdict = verdictOf(item);
-    if (verdict === UNKNOWN) unread += 1;
-    if (verdict === YES && items.push(item) === limit && item !== all.at(-1))
+    const result = resultOf(item);
+    if (result === UNKNOWN) unread += 1;
+    if (result === YES && items.push(item) === limit && item !== all.at(-1))
       return { items, unread, cursor: bytes(item.key) };
   }
   return { items, unread, cursor: undefined };

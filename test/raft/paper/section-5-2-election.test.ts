@@ -95,15 +95,15 @@ describe("with answers of the others, in a cluster of a size", () => {
 
 test("a member votes once per term, first come first served, and again for the same candidate", () => {
   const cluster = new Cluster(IDS);
-  const answers = (from: MemberId): unknown[] => {
+  const responses = (from: MemberId): unknown[] => {
     cluster.receive(from, "1", vote(1));
     return cluster.sent("1").map((sent) => sent.message.type === "voteResponse" && sent.message.granted);
   };
-  expect(answers("2")).toEqual([true]);
-  expect(answers("3")).toEqual([false]);
-  expect(answers("2")).toEqual([true]);
+  expect(responses("2")).toEqual([true]);
+  expect(responses("3")).toEqual([false]);
+  expect(responses("2")).toEqual([true]);
   cluster.member("1").restart();
-  expect(answers("3")).toEqual([false]);
+  expect(responses("3")).toEqual([false]);
 });
 
 test("a candidate that hears the leader of its term follows it", () => {

@@ -37,13 +37,13 @@ describe("an entry is committed when a majority has stored it", () => {
     [5, 2, true],
     [7, 2, false],
     [7, 3, true],
-  ])("%i members, %i answers: %s", (size, answers, committed) => {
+  ])("%i members, %i answers: %s", (size, responses, committed) => {
     const ids = Array.from({ length: size }, (_, i) => `${i + 1}`);
     const cluster = new Cluster(ids);
     cluster.elect("1");
     cluster.propose("1", "x");
     cluster.sent("1");
-    for (const id of ids.slice(1, 1 + answers)) cluster.receive(id, "1", accepted(1, 2));
+    for (const id of ids.slice(1, 1 + responses)) cluster.receive(id, "1", accepted(1, 2));
     expect(cluster.status("1").commit).toBe(committed ? 2 : 1);
   });
 
@@ -71,13 +71,13 @@ test("committing an entry commits those before it, of older terms too", () => {
 
 test("a follower refuses what does not follow its log, and says where to try", () => {
   const cluster = new Cluster(IDS, {}, { "1": diskWithTerms(IDS, [1, 1, 2], 2) });
-  const refused = (previousIndex: number, previousTerm: number): unknown => {
+  const rejected = (previousIndex: number, previousTerm: number): unknown => {
     cluster.receive("2", "1", { type: "appendRequest", term: 3, previousIndex, previousTerm, commit: 0, entries: [] });
     return cluster.sent("1")[0]?.message;
   };
-  expect(refused(9, 3)).toMatchObject({ refused: true, index: 9, hintIndex: 3, hintTerm: 2 });
-  expect(refused(3, 1)).toMatchObject({ refused: true, index: 3, hintIndex: 2, hintTerm: 1 });
-  expect(refused(3, 2)).toMatchObject({ refused: false, index: 3 });
+  expect(rejected(9, 3)).toMatchObject({ refused: true, index: 9, hintIndex: 3, hintTerm: 2 });
+  expect(rejected(3, 1)).toMatchObject({ refused: true, index: 3, hintIndex: 2, hintTerm: 1 });
+  expect(rejected(3, 2)).toMatchObject({ refused: false, index: 3 });
 });
 
 // Figure 7 of the paper: six followers of the leader of term 8.
@@ -97,8 +97,8 @@ test.each([
   };
   const cluster = new Cluster(IDS, {}, disks);
   cluster.elect("1");
-  const wanted = [...leader, 8];
-  expect(cluster.member("2").disk.entries.map((entry) => entry.term)).toEqual(wanted);
+  const expected = [...leader, 8];
+  expect(cluster.member("2").disk.entries.map((entry) => entry.term)).toEqual(expected);
   expect(cluster.member("2").texts).toEqual(leader.map(String));
 });
 

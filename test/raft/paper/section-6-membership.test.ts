@@ -40,8 +40,8 @@ test("a new member catches up without a vote, and is promoted when it has kept u
 });
 
 test("while the group is being founded, a new member is promoted as soon as it has caught up", () => {
-  let isFounding = true;
-  const cluster = new Cluster(["1"], { isFounding: () => isFounding });
+  let isBootstrapping = true;
+  const cluster = new Cluster(["1"], { isFounding: () => isBootstrapping });
   cluster.elect("1");
   cluster.members.set("2", new Member("2", waitingDisk(), () => 0, OPTIONS));
   expect(change(cluster, "addLearner", "2")).toBe("ok");
@@ -56,7 +56,7 @@ test("while the group is being founded, a new member is promoted as soon as it h
     return ticks;
   };
   expect(untilCaughtUp()).toBeLessThan(ELECTION_TIMEOUT);
-  isFounding = false;
+  isBootstrapping = false;
   expect(change(cluster, "promote", "2")).toBe("learnerBehind");
   expect(untilCaughtUp()).toBeGreaterThan(0);
   expect(change(cluster, "promote", "2")).toBe("ok");

@@ -42,8 +42,14 @@ test("a snapshot that is behind the commit index is not installed", () => {
   cluster.receive("2", "3", chunk(1, 1));
   cluster.member("3").settle();
   expect(cluster.member("3")).toMatchObject({ installs: 0, texts: ["a"] });
-  const answers = cluster.member("3").outbox.map((sent) => sent.message);
-  expect(answers).toContainEqual({ type: "snapshotResponse", term: 5, transfer: 1, status: "installed", sequence: 0 });
+  const responses = cluster.member("3").outbox.map((sent) => sent.message);
+  expect(responses).toContainEqual({
+    type: "snapshotResponse",
+    term: 5,
+    transfer: 1,
+    status: "installed",
+    sequence: 0,
+  });
 });
 
 describe("the log of the follower", () => {

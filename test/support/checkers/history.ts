@@ -114,8 +114,8 @@ export class History {
         if (result?.type === "ok") checkRead(operation.key, result, versions.get(operation.key) ?? []);
       } else if (result?.type === "ok" && result.modRevision !== 0) {
         const change = byRevision.get(result.revision);
-        const wanted = operation.type === "put" ? operation.value : undefined;
-        if (change?.key !== operation.key || change.value !== wanted)
+        const expected = operation.type === "put" ? operation.value : undefined;
+        if (change?.key !== operation.key || change.value !== expected)
           throw new Error(
             `Lost: ${describe(operation)} was acknowledged at revision ${result.revision}, which is ${describeChange(change)}`,
           );

@@ -9,7 +9,7 @@ import { freePort } from "../free-port.ts";
 import type { JsonObject, StoredObject } from "./json.ts";
 import { FakeKubelet } from "./kubelet.ts";
 import { FakeMembers } from "./members.ts";
-import { keepRights, Role } from "./role.ts";
+import { keepPermissions, Role } from "./role.ts";
 import { FakeApiServer } from "./server.ts";
 
 const OPERATOR_TOKEN = "operator";
@@ -180,7 +180,7 @@ export class FakeCluster {
     await this.server.close();
     // Benchmarks use it too.
     if (process.env["VITEST"] === undefined) return;
-    keepRights(basename(expect.getState().testPath ?? ""), this.#role.used);
+    keepPermissions(basename(expect.getState().testPath ?? ""), this.#role.used);
     expect([...this.#role.refused], "rights that the chart does not give").toEqual([]);
   }
 }

@@ -1,6 +1,6 @@
 import type { StoredObject } from "./json.ts";
 import type { FakeMembers } from "./members.ts";
-import { Refusal, type Storage } from "./storage.ts";
+import { Rejection, type Storage } from "./storage.ts";
 
 /**
  * What the Job controller and a pod with `concord snapshot` do: each Job ends at once, one way or the other.
@@ -35,7 +35,7 @@ export function runJob(storage: Storage, members: FakeMembers, job: StoredObject
     storage.patch({ ...pod, resource: "batch/jobs", name }, { status: { conditions: [condition] } }, { status: true });
   } catch (error) {
     // Deleted meanwhile.
-    if (!(error instanceof Refusal)) throw error;
+    if (!(error instanceof Rejection)) throw error;
   }
 }
 

@@ -2,7 +2,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { runJob } from "./jobs.ts";
 import { isObject, type JsonObject, type StoredObject } from "./json.ts";
 import type { MemberFiles, FakeMembers } from "./members.ts";
-import { type Address, Refusal, type Storage } from "./storage.ts";
+import { type Address, Rejection, type Storage } from "./storage.ts";
 
 /**
  * What Kubernetes' controllers and kubelets do for the operator's objects: StatefulSets of one replica get their pod, or lose it,
@@ -221,7 +221,7 @@ export class FakeKubelet {
     try {
       write();
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof Rejection)) throw error;
     }
   }
 }

@@ -56,11 +56,11 @@ export interface MemberFiles {
 }
 
 /** Told of every request at an admin door; throwing breaks the connection, before or after its effect. */
-export type DoorHook = (when: "before" | "after", call: string) => void;
+export type ApiHook = (when: "before" | "after", call: string) => void;
 
 const LOOKS_UNTIL_ADOPTED = 2;
 
-class Refused extends Error {
+class Rejected extends Error {
   readonly code: ErrorCode;
   constructor(code: ErrorCode) {
     super(ERROR_TABLE[code].message);
@@ -80,7 +80,7 @@ export class FakeMembers {
   readonly port: number;
   /** Everything that was changed through an admin door, as `verb subject`. */
   readonly changes: string[] = [];
-  hook: DoorHook = () => undefined;
+  hook: ApiHook = () => undefined;
   /** Learners catch up only while this is true. */
   learnersCatchUp = true;
   onChange: () => void = () => undefined;
@@ -161,7 +161,7 @@ export class FakeMembers {
       try {
         body = this.#route(pod, call, socket, JSON.parse(Buffer.concat(chunks).toString("utf8") || "{}") as object);
       } catch (error) {
-        const code = error instanceof Refused ? error.code : "CONCORD_INTERNAL";
+        const code = error instanceof Rejected ? error.code : "CONCORD_INTERNAL";
         status = ERROR_TABLE[code].http;
         body = { code, detail: String(error) };
       }
@@ -175,19 +175,19 @@ export class FakeMembers {
 
   #route(pod: string, call: string, socket: TLSSocket, body: object): object {
     const running = this.#running.get(pod);
-    if (running === undefined) throw new Refused("CONCORD_STOPPED");
+    if (running === undefined) throw new Rejected("CONCORD_STOPPED");
     const uid = /URI:concord:\/\/([^/]+)\/role\/admin/.exec(socket.getPeerX509Certificate()?.subjectAltName ?? "")?.[1];
-    if (!socket.authorized || uid === undefined) throw new Refused("CONCORD_UNAUTHENTICATED");
+    if (!socket.authorized || uid === undefined) throw new Rejected("CONCORD_UNAUTHENTICATED");
     if (call === "GET /admin/v1/status") return this.#status(pod, running);
     if (call === "POST /admin/v1/grant") return this.#grant(pod, running, body as GrantRequest);
     const cluster = this.#clusterOf(running.data);
-    if (cluster === undefined) throw new Refused("CONCORD_WAITING");
+    if (cluster === undefined) throw new Rejected("CONCORD_WAITING");
     const hashed = /^GET \/admin\/v1\/hash\?revision=(\d+)$/.exec(call)?.[1];
     if (hashed !== undefined) return { revision: Number(hashed), compactRevision: cluster.compactRevision, hash: "aa" };
-    if (this.#leader(cluster) === "") throw new Refused("CONCORD_NO_LEADER");
+    if (this.#leader(cluster) === "") throw new Rejected("CONCORD_NO_LEADER");
     if (call === "POST /api/v1/compact") {
       const { revision } = body as { revision: number };
-      if (revision <= cluster.compactRevision) throw new Refused("CONCORD_COMPACTED");
+      if (revision <= cluster.compactRevision) throw new Rejected("CONCORD_COMPACTED");
       cluster.compactRevision = revision;
       this.changes.push(`compact ${revision}`);
       return {};
@@ -201,7 +201,7 @@ export class FakeMembers {
     else if (call === "POST /admin/v1/transfer") this.#transfer(cluster, (body as { to: string }).to);
     else {
       const match = /^(POST|DELETE) \/admin\/v1\/members\/([0-9a-f]{16})(\/promote)?$/.exec(call);
-      if (match === null) throw new Refused("CONCORD_NOT_FOUND");
+      if (match === null) throw new Rejected("CONCORD_NOT_FOUND");
       const [, method, id = "", promote] = match;
       if (method === "POST" && promote !== undefined) this.#promote(cluster, id);
       else this.#remove(cluster, id);
@@ -213,17 +213,17 @@ export class FakeMembers {
   /** As a Job does it: founds a cluster with data at the one data directory that is meant. */
   restore(pod: string, memberId: string, request: GrantRequest): void {
     const running = this.#running.get(pod);
-    if (running === undefined) throw new Refused("CONCORD_UNREACHABLE");
-    if (running.data.id !== memberId) throw new Refused("CONCORD_INVALID_ARGUMENT");
+    if (running === undefined) throw new Rejected("CONCORD_UNREACHABLE");
+    if (running.data.id !== memberId) throw new Rejected("CONCORD_INVALID_ARGUMENT");
     this.#grant(pod, running, request);
     this.onChange();
   }
 
   #grant(pod: string, running: Running, request: GrantRequest): object {
-    if (running.data.clusterId !== "") throw new Refused("CONCORD_ALREADY_FOUNDED");
+    if (running.data.clusterId !== "") throw new Rejected("CONCORD_ALREADY_FOUNDED");
     // Like members of the first release, these know no users.
     if (request.memberName !== running.name || request.auth !== undefined)
-      throw new Refused("CONCORD_INVALID_ARGUMENT");
+      throw new Rejected("CONCORD_INVALID_ARGUMENT");
     const { data, name } = running;
     data.clusterId = request.clusterId;
     data.clusterUid = request.clusterUid;
@@ -244,12 +244,12 @@ export class FakeMembers {
   }
 
   #addLearner(cluster: FakeCluster, request: AddLearnerRequest): void {
-    if (cluster.members.some(({ name }) => name === request.name)) throw new Refused("CONCORD_MEMBER_EXISTS");
+    if (cluster.members.some(({ name }) => name === request.name)) throw new Rejected("CONCORD_MEMBER_EXISTS");
     const peer = [...this.#running.values()].find(
       (each) => each.name === request.name && request.peerUrls.some((url) => url.includes(`//${each.name}-0.`)),
     );
-    if (peer === undefined) throw new Refused("CONCORD_PEER_UNREACHABLE");
-    if (peer.data.clusterId !== "") throw new Refused("CONCORD_PEER_NOT_EMPTY");
+    if (peer === undefined) throw new Rejected("CONCORD_PEER_UNREACHABLE");
+    if (peer.data.clusterId !== "") throw new Rejected("CONCORD_PEER_NOT_EMPTY");
     peer.data.adoption = { cluster, looks: LOOKS_UNTIL_ADOPTED };
     cluster.members.push({ id: peer.data.id, name: request.name, peerUrls: request.peerUrls, learner: true });
     this.changes.push(`addLearner ${request.name}`);
@@ -266,9 +266,9 @@ export class FakeMembers {
 
   #promote(cluster: FakeCluster, id: string): void {
     const member = cluster.members.find((each) => each.id === id);
-    if (member === undefined) throw new Refused("CONCORD_MEMBER_NOT_FOUND");
-    if (!member.learner) throw new Refused("CONCORD_MEMBER_NOT_LEARNER");
-    if (!this.learnersCatchUp || !this.#isUp(id)) throw new Refused("CONCORD_LEARNER_NOT_READY");
+    if (member === undefined) throw new Rejected("CONCORD_MEMBER_NOT_FOUND");
+    if (!member.learner) throw new Rejected("CONCORD_MEMBER_NOT_LEARNER");
+    if (!this.learnersCatchUp || !this.#isUp(id)) throw new Rejected("CONCORD_LEARNER_NOT_READY");
     member.learner = false;
     if (cluster.members.filter(({ learner }) => !learner).length >= cluster.size) cluster.founded = true;
     this.changes.push(`promote ${member.name}`);
@@ -276,10 +276,10 @@ export class FakeMembers {
 
   #remove(cluster: FakeCluster, id: string): void {
     const member = cluster.members.find((each) => each.id === id);
-    if (member === undefined) throw new Refused("CONCORD_MEMBER_NOT_FOUND");
+    if (member === undefined) throw new Rejected("CONCORD_MEMBER_NOT_FOUND");
     const rest = cluster.members.filter((each) => each.id !== id && !each.learner);
     const healthy = rest.filter((each) => this.#isUp(each.id)).length;
-    if (!member.learner && healthy <= rest.length / 2) throw new Refused("CONCORD_WOULD_LOSE_QUORUM");
+    if (!member.learner && healthy <= rest.length / 2) throw new Rejected("CONCORD_WOULD_LOSE_QUORUM");
     cluster.members = cluster.members.filter((each) => each.id !== id);
     for (const data of this.#volumes.values()) if (data.id === id) data.removed = true;
     this.changes.push(`remove ${member.name}`);
@@ -287,7 +287,7 @@ export class FakeMembers {
 
   #transfer(cluster: FakeCluster, to: string): void {
     const heir = cluster.members.find((each) => !each.learner && this.#isUp(each.id) && (to === "" || each.id === to));
-    if (heir === undefined) throw new Refused("CONCORD_BAD_LEADER_TRANSFEREE");
+    if (heir === undefined) throw new Rejected("CONCORD_BAD_LEADER_TRANSFEREE");
     this.#setLeader(cluster, heir.id);
     this.changes.push(`transfer ${heir.name}`);
   }

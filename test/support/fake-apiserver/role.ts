@@ -1,10 +1,10 @@
 import { appendFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { PolicyRule } from "../../../tools/generate/rbac.ts";
-import { type Address, Refusal } from "./storage.ts";
+import { type Address, Rejection } from "./storage.ts";
 
 /** `group/resource verb`; a sub-resource belongs to the resource. */
-export const rightsOf = (rules: readonly PolicyRule[]): readonly string[] =>
+export const permissionsOf = (rules: readonly PolicyRule[]): readonly string[] =>
   rules.flatMap(({ apiGroups, resources, verbs }) =>
     apiGroups.flatMap((group) => resources.flatMap((name) => verbs.map((verb) => `${group}/${name} ${verb}`))),
   );
@@ -28,7 +28,7 @@ export class Role {
   readonly refused = new Set<string>();
 
   constructor(rules: readonly PolicyRule[]) {
-    this.#granted = new Set(rightsOf(rules));
+    this.#granted = new Set(permissionsOf(rules));
   }
 
   /** @throws Refusal 403 */
@@ -38,7 +38,7 @@ export class Role {
     for (const right of [`${resource} ${verb}`, ...(creates ? [`${resource} create`] : [])]) {
       if (!this.#granted.has(right)) {
         this.refused.add(right);
-        throw new Refusal(403, "Forbidden", `The operator may not: ${right}`);
+        throw new Rejection(403, "Forbidden", `The operator may not: ${right}`);
       }
       this.used.add(right);
     }
@@ -49,8 +49,8 @@ export class Role {
 const DIRECTORY = process.env["CONCORD_TEST_RIGHTS"];
 
 /** @param testFile name without its folder */
-export function keepRights(testFile: string, rights: ReadonlySet<string>): void {
+export function keepPermissions(testFile: string, permissions: ReadonlySet<string>): void {
   if (DIRECTORY === undefined) return;
   mkdirSync(DIRECTORY, { recursive: true });
-  appendFileSync(join(DIRECTORY, testFile), [...rights, ""].join("\n"));
+  appendFileSync(join(DIRECTORY, testFile), [...permissions, ""].join("\n"));
 }

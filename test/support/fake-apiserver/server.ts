@@ -4,7 +4,7 @@ import type { Duplex } from "node:stream";
 import { isObject, omit, type JsonObject, type StoredObject } from "./json.ts";
 import { forwardPort } from "./port-forward.ts";
 import type { Role } from "./role.ts";
-import { type Address, Refusal, Storage, type StorageEvent } from "./storage.ts";
+import { type Address, Rejection, Storage, type StorageEvent } from "./storage.ts";
 
 /** One request as the fault plan sees it. */
 export interface SeenRequest {
@@ -135,10 +135,11 @@ export class FakeApiServer {
       const { address, subresource } = parsePath(url.pathname);
       const status = this.storage.get(address)?.["status"];
       const host = isObject(status) ? status["podIP"] : undefined;
-      if (subresource !== "portforward" || typeof host !== "string") throw new Refusal(404, "NotFound", "no such pod");
+      if (subresource !== "portforward" || typeof host !== "string")
+        throw new Rejection(404, "NotFound", "no such pod");
       forwardPort(request, socket, { host, port: this.podPort });
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof Rejection)) throw error;
       const body = JSON.stringify({ kind: "Status", reason: error.reason, message: error.message });
       socket.end(`HTTP/1.1 ${error.status} Refused\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
     }
@@ -166,7 +167,7 @@ export class FakeApiServer {
     }
     if (fault?.type === "answer") {
       const headers = fault.retryAfterSeconds === undefined ? {} : { "retry-after": String(fault.retryAfterSeconds) };
-      answerStatus(response, fault.status, "", fault.message ?? "fault of the test", headers);
+      respondWithStatus(response, fault.status, "", fault.message ?? "fault of the test", headers);
       return;
     }
     if (url.pathname === "/apis") {
@@ -188,16 +189,16 @@ export class FakeApiServer {
       const text = Buffer.concat(chunks).toString("utf8");
       const body = text === "" ? {} : (JSON.parse(text) as JsonObject);
       const version = this.storage.version;
-      const answer = this.#route(method, url, body, request.headers["content-type"] ?? "");
+      const reply = this.#route(method, url, body, request.headers["content-type"] ?? "");
       const broken = this.storage.version !== version && this.breakAfterEffect(seen);
       if (fault?.type === "reset" || broken) {
         request.socket.destroy();
         return;
       }
-      response.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(answer));
+      response.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(reply));
     } catch (error) {
-      if (error instanceof Refusal) answerStatus(response, error.status, error.reason, error.message);
-      else answerStatus(response, 500, "InternalError", String(error));
+      if (error instanceof Rejection) respondWithStatus(response, error.status, error.reason, error.message);
+      else respondWithStatus(response, 500, "InternalError", String(error));
     }
   }
 
@@ -220,7 +221,8 @@ export class FakeApiServer {
       case "GET": {
         if (address.name === "") return this.#list(address, url);
         const object = this.storage.get(address);
-        if (object === undefined) throw new Refusal(404, "NotFound", `${address.resource} "${address.name}" not found`);
+        if (object === undefined)
+          throw new Rejection(404, "NotFound", `${address.resource} "${address.name}" not found`);
         return object;
       }
       case "POST": {
@@ -232,13 +234,13 @@ export class FakeApiServer {
       case "PATCH":
         if (contentType === "application/apply-patch+yaml") return this.storage.apply(address, body, manager, options);
         if (contentType === "application/merge-patch+json") return this.storage.patch(address, body, options);
-        throw new Refusal(415, "UnsupportedMediaType", contentType);
+        throw new Rejection(415, "UnsupportedMediaType", contentType);
       case "DELETE": {
         const preconditions = isObject(body["preconditions"]) ? body["preconditions"] : {};
         return this.storage.delete(address, preconditions);
       }
       default:
-        throw new Refusal(405, "MethodNotAllowed", method);
+        throw new Rejection(405, "MethodNotAllowed", method);
     }
   }
 
@@ -291,7 +293,7 @@ function send(response: http.ServerResponse, type: string, object: JsonObject | 
   response.write(`${JSON.stringify({ type, object })}\n`);
 }
 
-function answerStatus(
+function respondWithStatus(
   response: http.ServerResponse,
   code: number,
   reason: string,
@@ -320,12 +322,12 @@ function parsePath(path: string): { readonly address: Address; readonly subresou
 }
 
 function labelMatcher(selector: string | null): (object: StoredObject) => boolean {
-  const wanted = (selector ?? "")
+  const expected = (selector ?? "")
     .split(",")
     .filter((part) => part !== "")
     .map((part) => part.split("="));
   return (object) => {
     const labels = isObject(object.metadata["labels"]) ? object.metadata["labels"] : {};
-    return wanted.every(([key = "", value]) => labels[key] === value);
+    return expected.every(([key = "", value]) => labels[key] === value);
   };
 }

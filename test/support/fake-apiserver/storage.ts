@@ -19,7 +19,7 @@ export interface StorageEvent {
 }
 
 /** An answer that is a failure: HTTP status and reason of a Status object. */
-export class Refusal extends Error {
+export class Rejection extends Error {
   readonly status: number;
   readonly reason: string;
 
@@ -76,7 +76,7 @@ export class Storage {
 
   /** Events after a version. @throws Refusal 410 when they are forgotten */
   since(version: number): readonly StorageEvent[] {
-    if (version < this.#compactedVersion) throw new Refusal(410, "Expired", `too old resource version: ${version}`);
+    if (version < this.#compactedVersion) throw new Rejection(410, "Expired", `too old resource version: ${version}`);
     return this.#history.filter((event) => event.version > version);
   }
 
@@ -87,7 +87,7 @@ export class Storage {
   }
 
   create(address: Address, body: JsonObject, manager: string): StoredObject {
-    if (this.get(address) !== undefined) throw new Refusal(409, "AlreadyExists", `${text(address)} already exists`);
+    if (this.get(address) !== undefined) throw new Rejection(409, "AlreadyExists", `${text(address)} already exists`);
     const given = isObject(body["metadata"]) ? body["metadata"] : {};
     const object = {
       ...body,
@@ -138,9 +138,9 @@ export class Storage {
     const given = isObject(body["metadata"]) ? body["metadata"] : {};
     const current = this.get(address);
     if (current === undefined) {
-      if (options.status === true) throw new Refusal(404, "NotFound", `${text(address)} not found`);
+      if (options.status === true) throw new Rejection(404, "NotFound", `${text(address)} not found`);
       if (given["uid"] !== undefined || given["resourceVersion"] !== undefined) {
-        throw new Refusal(409, "Conflict", `${text(address)}: the object to change does not exist`);
+        throw new Rejection(409, "Conflict", `${text(address)}: the object to change does not exist`);
       }
       return this.create(address, body, manager);
     }
@@ -195,7 +195,7 @@ export class Storage {
 
   #require(address: Address): StoredObject {
     const current = this.get(address);
-    if (current === undefined) throw new Refusal(404, "NotFound", `${text(address)} not found`);
+    if (current === undefined) throw new Rejection(404, "NotFound", `${text(address)} not found`);
     return current;
   }
 
@@ -217,7 +217,7 @@ export class Storage {
     const object = { ...next, apiVersion: current.apiVersion, kind: current.kind, metadata } as StoredObject;
     if (isDeepStrictEqual(object, current)) return current;
     if (current["immutable"] === true && !isDeepStrictEqual(object["data"], current["data"])) {
-      throw new Refusal(422, "Invalid", "data: Forbidden: field is immutable when `immutable` is set");
+      throw new Rejection(422, "Invalid", "data: Forbidden: field is immutable when `immutable` is set");
     }
     if (address.resource === "/persistentvolumeclaims") checkClaim(current, object);
     if (!isDeepStrictEqual(object["spec"], current["spec"]) || deleting) {
@@ -259,14 +259,14 @@ function text({ resource, namespace, name }: Address): string {
 function checkPreconditions(current: StoredObject, given: JsonObject): void {
   const { uid, resourceVersion } = given;
   if (typeof uid === "string" && uid !== current.metadata.uid) {
-    throw new Refusal(409, "Conflict", `uid is ${current.metadata.uid}, not ${uid}`);
+    throw new Rejection(409, "Conflict", `uid is ${current.metadata.uid}, not ${uid}`);
   }
   if (
     typeof resourceVersion === "string" &&
     resourceVersion !== "" &&
     resourceVersion !== current.metadata.resourceVersion
   ) {
-    throw new Refusal(409, "Conflict", `the object has been modified: ${current.metadata.resourceVersion}`);
+    throw new Rejection(409, "Conflict", `the object has been modified: ${current.metadata.resourceVersion}`);
   }
 }
 
@@ -296,7 +296,7 @@ function checkClaim(current: StoredObject, next: StoredObject): void {
   const isBound = isObject(current["status"]) && current["status"]["phase"] === "Bound";
   const fixed = ({ spec }: JsonObject) => (isBound && isObject(spec) ? omit(spec, "resources") : spec);
   if (!isDeepStrictEqual(fixed(current), fixed(next)))
-    throw new Refusal(422, "Invalid", "spec is immutable after creation except resources.requests for bound claims");
+    throw new Rejection(422, "Invalid", "spec is immutable after creation except resources.requests for bound claims");
 }
 
 /** Objects merge, everything else replaces. */

@@ -1,7 +1,7 @@
 import { Type } from "typebox";
 import { Caller, LoginAnswer, LoginRequest, PasswordRequest } from "../../../contract/access.ts";
 import { CAPABILITIES, type Capability } from "../../../machine/access/objects.ts";
-import { limitedRoleOf, refusalWithoutUsers } from "../../../service/access/without-users.ts";
+import { limitedRoleOf, rejectionWithoutUsers } from "../../../service/access/without-users.ts";
 import { endpoint, type EndpointGroup, json, PROBLEMS_OF_CLUSTER, secretBody } from "../endpoint.ts";
 import { CHANGE_TIMEOUT, expiry, PROBLEMS_OF_CHANGES } from "./objects.ts";
 import { permissionsJson } from "./roles.ts";
@@ -37,7 +37,7 @@ const me = endpoint({
     const { actor, user, rights } = await exchange.services.access.self(principal);
     const { access } = exchange.services.authority;
     const roles = rights?.roles.map(({ name }) => name) ?? [];
-    const needsNoUser = (type: Capability): boolean => refusalWithoutUsers(principal, [{ type }]) === undefined;
+    const needsNoUser = (type: Capability): boolean => rejectionWithoutUsers(principal, [{ type }]) === undefined;
     const isLimited = limitedRoleOf(principal) !== undefined;
     const withoutAuth = { keys: !isLimited, capabilities: CAPABILITIES.filter(needsNoUser) };
     exchange.send({

@@ -10,7 +10,7 @@ import {
   type Verb,
   VERBS,
 } from "../../../machine/access/objects.ts";
-import type { Rights, RoleRights } from "../../../machine/access/rights.ts";
+import type { Permissions, RolePermissions } from "../../../machine/access/rights.ts";
 import { type AccessView, isExpired } from "../../../machine/access/table.ts";
 import { compareBytes, isOpenEnd, isSingleKey } from "../../../machine/key-range.ts";
 import { authObjects } from "../../../service/access/certificates.ts";
@@ -74,12 +74,12 @@ const observations = endpoint({
   answers: [json("The observations", ObservationsAnswer)],
   async handle(exchange) {
     const seen = await exchange.services.access.observations(exchange.principal());
-    const shown = seen.map(({ lastMs, permissions, ...kind }) => ({
+    const displayed = seen.map(({ lastMs, permissions, ...kind }) => ({
       ...kind,
       permissions: permissions.map((each) => ({ verbs: [...each.verbs], ...permittedKeys(each) })),
       lastAt: timeText(lastMs),
     }));
-    exchange.send({ observations: shown });
+    exchange.send({ observations: displayed });
   },
 });
 
@@ -105,8 +105,8 @@ const can = endpoint({
     const decide = (access: AccessView): CanAnswer => {
       const { disabled } = existing(access, "user", user);
       // A certificate has all the roles of its user.
-      const rights = access.rightsOf({ kind: "certificate", user }, Date.now());
-      const roles = rights === undefined ? [] : allowing(rights).map(({ name }) => name);
+      const permissions = access.permissionsOf({ kind: "certificate", user }, Date.now());
+      const roles = permissions === undefined ? [] : allowing(permissions).map(({ name }) => name);
       return { allowed: roles.length > 0, roles, disabled };
     };
     exchange.send(await exchange.services.access.read(exchange.principal(), decide, orSelf(user)));
@@ -145,12 +145,13 @@ function wouldLockOut(access: AccessView, principal: Principal, puts: readonly A
 function rolesAllowing(
   action: Verb | Capability,
   keys: QueryValues<typeof RANGE_QUERY>,
-): (rights: Rights) => readonly RoleRights[] {
+): (permissions: Permissions) => readonly RolePermissions[] {
   if (action === "read" || action === "write" || action === "delete") {
     const range = queriedRange(keys);
     if (!reaches(range, range.key)) throw invalidArgument("The range ends before it begins");
     const overlaps = (other: KeyRange): boolean => reaches(range, other.key) && reaches(other, range.key);
-    return (rights) => (rights.covers(action, range) ? rights.roles.filter((role) => role[action].some(overlaps)) : []);
+    return (permissions) =>
+      permissions.covers(action, range) ? permissions.roles.filter((role) => role[action].some(overlaps)) : [];
   }
   if (Object.keys(keys).length > 0) throw invalidArgument(`The capability ${action} concerns no keys`);
   return ({ roles }) => roles.filter(({ capabilities }) => capabilities.includes(action));

@@ -9,7 +9,7 @@ import type { AccessView } from "../../../machine/access/table.ts";
 import type { AccessOptions, Plan } from "../../../service/access/service.ts";
 import { type PathParameter, PROBLEMS_OF_CLUSTER, type QueryParameter, type QueryValues } from "../endpoint.ts";
 import { type Exchange, printable } from "../exchange.ts";
-import { wholeNumber } from "../parameters.ts";
+import { integerParameter } from "../parameters.ts";
 
 /** The first change also waits for the machine version to be raised. */
 export const CHANGE_TIMEOUT = { timeoutMs: 10_000 };
@@ -47,7 +47,7 @@ export function nameQuery(description: string): QueryParameter<string> {
 }
 
 export const PAGE_QUERY = {
-  limit: wholeNumber(`Items on a page at most; default: ${LIST_LIMIT_DEFAULT}`, {
+  limit: integerParameter(`Items on a page at most; default: ${LIST_LIMIT_DEFAULT}`, {
     minimum: 1,
     maximum: LIST_LIMIT_MAX,
   }),
@@ -123,14 +123,14 @@ export async function changed<T>(
   plan: (...state: Parameters<Plan>) => { readonly change: AccessChange; readonly answer: T },
   options: AccessOptions = {},
 ): Promise<T> {
-  let answer: T | undefined;
+  let response: T | undefined;
   const remembering: Plan = (access, self) => {
     const planned = plan(access, self);
-    answer = planned.answer;
+    response = planned.answer;
     return planned.change;
   };
   await exchange.services.access.change(exchange.principal(), remembering, { ...CHANGE_TIMEOUT, ...options });
-  return answer as T;
+  return response as T;
 }
 
 export function timeText(unixMs: number): string {

@@ -31,7 +31,7 @@ interface Scope {
   readonly whose: string;
   readonly options: AccessOptions;
   /** Returns the user whose tokens a request concerns, or undefined for all users. */
-  readonly owner: (self: User | undefined, asked?: string) => string | undefined;
+  readonly owner: (self: User | undefined, requested?: string) => string | undefined;
 }
 
 const ALL: Scope = {
@@ -39,7 +39,7 @@ const ALL: Scope = {
   noun: "Token",
   whose: "any user",
   options: {},
-  owner: (_self, asked) => asked,
+  owner: (_self, requested) => requested,
 };
 
 const OWN: Scope = {
@@ -47,13 +47,14 @@ const OWN: Scope = {
   noun: "OwnToken",
   whose: "the caller",
   options: { isOwn: () => true },
-  owner(self, asked) {
+  owner(self, requested) {
     if (self === undefined)
       throw new ConcordError(
         "CONCORD_PERMISSION_DENIED",
         "permission denied: only users have tokens, and the request proves none",
       );
-    if (asked !== undefined && asked !== self.name) throw denied(self.name, "may manage only its own tokens here");
+    if (requested !== undefined && requested !== self.name)
+      throw denied(self.name, "may manage only its own tokens here");
     return self.name;
   },
 };

@@ -5,7 +5,7 @@ import type { QueryValues } from "../endpoint.ts";
 import type { Exchange } from "../exchange.ts";
 import { NO_BYTES } from "../row.ts";
 import { pageJson, type PAGES_QUERY, positionOf } from "./pages.ts";
-import { refuseConditionHeaders } from "./where.ts";
+import { rejectConditionHeaders } from "./where.ts";
 
 /** Deletes one page of matching rows. */
 export async function deleteWhere(
@@ -14,7 +14,7 @@ export async function deleteWhere(
   where: string,
   { cursor, timeoutMs }: QueryValues<typeof PAGES_QUERY> = {},
 ): Promise<DeletedPage> {
-  refuseConditionHeaders(exchange);
+  rejectConditionHeaders(exchange);
   const first = { type: "deleteWhere", ...range, where, cursor: NO_BYTES } as const;
   const request = { ...first, cursor: positionOf(first, cursor).lastKey };
   const options = { ...exchange.writeOptions(), timeoutMs };

@@ -5,12 +5,12 @@ import { rowJson } from "../../../contract/rest-row.ts";
 import type { RowDifference } from "../../../contract/wire/query-types.ts";
 import { whileConnected } from "../contest.ts";
 import { endpoint, json, PROBLEMS_OF_READS, PROBLEMS_OF_WRITES, READ_HEADERS } from "../endpoint.ts";
-import { READ_QUERY, readMode, wholeNumber } from "../parameters.ts";
+import { READ_QUERY, readMode, integerParameter } from "../parameters.ts";
 import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { NO_BYTES } from "../row.ts";
 import { later, sendRows } from "../row-answer.ts";
 import { pageJson, PAGES_QUERY, positionOf } from "./pages.ts";
-import { refuseConditionHeaders, whereParameter } from "./where.ts";
+import { rejectConditionHeaders, whereParameter } from "./where.ts";
 
 const SELECTION = { ...RANGE_QUERY, where: whereParameter("Selects the rows that fit at either revision") };
 
@@ -22,9 +22,9 @@ export const diff = endpoint({
   description: "Give either `key` or `prefix`. A page may be empty: continue as long as there is a `cursor`.",
   query: {
     ...SELECTION,
-    from: { ...wholeNumber("The revision of `before`"), required: true },
-    to: wholeNumber("The revision of `after`; 0: the newest at the first page"),
-    limit: wholeNumber(`Maximum number of items; 0: as many as a page holds; default: ${LIST_LIMIT_DEFAULT}`),
+    from: { ...integerParameter("The revision of `before`"), required: true },
+    to: integerParameter("The revision of `after`; 0: the newest at the first page"),
+    limit: integerParameter(`Maximum number of items; 0: as many as a page holds; default: ${LIST_LIMIT_DEFAULT}`),
     ...PAGES_QUERY,
     ...READ_QUERY,
   },
@@ -38,7 +38,7 @@ export const diff = endpoint({
     const position = positionOf(first, query.cursor, toRevision);
     const request = { ...first, toRevision: position.revision, cursor: position.lastKey };
     const { level, options } = readMode(query);
-    const answer = await whileConnected(exchange, (signal) =>
+    const response = await whileConnected(exchange, (signal) =>
       exchange.services.query.diff(exchange.principal(), request, level, {
         ...options,
         memory: exchange.load,
@@ -46,7 +46,7 @@ export const diff = endpoint({
         signal,
       }),
     );
-    const { revision, reply } = exchange.read(answer);
+    const { revision, reply } = exchange.read(response);
     await sendRows(exchange, {
       items: reply.differences.map((each) => later(() => differenceJson(each))),
       revision,
@@ -66,8 +66,8 @@ export const revert = endpoint({
     "to repeat, so it takes no Idempotency-Key.",
   query: {
     ...SELECTION,
-    revision: { ...wholeNumber("The revision to bring back"), required: true },
-    until: wholeNumber("Rows that changed after this revision stay as they are; 0: the newest at the first page"),
+    revision: { ...integerParameter("The revision to bring back"), required: true },
+    until: integerParameter("Rows that changed after this revision stay as they are; 0: the newest at the first page"),
     ...PAGES_QUERY,
   },
   answers: [json("What was done on this page", RevertedPage, ["Concord-Revision"])],
@@ -75,7 +75,7 @@ export const revert = endpoint({
   async handle(exchange, { query }) {
     const { revision: past, until = 0, where = "", timeoutMs } = query;
     if (past === undefined) throw invalidArgument("Expected revision, the one to bring back");
-    refuseConditionHeaders(exchange);
+    rejectConditionHeaders(exchange);
     const first = { type: "revert", ...queriedRange(query), where, cursor: NO_BYTES, revision: past, until } as const;
     const position = positionOf(first, query.cursor, until);
     const request = { ...first, until: position.revision, cursor: position.lastKey };

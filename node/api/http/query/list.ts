@@ -10,7 +10,7 @@ import { rangeOf } from "../../../machine/operations.ts";
 import { whileConnected } from "../contest.ts";
 import { endpoint, json, PROBLEMS_OF_READS, type QueryParameter, type QueryValues, READ_HEADERS } from "../endpoint.ts";
 import { type Exchange, printable } from "../exchange.ts";
-import { choice, CUT_QUERY, flag, READ_QUERY, readMode, REVISION_QUERY, wholeNumber } from "../parameters.ts";
+import { choice, TRUNCATE_QUERY, flag, READ_QUERY, readMode, REVISION_QUERY, integerParameter } from "../parameters.ts";
 import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { NO_BYTES } from "../row.ts";
 import { rowsJson, sendRows } from "../row-answer.ts";
@@ -50,13 +50,13 @@ const QUERY_OPTIONS = {
 
 const LIST_QUERY = {
   prefix: RANGE_QUERY.prefix,
-  limit: wholeNumber(
+  limit: integerParameter(
     `Maximum number of rows per page; default: ${LIST_LIMIT_DEFAULT}. Plain list: 1 to ${LIST_LIMIT_MAX}. ` +
       `Query: 0 means as many as a page holds. Folder: at most ${LIST_LIMIT_MAX} entries; default: ${FOLDER_LIMIT_DEFAULT}`,
   ),
   revision: REVISION_QUERY,
   keysOnly: flag("Returns rows without their values"),
-  ...CUT_QUERY,
+  ...TRUNCATE_QUERY,
   ...QUERY_OPTIONS,
   ...FOLDER_QUERY,
   ...PAGES_QUERY,
@@ -90,7 +90,7 @@ export const list = endpoint({
 });
 
 /** Returns a key's row if it matches the filter. @throws ConcordError `CONCORD_KEY_NOT_FOUND` */
-export async function fittingRow(
+export async function matchingRow(
   exchange: Exchange,
   key: Uint8Array,
   query: ListQuery,
@@ -150,7 +150,7 @@ async function queryPage(exchange: Exchange, range: KeyRange, query: ListQuery):
   const request = { ...first, revision, cursor: lastKey };
   const { level, options } = readMode(query);
   const { timeoutMs } = query;
-  const answer = await whileConnected(exchange, (signal) =>
+  const response = await whileConnected(exchange, (signal) =>
     exchange.services.query.query(exchange.principal(), request, level, {
       ...options,
       memory: exchange.load,
@@ -158,7 +158,7 @@ async function queryPage(exchange: Exchange, range: KeyRange, query: ListQuery):
       signal,
     }),
   );
-  const { reply } = exchange.read(answer);
+  const { reply } = exchange.read(response);
   return {
     items: rowsJson(reply.rows, request.keysOnly),
     count: reply.count,

@@ -5,7 +5,7 @@ import { requestTooLarge } from "../../../contract/rest-limits.ts";
 import { type BodyForm, endpoint, json, PROBLEMS_OF_WRITES } from "../endpoint.ts";
 import { KEY_PARAMETER, seconds, WRITE_QUERY } from "../parameters.ts";
 import { pathKey } from "../row.ts";
-import { refuseConditionHeaders, whereParameter } from "./where.ts";
+import { rejectConditionHeaders, whereParameter } from "./where.ts";
 
 /** The patch stays text, because parsing it here would round large numbers. */
 const PATCH_BODY: BodyForm<Buffer> = {
@@ -45,7 +45,7 @@ export const merge = endpoint({
   answers: [json("Written", Written, ["ETag", "Concord-Revision", "Concord-Replayed"])],
   problems: ["CONCORD_KEY_EMPTY", "CONCORD_CONDITION_FAILED", "CONCORD_UNIMPLEMENTED", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { path, query, body }) {
-    refuseConditionHeaders(exchange);
+    rejectConditionHeaders(exchange);
     const { where = "", ttlSeconds: ttlMs = 0, compress } = query;
     const request = { type: "merge", key: pathKey(path.key), patch: await body(), where, ttlMs } as const;
     const options = { ...exchange.writeOptions(), compress };

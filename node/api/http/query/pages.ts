@@ -2,13 +2,13 @@ import { invalidArgument } from "../../../contract/errors.ts";
 import { decodeCursor, encodeCursor, type Position, type RequestWithPages } from "../../../contract/rest-cursor.ts";
 import type { PagedReply } from "../../../contract/wire/query-types.ts";
 import { TIMEOUT_MAX_MS } from "../../ws/session.ts";
-import { text, wholeNumber } from "../parameters.ts";
+import { text, integerParameter } from "../parameters.ts";
 import { NO_BYTES } from "../row.ts";
 
 /** Parameters of all paginated range requests. */
 export const PAGES_QUERY = {
   cursor: text("The previous page's `cursor`; send it with the same keys, `where` and order"),
-  timeoutMs: wholeNumber("How long the member may work on this page; default: 5000", {
+  timeoutMs: integerParameter("How long the member may work on this page; default: 5000", {
     minimum: 1,
     maximum: TIMEOUT_MAX_MS,
   }),

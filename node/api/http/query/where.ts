@@ -28,12 +28,12 @@ export function noWhereInEtcd(): ConcordError {
   return invalidArgument("etcd's API has no where; use the REST API under /api/v1/");
 }
 
-export function refuseWhereAtGateway({ request: { url = "" } }: Exchange): void {
+export function rejectWhereAtGateway({ request: { url = "" } }: Exchange): void {
   if (/[?&]where=/.test(url)) throw noWhereInEtcd();
 }
 
 /** For writes whose only condition is their `where`. */
-export function refuseConditionHeaders({ request: { headers } }: Exchange): void {
+export function rejectConditionHeaders({ request: { headers } }: Exchange): void {
   if (headers["if-match"] === undefined && headers["if-none-match"] === undefined) return;
   throw invalidArgument(
     'This request takes neither If-Match nor If-None-Match; test the revision in where: {"modRevision":4}',

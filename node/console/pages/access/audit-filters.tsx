@@ -21,7 +21,8 @@ function TimeField({ label, name }: { label: string; name: "since" | "until" }):
   // The only other zone on offer is that of the browser.
   const isUtc = zone.value === "UTC";
   const ms = timeParameter(name);
-  const shown = ms && new Date(ms - (isUtc ? 0 : new Date(ms).getTimezoneOffset() * 60_000)).toISOString().slice(0, 16);
+  const displayed =
+    ms && new Date(ms - (isUtc ? 0 : new Date(ms).getTimezoneOffset() * 60_000)).toISOString().slice(0, 16);
   const take = (text: string): void => {
     const typed = Date.parse(isUtc ? `${text}Z` : text);
     setParameters({ [name]: Number.isNaN(typed) ? "" : new Date(typed).toISOString() });
@@ -35,7 +36,7 @@ function TimeField({ label, name }: { label: string; name: "since" | "until" }):
         id={id}
         type="datetime-local"
         max="9999-12-31T23:59"
-        value={shown ?? ""}
+        value={displayed ?? ""}
         onChange={(event) => take(event.currentTarget.value)}
       />
     </div>

@@ -3,7 +3,7 @@ import { Fragment, type VNode } from "preact";
 import { isHash, type KeyTest, type LoggedKeys } from "../../../client/audit-keys.ts";
 import { Tag } from "../../parts/state.tsx";
 import { visible } from "../../text/bytes.ts";
-import { whole } from "../../text/numbers.ts";
+import { formatInteger } from "../../text/numbers.ts";
 import type { Line } from "./audit-search.ts";
 
 const NAMED_MAX = 3;
@@ -52,8 +52,8 @@ export function Subjects({ line, known }: { line: Line; known?: KnownKey | undef
           {each}
         </Fragment>
       ))}
-      {all.length > NAMED_MAX && ` and ${whole(all.length - NAMED_MAX)} more`}
-      {line.count !== undefined && line.count > 1 && ` (${whole(line.count)} times)`}
+      {all.length > NAMED_MAX && ` and ${formatInteger(all.length - NAMED_MAX)} more`}
+      {line.count !== undefined && line.count > 1 && ` (${formatInteger(line.count)} times)`}
     </>
   );
 }

@@ -70,7 +70,7 @@ export function combined(searches: readonly Search[]): Pick<Search, "found" | "s
   return { found, reached: limit ?? reachedOf(searches).at(-1), searched: sum("searched"), damaged: sum("damaged") };
 }
 
-export function fits(line: Line, filter: Filter): boolean {
+export function matches(line: Line, filter: Filter): boolean {
   const { isKey, sinceMs = 0, untilMs = Infinity } = filter;
   const ms = Date.parse(line.time);
   const isEqual = (name: "user" | "event" | "outcome" | "revision"): boolean =>
@@ -116,7 +116,7 @@ export async function searchOn(
     else {
       search.searched += 1;
       search.reached = line;
-      if (fits(line, filter)) search.found.push(line);
+      if (matches(line, filter)) search.found.push(line);
     }
   }
   return search;

@@ -11,7 +11,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Loading } from "../../shared/loading.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { visible } from "../../text/bytes.ts";
-import { whole } from "../../text/numbers.ts";
+import { formatInteger } from "../../text/numbers.ts";
 import { GrantList, Name } from "./grants.tsx";
 import { grantsOf } from "./permissions.ts";
 
@@ -22,7 +22,7 @@ const COLUMNS: readonly Column<Observation>[] = [
   { name: "From", cell: ({ address }) => visible(address) },
   { name: "Client", cell: ({ client = "" }) => visible(client) },
   { name: "Would be rejected", cell: (observation) => <Rejected observation={observation} /> },
-  { name: "Requests", kind: "number", cell: ({ count }) => whole(count) },
+  { name: "Requests", kind: "number", cell: ({ count }) => formatInteger(count) },
   { name: "Last", cell: ({ lastAt }) => <Ago ms={Date.parse(lastAt)} /> },
 ];
 

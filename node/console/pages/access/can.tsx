@@ -11,7 +11,7 @@ import { Panel } from "../../parts/layout.tsx";
 import { Note } from "../../parts/state.tsx";
 import { parameter, setParameters } from "../../route.ts";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
-import { shownKey, typedKey, visible } from "../../text/bytes.ts";
+import { formatKey, typedKey, visible } from "../../text/bytes.ts";
 import { GrantsByRole, Name, RoleNames } from "./grants.tsx";
 import { TYPING_MS } from "./objects.ts";
 import { CAPABILITIES } from "./permissions.ts";
@@ -67,7 +67,7 @@ export function Can(): VNode {
           {user === "" || (isVerb && key === "") ? (
             <p class="quiet">The answer appears as soon as the question is complete.</p>
           ) : (
-            <Answer user={user} action={action} words={words} scope={scope} keyText={isVerb ? key : ""} />
+            <Decision user={user} action={action} words={words} scope={scope} keyText={isVerb ? key : ""} />
           )}
         </div>
       </div>
@@ -75,7 +75,7 @@ export function Can(): VNode {
   );
 }
 
-function Answer({
+function Decision({
   user,
   action,
   words,
@@ -104,7 +104,7 @@ function Answer({
                 <>
                   {" "}
                   {scope === "prefix" && "all keys that begin with "}
-                  <code>{shownKey(key)}</code>
+                  <code>{formatKey(key)}</code>
                 </>
               )}
               {allowed ? (

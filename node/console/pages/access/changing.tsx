@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { ConcordError } from "../../../contract/errors.ts";
-import { askWhoIAm } from "../../cluster/account.ts";
+import { fetchIdentity } from "../../cluster/account.ts";
 import { failureOf } from "../../cluster/api.ts";
 import { type Saving, useSave } from "../../cluster/save.ts";
 import { draft } from "../../drafts.ts";
@@ -27,7 +27,7 @@ export async function change<T>(saving: Saving, request: () => Promise<T>, clash
   const outcome = await saving.run(() => request().catch(explain), ONCE);
   attempts.value += 1;
   // The change may concern the rights of whoever made it.
-  askWhoIAm().catch(() => undefined);
+  fetchIdentity().catch(() => undefined);
   return outcome.state === "saved" ? outcome.result : undefined;
 }
 

@@ -6,7 +6,7 @@ import { VERBS } from "../../cluster/rights.ts";
 import { Tag } from "../../parts/state.tsx";
 import { Loading } from "../../shared/loading.tsx";
 import { visible } from "../../text/bytes.ts";
-import { whole } from "../../text/numbers.ts";
+import { formatInteger } from "../../text/numbers.ts";
 import { type Kind, linkTo, readRoles } from "./objects.ts";
 import { type Grants, grantsOf, isEmpty, keysInWords } from "./permissions.ts";
 
@@ -37,18 +37,18 @@ export function GrantList({ grants, atMost = Infinity }: { grants: Grants; atMos
       {permissions.slice(0, atMost).map((each, at) => (
         <li key={at}>
           {VERBS.filter((verb) => each.verbs.includes(verb)).join(", ")}{" "}
-          {keysInWords(each).map((part, place) =>
-            place % 2 === 1 ? (
-              <code key={place}>{part}</code>
+          {keysInWords(each).map((part, position) =>
+            position % 2 === 1 ? (
+              <code key={position}>{part}</code>
             ) : (
-              <span key={place} class="quiet">
+              <span key={position} class="quiet">
                 {part}
               </span>
             ),
           )}
         </li>
       ))}
-      {permissions.length > atMost && <li class="quiet">and {whole(permissions.length - atMost)} more</li>}
+      {permissions.length > atMost && <li class="quiet">and {formatInteger(permissions.length - atMost)} more</li>}
       {capabilities.length > 0 && (
         <li class="row wrap">
           {capabilities.map((each) => (

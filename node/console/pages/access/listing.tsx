@@ -8,7 +8,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { linkWith, parameter, setParameters } from "../../route.ts";
 import { Loading } from "../../shared/loading.tsx";
 import { visible } from "../../text/bytes.ts";
-import { counted, whole } from "../../text/numbers.ts";
+import { counted, formatInteger } from "../../text/numbers.ts";
 import { attempts } from "./changing.tsx";
 import { type Kind, type Listed, readList, readOne } from "./objects.ts";
 
@@ -58,8 +58,8 @@ export function Listing<T>(props: ListingProps<T>): VNode {
           <Command text={first[1]} />
         </Empty>
       );
-    const wanted = find.toLowerCase();
-    const rows = items.filter((row) => props.wordsOf(row).some((word) => word.toLowerCase().includes(wanted)));
+    const requested = find.toLowerCase();
+    const rows = items.filter((row) => props.wordsOf(row).some((word) => word.toLowerCase().includes(requested)));
     const pages = Math.max(1, Math.ceil(rows.length / ROWS));
     const page = Math.max(1, Math.min(pages, parseInt(parameter("page")) || 1));
     const turn = (name: string, to: number): VNode => (
@@ -82,7 +82,7 @@ export function Listing<T>(props: ListingProps<T>): VNode {
         {!isOne && (
           <footer class="row wrap">
             <span class="quiet small" role="status">
-              {find === "" ? `Showing ${read}.` : `Showing ${whole(rows.length)} of ${read}.`}
+              {find === "" ? `Showing ${read}.` : `Showing ${formatInteger(rows.length)} of ${read}.`}
               {pages > 1 && ` Page ${page} of ${pages}.`}
             </span>
             <span class="row wrap end">

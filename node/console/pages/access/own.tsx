@@ -5,7 +5,7 @@ import { signInWithPassword } from "../../cluster/account.ts";
 import { call } from "../../cluster/api.ts";
 import { useSave } from "../../cluster/save.ts";
 import { Field } from "../../parts/form.tsx";
-import { Facts, Panel } from "../../parts/layout.tsx";
+import { Details, Panel } from "../../parts/layout.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { ChangeDialog } from "../../shared/saving.tsx";
 import { visible } from "../../text/bytes.ts";
@@ -29,13 +29,13 @@ export function Own({ caller, user }: { caller: Caller; user: string }): VNode {
   return (
     <Panel title="Your access" actions={actions}>
       <div class="stack pad">
-        <Facts
+        <Details
           facts={[
             ["User", visible(user), caller.tokenId && `with the token ${caller.tokenId}`],
             ["Roles", <RoleNames key="roles" names={caller.roles} />],
           ]}
         />
-        <Facts facts={[["They allow", <GrantList key="grants" grants={grantsOf(caller)} />]]} />
+        <Details facts={[["They allow", <GrantList key="grants" grants={grantsOf(caller)} />]]} />
         {!hasLogin() && <p class="quiet">To change your password, sign in with it.</p>}
       </div>
       {question}

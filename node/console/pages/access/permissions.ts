@@ -1,7 +1,7 @@
 /** Permissions as people read and type them. */
 import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
 import type { Capability, Permission, RoleRequest, Verb } from "../../../contract/access.ts";
-import { editableKey, NO_BYTES, shownKey, typedKey, utf8 } from "../../text/bytes.ts";
+import { editableKey, NO_BYTES, formatKey, typedKey, utf8 } from "../../text/bytes.ts";
 
 export const CAPABILITIES: readonly (readonly [name: Capability, allows: string])[] = [
   ["monitor", "see the detailed status of members"],
@@ -47,7 +47,7 @@ export const isComplete = ({ verbs, scope, key }: TypedPermission): boolean =>
 
 /** Words, and the keys between them: every second entry is a key. */
 export function keysInWords({ scope, key, end }: TypedPermission): string[] {
-  const [first, last] = [shownKey(typedKey(key)), shownKey(typedKey(end))];
+  const [first, last] = [formatKey(typedKey(key)), formatKey(typedKey(end))];
   if (scope === "all") return ["all keys"];
   if (scope === "range")
     return end === "" ? ["all keys from ", first] : ["keys from ", first, " to just before ", last];

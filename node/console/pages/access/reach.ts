@@ -4,7 +4,7 @@ import type { RoleInfo, UserInfo } from "../../../contract/access.ts";
 import { me } from "../../cluster/account.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
-import { hasAllRights, includesRole } from "../../cluster/rights.ts";
+import { hasAllPermissions, includesRole } from "../../cluster/rights.ts";
 import { attempts } from "./changing.tsx";
 import { readList } from "./objects.ts";
 
@@ -17,7 +17,7 @@ interface Lists {
 
 /** Root reaches everybody, and so reads nothing. If the list cannot be read, the member alone decides. */
 function useAll<K extends keyof Lists>(list: K): readonly Lists[K][] | undefined {
-  const isNeeded = may("access") && me.value !== undefined && !hasAllRights(me.value);
+  const isNeeded = may("access") && me.value !== undefined && !hasAllPermissions(me.value);
   const { data, error, reload } = useLoad<readonly Lists[K][]>(
     async (signal) => (isNeeded ? (await readList<Lists[K]>(`admin/v1/${list}`, Infinity, signal)).items : []),
     [isNeeded],
@@ -33,7 +33,7 @@ export function useUserReach(): (user: Pick<UserInfo, "roles">) => boolean | und
   const beyond = new Set(
     [{ name: "root" }, ...(roles ?? []).filter((role) => !reachesRole(role))].map(({ name }) => name),
   );
-  if (me.value !== undefined && hasAllRights(me.value)) return () => true;
+  if (me.value !== undefined && hasAllPermissions(me.value)) return () => true;
   return (user) => roles && !user.roles.some((name) => beyond.has(name));
 }
 

@@ -5,7 +5,7 @@ import { visible } from "../../text/bytes.ts";
 import { counted } from "../../text/numbers.ts";
 import { toggled } from "./permissions.ts";
 
-const SHOWN_MAX = 24;
+const DISPLAYED_MAX = 24;
 
 /** The chosen ones are always in sight, however many others there are. */
 export function RoleChoice(props: {
@@ -16,18 +16,18 @@ export function RoleChoice(props: {
   const { offered, chosen } = props;
   const [find, setFind] = useState("");
   const fitting = offered.filter((name) => name.includes(find));
-  const shown = [...new Set([...fitting.slice(0, SHOWN_MAX), ...chosen])].sort();
+  const displayed = [...new Set([...fitting.slice(0, DISPLAYED_MAX), ...chosen])].sort();
   const hint =
-    fitting.length > SHOWN_MAX ? `${counted(fitting.length, "role")} fit. Type more of the name.` : undefined;
+    fitting.length > DISPLAYED_MAX ? `${counted(fitting.length, "role")} fit. Type more of the name.` : undefined;
   return (
     <fieldset class="access-group">
       <legend>Roles</legend>
-      {offered.length > SHOWN_MAX && (
+      {offered.length > DISPLAYED_MAX && (
         <Field bare label="Find a role" placeholder="Find a role" value={find} onInput={setFind} hint={hint} />
       )}
       {offered.length === 0 && <p class="quiet">There are none to choose from.</p>}
       <div class="access-choices">
-        {shown.map((name) => (
+        {displayed.map((name) => (
           <Checkbox
             key={name}
             label={visible(name)}

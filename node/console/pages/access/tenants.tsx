@@ -10,7 +10,7 @@ import type { Column } from "../../parts/table.tsx";
 import { NotAllowed } from "../../shared/loading.tsx";
 import { link } from "../../text/address.ts";
 import { visible } from "../../text/bytes.ts";
-import { size, whole } from "../../text/numbers.ts";
+import { size, formatInteger } from "../../text/numbers.ts";
 import { deletion, EditDialog, type Editing, editor, useDestruction } from "./changing.tsx";
 import { Name } from "./grants.tsx";
 import { isLimit, LimitField, limitText } from "./limit-field.tsx";
@@ -31,8 +31,8 @@ const edited = editor<TenantInfo, TenantForm>("tenant", (tenant) => ({
 function useManagesTenants(): boolean {
   const { auth, user, roles = [] } = me.value ?? {};
   const isPlain = auth !== "on" || user === undefined || !may("access");
-  const asked = isPlain ? [] : roles.filter((name) => !name.includes("/"));
-  const { data = [] } = useLoad((signal) => readRoles(asked, signal), [JSON.stringify(asked)]);
+  const requested = isPlain ? [] : roles.filter((name) => !name.includes("/"));
+  const { data = [] } = useLoad((signal) => readRoles(requested, signal), [JSON.stringify(requested)]);
   return isPlain ? may("access") : data.some(({ capabilities }) => capabilities.includes("access"));
 }
 
@@ -75,7 +75,7 @@ export function Tenants(): VNode {
       ),
     },
     { name: "Data", cell: ({ usage, limits }) => <Usage used={usage.bytes} limit={limits.bytes} text={size} /> },
-    { name: "Keys", cell: ({ usage, limits }) => <Usage used={usage.keys} limit={limits.keys} text={whole} /> },
+    { name: "Keys", cell: ({ usage, limits }) => <Usage used={usage.keys} limit={limits.keys} text={formatInteger} /> },
     {
       name: "History",
       cell: ({ usage: { historyBytes: used }, limits }) =>
@@ -85,7 +85,7 @@ export function Tenants(): VNode {
       name: "Requests per second",
       kind: "number",
       cell: ({ limits: { requestsPerSecond: rate } }) =>
-        rate === 0 ? <span class="quiet">no limit</span> : `up to ${whole(rate)}`,
+        rate === 0 ? <span class="quiet">no limit</span> : `up to ${formatInteger(rate)}`,
     },
     {
       name: "Actions",
@@ -162,7 +162,7 @@ function TenantDialog({ base, form }: Editing<TenantInfo, TenantForm>): VNode {
       <LimitField
         label="Keys"
         {...bind("keys")}
-        hint={used ? `It has ${whole(used.keys)} now.` : "Keys that are there already count."}
+        hint={used ? `It has ${formatInteger(used.keys)} now.` : "Keys that are there already count."}
       />
       <LimitField
         label="Bytes"

@@ -46,19 +46,19 @@ interface Rotation {
   readonly overlap: string;
 }
 
-const wanted = draft<TokenForm>("access/token");
+const requested = draft<TokenForm>("access/token");
 const rotation = draft<Rotation>("access/rotation");
 /** In memory alone, and outside the form: the answer may come after that was closed. */
 const issued = signal<CreatedToken | undefined>(undefined);
 
 export const tokensPath = (): string => (may("access") ? "admin/v1/tokens" : "api/v1/me/tokens");
-export const beginToken = (user: string): void => wanted.set({ user, description: "", lifetime: String(90 * DAY) });
+export const beginToken = (user: string): void => requested.set({ user, description: "", lifetime: String(90 * DAY) });
 export const beginRotation = (old: TokenInfo): void => rotation.set({ old, overlap: String(DAY) });
 
 export function TokenDialogs(): VNode {
   return (
     <>
-      {wanted.value && <NewTokenDialog form={wanted.value} />}
+      {requested.value && <NewTokenDialog form={requested.value} />}
       {rotation.value && <RotateDialog {...rotation.value} />}
     </>
   );
@@ -86,7 +86,7 @@ function NewTokenDialog({ form }: { form: TokenForm }): VNode {
   const saving = useSave();
   const { description, lifetime, roles } = form;
   const user = form.user.trim();
-  const edit = (changed: Partial<TokenForm>): void => wanted.set({ ...form, ...changed });
+  const edit = (changed: Partial<TokenForm>): void => requested.set({ ...form, ...changed });
   const body = { user, description, roles, ttlSeconds: Number(lifetime) || undefined };
   return (
     <ChangeDialog
@@ -95,8 +95,8 @@ function NewTokenDialog({ form }: { form: TokenForm }): VNode {
       done="created"
       saving={saving}
       disabled={user === "" || roles?.length === 0}
-      onSubmit={() => issue(saving, () => call("POST", tokensPath(), { body }), wanted.clear)}
-      onClose={wanted.clear}
+      onSubmit={() => issue(saving, () => call("POST", tokensPath(), { body }), requested.clear)}
+      onClose={requested.clear}
     >
       {may("access") && (
         <Field

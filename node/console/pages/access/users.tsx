@@ -5,14 +5,14 @@ import { me } from "../../cluster/account.ts";
 import { concord } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
-import { hasAllRights } from "../../cluster/rights.ts";
+import { hasAllPermissions } from "../../cluster/rights.ts";
 import { Checkbox, Field } from "../../parts/form.tsx";
 import { Note, State } from "../../parts/state.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { Loading } from "../../shared/loading.tsx";
 import { link } from "../../text/address.ts";
 import { visible } from "../../text/bytes.ts";
-import { whole } from "../../text/numbers.ts";
+import { formatInteger } from "../../text/numbers.ts";
 import { deletion, type Destruction, EditDialog, type Editing, editor, useDestruction } from "./changing.tsx";
 import { GrantsByRole, Name, RoleNames } from "./grants.tsx";
 import { isLimit, LimitField, limitText } from "./limit-field.tsx";
@@ -67,7 +67,7 @@ export function Users(): VNode {
       name: "Requests per second",
       kind: "number",
       cell: ({ requestsPerSecond: rate }) =>
-        rate === 0 ? <span class="quiet">no limit</span> : `up to ${whole(rate)}`,
+        rate === 0 ? <span class="quiet">no limit</span> : `up to ${formatInteger(rate)}`,
     },
     {
       name: "Actions",
@@ -144,7 +144,7 @@ function UserDialog({ base, form }: Editing<UserInfo, UserForm>): VNode {
     requestsPerSecond: Number(form.rate),
     ...(dropsPassword ? { password: null } : password === "" ? {} : { password }),
   });
-  const isRoot = me.value !== undefined && hasAllRights(me.value);
+  const isRoot = me.value !== undefined && hasAllPermissions(me.value);
   const hasPassword = base?.hasPassword === true;
   return (
     <EditDialog

@@ -1,7 +1,7 @@
 /** The last changes of a watch, and how it is doing. Taking a change costs the same however many have come. */
 import type { WatchedChange } from "../../../client/store/row.ts";
 import { KEY_BYTES_MAX } from "../../../contract/rest-limits.ts";
-import { NO_BYTES, shownKey, visible } from "../../text/bytes.ts";
+import { NO_BYTES, formatKey, visible } from "../../text/bytes.ts";
 
 export const HELD_MAX = 2000;
 const RATE_MS = 3000;
@@ -15,7 +15,7 @@ export interface ChangeEntry {
   readonly revision: number;
   readonly key: Uint8Array;
   /** Only etcd's API allows keys that long. */
-  readonly isKeyCut: boolean;
+  readonly isKeyTruncated: boolean;
   readonly valueStart: Uint8Array;
   readonly valueBytes: number;
 }
@@ -53,10 +53,10 @@ export class Feed {
 
   /** The client gives each change bytes of its own, so an entry keeps no frame of the network alive. */
   add({ type, revision, resumeFrom, keyBytes, value }: WatchedChange, timeMs: number): void {
-    const isKeyCut = keyBytes.length > KEY_BYTES_MAX;
-    const key = isKeyCut ? keyBytes.slice(0, KEY_BYTES_MAX) : keyBytes;
+    const isKeyTruncated = keyBytes.length > KEY_BYTES_MAX;
+    const key = isKeyTruncated ? keyBytes.slice(0, KEY_BYTES_MAX) : keyBytes;
     const [valueStart, valueBytes] = [value?.value ?? NO_BYTES, value?.valueBytes ?? 0];
-    this.#hold({ id: this.#entries, type, timeMs, revision, key, isKeyCut, valueStart, valueBytes });
+    this.#hold({ id: this.#entries, type, timeMs, revision, key, isKeyTruncated, valueStart, valueBytes });
     this.count += 1;
     this.#next = resumeFrom;
   }
@@ -94,7 +94,9 @@ export const valueText = ({ valueStart }: ChangeEntry): string =>
 /** Those whose key, or value if values are shown, contains the text in any case. Gaps stay: a match may be missing there. */
 export function search(entries: readonly Entry[], text: string, inValues: boolean): readonly Entry[] {
   if (text === "") return entries;
-  const wanted = text.toLowerCase();
-  const has = (shown: string): boolean => shown.toLowerCase().includes(wanted);
-  return entries.filter((each) => each.type === "gap" || has(shownKey(each.key)) || (inValues && has(valueText(each))));
+  const requested = text.toLowerCase();
+  const has = (displayed: string): boolean => displayed.toLowerCase().includes(requested);
+  return entries.filter(
+    (each) => each.type === "gap" || has(formatKey(each.key)) || (inValues && has(valueText(each))),
+  );
 }

@@ -3,7 +3,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Tag } from "../../parts/state.tsx";
 import { timeText } from "../../shared/time.tsx";
 import { keyLink } from "../../text/address.ts";
-import { shownKey } from "../../text/bytes.ts";
+import { formatKey } from "../../text/bytes.ts";
 import { size } from "../../text/numbers.ts";
 import { type ChangeEntry, type Entry, type Gap, valueText } from "./feed.ts";
 
@@ -79,14 +79,14 @@ export function ChangeList({ entries, showsValues, view, onTouch }: ListProps): 
 
 function Change({ entry, time, showsValue }: { entry: ChangeEntry; time: string; showsValue: boolean }): VNode {
   const { type, revision, key, valueStart, valueBytes } = entry;
-  const name = shownKey(key);
+  const name = formatKey(key);
   const cut = valueStart.length < valueBytes ? " …" : "";
   return (
     <>
       <span class="quiet">{time}</span>
       <span class="quiet">rev {revision}</span>
       <Tag tone={type === "put" ? "good" : "bad"}>{type}</Tag>
-      {entry.isKeyCut ? (
+      {entry.isKeyTruncated ? (
         <span>{name} …</span>
       ) : (
         <a href={keyLink(key, { tab: type === "delete" ? "history" : undefined })} title={name}>

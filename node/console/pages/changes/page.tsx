@@ -7,7 +7,7 @@ import { Empty, Page } from "../../parts/layout.tsx";
 import { linkWith, parameter, parameterBytes, setParameters } from "../../route.ts";
 import { NotAllowed } from "../../shared/loading.tsx";
 import { PrefixField } from "../../shared/prefix-field.tsx";
-import { NO_BYTES, percentEncoded, shownKey } from "../../text/bytes.ts";
+import { NO_BYTES, percentEncoded, formatKey } from "../../text/bytes.ts";
 import { Stream } from "./stream.tsx";
 
 const KINDS = [
@@ -48,7 +48,7 @@ function Choices(): VNode {
       <div class="row wrap">
         {prefixes.map((prefix) => (
           <a key={percentEncoded(prefix)} class="button mono" href={linkWith({ prefix })}>
-            {shownKey(prefix)}
+            {formatKey(prefix)}
           </a>
         ))}
       </div>

@@ -14,7 +14,7 @@ import { parameter, setParameters } from "../../route.ts";
 import { Time } from "../../shared/time.tsx";
 import { joinBytes, utf8 } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
-import { counted, measured, whole } from "../../text/numbers.ts";
+import { counted, measured, formatInteger } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { type Entry, Feed, type Gap, HELD_MAX, search } from "./feed.ts";
 import { ChangeList, gapText } from "./list.tsx";
@@ -68,7 +68,7 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
         {watch !== "running" || lostAt.value !== undefined ? (
           <State tone="idle">{watch === "starting" ? "Starting" : "Not following"}</State>
         ) : paused !== undefined ? (
-          <State tone="idle">Paused, {whole(painted.count - paused.count)} since</State>
+          <State tone="idle">Paused, {formatInteger(painted.count - paused.count)} since</State>
         ) : (
           <State tone={feed.isBehind ? "warn" : "good"}>{feed.isBehind ? "Behind, catching up" : "Following"}</State>
         )}
@@ -112,8 +112,8 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
       )}
       <footer class="quiet small">
         {find === ""
-          ? `Newest first, with the time of arrival. Pause to scroll through the last ${whole(HELD_MAX)}.`
-          : `Found in ${whole(changesIn(found))} of the last ${counted(changesIn(entries), "change")}, by key${showsValues ? " and value" : ""}.`}
+          ? `Newest first, with the time of arrival. Pause to scroll through the last ${formatInteger(HELD_MAX)}.`
+          : `Found in ${formatInteger(changesIn(found))} of the last ${counted(changesIn(entries), "change")}, by key${showsValues ? " and value" : ""}.`}
         {showsValues && ` Values are cut after ${VALUE_BYTES} bytes.`}
       </footer>
     </div>

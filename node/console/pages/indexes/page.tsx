@@ -14,8 +14,8 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { keyLink, link } from "../../text/address.ts";
 import { percentEncoded, visible } from "../../text/bytes.ts";
-import { size, whole } from "../../text/numbers.ts";
-import { shownPath } from "../queries/plan.ts";
+import { size, formatInteger } from "../../text/numbers.ts";
+import { formatPath } from "../queries/plan.ts";
 import { CreateDialog, DeleteDialog, type Index, RebuildDialog } from "./dialogs.tsx";
 import { newIndex } from "./new-index.ts";
 
@@ -67,12 +67,12 @@ const COLUMNS: readonly Column<Index>[] = [
         </a>
       ),
   },
-  { name: "Path", cell: (index) => (isUnreadable(index) ? "–" : <code>{shownPath(index.path)}</code>) },
+  { name: "Path", cell: (index) => (isUnreadable(index) ? "–" : <code>{formatPath(index.path)}</code>) },
   { name: "State", cell: ({ state }) => <State tone={STATES[state][0]}>{STATES[state][1]}</State> },
   {
     name: "Entries",
     kind: "number",
-    cell: ({ entries, reason }) => (entries === undefined || reason !== "" ? "–" : whole(entries)),
+    cell: ({ entries, reason }) => (entries === undefined || reason !== "" ? "–" : formatInteger(entries)),
   },
   {
     name: "Memory",

@@ -7,7 +7,7 @@ import { Note } from "../../parts/state.tsx";
 import { parameter, route, setParameters } from "../../route.ts";
 import { percentEncoded, typedKey, visible } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
-import { whole } from "../../text/numbers.ts";
+import { formatInteger } from "../../text/numbers.ts";
 import { announceChange, useAnnouncedChange } from "./own-changes.ts";
 import { Search } from "./search.tsx";
 import { TreeNews } from "./tree-news.tsx";
@@ -28,11 +28,11 @@ export function KeyBrowser({ selected, total }: { selected: string; total: numbe
   useEffect(() => void (tree.folders.peek().size > 0 && tree.refresh()), [generation.value, me.value]);
   useAnnouncedChange(() => tree.refresh());
   useEffect(() => {
-    let isWanted = true;
+    let isRequested = true;
     void tree
-      .reveal(path, () => isWanted)
-      .then((id) => isWanted && setReached({ pathId, target: id === undefined ? undefined : { id } }));
-    return () => void (isWanted = false);
+      .reveal(path, () => isRequested)
+      .then((id) => isRequested && setReached({ pathId, target: id === undefined ? undefined : { id } }));
+    return () => void (isRequested = false);
   }, [pathId, generation.value]);
 
   const error = tree.error.value;
@@ -52,7 +52,7 @@ export function KeyBrowser({ selected, total }: { selected: string; total: numbe
           />
           {searched === undefined && (
             <button type="button" class={news > 0 ? "keys-news" : undefined} onClick={announceChange}>
-              {news > 0 ? `Show ${whole(news)} new` : "Refresh"}
+              {news > 0 ? `Show ${formatInteger(news)} new` : "Refresh"}
             </button>
           )}
         </Form>

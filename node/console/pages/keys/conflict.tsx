@@ -18,8 +18,8 @@ import { authorOf, useOrigins } from "./origins.tsx";
 import { announceChange } from "./own-changes.ts";
 import { ValueDiff } from "./value.tsx";
 
-const CONFLICTS_SHOWN = 100;
-const VALUE_SHOWN_MAX = 300;
+const CONFLICTS_DISPLAYED = 100;
+const VALUE_DISPLAYED_MAX = 300;
 const SIDES = [
   ["theirs", "Theirs"],
   ["mine", "Mine"],
@@ -99,7 +99,7 @@ const fieldName = ({ path }: FieldConflict): string => (path === "" ? "the whole
 
 function fieldValue(json: string | undefined): VNode {
   if (json === undefined) return <span class="quiet">removed</span>;
-  return <code>{visible(json.length > VALUE_SHOWN_MAX ? `${json.slice(0, VALUE_SHOWN_MAX)}…` : json)}</code>;
+  return <code>{visible(json.length > VALUE_DISPLAYED_MAX ? `${json.slice(0, VALUE_DISPLAYED_MAX)}…` : json)}</code>;
 }
 
 function Fields(props: { conflicts: readonly FieldConflict[]; onChoose: (path: string, side: Side) => void }): VNode {
@@ -125,14 +125,14 @@ function Fields(props: { conflicts: readonly FieldConflict[]; onChoose: (path: s
       <h2>You both changed {counted(conflicts.length, "field")}</h2>
       <p class="quiet">
         Choose the value to keep. An array counts as one value.{" "}
-        {conflicts.length > CONFLICTS_SHOWN &&
-          `Only the first ${CONFLICTS_SHOWN} are listed: check the rest in the review.`}
+        {conflicts.length > CONFLICTS_DISPLAYED &&
+          `Only the first ${CONFLICTS_DISPLAYED} are listed: check the rest in the review.`}
       </p>
       <div class="panel keys-conflicts">
         <Table
           label="Conflicts"
           columns={columns}
-          rows={conflicts.slice(0, CONFLICTS_SHOWN)}
+          rows={conflicts.slice(0, CONFLICTS_DISPLAYED)}
           idOf={({ path }) => path}
         />
       </div>

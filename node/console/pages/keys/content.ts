@@ -5,7 +5,7 @@ import { NO_BYTES, textOf, utf8 } from "../../text/bytes.ts";
 import { formatted, isOneLine, jsonMistake, onOneLine } from "./json.ts";
 
 /** Longer values travel as files. */
-export const SHOWN_BYTES_MAX = 256 * 1024;
+export const DISPLAYED_BYTES_MAX = 256 * 1024;
 /** A browser lays out every line of a `textarea`, on every key stroke. Values with more are edited as files too. */
 const EDITED_LINES_MAX = 10_000;
 export const HEX_BYTES_A_LINE = 16;
@@ -36,7 +36,7 @@ export const plainText = (text: string): string => text.replace(/^\ufeff/, "").r
 const isJson = (text: string): boolean => jsonMistake(plainText(text)) === undefined;
 
 export function formatOf(bytes: Uint8Array): Format {
-  if (bytes.length > SHOWN_BYTES_MAX) return "file";
+  if (bytes.length > DISPLAYED_BYTES_MAX) return "file";
   const text = readableText(bytes);
   if (text === undefined) return "hex";
   // A bare number or word is JSON only by chance, and may well become something else.

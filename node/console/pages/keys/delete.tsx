@@ -15,9 +15,9 @@ import { notify } from "../../parts/notices.tsx";
 import { Note } from "../../parts/state.tsx";
 import { Loading } from "../../shared/loading.tsx";
 import { ConfirmDialog } from "../../shared/saving.tsx";
-import { percentEncoded, shownKey } from "../../text/bytes.ts";
+import { percentEncoded, formatKey } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
-import { counted, size, whole } from "../../text/numbers.ts";
+import { counted, size, formatInteger } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { announceChange } from "./own-changes.ts";
 import { lastName } from "./path.tsx";
@@ -35,7 +35,7 @@ export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose
       saving,
       { prefix },
       unchanged,
-      (keys) => `${counted(keys, "key")} of ${shownKey(prefix)}`,
+      (keys) => `${counted(keys, "key")} of ${formatKey(prefix)}`,
     );
     if (result === "deleted") onClose();
     if (result === "changed")
@@ -48,14 +48,14 @@ export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose
     <ConfirmDialog
       title={`Delete ${keys}?`}
       action={`Delete ${keys}`}
-      name={shownKey(prefix)}
+      name={formatKey(prefix)}
       saving={saving}
       disabled={shown.keys === 0}
       onSubmit={() => counting.isBusy || onSubmit()}
       onClose={onClose}
     >
       <p>
-        This deletes every key that begins with <code>{shownKey(prefix)}</code>, {size(shown.bytes)} in all, for all
+        This deletes every key that begins with <code>{formatKey(prefix)}</code>, {size(shown.bytes)} in all, for all
         clients. If one of them has changed since revision {shown.revision}, or one is new, nothing is deleted.
       </p>
       <DeletedKeys key={shown.revision} prefix={prefix} folder={shown} />
@@ -89,10 +89,10 @@ function DeletedKeys({ prefix, folder }: { prefix: Uint8Array; folder: Folder })
         <ul class="keys-deleted" aria-label="Keys to delete">
           {rows.map(({ keyBytes }) => (
             <li key={percentEncoded(keyBytes)} class="mono">
-              {shownKey(keyBytes)}
+              {formatKey(keyBytes)}
             </li>
           ))}
-          {folder.keys > rows.length && <li class="quiet">and {whole(folder.keys - rows.length)} more</li>}
+          {folder.keys > rows.length && <li class="quiet">and {formatInteger(folder.keys - rows.length)} more</li>}
         </ul>
       )}
     </Loading>
@@ -104,7 +104,7 @@ export function DeleteKey({ row, onClose }: { row: Row; onClose: () => void }): 
   const saving = useSave();
   const [hasChanged, setChanged] = useState(false);
   const onSubmit = async (): Promise<void> => {
-    const result = await remove(saving, { key }, when.modRevision(key, row.modRevision), () => shownKey(key));
+    const result = await remove(saving, { key }, when.modRevision(key, row.modRevision), () => formatKey(key));
     if (result === "deleted") onClose();
     setChanged(result === "changed");
   };
@@ -119,7 +119,7 @@ export function DeleteKey({ row, onClose }: { row: Row; onClose: () => void }): 
       onClose={onClose}
     >
       <p>
-        This deletes <code>{shownKey(key)}</code> for all clients.
+        This deletes <code>{formatKey(key)}</code> for all clients.
       </p>
       {may("write", { key }) && row.lease === undefined && (
         <p class="quiet">
@@ -174,8 +174,8 @@ async function undo(saving: Saving, selection: Selection, revision: number): Pro
   const { reverted, skippedChanged, skippedAlive } = outcome.result;
   const sentences = [
     `Restored ${counted(reverted, "key")}.`,
-    skippedChanged > 0 ? `Skipped because they were written again: ${whole(skippedChanged)}.` : "",
-    skippedAlive > 0 ? `Not restored because of a lease or a TTL: ${whole(skippedAlive)}.` : "",
+    skippedChanged > 0 ? `Skipped because they were written again: ${formatInteger(skippedChanged)}.` : "",
+    skippedAlive > 0 ? `Not restored because of a lease or a TTL: ${formatInteger(skippedAlive)}.` : "",
   ];
   notify({ text: sentences.join(" ").trim() });
 }

@@ -7,8 +7,8 @@ import { CONTENT_TYPE_MAX, TTL_SECONDS_MAX } from "../../../contract/rest-limits
 import { type FieldConflict, mergeFields, type Side } from "../../../text/json-fields.ts";
 import { merged } from "../../parts/line-diff.ts";
 import { NO_BYTES, textOf, utf8 } from "../../text/bytes.ts";
-import { counted, whole } from "../../text/numbers.ts";
-import { bytesOf, type Content, contentOf, plainText, readableText, SHOWN_BYTES_MAX } from "./content.ts";
+import { counted, formatInteger } from "../../text/numbers.ts";
+import { bytesOf, type Content, contentOf, plainText, readableText, DISPLAYED_BYTES_MAX } from "./content.ts";
 import { isOneLine, jsonMistake, onOneLine } from "./json.ts";
 
 const SECONDS: Readonly<Record<string, number>> = { "": 1, s: 1, m: 60, min: 60, h: 3600, d: 86_400 };
@@ -87,7 +87,7 @@ function mergedByField(values: readonly Uint8Array[], choices?: ReadonlyMap<stri
   const text =
     replaced === 0
       ? `Their change is kept in full. Your edits to ${counted(conflicts.length, "conflicting field")} are dropped.`
-      : `Your value replaces theirs in ${whole(replaced)} of ${counted(conflicts.length, "conflicting field")}. ` +
+      : `Your value replaces theirs in ${formatInteger(replaced)} of ${counted(conflicts.length, "conflicting field")}. ` +
         "Their other changes are kept.";
   const remark = conflicts.length === 0 ? BOTH_KEPT : ({ tone: "warn", text } as const);
   return { content: contentOf(utf8(both.text)), remark, conflicts };
@@ -95,7 +95,7 @@ function mergedByField(values: readonly Uint8Array[], choices?: ReadonlyMap<stri
 
 function mergedByLine(values: readonly Uint8Array[], content: Content): MergedValue {
   const [base, mine, theirs] = values.map((bytes) =>
-    bytes.length > SHOWN_BYTES_MAX ? undefined : readableText(bytes)?.split("\n"),
+    bytes.length > DISPLAYED_BYTES_MAX ? undefined : readableText(bytes)?.split("\n"),
   );
   if (base === undefined || mine === undefined || theirs === undefined)
     return { content, remark: { tone: "warn", text: "These values cannot be merged. Yours replaces all of theirs." } };

@@ -36,11 +36,11 @@ export function CreateKey({ path }: { path: Uint8Array }): VNode {
   const kept = draft<KeyEdit>(`keys/create/${percentEncoded(path)}`);
   const edit = kept.value ?? { ...editOf(undefined), name: editableKey(path) };
   const key = typedKey(edit.name ?? "");
-  const isShown = useRef(true);
-  useEffect(() => () => void (isShown.current = false), []);
+  const isDisplayed = useRef(true);
+  useEffect(() => () => void (isDisplayed.current = false), []);
   const onEnd = (isSaved: boolean): void => {
     kept.clear();
-    if (isShown.current) go(isSaved ? keyLink(key) : link("keys", path));
+    if (isDisplayed.current) go(isSaved ? keyLink(key) : link("keys", path));
   };
   return (
     <Detail label="New key" path={NO_BYTES}>

@@ -13,8 +13,8 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { linkWith, parameter, parameterBytes, setParameters } from "../../route.ts";
 import { Loading } from "../../shared/loading.tsx";
 import { keyLink, link } from "../../text/address.ts";
-import { behind, joinBytes, percentEncoded, utf8, visible } from "../../text/bytes.ts";
-import { counted, size, whole } from "../../text/numbers.ts";
+import { keyAfter, joinBytes, percentEncoded, utf8, visible } from "../../text/bytes.ts";
+import { counted, size, formatInteger } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { hexLines, readableText } from "./content.ts";
 import { DeleteFolder } from "./delete.tsx";
@@ -105,7 +105,11 @@ function Entries({ prefix, folder, readAt }: { prefix: Uint8Array; folder: Folde
     ...ofKey("Changed", (_, at) => <When origin={origins[at]} />),
     ...ofKey("By", (_, at) => authorOf(origins[at]) ?? "–"),
     ...ofKey("Expires", (row) => <Expiry row={row} readAt={readAt} />),
-    { name: "Bytes", kind: "number", cell: (each) => whole(each.type === "key" ? each.row.valueBytes : each.bytes) },
+    {
+      name: "Bytes",
+      kind: "number",
+      cell: (each) => formatInteger(each.type === "key" ? each.row.valueBytes : each.bytes),
+    },
   ];
   const last = cursor === undefined ? undefined : entries.at(-1);
   const isLater = parameterBytes("from").length > 0;
@@ -138,7 +142,7 @@ function Entries({ prefix, folder, readAt }: { prefix: Uint8Array; folder: Folde
               </a>
             )}
             {last !== undefined && (
-              <a class="button" href={linkWith({ from: behind(pathOf(last)).subarray(prefix.length) })}>
+              <a class="button" href={linkWith({ from: keyAfter(pathOf(last)).subarray(prefix.length) })}>
                 Next page
               </a>
             )}
@@ -152,11 +156,11 @@ function Entries({ prefix, folder, readAt }: { prefix: Uint8Array; folder: Folde
 function preview(row: Row | undefined): string {
   if (row === undefined) return "";
   const { value, valueBytes } = row;
-  const isCut = value.length < valueBytes;
+  const isTruncated = value.length < valueBytes;
   // The cut may fall inside a character, which has up to four bytes.
-  const text = (isCut ? [0, 1, 2, 3] : [0])
+  const text = (isTruncated ? [0, 1, 2, 3] : [0])
     .map((less) => readableText(value.subarray(0, value.length - less)))
     .find((each) => each !== undefined);
   if (text === undefined) return `${hexLines(value.subarray(0, 8)).join("")}${valueBytes > 8 ? " …" : ""}`;
-  return visible(text.replace(/\s+/g, " ")) + (isCut ? "…" : "");
+  return visible(text.replace(/\s+/g, " ")) + (isTruncated ? "…" : "");
 }

@@ -14,9 +14,9 @@ import { linkWith, parameter, setParameters } from "../../route.ts";
 import { Loading } from "../../shared/loading.tsx";
 import { link } from "../../text/address.ts";
 import { NO_BYTES } from "../../text/bytes.ts";
-import { size, whole } from "../../text/numbers.ts";
+import { size, formatInteger } from "../../text/numbers.ts";
 import { summary } from "./comparison.ts";
-import { contentOf, SHOWN_BYTES_MAX } from "./content.ts";
+import { contentOf, DISPLAYED_BYTES_MAX } from "./content.ts";
 import { editOf } from "./edit.ts";
 import { editDraft } from "./editor.tsx";
 import { authorOf, useOrigins, When } from "./origins.tsx";
@@ -26,12 +26,12 @@ import { ValueDiff } from "./value.tsx";
 
 const ROWS_A_PAGE = 20;
 
-const isCut = (row: Row | undefined): boolean => row !== undefined && row.value.length < row.valueBytes;
+const isTruncated = (row: Row | undefined): boolean => row !== undefined && row.value.length < row.valueBytes;
 
 export function KeyHistory({ path }: { path: Uint8Array }): VNode {
   const toRevision = /^\d{1,15}$/.test(parameter("until")) ? Number(parameter("until")) : 0;
   // One more than is shown, for the last row to be compared with.
-  const options = { ...LOCAL, toRevision, limit: ROWS_A_PAGE + 1, valueBytesMax: SHOWN_BYTES_MAX };
+  const options = { ...LOCAL, toRevision, limit: ROWS_A_PAGE + 1, valueBytesMax: DISPLAYED_BYTES_MAX };
   const loaded = useLoad((signal) => store().history(path, { ...options, signal }), [toRevision]);
   useAnnouncedChange(loaded.reload);
   const changes = loaded.data?.changes ?? [];
@@ -72,9 +72,12 @@ export function KeyHistory({ path }: { path: Uint8Array }): VNode {
 
 function Changes({ path, history, toRevision }: { path: Uint8Array; history: History; toRevision: number }): VNode {
   const { changes } = history;
-  const shown = changes.slice(0, ROWS_A_PAGE);
-  const origins = useOrigins(shown);
-  const summaries = useMemo(() => shown.map((each, at) => summaryOf(each.value, changes[at + 1]?.value)), [history]);
+  const displayed = changes.slice(0, ROWS_A_PAGE);
+  const origins = useOrigins(displayed);
+  const summaries = useMemo(
+    () => displayed.map((each, at) => summaryOf(each.value, changes[at + 1]?.value)),
+    [history],
+  );
   const task = useTask();
   const kept = editDraft(path);
   const opened = parameter("revision");
@@ -83,7 +86,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
     task.run("Cannot restore it.", async (signal) => {
       // The oldest change may lie before the compaction, where no read can name its revision.
       const page = { toRevision: toRevision === 0 ? history.revision : toRevision, limit: at + 1, signal };
-      const old = isCut(changes[at]?.value) ? (await store().history(path, page)).changes[at] : changes[at];
+      const old = isTruncated(changes[at]?.value) ? (await store().history(path, page)).changes[at] : changes[at];
       if (old?.value === undefined) throw new ConcordError("CONCORD_COMPACTED");
       kept.set({
         ...editOf(await store().read(path, { signal })),
@@ -97,7 +100,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
   const mayRestore = may("write", { key: path });
   const column = (name: string, cell: (change: Change, at: number) => ComponentChildren): Column<Change> => ({
     name,
-    cell: (change) => cell(change, shown.indexOf(change)),
+    cell: (change) => cell(change, displayed.indexOf(change)),
   });
   const buttons = (change: Change, at: number): VNode => {
     const [id, named] = [String(change.revision), `revision ${change.revision}`];
@@ -125,8 +128,8 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
   };
   const details = (change: Change): ComponentChildren => {
     if (String(change.revision) !== opened) return false;
-    const [after, before] = [change.value, changes[shown.indexOf(change) + 1]?.value];
-    if (isCut(after) || isCut(before)) return <p>The value is too long to compare here.</p>;
+    const [after, before] = [change.value, changes[displayed.indexOf(change) + 1]?.value];
+    if (isTruncated(after) || isTruncated(before)) return <p>The value is too long to compare here.</p>;
     return <ValueDiff label="What changed" before={before?.value ?? NO_BYTES} after={after?.value ?? NO_BYTES} />;
   };
   const columns: Column<Change>[] = [
@@ -134,7 +137,10 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
     column("When", (_, at) => <When origin={origins[at]} />),
     column("By", (_, at) => authorOf(origins[at]) ?? "–"),
     column("Change", (_, at) => summaries[at]),
-    { ...column("Bytes", ({ value }) => (value === undefined ? "–" : whole(value.valueBytes))), kind: "number" },
+    {
+      ...column("Bytes", ({ value }) => (value === undefined ? "–" : formatInteger(value.valueBytes))),
+      kind: "number",
+    },
     { ...column("Actions", buttons), kind: "actions" },
   ];
   return (
@@ -143,7 +149,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
       {kept.value !== undefined && (
         <Note>You are editing this key. Save or cancel that before you restore a value.</Note>
       )}
-      <Table label="History" columns={columns} rows={shown} idOf={({ revision }) => revision} details={details} />
+      <Table label="History" columns={columns} rows={displayed} idOf={({ revision }) => revision} details={details} />
     </>
   );
 }
@@ -152,6 +158,6 @@ function summaryOf(after: Row | undefined, before: Row | undefined): ComponentCh
   if (after === undefined) return <Tag tone="bad">deleted</Tag>;
   if (after.version === 1) return <Tag tone="good">created</Tag>;
   if (before === undefined) return "The oldest value that is kept";
-  if (isCut(before) || isCut(after)) return `${size(before.valueBytes)} → ${size(after.valueBytes)}`;
+  if (isTruncated(before) || isTruncated(after)) return `${size(before.valueBytes)} → ${size(after.valueBytes)}`;
   return summary(before.value, after.value);
 }

@@ -8,14 +8,14 @@ import { store } from "../../cluster/session.ts";
 import { CopyButton } from "../../parts/command.tsx";
 import { download } from "../../parts/download.ts";
 import { Checkbox } from "../../parts/form.tsx";
-import { Empty, Facts, Tabs } from "../../parts/layout.tsx";
+import { Empty, Details, Tabs } from "../../parts/layout.tsx";
 import { linkWith, parameter, setParameters } from "../../route.ts";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { timeText } from "../../shared/time.tsx";
 import { textOf, visible } from "../../text/bytes.ts";
-import { size, whole } from "../../text/numbers.ts";
+import { size, formatInteger } from "../../text/numbers.ts";
 import { ChangedNote } from "./changed-note.tsx";
-import { type Format, formatOf, SHOWN_BYTES_MAX } from "./content.ts";
+import { type Format, formatOf, DISPLAYED_BYTES_MAX } from "./content.ts";
 import { DeleteKey } from "./delete.tsx";
 import { editOf } from "./edit.ts";
 import { editDraft, Editor } from "./editor.tsx";
@@ -53,12 +53,12 @@ export function KeyView({ path }: { path: Uint8Array }): VNode {
 }
 
 function ReadableKey({ path }: { path: Uint8Array }): VNode {
-  const options = { ...LOCAL, valueBytesMax: SHOWN_BYTES_MAX };
+  const options = { ...LOCAL, valueBytesMax: DISPLAYED_BYTES_MAX };
   const loaded = useLoad((signal) => store().page({ key: path }, { ...options, signal }), []);
   useAnnouncedChange(loaded.reload);
   const row = loaded.data?.rows[0];
   const format = useMemo(
-    () => (row === undefined || row.valueBytes > SHOWN_BYTES_MAX ? "file" : formatOf(row.value)),
+    () => (row === undefined || row.valueBytes > DISPLAYED_BYTES_MAX ? "file" : formatOf(row.value)),
     [row],
   );
   const [doomed, setDoomed] = useState<Row>();
@@ -99,7 +99,7 @@ function ReadableKey({ path }: { path: Uint8Array }): VNode {
         {({ revision }) => (
           <>
             {!isEditing && <ChangedNote path={path} revision={revision} onShow={announceChange} />}
-            {row !== undefined && <KeyFacts row={row} format={format} readAt={loaded.at} />}
+            {row !== undefined && <KeyInfo row={row} format={format} readAt={loaded.at} />}
           </>
         )}
       </Loading>
@@ -116,16 +116,16 @@ function ReadableKey({ path }: { path: Uint8Array }): VNode {
   );
 }
 
-function KeyFacts({ row, format, readAt }: { row: Row; format: Format; readAt: number }): VNode {
+function KeyInfo({ row, format, readAt }: { row: Row; format: Format; readAt: number }): VNode {
   const [origin] = useOrigins([{ keyBytes: row.keyBytes, revision: row.modRevision }]);
   return (
     <div class="pad keys-facts">
-      <Facts
+      <Details
         facts={[
           ["Changed", <When key="when" origin={origin} />, origin?.timeMs && timeText(origin.timeMs)],
           ["By", authorOf(origin) ?? "–"],
           ["Revision", row.modRevision, `created in ${row.createRevision}`],
-          ["Version", whole(row.version)],
+          ["Version", formatInteger(row.version)],
           ["Expires", <Expiry key="expiry" row={row} readAt={readAt} />],
           ["Size", size(row.valueBytes), row.contentType === undefined ? TYPES[format] : visible(row.contentType)],
         ]}
@@ -150,7 +150,7 @@ function ValueTab({ row, format }: { row: Row; format: Format }): VNode {
     <>
       {format === "file" ? (
         <Empty title={`${size(row.valueBytes)} are too many to show here`}>
-          <p>Values of more than {size(SHOWN_BYTES_MAX)} are downloaded and uploaded as files.</p>
+          <p>Values of more than {size(DISPLAYED_BYTES_MAX)} are downloaded and uploaded as files.</p>
         </Empty>
       ) : (
         <Value bytes={row.value} format={format} isFormatted={isFormatted} />

@@ -5,7 +5,7 @@ import { store } from "../../cluster/session.ts";
 import { Empty } from "../../parts/layout.tsx";
 import { linkWith } from "../../route.ts";
 import { keyLink, link } from "../../text/address.ts";
-import { NO_BYTES, shownKey, startsWith } from "../../text/bytes.ts";
+import { NO_BYTES, formatKey, startsWith } from "../../text/bytes.ts";
 import { counted } from "../../text/numbers.ts";
 import { foldersOf } from "./tree-rows.ts";
 
@@ -54,7 +54,7 @@ export function Similar({ path }: { path: Uint8Array }): VNode | null {
         {entries.slice(0, SIMILAR_MAX).map(({ name, href, keys }) => (
           <li key={href}>
             <a class="mono" href={href}>
-              {shownKey(name)}
+              {formatKey(name)}
             </a>
             {keys !== undefined && <span class="quiet keys-count">{counted(keys, "key")}</span>}
           </li>

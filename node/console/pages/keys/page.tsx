@@ -7,7 +7,7 @@ import { parameter, route } from "../../route.ts";
 import { NotAllowed } from "../../shared/loading.tsx";
 import { link } from "../../text/address.ts";
 import { NO_BYTES } from "../../text/bytes.ts";
-import { whole } from "../../text/numbers.ts";
+import { formatInteger } from "../../text/numbers.ts";
 import { KeyBrowser } from "./browser.tsx";
 import { CreateKey } from "./editor.tsx";
 import { FolderView } from "./folder.tsx";
@@ -54,7 +54,7 @@ function Keys(): VNode {
     </>
   );
   return (
-    <Page title="Keys" detail={total.data === undefined ? undefined : whole(total.data)} actions={actions}>
+    <Page title="Keys" detail={total.data === undefined ? undefined : formatInteger(total.data)} actions={actions}>
       <div class={hasDetail ? "keys keys-chosen" : "keys"}>
         <KeyBrowser selected={id} total={total.data} />
         {isCreating ? (

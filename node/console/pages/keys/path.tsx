@@ -4,12 +4,12 @@ import { CopyButton } from "../../parts/command.tsx";
 import { Icon } from "../../parts/icon.tsx";
 import { parameter } from "../../route.ts";
 import { link } from "../../text/address.ts";
-import { editableKey, NO_BYTES, shownKey } from "../../text/bytes.ts";
+import { editableKey, NO_BYTES, formatKey } from "../../text/bytes.ts";
 import { foldersOf } from "./tree-rows.ts";
 
 /** A key that ends with a slash has no name within its folder, so it goes by the whole key. */
 export const nameIn = (folder: Uint8Array, path: Uint8Array): string =>
-  shownKey(path.length === folder.length ? path : path.subarray(folder.length));
+  formatKey(path.length === folder.length ? path : path.subarray(folder.length));
 
 const parentsOf = (path: Uint8Array): Uint8Array[] => foldersOf(path).filter(({ length }) => length < path.length);
 

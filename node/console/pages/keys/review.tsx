@@ -11,7 +11,7 @@ import { notify } from "../../parts/notices.tsx";
 import { Note } from "../../parts/state.tsx";
 import { SaveNote, Submit } from "../../shared/saving.tsx";
 import { keyLink } from "../../text/address.ts";
-import { compareBytes, shownKey, visible } from "../../text/bytes.ts";
+import { compareBytes, formatKey, visible } from "../../text/bytes.ts";
 import { Conflict } from "./conflict.tsx";
 import { baseBytes, type KeyEdit } from "./edit.ts";
 import type { EditorProps } from "./editor.tsx";
@@ -37,7 +37,7 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
       setRefused(edit);
       return;
     }
-    notify({ text: `Saved ${shownKey(path)} as revision ${outcome.result.revision}.` });
+    notify({ text: `Saved ${formatKey(path)} as revision ${outcome.result.revision}.` });
     announceChange();
     onEnd(true);
   };
@@ -48,7 +48,7 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
     <Form class="stack pad" onSubmit={save}>
       <div>
         <h2 ref={heading} tabIndex={-1}>
-          {isNew ? `Create ${shownKey(path)}` : isSame ? "Nothing has changed" : "Review your change"}
+          {isNew ? `Create ${formatKey(path)}` : isSame ? "Nothing has changed" : "Review your change"}
         </h2>
         <p class="quiet">If someone else {isNew ? "creates" : "changes"} this key first, nothing is saved.</p>
       </div>
@@ -104,8 +104,11 @@ function otherChanges({ base, contentType, expiry, ttl, lease }: KeyEdit): strin
 }
 
 /** For `useSave`: every attempt sends the same request. */
-function compareAndSet(wanted: PutOperation, revision: number): (idempotencyKey: string) => ReturnType<Client["txn"]> {
-  let put = wanted;
+function compareAndSet(
+  requested: PutOperation,
+  revision: number,
+): (idempotencyKey: string) => ReturnType<Client["txn"]> {
+  let put = requested;
   const send = (idempotencyKey: string): ReturnType<Client["txn"]> =>
     store().txn({ if: [when.modRevision(put.key, revision)], then: [put] }, { idempotencyKey });
   return async (idempotencyKey) => {

@@ -9,9 +9,9 @@ import { store } from "../../cluster/session.ts";
 import { Note } from "../../parts/state.tsx";
 import { parameter, route } from "../../route.ts";
 import { keyLink } from "../../text/address.ts";
-import { compareBytes, NO_BYTES, percentEncoded, shownKey, visible } from "../../text/bytes.ts";
+import { compareBytes, NO_BYTES, percentEncoded, formatKey, visible } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
-import { counted, whole } from "../../text/numbers.ts";
+import { counted, formatInteger } from "../../text/numbers.ts";
 import { type Range, readableRanges } from "../../cluster/readable.ts";
 
 /** It pauses at the end of the page that reaches either. A member looks at up to 100,000 keys for one page. */
@@ -79,9 +79,9 @@ export function Search({ text, total }: { text: string; total: number | undefine
       <div class="row wrap keys-progress">
         <p role="status" aria-label="Search">
           {ranges.length > 0
-            ? `Searched ${whole(looked)} of ${counted(Math.max(looked, total ?? 0), "key")}${isRunning ? " …" : "."}`
+            ? `Searched ${formatInteger(looked)} of ${counted(Math.max(looked, total ?? 0), "key")}${isRunning ? " …" : "."}`
             : `Searched all ${counted(looked, "key")}.`}{" "}
-          {hits.length > 0 && `${whole(hits.length)} found.`}
+          {hits.length > 0 && `${formatInteger(hits.length)} found.`}
           {hits.length + ranges.length + unread === 0 &&
             `Not found: no name has “${visible(text)}”. Upper and lower case differ.`}
           {unread > 0 && ` ${counted(unread, "name")} could not be searched.`}
@@ -100,7 +100,7 @@ export function Search({ text, total }: { text: string; total: number | undefine
               href={keyLink(key, { find: parameter("find") })}
               aria-current={compareBytes(key, route.value.rest) === 0 ? "page" : undefined}
             >
-              {shownKey(key)
+              {formatKey(key)
                 .split(text)
                 .map((part, at) => [at > 0 && <mark key={at}>{text}</mark>, part])}
             </a>

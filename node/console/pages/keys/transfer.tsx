@@ -21,8 +21,8 @@ import { notify } from "../../parts/notices.tsx";
 import { Note } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { ChangeDialog } from "../../shared/saving.tsx";
-import { percentEncoded, shownKey, visible } from "../../text/bytes.ts";
-import { counted, size, whole } from "../../text/numbers.ts";
+import { percentEncoded, formatKey, visible } from "../../text/bytes.ts";
+import { counted, size, formatInteger } from "../../text/numbers.ts";
 import { announceChange } from "./own-changes.ts";
 import { lastName } from "./path.tsx";
 import type { Task } from "./task.tsx";
@@ -32,7 +32,7 @@ const FILE_BYTES_MAX = 64 * 1024 * 1024;
 const LISTED_MAX = 100;
 
 const COLUMNS: Column<ImportPlan["steps"][number]>[] = [
-  { name: "Key", cell: ({ key }) => <span class="mono">{shownKey(key)}</span> },
+  { name: "Key", cell: ({ key }) => <span class="mono">{formatKey(key)}</span> },
   { name: "Action", cell: ({ action }) => action },
 ];
 
@@ -57,7 +57,7 @@ export function ExportButton({ prefix, task }: Props): VNode {
     });
   return (
     <button aria-disabled={task.isBusy} onClick={save}>
-      {task.isBusy ? `Exporting: ${whole(read)} …` : "Export"}
+      {task.isBusy ? `Exporting: ${formatInteger(read)} …` : "Export"}
     </button>
   );
 }
@@ -119,8 +119,8 @@ function ImportDialog({ plan, onClose }: { plan: ImportPlan; onClose: () => void
       onClose={onClose}
     >
       <p>
-        This creates {counted(steps.length - changed, "key")}, overwrites {whole(changed)} and leaves {whole(unchanged)}{" "}
-        unchanged. Nothing is deleted.
+        This creates {counted(steps.length - changed, "key")}, overwrites {formatInteger(changed)} and leaves{" "}
+        {formatInteger(unchanged)} unchanged. Nothing is deleted.
       </p>
       {warnings.map((warning) => (
         <Note key={warning} tone="warn">
@@ -135,10 +135,10 @@ function ImportDialog({ plan, onClose }: { plan: ImportPlan; onClose: () => void
           idOf={({ key }) => percentEncoded(key)}
         />
       )}
-      {steps.length > LISTED_MAX && <p class="quiet">And {whole(steps.length - LISTED_MAX)} more.</p>}
+      {steps.length > LISTED_MAX && <p class="quiet">And {formatInteger(steps.length - LISTED_MAX)} more.</p>}
       {written > 0 && (
         <p role="status">
-          {whole(written)} of {counted(steps.length, "key")} written.
+          {formatInteger(written)} of {counted(steps.length, "key")} written.
           {!saving.isBusy && ` ${visible(saving.error?.message ?? "")}`}
         </p>
       )}

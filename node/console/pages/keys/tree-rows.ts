@@ -1,5 +1,5 @@
 /** The rows of the tree, made from the pages of its open folders. A folder may have gaps: nobody loads 90,000 entries to see one. */
-import { behind, compareBytes, NO_BYTES, percentEncoded, startsWith, utf8 } from "../../text/bytes.ts";
+import { keyAfter, compareBytes, NO_BYTES, percentEncoded, startsWith, utf8 } from "../../text/bytes.ts";
 
 const SLASH = 0x2f;
 const OWN_FOLDER = percentEncoded(utf8(".concord/"));
@@ -88,7 +88,7 @@ function childrenOf(folder: OpenFolder): readonly Child[] {
     for (const entry of entries) {
       if (compareBytes(entry.path, next) < 0) continue;
       add(entry.keys === undefined ? "key" : "folder", entry);
-      next = behind(entry.path);
+      next = keyAfter(entry.path);
     }
     if (!more) next = undefined;
   }

@@ -4,8 +4,8 @@ import { Icon } from "../../parts/icon.tsx";
 import { Tag } from "../../parts/state.tsx";
 import { go } from "../../route.ts";
 import { keyLink, link } from "../../text/address.ts";
-import { percentEncoded, shownKey } from "../../text/bytes.ts";
-import { whole } from "../../text/numbers.ts";
+import { percentEncoded, formatKey } from "../../text/bytes.ts";
+import { formatInteger } from "../../text/numbers.ts";
 import { announceChange } from "./own-changes.ts";
 import { nameIn } from "./path.tsx";
 import { NEWS_MAX } from "./tree-news.tsx";
@@ -35,8 +35,8 @@ export function Tree({ tree, selected, target }: TreeProps): VNode {
 
   const measure = (): void =>
     setView({ top: element.current?.scrollTop ?? 0, height: element.current?.clientHeight ?? 0 });
-  const moveTo = (wanted: number, isJump = false): void => {
-    const at = Math.max(0, Math.min(rows.length - 1, wanted));
+  const moveTo = (requested: number, isJump = false): void => {
+    const at = Math.max(0, Math.min(rows.length - 1, requested));
     const box = element.current;
     if (box === null) return;
     setCursor({ id: rows[at]?.id ?? "", at });
@@ -142,11 +142,11 @@ function RowContent({ row, news }: { row: TreeRow; news: number }): VNode {
   return (
     <>
       <span class="keys-twist">{row.kind !== "key" && <Icon name={isGap ? "more" : "right"} />}</span>
-      <span class="keys-name" title={isGap ? undefined : shownKey(row.path)}>
+      <span class="keys-name" title={isGap ? undefined : formatKey(row.path)}>
         {isGap ? "Show more" : nameIn(row.parent, row.path)}
       </span>
       {news > 0 && <Tag tone="accent">{news < NEWS_MAX ? news : `${NEWS_MAX}+`} new</Tag>}
-      {row.keys !== undefined && <small>{whole(row.keys)}</small>}
+      {row.keys !== undefined && <small>{formatInteger(row.keys)}</small>}
     </>
   );
 }

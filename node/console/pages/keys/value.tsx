@@ -5,7 +5,7 @@ import { Lines } from "../../parts/lines.tsx";
 import { compareBytes, textOf, visibleLines } from "../../text/bytes.ts";
 import { size } from "../../text/numbers.ts";
 import { compared, linesChanged } from "./comparison.ts";
-import { type Format, HEX_BYTES_A_LINE, hexLines, plainText, SHOWN_BYTES_MAX } from "./content.ts";
+import { type Format, HEX_BYTES_A_LINE, hexLines, plainText, DISPLAYED_BYTES_MAX } from "./content.ts";
 import { formatted, tokensOf } from "./json.ts";
 
 /** Each token is an element, so colours end after so many characters. */
@@ -38,14 +38,14 @@ export function Value({
   }, [bytes, isFormatted]);
 }
 
-/** @param shown - turns the text of a token into the text to display */
-export function coloured(line: string, shown: (text: string) => string): ComponentChildren {
+/** @param format - turns the text of a token into the text to display */
+export function coloured(line: string, format: (text: string) => string): ComponentChildren {
   return tokensOf(line).map(([kind, text], at) =>
     kind === "plain" ? (
       text
     ) : (
       <span key={at} class={`keys-json-${kind}`}>
-        {shown(text)}
+        {format(text)}
       </span>
     ),
   );
@@ -66,7 +66,7 @@ export function ValueDiff({ label, before, after }: { label: string; before: Uin
   return useMemo(() => {
     if (compareBytes(before, after) === 0) return <p>The value {after.length === 0 ? "is empty" : "is the same"}.</p>;
     const sizes = [...new Set([size(before.length), size(after.length)])].join(" → ");
-    if (Math.max(before.length, after.length) > SHOWN_BYTES_MAX) return <p>{sizes}: too long to compare here.</p>;
+    if (Math.max(before.length, after.length) > DISPLAYED_BYTES_MAX) return <p>{sizes}: too long to compare here.</p>;
     const comparison = compared(before, after);
     return (
       <div class="panel keys-diff">

@@ -7,8 +7,8 @@ import { status } from "../../cluster/link.ts";
 import { State } from "../../parts/state.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { keyLink, link } from "../../text/address.ts";
-import { shownKey } from "../../text/bytes.ts";
-import { whole } from "../../text/numbers.ts";
+import { formatKey } from "../../text/bytes.ts";
+import { formatInteger } from "../../text/numbers.ts";
 import { bytesOf } from "./queues.ts";
 import { renewerText, standingOf, timeLeft } from "./reasons.ts";
 
@@ -60,11 +60,11 @@ export function LeaseKeys({ keys, count }: { keys: readonly KeyName[]; count: nu
       {keys.map(({ key }) => (
         <li key={key}>
           <a class="mono" href={keyLink(bytesOf(key))}>
-            {shownKey(bytesOf(key))}
+            {formatKey(bytesOf(key))}
           </a>
         </li>
       ))}
-      {count > keys.length && <li class="quiet">and {whole(count - keys.length)} more</li>}
+      {count > keys.length && <li class="quiet">and {formatInteger(count - keys.length)} more</li>}
     </ul>
   );
 }

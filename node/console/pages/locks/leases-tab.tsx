@@ -7,7 +7,7 @@ import { Empty } from "../../parts/layout.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { linkWith, parameter } from "../../route.ts";
 import { Loading } from "../../shared/loading.tsx";
-import { counted, whole } from "../../text/numbers.ts";
+import { counted, formatInteger } from "../../text/numbers.ts";
 import { duration } from "../../text/times.ts";
 import { LeaseKeys, LeaseLink, LeaseStanding, Pager, Renewal } from "./lease-parts.tsx";
 import { type LeaseDetails, loadLease, loadLeases, POLL_MS } from "./queues.ts";
@@ -69,7 +69,7 @@ function AllLeases({ onRevoke }: { onRevoke: OnRevoke }): VNode {
               first={cursor === "" ? undefined : linkWith({ cursor: undefined })}
               next={next && linkWith({ cursor: next })}
             >
-              {`${items.length < count ? `${whole(items.length)} of ` : ""}${counted(count, "lease")}, in no particular order.`}
+              {`${items.length < count ? `${formatInteger(items.length)} of ` : ""}${counted(count, "lease")}, in no particular order.`}
             </Pager>
           </>
         )

@@ -14,8 +14,8 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { linkWith, parameter, parameterBytes } from "../../route.ts";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { Ago } from "../../shared/time.tsx";
-import { compareBytes, joinBytes, NO_BYTES, percentEncoded, shownKey, utf8, visible } from "../../text/bytes.ts";
-import { counted, whole } from "../../text/numbers.ts";
+import { compareBytes, joinBytes, NO_BYTES, percentEncoded, formatKey, utf8, visible } from "../../text/bytes.ts";
+import { counted, formatInteger } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { LeaseStanding, Pager } from "./lease-parts.tsx";
 import { OpenQueue, useQueue } from "./open-queue.tsx";
@@ -40,7 +40,7 @@ const COLUMNS: readonly Column<Queue>[] = [
     cell: ofHolder(({ joined }) => (joined.timeMs === undefined ? "not known" : <Ago ms={joined.timeMs} />)),
   },
   { name: "Lease", cell: ofHolder(({ lease, joined }) => <LeaseStanding lease={lease} joinedMs={joined.timeMs} />) },
-  { name: "Waiting", kind: "number", cell: ({ waiting }) => whole(waiting) },
+  { name: "Waiting", kind: "number", cell: ({ waiting }) => formatInteger(waiting) },
   { name: "Fencing token", kind: "number", cell: ofHolder(({ fencingToken }) => String(fencingToken)) },
 ];
 
@@ -53,7 +53,7 @@ export function LocksTab({ onRevoke }: { onRevoke: OnRevoke }): VNode {
   const open = useQueue(name);
   const isFirst = from.part === 0 && from.cursor === "";
   if (prefixes.length === 0)
-    return <NotAllowed missing={`permission to read ${prefix.length === 0 ? "a prefix" : shownKey(prefix)}`} />;
+    return <NotAllowed missing={`permission to read ${prefix.length === 0 ? "a prefix" : formatKey(prefix)}`} />;
 
   const details = (queue: Queue): ComponentChildren =>
     isOpen(queue) && <OpenQueue queue={queue} reload={open.reload} onRevoke={onRevoke} />;
@@ -98,7 +98,10 @@ const pageLink = (at: Position | undefined): string =>
 
 function named(prefixes: readonly Uint8Array[]): string {
   const rest = prefixes.length - PREFIXES_NAMED;
-  return listText([...prefixes.slice(0, PREFIXES_NAMED).map(shownKey), ...(rest > 0 ? [`${whole(rest)} more`] : [])]);
+  return listText([
+    ...prefixes.slice(0, PREFIXES_NAMED).map(formatKey),
+    ...(rest > 0 ? [`${formatInteger(rest)} more`] : []),
+  ]);
 }
 
 function Name({ queue }: { queue: Queue }): VNode {
@@ -107,7 +110,7 @@ function Name({ queue }: { queue: Queue }): VNode {
   return (
     <a class="locks-name mono" href={href} aria-expanded={isOpen(queue)}>
       <Icon name="right" />
-      {shownKey(name)}
+      {formatKey(name)}
     </a>
   );
 }
@@ -126,7 +129,7 @@ function NotHeld({ name }: { name: Uint8Array }): VNode {
     <Note>
       <span>
         {may("read", { prefix: keysOf(name) }) ? "Nobody holds" : "You may not see who holds"}{" "}
-        <code>{shownKey(name)}</code>.
+        <code>{formatKey(name)}</code>.
       </span>
       <a href={linkWith({ name: undefined })}>Close</a>
     </Note>
@@ -138,7 +141,7 @@ function NoLocks({ isAll, under }: { isAll: boolean; under: Uint8Array }): VNode
   if (!isAll) return <Empty title="No lock on this page" />;
   const prefix = parameterBytes("prefix");
   return (
-    <Empty title={prefix.length === 0 ? "No lock is held" : `No lock that begins with ${shownKey(prefix)} is held`}>
+    <Empty title={prefix.length === 0 ? "No lock is held" : `No lock that begins with ${formatKey(prefix)} is held`}>
       <p>Run this in two terminals. The first gets the lock, and the second waits.</p>
       <Command text={concord(`lock ${shellWord(joinBytes(under, utf8("report")))} -- sleep 60`)} />
     </Empty>

@@ -7,7 +7,7 @@ import { may } from "../../cluster/may.ts";
 import { Checkbox } from "../../parts/form.tsx";
 import { parameter, setParameters } from "../../route.ts";
 import { Ago, Time } from "../../shared/time.tsx";
-import { percentEncoded, shownKey, visibleLines } from "../../text/bytes.ts";
+import { percentEncoded, formatKey, visibleLines } from "../../text/bytes.ts";
 import { counted, size } from "../../text/numbers.ts";
 import { hasLeader, LeaseLink, LeaseStanding, Renewal } from "./lease-parts.tsx";
 import { bytesOf, keysOf, loadHeldSince, loadQueue, POLL_MS, type Queue } from "./queues.ts";
@@ -21,16 +21,16 @@ const showsValues = (): boolean => parameter("values") === "on";
 
 /** A watch tells of holders at once. Renewals change no key, so it is polled as well. Null: nobody holds it. */
 export function useQueue(name: Uint8Array): Loaded<Queue | null> {
-  const isWanted = name.length > 0 && may("read", { prefix: keysOf(name) });
+  const isRequested = name.length > 0 && may("read", { prefix: keysOf(name) });
   const pending = useRef({ isLoading: false, isDue: false }).current;
   const withValues = useRef(false);
   withValues.current = showsValues();
   const load = async (signal: AbortSignal): Promise<Queue | null> => {
-    if (!isWanted) return null;
+    if (!isRequested) return null;
     pending.isLoading = true;
     return loadQueue(name, withValues.current, signal).finally(() => (pending.isLoading = false));
   };
-  const loaded = useLoad(load, [percentEncoded(name), isWanted], isWanted ? POLL_MS : undefined);
+  const loaded = useLoad(load, [percentEncoded(name), isRequested], isRequested ? POLL_MS : undefined);
   const change = (): void => {
     if (pending.isDue) return;
     pending.isDue = true;
@@ -40,7 +40,7 @@ export function useQueue(name: Uint8Array): Loaded<Queue | null> {
       if (!pending.isLoading) loaded.reload();
     }, SETTLE_MS);
   };
-  useChanges(isWanted ? { prefix: keysOf(name) } : undefined, { valueBytesMax: 0 }, { change });
+  useChanges(isRequested ? { prefix: keysOf(name) } : undefined, { valueBytesMax: 0 }, { change });
   return loaded;
 }
 
@@ -82,7 +82,7 @@ export function OpenQueue(props: { queue: Queue; reload: () => void; onRevoke: O
             <RevokeButton
               keys={[each]}
               isMain={at === 0}
-              onClick={() => onRevoke({ id: each.lease.id, lock: shownKey(name) })}
+              onClick={() => onRevoke({ id: each.lease.id, lock: formatKey(name) })}
             />
           </li>
         ))}

@@ -40,9 +40,9 @@ export async function loadQueues(
 ): Promise<{ queues: Queue[]; next: Position | undefined }> {
   const queues: Queue[] = [];
   for (let { part, cursor } = from; part < prefixes.length; [part, cursor] = [part + 1, ""]) {
-    const room = PAGE_ROWS - queues.length;
-    if (room === 0 || part === from.part + PAGE_PREFIXES) return { queues, next: { part, cursor } };
-    const query = { prefix: prefixes[part], cursor, limit: String(room), keysOnly: "true" };
+    const space = PAGE_ROWS - queues.length;
+    if (space === 0 || part === from.part + PAGE_PREFIXES) return { queues, next: { part, cursor } };
+    const query = { prefix: prefixes[part], cursor, limit: String(space), keysOnly: "true" };
     const page = await get<QueuePage>("queues", query, signal);
     queues.push(...page.items);
     if (page.cursor !== undefined) return { queues, next: { part, cursor: page.cursor } };

@@ -10,7 +10,7 @@ import { duration } from "../../text/times.ts";
 import { eventLines } from "./event-lines.ts";
 import { membersOf, presentDetails } from "./members.ts";
 
-const SHOWN = 8;
+const DISPLAYED = 8;
 
 export function Events({ events }: { events: readonly ClusterEvent[] }): VNode {
   const isAll = parameter("events") === "all";
@@ -19,10 +19,10 @@ export function Events({ events }: { events: readonly ClusterEvent[] }): VNode {
     <a href={linkWith({ events: isAll ? "" : "all" })}>{isAll ? "Show fewer" : `Show all ${lines.length}`}</a>
   );
   return (
-    <Panel title="Recent events" actions={lines.length > SHOWN ? more : undefined}>
+    <Panel title="Recent events" actions={lines.length > DISPLAYED ? more : undefined}>
       <ul class="overview-events">
         {lines
-          .slice(isAll ? 0 : -SHOWN)
+          .slice(isAll ? 0 : -DISPLAYED)
           .reverse()
           .map(({ atMs, text, isOngoing }, at) => (
             <li key={at}>

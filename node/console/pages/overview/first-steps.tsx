@@ -11,7 +11,7 @@ import { Panel } from "../../parts/layout.tsx";
 import { State } from "../../parts/state.tsx";
 import { parameter, setParameters } from "../../route.ts";
 import { keyLink } from "../../text/address.ts";
-import { shownKey } from "../../text/bytes.ts";
+import { formatKey } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
 import { counted } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
@@ -48,7 +48,7 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
   const wrote = written ? (
     <>
       <a href={keyLink(written)}>
-        <code>{shownKey(written)}</code>
+        <code>{formatKey(written)}</code>
       </a>{" "}
       was written
     </>

@@ -20,7 +20,7 @@ import { FirstSteps } from "./first-steps.tsx";
 import { MemberTable } from "./member-table.tsx";
 import { presentDetails, sum } from "./members.ts";
 import { Recover } from "./recover.tsx";
-import { ClusterVerdict } from "./verdict.tsx";
+import { ClusterStatusBanner } from "./verdict.tsx";
 
 /** Answers come every second. A member that hangs refuses nothing, so only their age gives it away. */
 const BELIEVED_MS = 4000;
@@ -48,7 +48,7 @@ export default function OverviewPage(): VNode {
         )
       }
     >
-      <ClusterVerdict loaded={loaded} isOld={isOld} withSteps={view !== "recover"} />
+      <ClusterStatusBanner loaded={loaded} isOld={isOld} withSteps={view !== "recover"} />
       {status && view === "cluster" && <Cluster status={status} isOld={isOld} />}
       {status && view === "start" && <FirstSteps status={status} />}
       {status && view === "recover" && <Recover status={status} />}
@@ -61,17 +61,17 @@ export default function OverviewPage(): VNode {
  * outlast the first write, a reload and the back button. Undefined until it is decided.
  */
 function useView(status: ClusterStatus | undefined): keyof typeof TITLES | undefined {
-  const wanted = textOf(route.value.rest) === "recover" ? "recover" : parameter("view");
+  const requested = textOf(route.value.rest) === "recover" ? "recover" : parameter("view");
   const isHealthy = status?.health.state === "healthy";
   const isKnown = status !== undefined && (!isHealthy || own.value !== undefined || lostAt.value !== undefined);
   const isNew = useMemo(
-    () => wanted === "" && isHealthy && own.value?.keys === 0 && may("write") && hasFirstSteps(),
-    [wanted, isKnown],
+    () => requested === "" && isHealthy && own.value?.keys === 0 && may("write") && hasFirstSteps(),
+    [requested, isKnown],
   );
   useEffect(() => {
     if (isNew) setParameters({ view: "start" });
   }, [isNew]);
-  if (wanted === "recover" || wanted === "start") return wanted;
+  if (requested === "recover" || requested === "start") return requested;
   return isNew ? "start" : isKnown ? "cluster" : undefined;
 }
 

@@ -56,7 +56,7 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
   const edit = kubectl((cluster) => `edit concordcluster ${cluster}`);
   const logs = kubectl(() => `logs ${member}-0`);
   const either = (onKubernetes: Step, elsewhere: Step): Step => (pods === undefined ? elsewhere : onKubernetes);
-  const told: Step = { text: sentence(finding.next) };
+  const reported: Step = { text: sentence(finding.next) };
   const leading = affected.filter(({ role }) => role === "leader" && all.length > 1);
   const relieve = (what: string): Step[] => [
     ...leading.map(({ name }) => ({
@@ -68,10 +68,10 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
   const starting = [
     either(
       { text: "The operator starts the members. If it takes long, it says why:", command: describe },
-      status.awaited.length === 0 ? told : { text: "Start the missing members, with the same --initial-cluster." },
+      status.awaited.length === 0 ? reported : { text: "Start the missing members, with the same --initial-cluster." },
     ),
   ];
-  const makeRoom: Step[] = [
+  const makeSpace: Step[] = [
     {
       text: "Delete keys that nobody needs, then drop the old revisions. Their history is gone for good.",
       command: operation(tools, "compact: {}") ?? concord(`compact ${status.health.revision}`),
@@ -111,10 +111,10 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
   const steps: Partial<Record<FindingCode, readonly Step[]>> = {
     waiting: starting,
     founding: starting,
-    recovering: [{ ...told, command: logs }],
+    recovering: [{ ...reported, command: logs }],
     noLeader: spare < 0 && all.length > 0 ? noMajority : noElection,
     noSpace: [
-      ...makeRoom,
+      ...makeSpace,
       {
         text: "Writes resume when a tenth of the quota is free. If a full member is gone for good, clear its alarm:",
         command: operation(tools, "disarmAlarms: {}") ?? concord("alarm disarm"),
@@ -153,14 +153,14 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
         { text: "Give it a vote when it has all data:", command: concord(`members promote ${member}`) },
       ),
     ],
-    fillsUp: makeRoom,
+    fillsUp: makeSpace,
     slowDisk: relieve("disk"),
     overloaded: relieve("machine"),
     pauses: relieve("machine"),
     certificate: [
       either(
         { text: "The operator renews certificates in time. See what keeps it from that:", command: describe },
-        told,
+        reported,
       ),
     ],
     configurationRejected: [
@@ -183,5 +183,5 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     ],
     versions: [],
   };
-  return steps[finding.code] ?? [told];
+  return steps[finding.code] ?? [reported];
 }

@@ -8,27 +8,31 @@ import { may } from "../../cluster/may.ts";
 import { lostAt } from "../../cluster/connection.ts";
 import { Command } from "../../parts/command.tsx";
 import { State } from "../../parts/state.tsx";
-import { Verdict } from "../../parts/verdict.tsx";
+import { StatusBanner } from "../../parts/verdict.tsx";
 import { Ago, Time } from "../../shared/time.tsx";
 import { link } from "../../text/address.ts";
-import { shownKey, visible } from "../../text/bytes.ts";
+import { formatKey, visible } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
-import { size, whole } from "../../text/numbers.ts";
+import { size, formatInteger } from "../../text/numbers.ts";
 import { type Advice, advise } from "./advice.ts";
 import { membersOf } from "./members.ts";
 import type { Step, Tools } from "./steps.ts";
 
 export const TOOLS: Tools = { concord, kubectl };
 const LABEL = "State of the cluster";
-const FOLDERS_SHOWN = 5;
+const FOLDERS_DISPLAYED = 5;
 
 /** @param isOld - the last answer is too old to be believed */
-export function ClusterVerdict(props: { loaded: Loaded<ClusterStatus>; isOld: boolean; withSteps: boolean }): VNode {
+export function ClusterStatusBanner(props: {
+  loaded: Loaded<ClusterStatus>;
+  isOld: boolean;
+  withSteps: boolean;
+}): VNode {
   const { data: status, at, error } = props.loaded;
   const [verdict, ...notes] = status === undefined ? [] : advise(status, TOOLS);
   if (verdict !== undefined && !props.isOld)
     return (
-      <Verdict label={LABEL} tone={verdict.tone} title={verdict.title} text={<Meaning advice={verdict} />}>
+      <StatusBanner label={LABEL} tone={verdict.tone} title={verdict.title} text={<Meaning advice={verdict} />}>
         {props.withSteps && verdict.steps.length > 0 && <Remedy advice={verdict} />}
         {notes.map((note) => (
           <details key={note.code} class="overview-note">
@@ -43,7 +47,7 @@ export function ClusterVerdict(props: { loaded: Loaded<ClusterStatus>; isOld: bo
             </div>
           </details>
         ))}
-      </Verdict>
+      </StatusBanner>
     );
   const name = visible(status?.memberName ?? location.host);
   const isSilent = error === undefined ? lostAt.value !== undefined : error.code === "CONCORD_UNREACHABLE";
@@ -59,9 +63,9 @@ export function ClusterVerdict(props: { loaded: Loaded<ClusterStatus>; isOld: bo
   );
   const title = isSilent ? `This page cannot reach ${name}` : error ? "The state is unknown" : `Asking ${name} …`;
   return (
-    <Verdict label={LABEL} tone={isSilent ? "bad" : error ? "warn" : "idle"} title={title} text={text}>
+    <StatusBanner label={LABEL} tone={isSilent ? "bad" : error ? "warn" : "idle"} title={title} text={text}>
       {isSilent && <Steps steps={stepsWithoutMember(name, status)} />}
-    </Verdict>
+    </StatusBanner>
   );
 }
 
@@ -70,10 +74,10 @@ function stepsWithoutMember(name: string, status: ClusterStatus | undefined): St
   // The addresses of pods are of no use to a browser.
   const others = status && pods === undefined ? membersOf(status).filter(({ id }) => id !== status.memberId) : [];
   const other = others.find(({ answers, clientUrls: [url = ""] }) => answers && /^https?:/.test(url));
-  const ask = (url: string): Step => ({ text: "Ask another member:", link: [visible(url), `${url}/console/`] });
+  const request = (url: string): Step => ({ text: "Ask another member:", link: [visible(url), `${url}/console/`] });
   return [
     { text: `Check your own network, and whether ${name} is running. This page keeps trying.`, command: pods },
-    ...(other?.clientUrls.slice(0, 1).map(ask) ?? []),
+    ...(other?.clientUrls.slice(0, 1).map(request) ?? []),
   ];
 }
 
@@ -126,10 +130,10 @@ function LargestFolders(): VNode | null {
   if (data === undefined || folders.length === 0) return null;
   return (
     <p class="row wrap">
-      The largest folders{data.cursor !== undefined && ` among the first ${whole(data.entries.length)} names`}:
-      {folders.slice(0, FOLDERS_SHOWN).map(({ prefix, prefixBytes, bytes }) => (
+      The largest folders{data.cursor !== undefined && ` among the first ${formatInteger(data.entries.length)} names`}:
+      {folders.slice(0, FOLDERS_DISPLAYED).map(({ prefix, prefixBytes, bytes }) => (
         <a key={prefix} href={link("keys", prefixBytes)}>
-          <code>{shownKey(prefixBytes)}</code> {size(bytes)}
+          <code>{formatKey(prefixBytes)}</code> {size(bytes)}
         </a>
       ))}
     </p>

@@ -9,7 +9,7 @@ import { Empty, Page } from "../../parts/layout.tsx";
 import { Note } from "../../parts/state.tsx";
 import { go, parameter, parameterBytes, setParameters } from "../../route.ts";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
-import { editableKey, shownKey, visible } from "../../text/bytes.ts";
+import { editableKey, formatKey, visible } from "../../text/bytes.ts";
 import { Examples, Help } from "./help.tsx";
 import { type Query, queryLink } from "./query.ts";
 import { Results } from "./results.tsx";
@@ -96,7 +96,7 @@ export default function QueriesPage(): VNode {
             <Running key={run} query={query} values={values} onMistake={setMistake} />
           ) : (
             <NotAllowed
-              missing={`read on all keys${prefix.length === 0 ? "" : ` that begin with ${shownKey(prefix)}`}`}
+              missing={`read on all keys${prefix.length === 0 ? "" : ` that begin with ${formatKey(prefix)}`}`}
             />
           )}
         </div>

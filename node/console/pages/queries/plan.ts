@@ -1,6 +1,6 @@
 /** Members tell which index they used. Why they used none is worked out here, by the rules of docs/develop/indexes.md. */
 import type { IndexStatus } from "../../../contract/wire/query-types.ts";
-import { shownKey, startsWith, textOf, typedKey, utf8, visible } from "../../text/bytes.ts";
+import { formatKey, startsWith, textOf, typedKey, utf8, visible } from "../../text/bytes.ts";
 import type { Query } from "./query.ts";
 
 const NARROWING = ["eq", "in", "gt", "gte", "lt", "lte", "startsWith"];
@@ -22,7 +22,7 @@ function narrowingPaths(where: object): string[] {
   });
 }
 
-export const shownPath = (path: string): string => (path === "" ? "the whole value" : visible(path));
+export const formatPath = (path: string): string => (path === "" ? "the whole value" : visible(path));
 
 /** @param indexes - undefined if they are not known */
 export function planOf(
@@ -43,25 +43,25 @@ export function planOf(
     return scan("An index needs a test of a path for a value, a list, bounds or a beginning, outside of or and not.");
   if (indexes === undefined) return scan("It had no index that would have been quicker.");
   const bytes = typedKey(query.prefix);
-  const fitting = indexes.filter(
+  const matching = indexes.filter(
     (index) => index.state !== "invalid" && paths.includes(index.path) && startsWith(bytes, utf8(index.prefix)),
   );
-  const unready = fitting.find(({ state }) => state !== "ready");
+  const unready = matching.find(({ state }) => state !== "ready");
   if (unready !== undefined)
     return scan(
       `The index ${visible(unready.name)} ${unready.state === "building" ? "is still being built" : "needs too much memory"}.`,
     );
-  const path = paths.find((each) => !fitting.some((index) => index.path === each));
+  const path = paths.find((each) => !matching.some((index) => index.path === each));
   if (path === undefined)
     return scan(
-      `It did not use the index ${visible(fitting[0]?.name ?? "")}. Most often the test leaves more than a quarter of the keys, and then a scan is quicker.`,
+      `It did not use the index ${visible(matching[0]?.name ?? "")}. Most often the test leaves more than a quarter of the keys, and then a scan is quicker.`,
     );
   if (found.keys < FEW_KEYS) return scan("So few keys need no index.");
   if (found.matched * 4 > found.looked)
     return scan("More than a quarter of them fit, so an index would not be quicker.");
   const prefix = textOf(bytes);
   const plan = scan(
-    `No index covers ${shownPath(path)} ${prefix === "" ? "in all keys" : `below ${shownKey(bytes)}`}.`,
+    `No index covers ${formatPath(path)} ${prefix === "" ? "in all keys" : `below ${formatKey(bytes)}`}.`,
   );
   return prefix === undefined ? plan : { ...plan, wanted: { prefix, path } };
 }

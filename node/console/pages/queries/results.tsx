@@ -6,13 +6,13 @@ import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
 import { store } from "../../cluster/session.ts";
 import { Command } from "../../parts/command.tsx";
-import { Empty, Facts, Panel } from "../../parts/layout.tsx";
+import { Empty, Details, Panel } from "../../parts/layout.tsx";
 import { Note } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { go } from "../../route.ts";
 import { keyLink, link } from "../../text/address.ts";
-import { percentEncoded, shownKey, textOf, visibleLines } from "../../text/bytes.ts";
-import { counted, measured, size, whole } from "../../text/numbers.ts";
+import { percentEncoded, formatKey, textOf, visibleLines } from "../../text/bytes.ts";
+import { counted, measured, size, formatInteger } from "../../text/numbers.ts";
 import { newIndex } from "../indexes/new-index.ts";
 import { planOf } from "./plan.ts";
 import { codeOf, commandOf, type Query } from "./query.ts";
@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<Row>[] = [
     name: "Key",
     cell: ({ keyBytes }) => (
       <a class="mono" href={keyLink(keyBytes)}>
-        {shownKey(keyBytes)}
+        {formatKey(keyBytes)}
       </a>
     ),
   },
@@ -32,25 +32,26 @@ const COLUMNS: readonly Column<Row>[] = [
 ];
 
 function Value({ row: { value, valueBytes } }: { row: Row }): VNode {
-  const isCut = value.length < valueBytes;
+  const isTruncated = value.length < valueBytes;
   // The cut may have gone through a character.
-  const texts = (isCut ? [0, 1, 2, 3] : [0]).map((less) => textOf(value.subarray(0, value.length - less)));
+  const texts = (isTruncated ? [0, 1, 2, 3] : [0]).map((less) => textOf(value.subarray(0, value.length - less)));
   const text = texts.find((each) => each !== undefined);
   if (text === undefined || text === "") return <span class="quiet">{text === "" ? "Empty" : "Binary"}</span>;
   return (
     <pre class="queries-value">
       {visibleLines(text)}
-      {isCut && " …"}
+      {isTruncated && " …"}
     </pre>
   );
 }
 
 function progressOf({ next, keys, looked, matched, rows }: Search): string {
   const fit = counted(matched, "row fits", "rows fit");
-  if (next === "start") return `This sort may examine all ${whole(keys)} keys in one request, so it waits for you.`;
-  if (next === "page") return `${fit} so far. Examined ${whole(looked)} of ${counted(keys, "key")}.`;
-  const shown = matched > rows.length ? ` The first ${whole(rows.length)} are shown.` : "";
-  return `${fit}. Searched all of ${counted(keys, "key")}.${shown}`;
+  if (next === "start")
+    return `This sort may examine all ${formatInteger(keys)} keys in one request, so it waits for you.`;
+  if (next === "page") return `${fit} so far. Examined ${formatInteger(looked)} of ${counted(keys, "key")}.`;
+  const displayed = matched > rows.length ? ` The first ${formatInteger(rows.length)} are shown.` : "";
+  return `${fit}. Searched all of ${counted(keys, "key")}.${displayed}`;
 }
 
 export function Results(props: { query: Query; values: boolean; search: Search; searching: Searching }): VNode {
@@ -64,7 +65,7 @@ export function Results(props: { query: Query; values: boolean; search: Search; 
           <span role="status">{progressOf(search)}</span>
           {next !== undefined && (
             <button class="end" aria-disabled={searching.isBusy} onClick={searching.proceed}>
-              {next === "sortMore" ? `Show up to ${whole(SORTED_ROWS_MAX)}` : "Continue"}
+              {next === "sortMore" ? `Show up to ${formatInteger(SORTED_ROWS_MAX)}` : "Continue"}
             </button>
           )}
         </div>
@@ -131,11 +132,11 @@ function PlanPanel({ query, search }: { query: Query; search: Search }): VNode {
     >
       <div class="pad stack">
         <p>{text}</p>
-        <Facts
+        <Details
           facts={[
-            ["Keys examined", whole(search.looked)],
-            ["Fit", whole(search.matched)],
-            ["Unread", whole(search.unread)],
+            ["Keys examined", formatInteger(search.looked)],
+            ["Fit", formatInteger(search.matched)],
+            ["Unread", formatInteger(search.unread)],
             ["Time at the member", `${measured(search.micros / 1000)} ms`],
           ]}
         />

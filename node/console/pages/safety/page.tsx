@@ -7,7 +7,7 @@ import { Command, CopyButton } from "../../parts/command.tsx";
 import { Empty, Page, Panel } from "../../parts/layout.tsx";
 import { State } from "../../parts/state.tsx";
 import { Table } from "../../parts/table.tsx";
-import { Verdict } from "../../parts/verdict.tsx";
+import { StatusBanner } from "../../parts/verdict.tsx";
 import { zone } from "../../preferences.ts";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { visible } from "../../text/bytes.ts";
@@ -35,7 +35,7 @@ function Safety(): VNode {
     <Loading loaded={loaded} what="the state of the members">
       {(status) => (
         <>
-          <Verdict label="Backups" {...backupState(status)} {...(loaded.error && { tone: "idle" })}>
+          <StatusBanner label="Backups" {...backupState(status)} {...(loaded.error && { tone: "idle" })}>
             {list === undefined ? (
               <>
                 {step("To save all data now, and check the file:", concord("snapshot save backup.snap.zst --verify"))}
@@ -44,7 +44,7 @@ function Safety(): VNode {
             ) : (
               step("Members cannot see the bucket. To list the schedules, and what you can restore:", list)
             )}
-          </Verdict>
+          </StatusBanner>
           <Certificates status={status} />
         </>
       )}

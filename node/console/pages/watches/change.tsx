@@ -9,7 +9,7 @@ import { draft } from "../../drafts.ts";
 import { notify } from "../../parts/notices.tsx";
 import { Note } from "../../parts/state.tsx";
 import { ConfirmDialog } from "../../shared/saving.tsx";
-import { shownKey } from "../../text/bytes.ts";
+import { formatKey } from "../../text/bytes.ts";
 import { revisionOf, TargetField } from "./target.tsx";
 import { effectOf, guarded, type History, type Watch } from "./watch.ts";
 
@@ -27,7 +27,7 @@ export function ChangeWatchDialog(props: { watch: Watch; history: History; reloa
   const { row, position, holder } = watch;
   const form = changing.value;
   if (row === undefined || form === undefined) return null;
-  const name = shownKey(watch.name);
+  const name = formatKey(watch.name);
   const save = async (change: Operation, text: string): Promise<void> => {
     const outcome = await saving.run((key) => changeIf(...guarded(watch, row, change), CHANGED, key));
     reload();

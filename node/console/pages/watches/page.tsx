@@ -4,14 +4,14 @@ import { WATCH_LOCK_PREFIX, WATCH_POSITION_PREFIX } from "../../../contract/rese
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
 import { Command } from "../../parts/command.tsx";
-import { Empty, Facts, Page, Panel } from "../../parts/layout.tsx";
+import { Empty, Details, Page, Panel } from "../../parts/layout.tsx";
 import { Note, State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { keyLink, link } from "../../text/address.ts";
-import { percentEncoded, shownKey, visible } from "../../text/bytes.ts";
-import { counted, whole } from "../../text/numbers.ts";
+import { percentEncoded, formatKey, visible } from "../../text/bytes.ts";
+import { counted, formatInteger } from "../../text/numbers.ts";
 import { ChangeWatchDialog, changing } from "./change.tsx";
 import { BLANK, consumerCode, CreateDialog, EXAMPLE, newWatch } from "./create.tsx";
 import { loadWatches, type Watches, WATCHES_MAX } from "./load.ts";
@@ -98,10 +98,10 @@ function columnsOf(history: History, loadedAt: number): Column<Watch>[] {
       name: "Name",
       cell: ({ name, row }) =>
         row === undefined ? (
-          <code>{shownKey(name)}</code>
+          <code>{formatKey(name)}</code>
         ) : (
           <a class="mono" href={keyLink(row.keyBytes)}>
-            {shownKey(name) || "(no name)"}
+            {formatKey(name) || "(no name)"}
           </a>
         ),
     },
@@ -127,7 +127,7 @@ function holderOf({ name, holder, waiting }: Watch): VNode {
       <State tone="good">
         <a href={link("locks", "", { name: lockOf(name) })}>{visible(who.join(" at ")) || "A program"}</a>
       </State>
-      {waiting > 0 && <small class="queries-below">{whole(waiting)} waiting</small>}
+      {waiting > 0 && <small class="queries-below">{formatInteger(waiting)} waiting</small>}
     </>
   );
 }
@@ -160,12 +160,12 @@ function actionsOf({ name, row, position, holder }: Watch): ComponentChildren {
   return (
     <>
       {position !== undefined && may("write", { key: row.keyBytes }) && (
-        <button aria-label={`Reset ${shownKey(name)}`} onClick={() => changing.set({ id, target: NOW })}>
+        <button aria-label={`Reset ${formatKey(name)}`} onClick={() => changing.set({ id, target: NOW })}>
           Reset
         </button>
       )}
       {may("delete", { key: row.keyBytes }) && (
-        <button aria-label={`Delete ${shownKey(name)}`} onClick={() => changing.set({ id })}>
+        <button aria-label={`Delete ${formatKey(name)}`} onClick={() => changing.set({ id })}>
           Delete
         </button>
       )}
@@ -176,13 +176,13 @@ function actionsOf({ name, row, position, holder }: Watch): ComponentChildren {
 function Compaction({ watches, compacted, newest }: Watches): VNode {
   const kept = watches.flatMap((watch) => {
     const from = keptFrom(watch, { compacted, newest });
-    return from === undefined ? [] : [{ from, name: shownKey(watch.name) }];
+    return from === undefined ? [] : [{ from, name: formatKey(watch.name) }];
   });
   const [oldest] = kept.sort((a, b) => a.from - b.from);
   return (
     <Panel title="Compaction">
       <div class="pad stack">
-        <Facts
+        <Details
           facts={[
             ["History begins at", Math.max(1, compacted)],
             ["Oldest position", oldest?.from ?? "–", oldest?.name],
