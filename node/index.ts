@@ -8,7 +8,7 @@ import { type Assembled, openMember } from "./assembly.ts";
 import { ConcordError } from "./contract/errors.ts";
 import { checkedShape } from "./api/embed/check-options.ts";
 import { checkOptions, type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./api/embed/options.ts";
-import { bootstrapList } from "./founding-list.ts";
+import { bootstrapList } from "./bootstrap-list.ts";
 import type { Listeners } from "./listeners.ts";
 import { ByteArena } from "./machine/tables/byte-arena.ts";
 import { Services } from "./service/services.ts";

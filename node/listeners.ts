@@ -1,7 +1,7 @@
 /** The client APIs of an embedded member, for `listenClientUrls` and `auth` of `Concord.open`. */
 import { chmod } from "node:fs/promises";
 import { join } from "node:path";
-import { ApiServer, type ApiServerConfiguration } from "./api/doors.ts";
+import { ApiServer, type ApiServerConfiguration } from "./api/api-server.ts";
 import type { CheckedOptions } from "./api/embed/options.ts";
 import type { Assembled } from "./assembly.ts";
 import { FileSink, fileSizes } from "./audit/file-sink.ts";

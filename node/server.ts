@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { ApiServer } from "./api/doors.ts";
+import { ApiServer } from "./api/api-server.ts";
 import { type Assembled, openMember } from "./assembly.ts";
 import { FileSink, fileSizes } from "./audit/file-sink.ts";
 import { AuditLog } from "./audit/log.ts";

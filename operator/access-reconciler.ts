@@ -8,7 +8,7 @@ import { copyIssuer } from "./execute/issuer.ts";
 import { executeForTenant, removeTenant } from "./execute/tenant.ts";
 import { executeForUser, removeFormerUsers } from "./execute/user.ts";
 import { type AccessObjects, accessObjects } from "./observe/access-objects.ts";
-import { clusterInfo, secretData } from "./observe/facts.ts";
+import { clusterInfo, secretData } from "./observe/object-info.ts";
 import type { ServiceAccountIssuer } from "./observe/service-account-issuer.ts";
 import { observeTenants } from "./observe/tenants.ts";
 import { observeUser, type OpenCluster, type SeenUser, withSecret } from "./observe/user.ts";

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { API_VERSION } from "./api/v1alpha1/cluster.ts";
 import { BACKUP_KIND, type ConcordBackupScheduleStatus, SCHEDULE_KIND } from "./api/v1alpha1/backup.ts";
 import type { Backup, Caches, Cluster, Schedule } from "./observe/caches.ts";
-import { clusterInfo, identityOf } from "./observe/facts.ts";
+import { clusterInfo, identityOf } from "./observe/object-info.ts";
 import { Incidents } from "./observe/incidents.ts";
 import { observeJob } from "./observe/jobs.ts";
 import { runsOf } from "./observe/schedule.ts";

@@ -5,7 +5,7 @@ import { execute } from "./execute/executor.ts";
 import { writeOperations } from "./execute/write-operations.ts";
 import { writeStatus } from "./execute/write-status.ts";
 import type { Caches, Cluster } from "./observe/caches.ts";
-import { clusterInfo } from "./observe/facts.ts";
+import { clusterInfo } from "./observe/object-info.ts";
 import type { Observer } from "./observe/observer.ts";
 import { operationsOf } from "./observe/operations.ts";
 import { type Action, isDecisive } from "./plan/actions.ts";

@@ -4,7 +4,7 @@ import { ClusterReconciler } from "./cluster-reconciler.ts";
 import type { Failpoint } from "./execute/context.ts";
 import { Caches, type CachesOptions } from "./observe/caches.ts";
 import { LastAppliedMemory } from "./observe/last-applied.ts";
-import { MemberClients, type MemberClientsOptions } from "./observe/member-doors.ts";
+import { MemberClients, type MemberClientsOptions } from "./observe/member-clients.ts";
 import { NamedCache } from "./observe/named-cache.ts";
 import { Observer } from "./observe/observer.ts";
 import { ServiceAccountIssuer } from "./observe/service-account-issuer.ts";

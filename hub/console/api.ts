@@ -1,6 +1,6 @@
 import { batch, signal } from "@preact/signals";
 import { createParser } from "eventsource-parser";
-import { problemError, isAuthenticationFailure } from "../../node/client/refusals.ts";
+import { problemError, isAuthenticationFailure } from "../../node/client/rejections.ts";
 import { urlOf } from "../../node/console/cluster/api.ts";
 import { clusterTime, setClockBy } from "../../node/console/cluster/clock.ts";
 import { generation, lostAt } from "../../node/console/cluster/connection.ts";

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { opened } from "../../node/backup/packing.ts";
-import { type Folder, isMissing } from "../../node/backup/place.ts";
-import type { EncryptionKey } from "../../node/backup/seal-keys.ts";
-import { Opener, Encryptor } from "../../node/backup/seal.ts";
+import { type Folder, isMissing } from "../../node/backup/location.ts";
+import type { EncryptionKey } from "../../node/backup/encryption-keys.ts";
+import { Opener, Encryptor } from "../../node/backup/encryption.ts";
 import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
 import type { UploadOptions } from "./backend.ts";
 import { decrypt, encrypt } from "./cipher.ts";

@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { resolve } from "node:path";
-import { type Folder, isMissing, locationError } from "../../node/backup/place.ts";
-import { folderOf } from "../../node/backup/places.ts";
+import { type Folder, isMissing, locationError } from "../../node/backup/location.ts";
+import { folderOf } from "../../node/backup/locations.ts";
 import { invalidArgument } from "../../node/contract/errors.ts";
 import { Concord } from "../../node/index.ts";
 import { ID_FILE } from "./identity.ts";

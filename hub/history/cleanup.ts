@@ -1,4 +1,4 @@
-import type { Folder } from "../../node/backup/place.ts";
+import type { Folder } from "../../node/backup/location.ts";
 import { op, when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { createParser, type EventSourceMessage } from "eventsource-parser";
-import { problemError } from "../../node/client/refusals.ts";
+import { problemError } from "../../node/client/rejections.ts";
 import { idempotencyHeader } from "../../node/client/rest-call.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type {

@@ -1,7 +1,7 @@
 import { ConcordError, invalidArgument } from "../contract/errors.ts";
 import type { KeyRange, KeyValue, Operation, OperationReply } from "../contract/operations.ts";
 import { QUEUE_NAME_BYTES_MAX, KEY_BYTES_MAX, LOCK_WAIT_MAX_MS } from "../contract/rest-limits.ts";
-import { type AcquireRequest, isAcquireRequest } from "../contract/wire/contests.ts";
+import { type AcquireRequest, isAcquireRequest } from "../contract/wire/acquire.ts";
 import { isDataRequest } from "../contract/wire/query-requests.ts";
 import type { DataRequest } from "../contract/wire/query-types.ts";
 import type {
@@ -16,7 +16,7 @@ import type { Reply } from "../machine/commands.ts";
 import { isReadOnly } from "../machine/command-kind.ts";
 import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import type { ResponseMemory } from "../runtime/response-memory.ts";
-import { type WaitRequest as ServiceContention, queueEntryOf } from "../service/contest.ts";
+import { type WaitRequest as ServiceContention, queueEntryOf } from "../service/wait-queue.ts";
 import type { Principal } from "../service/principal.ts";
 import type { Services } from "../service/services.ts";
 

@@ -3,9 +3,9 @@ import type { Socket } from "node:net";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import { certificateFault } from "../certificates/tls-failure.ts";
 import { certificateIdentity } from "../security/identity.ts";
-import { commonName } from "../security/verdict.ts";
+import { commonName } from "../security/peer-checks.ts";
 import type { CertificateInfo, ConnectionInfo } from "../service/principal.ts";
-import { connectionStateOf } from "./places.ts";
+import { connectionStateOf } from "./open-connections.ts";
 
 /** Caches certificate details per connection, because parsing a certificate takes longer than most requests. */
 const remembered = new WeakMap<PeerCertificate, CertificateInfo>();

@@ -8,7 +8,7 @@ import { Connection } from "./http2/connection.ts";
 import type { HeaderText } from "./http2/headers.ts";
 import type { Stream } from "./http2/stream.ts";
 import { WORK } from "./loop-share.ts";
-import { connectionStateOf } from "./places.ts";
+import { connectionStateOf } from "./open-connections.ts";
 import { until } from "./until.ts";
 
 export interface Http2Handlers {

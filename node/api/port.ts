@@ -7,8 +7,8 @@ import type { Logger } from "../observability/log.ts";
 import type { TlsSource } from "../security/tls.ts";
 import { bindHost } from "../transport/tcp/address.ts";
 import { cameThroughFile, connectionInfo, inspectConnection } from "./connection.ts";
-import { connectionStateOf, OpenConnections } from "./places.ts";
-import { RejectionLog, rejectConnection } from "./refused.ts";
+import { connectionStateOf, OpenConnections } from "./open-connections.ts";
+import { RejectionLog, rejectConnection } from "./rejected-connections.ts";
 import { removeStaleSocket } from "../transport/tcp/socket-file.ts";
 import { until } from "./until.ts";
 

@@ -2,7 +2,7 @@
  * A request is authorized after it is parsed, but parsing megabytes of tiny values takes up to a second. To keep
  * unauthenticated clients from stalling a member that way, a large request must authenticate first while auth is on.
  */
-import type { Authorizer } from "../service/access/authority.ts";
+import type { Authorizer } from "../service/access/authorizer.ts";
 import type { Principal } from "../service/principal.ts";
 
 /** Enough for a login that has the longest token as its password. */

@@ -1,6 +1,6 @@
 import { ConcordError } from "../contract/errors.ts";
 import type { Index } from "../raft/types.ts";
-import type { Folder } from "./place.ts";
+import type { Folder } from "./location.ts";
 
 /**
  * What `concord snapshot ship` puts under a prefix: whole backups of a cluster, and behind them its log in segments. Names

@@ -3,7 +3,7 @@ import { LogStreamDecoder } from "../codec/log-stream.ts";
 import type { Entry } from "../raft/types.ts";
 import type { Stored } from "./archive.ts";
 import { unpacked } from "./packing.ts";
-import type { Folder } from "./place.ts";
+import type { Folder } from "./location.ts";
 import { unreadable } from "./snapshot-file.ts";
 
 /**

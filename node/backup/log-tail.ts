@@ -3,7 +3,7 @@ import type { Index } from "../raft/types.ts";
 import { GROUP_ID } from "../runtime/constants.ts";
 import { named, type Point, type Stored } from "./archive.ts";
 import { packed } from "./packing.ts";
-import type { Folder } from "./place.ts";
+import type { Folder } from "./location.ts";
 
 /**
  * A segment that has come to this size is not touched any more. Until then a longer one takes its place again and again, so

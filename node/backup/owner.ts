@@ -3,8 +3,8 @@ import { ETCDCTL_REST_BYTES_MAX, SnapshotDecoder } from "../codec/snapshot.ts";
 import { archivesIn } from "./archive.ts";
 import { continues } from "./lineage.ts";
 import { unpacked } from "./packing.ts";
-import { type Folder, type Guard, isMissing, type BackupLocation, locationError, type Source } from "./place.ts";
-import { rejectedKeyId } from "./seal.ts";
+import { type Folder, type Guard, isMissing, type BackupLocation, locationError, type Source } from "./location.ts";
+import { rejectedKeyId } from "./encryption.ts";
 import { type SnapshotState, stateOf, unreadable } from "./snapshot-file.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { ConcordError } from "../contract/errors.ts";
 import { compressed, COMPRESSED_SUFFIX, decompressed } from "./compression.ts";
-import { isDenied, isMissing, type BackupLocation, type Source } from "./place.ts";
-import { Opener, rejectedKeyId, Encryptor } from "./seal.ts";
+import { isDenied, isMissing, type BackupLocation, type Source } from "./location.ts";
+import { Opener, rejectedKeyId, Encryptor } from "./encryption.ts";
 
 /** Bytes as they are to lie at a place: compressed if its name says so, then sealed if it has a key. */
 export async function* packed(

@@ -1,5 +1,5 @@
 import { type Archive, contentsOf, type Stored } from "./archive.ts";
-import { targetOfPartial } from "./file-place.ts";
+import { targetOfPartial } from "./file-location.ts";
 
 /** What a write left that was cut off. Nobody writes for so long. */
 const LEFTOVER_MS = 86_400_000;

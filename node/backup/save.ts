@@ -2,7 +2,7 @@ import { ConcordError } from "../contract/errors.ts";
 import type { SavedBackup } from "../contract/saved-backup.ts";
 import { replacementGuard, type Replacing } from "./owner.ts";
 import { packed } from "./packing.ts";
-import type { BackupLocation } from "./place.ts";
+import type { BackupLocation } from "./location.ts";
 import { Measured, SnapshotCheck, type SnapshotState } from "./snapshot-file.ts";
 
 export interface SaveOptions extends Replacing {

@@ -8,11 +8,11 @@ import type { Index } from "../raft/types.ts";
 import { type Archive, archivesIn, named, type Stored } from "./archive.ts";
 import { LogTail } from "./log-tail.ts";
 import { keyIdAt } from "./packing.ts";
-import type { Folder, BackupLocation } from "./place.ts";
+import type { Folder, BackupLocation } from "./location.ts";
 import { leftovers, outdated } from "./retention.ts";
 import { saveSnapshot } from "./save.ts";
-import type { KeyFile } from "./seal-keys.ts";
-import { UNENCRYPTED } from "./seal.ts";
+import type { KeyFile } from "./encryption-keys.ts";
+import { UNENCRYPTED } from "./encryption.ts";
 import type { SnapshotState } from "./snapshot-file.ts";
 
 /** What has come is written so often. With the second in which a member looks, that is well below the 5 s that are promised. */

@@ -11,8 +11,8 @@ import { accessSummary } from "../machine/pages/restoration.ts";
 import type { Index, Term } from "../raft/types.ts";
 import { decompressed } from "./compression.ts";
 import { opened } from "./packing.ts";
-import type { Source } from "./place.ts";
-import { Opener, UNENCRYPTED } from "./seal.ts";
+import type { Source } from "./location.ts";
+import { Opener, UNENCRYPTED } from "./encryption.ts";
 
 /** The limits of the members that wrote a backup do not apply when reading it. */
 export const BACKUP_MACHINE: MachineOptions = {

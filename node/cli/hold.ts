@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { ConcordError } from "../contract/errors.ts";
 import { keyJson } from "../contract/rest-row.ts";
 import { leaseText, quotedText } from "../contract/text.ts";
-import type { Leadership, Lock } from "../client/store/contest.ts";
+import type { Leadership, Lock } from "../client/store/acquire.ts";
 import type { ClientOptions, CommandIo } from "./context.ts";
 import { millisecondsOf, secondsOf } from "./flag-units.ts";
 import { print } from "./output.ts";

@@ -4,7 +4,7 @@ import { Client } from "./client.ts";
 import { type Credentials, tokenSourceOf } from "./credentials.ts";
 import { baseUrl } from "./endpoint.ts";
 import { HttpConnection, REQUEST_TIMEOUT_MS } from "./http-connection.ts";
-import { isRejection } from "./refusals.ts";
+import { isRejection } from "./rejections.ts";
 import type { ConnectionSettings } from "./session/connection-settings.ts";
 import { SessionLink } from "./session/link.ts";
 import type { MemberConnection, Transport } from "./session/member-connection.ts";

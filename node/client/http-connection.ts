@@ -6,8 +6,8 @@ import { bearerHeader, type Credentials, type LogIn, type TokenSource, tokenSour
 import { baseUrl, socketPathOf } from "./endpoint.ts";
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 import { hasNameInQuery, sendNamed } from "./named-path.ts";
-import { StallTolerantTimeout } from "./patient-timeout.ts";
-import { isRejection, problemError } from "./refusals.ts";
+import { StallTolerantTimeout } from "./stall-tolerant-timeout.ts";
+import { isRejection, problemError } from "./rejections.ts";
 import { restCall } from "./rest-call.ts";
 import { Deadline } from "./session/deadline.ts";
 import { USER_AGENT } from "./user-agent.ts";

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytes, Fixture, put, remove, txn } from "../../test/model/machine-fixture.ts";
 import { prefixRange } from "../client/store/prefix-range.ts";
-import { Permissions, permissionsOfRole } from "./access/rights.ts";
+import { Permissions, permissionsOfRole } from "./access/permissions.ts";
 import type { Command } from "./commands.ts";
 import type { FolderPage } from "./folder.ts";
 

@@ -4,7 +4,7 @@ import { isReadOnly } from "./command-kind.ts";
 import type { Command, Outcome, RejectionReason } from "./commands.ts";
 import { compareBytes } from "./key-range.ts";
 import type { Idempotency, WriteNumber } from "./machine-types.ts";
-import { summaryOf, type KeyedCommand, replyAgain } from "./reply-facts.ts";
+import { summaryOf, type KeyedCommand, replyAgain } from "./reply-summary.ts";
 import type { Store } from "./store.ts";
 import type { WriteRecord, WriteRecords } from "./tables/write-records.ts";
 import { SESSION_WINDOW, type WriteSessions } from "./tables/write-sessions.ts";

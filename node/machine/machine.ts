@@ -1,6 +1,6 @@
 import type { Access } from "./access/accesses.ts";
 import { denial, permits } from "./access/permits.ts";
-import type { Permissions } from "./access/rights.ts";
+import type { Permissions } from "./access/permissions.ts";
 import type { AccessView } from "./access/table.ts";
 import { admission } from "./admission.ts";
 import { InvariantError, invariant, unreachable } from "./assert.ts";

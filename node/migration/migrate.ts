@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { replacementGuard, type Replacing } from "../backup/owner.ts";
 import { packed } from "../backup/packing.ts";
-import type { BackupLocation } from "../backup/place.ts";
+import type { BackupLocation } from "../backup/location.ts";
 import { Measured } from "../backup/snapshot-file.ts";
 import { ConcordError } from "../contract/errors.ts";
 import type { SavedBackup } from "../contract/saved-backup.ts";

@@ -1,5 +1,5 @@
 import { Machine } from "../machine/machine.ts";
-import { namesAwaited } from "./member/founding-gate.ts";
+import { namesAwaited } from "./member/bootstrap-gate.ts";
 import type { Member } from "./member/member.ts";
 import type { NodeHeader, NodeInfo } from "./node-api.ts";
 import type { Replica } from "./replica/replica.ts";

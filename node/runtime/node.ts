@@ -10,7 +10,7 @@ import type { NodeActivity } from "./node-activity.ts";
 import { activityOf } from "./replica/activity.ts";
 import { committedLog, fullLog } from "./committed-log.ts";
 import { after, completion, type Eventually } from "./eventually.ts";
-import { BootstrapGate } from "./member/founding-gate.ts";
+import { BootstrapGate } from "./member/bootstrap-gate.ts";
 import { FreshnessTracker } from "./freshness.ts";
 import { Inspector } from "./inspection/inspector.ts";
 import { restoredMachine } from "./restored-machine.ts";

@@ -6,7 +6,7 @@ import { ReplyMeter, ROW_BYTES } from "../machine/reply-meter.ts";
 import type { ByteArena } from "../machine/tables/byte-arena.ts";
 import { needsEstimate, type WriteCost } from "../machine/write-cost.ts";
 import { after, type Eventually } from "./eventually.ts";
-import { FIRST_UNITS, type ReadScheduler } from "./read-turns.ts";
+import { FIRST_UNITS, type ReadScheduler } from "./read-scheduler.ts";
 
 /** The memory that a member grants one request of a network client for its response. */
 export interface ResponseMemory {

@@ -10,7 +10,7 @@ import { WatchedFiles } from "../config/watched-files.ts";
 import type { CertificateDecision, PeerCredentials } from "../transport/credentials.ts";
 import type { CertificateIdentity } from "./identity.ts";
 import { type Contents, digestOf, load, type Loaded, type TlsFiles, type TlsProtocol } from "./material.ts";
-import { type AllowedNames, checkNames, checkPeer, revokedReason } from "./verdict.ts";
+import { type AllowedNames, checkNames, checkPeer, revokedReason } from "./peer-checks.ts";
 
 export type { TlsFiles } from "./material.ts";
 

@@ -4,10 +4,10 @@ import type { Access } from "../machine/access/accesses.ts";
 import { isUnclaimed, type Member } from "../machine/commands.ts";
 import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
 import { RECONNECT } from "./access/allowances.ts";
-import type { Authorizer } from "./access/authority.ts";
+import type { Authorizer } from "./access/authorizer.ts";
 import { authObjects } from "./access/certificates.ts";
 import type { Principal } from "./principal.ts";
-import { responseOf } from "./refusals.ts";
+import { responseOf } from "./rejections.ts";
 
 /** Limit on the peer URLs of one member. */
 const PEER_URLS_MAX = 8;

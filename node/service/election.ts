@@ -2,7 +2,7 @@ import { ConcordError } from "../contract/errors.ts";
 import type { KeyRange, KeyValue, Operation } from "../contract/operations.ts";
 import type { RequestOptions } from "../runtime/node-api.ts";
 import { contenders, leaders, type LeaderSeen } from "../client/store/leaders.ts";
-import { WaitQueue, type WaitRequest, type WaitQueueServices, type QueueEntry } from "./contest.ts";
+import { WaitQueue, type WaitRequest, type WaitQueueServices, type QueueEntry } from "./wait-queue.ts";
 import type { WriteOptions } from "./idempotency.ts";
 import type { KvService } from "./kv.ts";
 import { putOf, rangeOf } from "../machine/operations.ts";

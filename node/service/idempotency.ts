@@ -8,7 +8,7 @@ import type { Idempotency } from "../machine/machine-types.ts";
 import { KEY_DIGEST_BYTES, REQUEST_DIGEST_BYTES } from "../machine/tables/write-records.ts";
 import { SESSION_WINDOW } from "../machine/tables/write-sessions.ts";
 import type { ProposeOptions, RequestOptions } from "../runtime/node-api.ts";
-import type { Identity } from "./access/authority.ts";
+import type { Identity } from "./access/authorizer.ts";
 import type { Principal } from "./principal.ts";
 
 /** Longest idempotency key, bytes. */

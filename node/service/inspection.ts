@@ -1,6 +1,6 @@
 import { prefixRange } from "../client/store/prefix-range.ts";
 import type { Access } from "../machine/access/accesses.ts";
-import { ALL_KEYS } from "../machine/access/rights.ts";
+import { ALL_KEYS } from "../machine/access/permissions.ts";
 import { EMPTY } from "../machine/key-range.ts";
 import {
   type Inspected,
@@ -15,7 +15,7 @@ import {
   type TimeReport,
 } from "../runtime/inspection/reports.ts";
 import type { NodeApi, QueryResponse, ReadLevel, ReadOptions } from "../runtime/node-api.ts";
-import type { Authorizer } from "./access/authority.ts";
+import type { Authorizer } from "./access/authorizer.ts";
 import type { Principal } from "./principal.ts";
 
 interface Mode {

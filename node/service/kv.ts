@@ -21,10 +21,10 @@ import type {
   RequestOptions,
 } from "../runtime/node-api.ts";
 import { isReadOnly } from "../machine/command-kind.ts";
-import type { Authorizer } from "./access/authority.ts";
+import type { Authorizer } from "./access/authorizer.ts";
 import { type IdempotencyKeys, keyDigest, type WriteOptions } from "./idempotency.ts";
 import type { Principal } from "./principal.ts";
-import { responseOf, type AppliedReply } from "./refusals.ts";
+import { responseOf, type AppliedReply } from "./rejections.ts";
 
 /**
  * Keys and values. Every method has three outcomes: it resolves (done), rejects with a ConcordError whose `outcome` is

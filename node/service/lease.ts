@@ -1,9 +1,9 @@
 import type { NodeApi, RequestOptions } from "../runtime/node-api.ts";
 import { admitList } from "../runtime/response-memory.ts";
-import type { Authorizer } from "./access/authority.ts";
+import type { Authorizer } from "./access/authorizer.ts";
 import type { IdempotencyKeys, WriteOptions } from "./idempotency.ts";
 import type { Principal } from "./principal.ts";
-import { responseOf, type AppliedReply } from "./refusals.ts";
+import { responseOf, type AppliedReply } from "./rejections.ts";
 
 /** Leases. Every user may grant one. Once it has keys, it belongs to those who may delete them all. */
 export class LeaseService {

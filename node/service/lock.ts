@@ -1,6 +1,6 @@
 import { ConcordError } from "../contract/errors.ts";
 import { HOLDER_BYTES_MAX, holderContentType } from "../contract/holder.ts";
-import { WaitQueue, contenderKey, type WaitRequest, type WaitQueueServices } from "./contest.ts";
+import { WaitQueue, contenderKey, type WaitRequest, type WaitQueueServices } from "./wait-queue.ts";
 import type { KvService } from "./kv.ts";
 import type { Principal } from "./principal.ts";
 

@@ -4,9 +4,9 @@ import type { BackupReads } from "../contract/cluster/status.ts";
 import { ConcordError } from "../contract/errors.ts";
 import type { Access } from "../machine/access/accesses.ts";
 import type { NodeApi, NodeInfo, RequestOptions } from "../runtime/node-api.ts";
-import type { Authorizer } from "./access/authority.ts";
+import type { Authorizer } from "./access/authorizer.ts";
 import type { Principal } from "./principal.ts";
-import { responseOf, type AppliedReply } from "./refusals.ts";
+import { responseOf, type AppliedReply } from "./rejections.ts";
 
 const BACKUP: readonly Access[] = [{ type: "backup" }];
 

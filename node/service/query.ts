@@ -13,7 +13,7 @@ import type {
 import { rangeOfTenant } from "../machine/access/tenants.ts";
 import type { NodeApi, QueryResponse, ReadLevel, ReadOptions, RequestOptions } from "../runtime/node-api.ts";
 import { DEFINITIONS, definitionsOf, rangeOfPrefix } from "../runtime/queries/index-definitions.ts";
-import type { Authorizer } from "./access/authority.ts";
+import type { Authorizer } from "./access/authorizer.ts";
 import type { Principal } from "./principal.ts";
 
 /**

@@ -1,6 +1,6 @@
 import type { Lineage } from "../contract/wire/types.ts";
 import type { NodeApi } from "../runtime/node-api.ts";
-import { Authorizer } from "./access/authority.ts";
+import { Authorizer } from "./access/authorizer.ts";
 import { Guards } from "./access/guards.ts";
 import { LoginService } from "./access/login.ts";
 import { PasswordChecks } from "./access/password-checks.ts";

@@ -1,5 +1,5 @@
 import type { NodeApi, Watch, WatchBatch, WatchRequest } from "../runtime/node-api.ts";
-import type { Authorizer } from "./access/authority.ts";
+import type { Authorizer } from "./access/authorizer.ts";
 import type { Guard, Guards } from "./access/guards.ts";
 import type { Principal } from "./principal.ts";
 

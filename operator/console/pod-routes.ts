@@ -3,7 +3,7 @@ import { connect } from "node:tls";
 import { opened, type Route } from "../../node/cli/console/route.ts";
 import { type ClientMaterial, clientMaterial } from "../../node/client/client-tls.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
-import { secretData } from "../observe/facts.ts";
+import { secretData } from "../observe/object-info.ts";
 import { LABEL } from "../resources/labels.ts";
 import { adminSecretName, CLIENT_PORT, clientSecretName, type ClusterName, memberHost } from "../resources/names.ts";
 import { ApiError, isForbidden } from "../runtime/api-error.ts";

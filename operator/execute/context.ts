@@ -1,7 +1,7 @@
 import type { AdminClient } from "../../node/client/index.ts";
 import type { Caches, Cluster } from "../observe/caches.ts";
 import type { LastAppliedMemory } from "../observe/last-applied.ts";
-import type { MemberClients } from "../observe/member-doors.ts";
+import type { MemberClients } from "../observe/member-clients.ts";
 import type { NamedCache } from "../observe/named-cache.ts";
 import type { PodObject, SecretObject } from "../observe/shapes.ts";
 import type { MemberTarget } from "../plan/actions.ts";

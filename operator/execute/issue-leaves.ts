@@ -1,4 +1,4 @@
-import { secretData } from "../observe/facts.ts";
+import { secretData } from "../observe/object-info.ts";
 import type { IssueLeavesAction } from "../plan/actions.ts";
 import { StaleObservationError } from "../runtime/errors.ts";
 import { issueLeaves } from "../tls/leaves.ts";

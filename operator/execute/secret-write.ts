@@ -1,4 +1,4 @@
-import { secretData } from "../observe/facts.ts";
+import { secretData } from "../observe/object-info.ts";
 import type { SecretObject } from "../observe/shapes.ts";
 import type { CaKind } from "../plan/actions.ts";
 import { caSecretName } from "../resources/names.ts";

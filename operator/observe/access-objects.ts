@@ -3,7 +3,7 @@ import type { UserState } from "../plan/user.ts";
 import { originOfUser } from "../resources/names.ts";
 import { splitKey } from "../runtime/kubernetes-object.ts";
 import type { Caches } from "./caches.ts";
-import { identityOf } from "./facts.ts";
+import { identityOf } from "./object-info.ts";
 
 /** The ConcordUsers and ConcordTenants that name one cluster, at one moment. */
 export interface AccessObjects {

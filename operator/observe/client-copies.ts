@@ -1,7 +1,7 @@
 import { clientCopies } from "../plan/certificates/client-copies.ts";
 import type { ClientCopyInfo, ClusterInfo } from "../plan/observed.ts";
 import { isRejected } from "../runtime/api-error.ts";
-import { secretInfo } from "./facts.ts";
+import { secretInfo } from "./object-info.ts";
 import type { NamedCache } from "./named-cache.ts";
 import type { SecretObject } from "./shapes.ts";
 

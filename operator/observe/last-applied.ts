@@ -3,7 +3,7 @@ import { contentHash } from "../resources/hash.ts";
 import type { KubernetesObject } from "../runtime/kubernetes-object.ts";
 import type { ApplyAction } from "../plan/actions.ts";
 import type { AuthSettings, Rejection } from "../plan/observed.ts";
-import { contentVersionOf, type LastApplied } from "./facts.ts";
+import { contentVersionOf, type LastApplied } from "./object-info.ts";
 import { FieldConflicts } from "./field-conflicts.ts";
 
 interface Remembered {

@@ -14,7 +14,7 @@ import type {
 } from "../plan/observed.ts";
 import { identitySecretNames } from "../plan/access.ts";
 import { currentOperation } from "../plan/operation.ts";
-import { givenSecretNames } from "../plan/certificates/authority.ts";
+import { givenSecretNames } from "../plan/certificates/ca.ts";
 import { configurationText } from "../resources/configuration.ts";
 import { LABEL } from "../resources/labels.ts";
 import {
@@ -40,18 +40,26 @@ import { type KubernetesObject, objectKey, type ResourceType, RESOURCES } from "
 import type { RestClient } from "../runtime/rest-client.ts";
 import { BY_CLUSTER_UID, type Caches, type CacheSet, type Cluster } from "./caches.ts";
 import { observeClientCopies } from "./client-copies.ts";
-import { type CaKey, caKeyOf } from "./certificate-facts.ts";
-import { clusterInfo, objectInfo, podInfo, secretData, secretInfo, statefulSetInfo, volumeClaimInfo } from "./facts.ts";
+import { type CaKey, caKeyOf } from "./certificate-info.ts";
+import {
+  clusterInfo,
+  objectInfo,
+  podInfo,
+  secretData,
+  secretInfo,
+  statefulSetInfo,
+  volumeClaimInfo,
+} from "./object-info.ts";
 import type { LastAppliedMemory } from "./last-applied.ts";
 import { maintenanceAt } from "./maintenance.ts";
-import type { MemberClients } from "./member-doors.ts";
+import type { MemberClients } from "./member-clients.ts";
 import { type JobSources, observeJob } from "./jobs.ts";
 import { restoreSource } from "./restore-source.ts";
 import { Incidents, stuckObjects } from "./incidents.ts";
 import { NamedCache } from "./named-cache.ts";
 import { Nodes } from "./nodes.ts";
 import { operationsOf } from "./operations.ts";
-import { ShipperClient } from "./shipper-door.ts";
+import { ShipperClient } from "./shipper-client.ts";
 import type { PodObject, SecretObject } from "./shapes.ts";
 
 /** What holds a name of ours without our label is looked up again this often. */

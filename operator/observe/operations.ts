@@ -1,6 +1,6 @@
 import type { OperationInfo } from "../plan/observed.ts";
 import type { CacheSet } from "./caches.ts";
-import { identityOf } from "./facts.ts";
+import { identityOf } from "./object-info.ts";
 
 /** Of one cluster, in the order of their making. */
 export const operationsOf = (

@@ -9,7 +9,7 @@ import { ANNOTATION, LABEL } from "../resources/labels.ts";
 import { type ClusterName, userName, userRoleName } from "../resources/names.ts";
 import { connectionData } from "../resources/user-secret.ts";
 import { controllerOf } from "../runtime/kubernetes-object.ts";
-import { secretData } from "./facts.ts";
+import { secretData } from "./object-info.ts";
 import type { SecretObject } from "./shapes.ts";
 
 /** Tells the operator's tokens from those that people create for the same user. */

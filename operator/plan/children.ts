@@ -3,7 +3,7 @@ import { podDisruptionBudgetName, shipperName } from "../resources/names.ts";
 import type { KubernetesObject } from "../resources/object.ts";
 import { contentHash } from "../resources/hash.ts";
 import { buildConfigMap } from "../resources/configuration.ts";
-import { buildIssuedCa } from "../resources/issued-authority.ts";
+import { buildIssuedCa } from "../resources/issued-ca.ts";
 import { buildPodDisruptionBudget } from "../resources/pdb.ts";
 import { buildShipper } from "../resources/shipper.ts";
 import { secretForBackups } from "./access.ts";

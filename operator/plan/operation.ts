@@ -2,7 +2,7 @@ import type { PlannedEvent } from "./status/events.ts";
 import type { ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
 import { finiteStatus, isOver, type Outcome } from "./backups/finite.ts";
 import type { OperationInfo } from "./observed.ts";
-import { planRenewal } from "./members/refounding.ts";
+import { planRenewal } from "./members/rebootstrap.ts";
 import type { Step } from "./step.ts";
 import { planTask, taskOf, type TaskPlan } from "./tasks.ts";
 import { formatTime, parseTime } from "./time.ts";

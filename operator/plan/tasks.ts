@@ -1,7 +1,7 @@
 import type { RenewalStatus } from "../api/v1alpha1/cluster-status.ts";
 import { OPERATION_TASKS, type ConcordOperationSpec, type ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
 import { caSecretName } from "../resources/names.ts";
-import { givenCaName, secretOf } from "./certificates/authority.ts";
+import { givenCaName, secretOf } from "./certificates/ca.ts";
 import { fullMembers, FREE_SPACE } from "./status/alarms.ts";
 import { mayRaiseVersion, mayRestart } from "./invariants.ts";
 import { heirsOf, removeStep, transferStep } from "./members/membership.ts";
@@ -160,7 +160,7 @@ const raiseMachineVersion: Task<"raiseMachineVersion"> = (view, leader, _desired
   return step(act(REASON, `Raise the machine version to ${newest}`, { type: "raiseVersion", leader: leader.target }));
 };
 
-/** `authority.ts` does the work, and finishes it even if this operation is deleted in the middle. */
+/** `ca.ts` does the work, and finishes it even if this operation is deleted in the middle. */
 function rotateCA(view: View, { authorities }: ConcordOperationStatus): TaskPlan {
   const { cluster } = view.observed;
   const present = (["client", "peer"] as const).map((ca) => secretOf(view, caSecretName(cluster, ca)));

@@ -1,4 +1,4 @@
-import { truncateText } from "../../node/text/cut-text.ts";
+import { truncateText } from "../../node/text/truncate.ts";
 
 /** The API server answered with a failure. Branch on `status` and `reason`, never on the message. */
 export class ApiError extends Error {

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { splitBundle } from "../../node/certificates/certificate.ts";
 import { issueCertificate, type KeyPair, subjectKeyId } from "../../node/certificates/pki.ts";
 import type { CaKind, IssueLeavesAction } from "../plan/actions.ts";
-import { bundle, isRoot } from "./authority.ts";
+import { bundle, isRoot } from "./ca.ts";
 
 const DAY_SECONDS = 86_400;
 

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { freePort } from "../support/free-port.ts";
 import type { ProcessCluster } from "./cluster.ts";
 import { EtcdClient } from "./etcd-client.ts";
-import type { WatchApi, WatchMessage } from "./watch-doors.ts";
+import type { WatchApi, WatchMessage } from "./watch-apis.ts";
 
 const REQUEST_TIMEOUT_MS = 5_000;
 const JOIN_TIMEOUT_MS = 180_000;

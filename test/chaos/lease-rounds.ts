@@ -5,7 +5,7 @@ import { EtcdClient } from "./etcd-client.ts";
 import { GrpcKeeper, type LeaseKeeper, RestKeeper } from "./lease-keepers.ts";
 import { earlyMs, LeaseLedger, type LedgerLease } from "./lease-ledger.ts";
 import { WriteLoad } from "./load.ts";
-import { GrpcApi } from "./watch-doors.ts";
+import { GrpcApi } from "./watch-apis.ts";
 
 const PREFIX = "leased/";
 const KEPT_TTL_SECONDS = 10;

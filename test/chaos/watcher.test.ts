@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { WatchMessage } from "./watch-doors.ts";
+import type { WatchMessage } from "./watch-apis.ts";
 import { eventsOf, type WatchedEvent, WatchHistory } from "./watch-history.ts";
 import { Watcher, type WatchResult } from "./watcher.ts";
 

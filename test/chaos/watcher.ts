@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient, type Listing } from "./etcd-client.ts";
-import type { WatchApi, WatchMessage } from "./watch-doors.ts";
+import type { WatchApi, WatchMessage } from "./watch-apis.ts";
 import { txnOf, WATCHED_PREFIX, type WatchedEvent, type WatchHistory } from "./watch-history.ts";
 
 const LIST_TIMEOUT_MS = 10_000;

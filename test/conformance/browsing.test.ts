@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
 import { Concord, type Folder, type KeyValueStore, op, type Row } from "../../node/index.ts";
-import { openServer } from "./doors/member.ts";
+import { openServer } from "./apis/member.ts";
 
 // Folders and cut values: the same calls of the library at every native door.
 

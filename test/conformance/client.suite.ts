@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import type { Compare, CompareResult } from "../../node/contract/operations.ts";
-import type { Feature } from "./doors/door.ts";
+import type { Feature } from "./apis/api.ts";
 import { replyAt, text, type Trial, utf8 } from "./trial.ts";
 
 /** One rule of the store, that every door keeps to. */

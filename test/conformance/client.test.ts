@@ -3,12 +3,12 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import type { KeyValue } from "../../node/contract/operations.ts";
 import type { SessionReply } from "../../node/contract/wire/types.ts";
 import { RULES as CLIENT, type Rule } from "./client.suite.ts";
-import { ACQUIRE } from "./contest.suite.ts";
-import type { Api } from "./doors/door.ts";
-import { etcdApi } from "./doors/etcd-door.ts";
-import { restApi } from "./doors/rest-door.ts";
-import { sessionApi } from "./doors/session-door.ts";
-import { clientApi, embeddedApi } from "./doors/store-door.ts";
+import { ACQUIRE } from "./wait-queue.suite.ts";
+import type { Api } from "./apis/api.ts";
+import { etcdApi } from "./apis/etcd.ts";
+import { restApi } from "./apis/rest.ts";
+import { sessionApi } from "./apis/session.ts";
+import { clientApi, embeddedApi } from "./apis/store.ts";
 import { Trial } from "./trial.ts";
 
 // The same rules at every door. What a door does not have is said by the door, with its reason.

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
 import { Concord, type KeyValueStore, op, type QueryOptions, type Row, when, type Where } from "../../node/index.ts";
-import { openServer } from "./doors/member.ts";
+import { openServer } from "./apis/member.ts";
 import { CASES } from "./durable-watch-cases.ts";
 
 // The same calls of the library at every native door. etcd's doors have no `where`.

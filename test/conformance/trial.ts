@@ -9,7 +9,7 @@ import type {
   SessionRequest,
   WatchRequest,
 } from "../../node/contract/wire/types.ts";
-import type { Api, Observer } from "./doors/door.ts";
+import type { Api, Observer } from "./apis/api.ts";
 
 const encoder = new TextEncoder();
 export const utf8 = (text: string): Uint8Array => encoder.encode(text);

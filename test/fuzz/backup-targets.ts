@@ -1,5 +1,5 @@
-import { parseKeys } from "../../node/backup/seal-keys.ts";
-import { Opener, Encryptor } from "../../node/backup/seal.ts";
+import { parseKeys } from "../../node/backup/encryption-keys.ts";
+import { Opener, Encryptor } from "../../node/backup/encryption.ts";
 import { type FuzzTarget, rejecting } from "./target.ts";
 
 // What lies in a bucket that others can write to, and the file with its keys.

@@ -1,6 +1,6 @@
 import { BACKUP_TARGETS } from "./backup-targets.ts";
 import { CODEC_TARGETS } from "./codec-targets.ts";
-import { API_TARGETS } from "./door-targets.ts";
+import { API_TARGETS } from "./api-targets.ts";
 import { QUERY_TARGETS } from "./query-targets.ts";
 import { STORAGE_TARGETS } from "./storage-targets.ts";
 import type { FuzzTarget } from "./target.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
 import { type CommandOptions, runCommand } from "../support/command.ts";
-import { etcdClient, startTestServer } from "../support/open-doors.ts";
+import { etcdClient, startTestServer } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 const server = serverForEach();

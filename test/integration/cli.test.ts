@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { ConcordError } from "../../node/contract/errors.ts";
 import { Delays } from "../../node/observability/delays.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../support/command.ts";
-import { startTestServer } from "../support/open-doors.ts";
+import { startTestServer } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 const server = serverForEach();

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { type Client, connect } from "../../node/client/connect.ts";
 import { Concord } from "../../node/index.ts";
 import { Release } from "../compat/released/release.ts";
-import { openServer } from "../conformance/doors/member.ts";
+import { openServer } from "../conformance/apis/member.ts";
 import { FaultProxy } from "../support/fault-proxy.ts";
 
 const LONG_MS = 60_000;

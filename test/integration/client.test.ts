@@ -14,7 +14,7 @@ import {
 import { FaultProxy } from "../support/fault-proxy.ts";
 import { freePort } from "../support/free-port.ts";
 import { LocalNode } from "../support/local-node.ts";
-import { startTestServer, type TestServer } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/test-server.ts";
 
 describe.each(["session", "rest"] as const)("over %s", (transport) => {
   let server: TestServer;

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Concord, type OpenOptions, op } from "../../node/index.ts";
-import { openServer } from "../conformance/doors/member.ts";
+import { openServer } from "../conformance/apis/member.ts";
 import { runCommand } from "../support/command.ts";
 import { EventRecorder } from "../support/event-recorder.ts";
 import { freePort } from "../support/free-port.ts";

@@ -9,7 +9,7 @@ import { routeTo } from "../../node/cli/console/route.ts";
 import { ConsoleServer } from "../../node/cli/console/server.ts";
 import { runCommand } from "../support/command.ts";
 import { CONSOLE_BUILD, writeConsoleBuild } from "../support/console-build.ts";
-import { startTestServer, type TestServer } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { runningConsole } from "../support/running-console.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { SessionTester } from "../support/session-tester.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { clientUrl, memberName } from "../../operator/resources/names.ts";
 import { CONSOLE_BUILD, writeConsoleBuild } from "../support/console-build.ts";
-import { startTestServer } from "../support/open-doors.ts";
+import { startTestServer } from "../support/test-server.ts";
 import { serverForAll } from "../support/server-fixture.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "concord-console-"));

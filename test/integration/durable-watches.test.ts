@@ -3,7 +3,7 @@ import { connect } from "../../node/client/connect.ts";
 import { Concord, type ConsumedBatch, type KeyValueStore } from "../../node/index.ts";
 import { runMutant } from "../simulation/mutation.ts";
 import { IS_DEEP } from "../support/depth.ts";
-import { startTestServer } from "../support/open-doors.ts";
+import { startTestServer } from "../support/test-server.ts";
 
 const APIS = ["embedded", "session", "rest"] as const;
 

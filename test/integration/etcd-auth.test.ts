@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { EMPTY } from "../../node/machine/key-range.ts";
 import { authSetting, newToken, newUser, putting } from "../../node/service/access/changes.ts";
-import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 const server = serverForEach();

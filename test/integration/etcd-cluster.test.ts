@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 const server = serverForEach();

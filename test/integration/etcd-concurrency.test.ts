@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdMessage, type EtcdTestClient } from "../support/open-doors.ts";
+import { etcdClient, type EtcdMessage, type EtcdTestClient } from "../support/test-server.ts";
 import { RestTester } from "../support/rest-tester.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 

@@ -3,16 +3,16 @@ import { request as httpRequest, type ClientRequest, type IncomingMessage } from
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { EtcdApi } from "../../node/api/etcd/door.ts";
+import { EtcdApi } from "../../node/api/etcd/api.ts";
 import { Gateway } from "../../node/api/gateway/gateway.ts";
 import { ConsoleFiles } from "../../node/api/http/console-files.ts";
-import { HttpApi } from "../../node/api/http/door.ts";
+import { HttpApi } from "../../node/api/http/api.ts";
 import { OwnPages } from "../../node/api/http/own-page.ts";
 import { RequestEvents } from "../../node/api/request-events.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { Services } from "../../node/service/services.ts";
 import { LocalNode } from "../support/local-node.ts";
-import { etcdClient, startTestServer, rawExchange, type TestServer } from "../support/open-doors.ts";
+import { etcdClient, startTestServer, rawExchange, type TestServer } from "../support/test-server.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 
 let apis: TestServer;

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdMessage, type EtcdTestClient, type StreamClient } from "../support/open-doors.ts";
+import { etcdClient, type EtcdMessage, type EtcdTestClient, type StreamClient } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 const server = serverForEach();

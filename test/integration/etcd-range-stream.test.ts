@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdTestClient, type StreamClient } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient, type StreamClient } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 type Request = Readonly<Record<string, unknown>>;

@@ -5,7 +5,7 @@ import { headerOf } from "../../node/runtime/node-info.ts";
 import type { Settled } from "../../node/runtime/settled.ts";
 import { authSetting, newUser, putting } from "../../node/service/access/changes.ts";
 import { put } from "../model/machine-fixture.ts";
-import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 import { runningCluster } from "../support/sim-cluster.ts";
 import type { SimMember } from "../support/sim-member.ts";

@@ -3,7 +3,7 @@ import { on, once } from "node:events";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type ClientOptions, WebSocket } from "ws";
 import { authSetting, newToken, newUser, putting } from "../../node/service/access/changes.ts";
-import { startTestServer, type TestServer } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { put } from "../support/session-tester.ts";
 
 const K = "aw==";

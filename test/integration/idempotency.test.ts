@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { HttpConnection } from "../../node/client/http-connection.ts";
 import { Concord } from "../../node/index.ts";
-import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 type Reply = Awaited<ReturnType<HttpConnection["call"]>>;

@@ -6,7 +6,7 @@ import { type Client, connect } from "../../node/client/connect.ts";
 import { op } from "../../node/client/store/operations.ts";
 import { planImport, runImport } from "../../node/transfer/steps.ts";
 import { type CommandOptions, runCommand } from "../support/command.ts";
-import { startTestServer } from "../support/open-doors.ts";
+import { startTestServer } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 const server = serverForEach();

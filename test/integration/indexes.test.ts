@@ -1,14 +1,14 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MEMBER } from "../../node/machine/access/objects.ts";
 import type { Command } from "../../node/machine/commands.ts";
-import { Authorizer } from "../../node/service/access/authority.ts";
+import { Authorizer } from "../../node/service/access/authorizer.ts";
 import type { Principal } from "../../node/service/principal.ts";
 import { QueryService } from "../../node/service/query.ts";
 import { allow, AUTH_ON, role, user } from "../model/access/fixture.ts";
 import { bytes, load, pagesOf, put } from "../model/machine-fixture.ts";
 import { define, diffOf, queryOf } from "../model/query/fixture.ts";
 import { LocalNode } from "../support/local-node.ts";
-import { startTestServer } from "../support/open-doors.ts";
+import { startTestServer } from "../support/test-server.ts";
 import { Prng } from "../support/prng.ts";
 import { SimClock } from "../support/sim-clock.ts";
 import { SimMember } from "../support/sim-member.ts";

@@ -16,7 +16,7 @@ import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { roleUri } from "../../node/security/identity.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";
-import { etcdClient } from "../support/open-doors.ts";
+import { etcdClient } from "../support/test-server.ts";
 
 const UID = "uid-of-listeners";
 /** What only an administrator gets, and what every client gets. */

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { connect, type KeyValueStore, type LiveMap, op, type Row } from "../../node/client/index.ts";
 import { Concord } from "../../node/index.ts";
 import { FaultProxy } from "../support/fault-proxy.ts";
-import { startTestServer } from "../support/open-doors.ts";
+import { startTestServer } from "../support/test-server.ts";
 import { collectWarnings } from "../support/warnings.ts";
 
 const text = (row: Row) => row.text();

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { LEFT_OUT, MONITORS } from "../support/etcd-monitoring.ts";
-import { etcdClient } from "../support/open-doors.ts";
+import { etcdClient } from "../support/test-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
 // What a scrape of real members shows, with disks and connections of their own.

@@ -4,7 +4,7 @@ import { type Client, connect } from "../../node/client/connect.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { Concord, op, when } from "../../node/index.ts";
-import { openServer } from "../conformance/doors/member.ts";
+import { openServer } from "../conformance/apis/member.ts";
 import { sized } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
 import { collectWarnings } from "../support/warnings.ts";

@@ -7,7 +7,7 @@ import { collectDefaultMetrics, Counter, Registry } from "prom-client";
 import { type Client, connect } from "../../node/client/connect.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { Concord, op } from "../../node/index.ts";
-import { openServer } from "../conformance/doors/member.ts";
+import { openServer } from "../conformance/apis/member.ts";
 import { runCommand } from "../support/command.ts";
 
 // What authors do with the library on their first day, in process and remote.

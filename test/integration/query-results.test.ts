@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { connect } from "../../node/client/connect.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { Concord } from "../../node/index.ts";
-import { openServer } from "../conformance/doors/member.ts";
+import { openServer } from "../conformance/apis/member.ts";
 
 const TIME = 1_766_732_400_123_456_780n;
 

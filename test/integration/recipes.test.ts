@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
-import { openServer } from "../conformance/doors/member.ts";
+import { openServer } from "../conformance/apis/member.ts";
 import { sized } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
 import { fencedExamples, ROOT } from "../repository/documents.ts";

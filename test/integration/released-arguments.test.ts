@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { AdminClient, connect, HttpConnection, type KeyValueStore, type Row } from "../../node/client/index.ts";
 import { Concord, op } from "../../node/index.ts";
-import { openServer } from "../conformance/doors/member.ts";
+import { openServer } from "../conformance/apis/member.ts";
 import { freePort } from "../support/free-port.ts";
-import { startTestServer } from "../support/open-doors.ts";
+import { startTestServer } from "../support/test-server.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { collectWarnings } from "../support/warnings.ts";
 

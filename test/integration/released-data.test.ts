@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
 import { bearer, CONSUMED, PASSWORD, type Secrets } from "../compat/released/access.ts";
-import { sendHttp, type HttpResponse, type HttpRequest } from "../compat/released/doors.ts";
+import { sendHttp, type HttpResponse, type HttpRequest } from "../compat/released/apis.ts";
 import { type Headers, put } from "../compat/released/http-requests.ts";
 import { Release } from "../compat/released/release.ts";
 import { changesSince } from "../compat/released/replay.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { runCommand } from "../support/command.ts";
-import { startTestServer, type TestServer } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { serverTls } from "../support/server-tls.ts";
 
 // Flags, variables and files that worked with the first release keep working.

@@ -8,7 +8,7 @@ import { ConfigurationSource } from "../../node/config/source.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";
-import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/test-server.ts";
 import { RestKv } from "../support/rest-kv.ts";
 import { SessionTester } from "../support/session-tester.ts";
 

@@ -1,7 +1,7 @@
 import { connect } from "node:net";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { HttpConnection } from "../../node/client/http-connection.ts";
-import { rawExchange } from "../support/open-doors.ts";
+import { rawExchange } from "../support/test-server.ts";
 import { RestKv } from "../support/rest-kv.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 

@@ -1,7 +1,7 @@
 import { credentials } from "@grpc/grpc-js";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { AcquiredLock, GrantedLease } from "../../node/contract/rest.ts";
-import { etcdClient, startTestServer, type TestServer } from "../support/open-doors.ts";
+import { etcdClient, startTestServer, type TestServer } from "../support/test-server.ts";
 import { RestTester } from "../support/rest-tester.ts";
 
 let server: TestServer;

@@ -1,7 +1,7 @@
 import { credentials } from "@grpc/grpc-js";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { BulkRows, GrantedLease, TxnAnswer } from "../../node/contract/rest.ts";
-import { etcdClient } from "../support/open-doors.ts";
+import { etcdClient } from "../support/test-server.ts";
 import { RestTester } from "../support/rest-tester.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 

@@ -1,6 +1,6 @@
 import { connect } from "node:net";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { startTestServer, type TestServer } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { RestTester } from "../support/rest-tester.ts";
 
 let server: TestServer;

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startTestServer } from "../support/open-doors.ts";
+import { startTestServer } from "../support/test-server.ts";
 import { SessionTester } from "../support/session-tester.ts";
 
 test("a client has 15 seconds for its hello, as in the first release", async () => {

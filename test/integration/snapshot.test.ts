@@ -8,7 +8,7 @@ import { compressedValue, COMPRESSION } from "../../node/codec/value.ts";
 import { openRestoredDirectory, openDataDirectory } from "../../node/storage/data-directory.ts";
 import { put } from "../model/machine-fixture.ts";
 import { runCommand } from "../support/command.ts";
-import { etcdClient, type EtcdMessage } from "../support/open-doors.ts";
+import { etcdClient, type EtcdMessage } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 const server = serverForEach();

@@ -7,7 +7,7 @@ import type { AccessClient } from "../../node/client/access-client.ts";
 import { AdminClient } from "../../node/client/index.ts";
 import { put } from "../model/machine-fixture.ts";
 import { runCommand } from "../support/command.ts";
-import { etcdClient, type EtcdTestClient } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient } from "../support/test-server.ts";
 import { serverForAll } from "../support/server-fixture.ts";
 import { SessionTester } from "../support/session-tester.ts";
 

@@ -12,7 +12,7 @@ import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { keepSelfSigned } from "../../node/security/self-signed.ts";
 import { TlsSource, type TlsSourceOptions } from "../../node/security/tls.ts";
 import { IS_DEEP } from "../support/depth.ts";
-import { startTestServer, rawExchange } from "../support/open-doors.ts";
+import { startTestServer, rawExchange } from "../support/test-server.ts";
 
 /** What etcd's flags for TLS do at a door with real connections. */
 const ca = await createCa({ commonName: "ca", days: 10 });

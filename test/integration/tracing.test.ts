@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { jsonLogger } from "../../node/observability/log.ts";
-import { etcdClient } from "../support/open-doors.ts";
+import { etcdClient } from "../support/test-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { type ReceivedSpan, SpanReceiver } from "../support/span-receiver.ts";
 

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, expectTypeOf, test } from "vites
 import { z } from "zod";
 import { connect } from "../../node/client/connect.ts";
 import { Concord, ConcordError, type KeyValueStore, op, type StandardSchema, when } from "../../node/index.ts";
-import { openServer } from "../conformance/doors/member.ts";
+import { openServer } from "../conformance/apis/member.ts";
 import { collectWarnings } from "../support/warnings.ts";
 
 const Flag = z.object({ enabled: z.boolean(), rollout: z.number().max(100).default(100), note: z.string().optional() });

@@ -1,6 +1,6 @@
 import { connect } from "node:net";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { openServer } from "../conformance/doors/member.ts";
+import { openServer } from "../conformance/apis/member.ts";
 
 let server: Awaited<ReturnType<typeof openServer>>;
 

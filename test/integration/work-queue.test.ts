@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { connect } from "../../node/client/connect.ts";
 import { Concord, type Job, type JobHandler, op, type Queue, type WorkOptions } from "../../node/index.ts";
-import { openServer } from "../conformance/doors/member.ts";
+import { openServer } from "../conformance/apis/member.ts";
 import { FaultProxy } from "../support/fault-proxy.ts";
 import { collectWarnings } from "../support/warnings.ts";
 

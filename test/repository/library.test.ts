@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Client } from "../../node/client/connect.ts";
-import { Leadership, Lock } from "../../node/client/store/contest.ts";
+import { Leadership, Lock } from "../../node/client/store/acquire.ts";
 import { Lease } from "../../node/client/store/lease.ts";
 import { Concord, op, when } from "../../node/index.ts";
 import { textOf } from "./documents.ts";

@@ -10,7 +10,7 @@ import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
-import { Authorizer } from "../../node/service/access/authority.ts";
+import { Authorizer } from "../../node/service/access/authorizer.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
 import { LocalNode } from "../support/local-node.ts";
 import { ServerCluster, STEADY_LEADER } from "../support/server-cluster.ts";

@@ -3,7 +3,7 @@ import { connect, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { IS_DEEP, sized } from "../support/depth.ts";
-import { etcdClient, startTestServer, type TestServer, rawExchange } from "../support/open-doors.ts";
+import { etcdClient, startTestServer, type TestServer, rawExchange } from "../support/test-server.ts";
 import { get, put, SessionTester } from "../support/session-tester.ts";
 
 // Clients that try to make a member hold connections, memory or its processor.

@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { authSetting, newToken, newUser, putting } from "../../node/service/access/changes.ts";
-import { startTestServer, type TestServer } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { get, SessionTester } from "../support/session-tester.ts";
 

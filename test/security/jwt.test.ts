@@ -11,7 +11,7 @@ import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } fro
 import { connect } from "../../node/client/index.ts";
 import { KEY_REFRESH_LIMITS } from "../../node/service/access/key-refresh.ts";
 import { runCommand } from "../support/command.ts";
-import { etcdClient, type EtcdTestClient, startTestServer, type TestServer } from "../support/open-doors.ts";
+import { etcdClient, type EtcdTestClient, startTestServer, type TestServer } from "../support/test-server.ts";
 
 const PAIRS = { old: generateKeyPairSync("ed25519"), next: generateKeyPairSync("ed25519") };
 type Kid = keyof typeof PAIRS;

@@ -8,7 +8,7 @@ import { GATEWAY_PATHS, gatewayRoute } from "../../node/api/gateway/routes.ts";
 import { ENDPOINT_GROUPS } from "../../node/api/http/endpoints.ts";
 import { ERROR_TABLE, isErrorCode } from "../../node/contract/errors.ts";
 import type { ServerMessage } from "../../node/contract/wire/types.ts";
-import { etcdClient, etcdMethods } from "../support/open-doors.ts";
+import { etcdClient, etcdMethods } from "../support/test-server.ts";
 import { SessionTester, watchOf } from "../support/session-tester.ts";
 import { code, item, paragraph, section } from "../../tools/generate/markdown.ts";
 import { openCallers, type Caller, type Callers } from "./roles.ts";

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { AdminClient, connect } from "../../node/client/index.ts";
 import { RequestRates } from "../../node/service/access/usage.ts";
 import { FaultProxy } from "../support/fault-proxy.ts";
-import { etcdClient } from "../support/open-doors.ts";
+import { etcdClient } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 
 const LIMITED = 429;

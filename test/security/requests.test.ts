@@ -7,7 +7,7 @@ import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";
-import { etcdClient, rawExchange } from "../support/open-doors.ts";
+import { etcdClient, rawExchange } from "../support/test-server.ts";
 import { SessionTester, utf8 } from "../support/session-tester.ts";
 
 // Odd credentials and odd keys, byte for byte, at a whole member with auth on and everything logged.

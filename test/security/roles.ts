@@ -6,7 +6,7 @@ import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { roleUri } from "../../node/security/identity.ts";
 import { TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "../support/local-node.ts";
-import { startTestServer, type TestServer } from "../support/open-doors.ts";
+import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { keepUsers, TOKENS } from "./users.ts";
 
 /** How somebody reaches a member: its address, and what the connection shows. */

@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from "node:crypto";
 import { type AccessObject, CAPABILITIES, MEMBER, type Role, VERBS } from "../../node/machine/access/objects.ts";
-import { ALL_KEYS } from "../../node/machine/access/rights.ts";
+import { ALL_KEYS } from "../../node/machine/access/permissions.ts";
 import { putOf } from "../../node/machine/operations.ts";
 import { authSetting, newToken, newUser } from "../../node/service/access/changes.ts";
 import { newIssuer } from "../../node/service/access/issuers.ts";

@@ -8,7 +8,7 @@ import type { Replica } from "../../node/runtime/replica/replica.ts";
 import { ifUnchanged } from "../../node/service/conditional/guard.ts";
 import { batchesOf, deletionOf, missedOf, txnOf } from "../../node/service/conditional/many-rows.ts";
 import { attemptOn, parseRowWrite, resultOf, type RowWrite } from "../../node/service/conditional/one-row.ts";
-import { responseOf } from "../../node/service/refusals.ts";
+import { responseOf } from "../../node/service/rejections.ts";
 import type { Done, Settled } from "../../node/runtime/settled.ts";
 import { add, bytes, named, put, range } from "../model/machine-fixture.ts";
 import { text } from "../model/naive-machine.ts";

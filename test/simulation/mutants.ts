@@ -221,7 +221,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "wiped-disk-waits",
-    file: "node/runtime/member/founding.ts",
+    file: "node/runtime/member/bootstrap.ts",
     find: "if (known === undefined || known.id === NONE ||",
     replace: "if (known === undefined || known.id !== NONE ||",
     why: "A member with an empty disk waits in silence instead of saying that its data is gone",
@@ -307,7 +307,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "sum-not-recorded",
-    file: "node/machine/reply-facts.ts",
+    file: "node/machine/reply-summary.ts",
     find: "writer.i64(reply.sum)",
     replace: "writer.i64(0n)",
     why: "The retry of an add is told another sum",

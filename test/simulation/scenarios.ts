@@ -1,4 +1,4 @@
-import { changingPermissions } from "./changing-rights.ts";
+import { changingPermissions } from "./changing-permissions.ts";
 import { holds, lastIndexOf, type Scenario, type Script, termOf } from "./stage.ts";
 
 /** Long enough for an answer that is under way, too short for an election. */

@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { WebSocket } from "ws";
 import { loadEtcdServices } from "../../node/api/etcd/definition.ts";
 import type { Operation } from "../../node/contract/operations.ts";
-import { decodeServerMessages } from "../../node/contract/wire/answers.ts";
+import { decodeServerMessages } from "../../node/contract/wire/responses.ts";
 import { encodeClientMessages, SUBPROTOCOL } from "../../node/contract/wire/requests.ts";
 import type { ClientMessage } from "../../node/contract/wire/types.ts";
 import { get, put, utf8 } from "./session-tester.ts";

@@ -39,7 +39,7 @@ import { RunningWatch } from "../../node/runtime/watches/running-watch.ts";
 import { snapshotChunks } from "../../node/runtime/replica/snapshot-chunks.ts";
 import { systemEnvironment } from "../../node/runtime/system-environment.ts";
 import { ValueCompression } from "../../node/runtime/value-compression.ts";
-import { ReadScheduler } from "../../node/runtime/read-turns.ts";
+import { ReadScheduler } from "../../node/runtime/read-scheduler.ts";
 import { WatchHub } from "../../node/runtime/watches/watch-hub.ts";
 
 const QUERY_TIMEOUT_MS = 60_000;

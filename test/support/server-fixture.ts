@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach } from "vitest";
-import { startTestServer, type TestServer } from "./open-doors.ts";
+import { startTestServer, type TestServer } from "./test-server.ts";
 
 type Options = Parameters<typeof startTestServer>[0];
 

@@ -1,6 +1,6 @@
 import { rangeOf } from "../../node/machine/operations.ts";
 import { WebSocket, type ClientOptions } from "ws";
-import { decodeServerMessages } from "../../node/contract/wire/answers.ts";
+import { decodeServerMessages } from "../../node/contract/wire/responses.ts";
 import { encodeClientMessages, SUBPROTOCOL } from "../../node/contract/wire/requests.ts";
 import type {
   ResponseMessage,

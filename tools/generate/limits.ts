@@ -1,6 +1,6 @@
 import { RESPONSE_BYTES_MAX } from "../../node/api/calls.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, URL_BYTES_MAX } from "../../node/api/http/exchange.ts";
-import { STALLED_RESPONSE_MS } from "../../node/api/http/stalled-answers.ts";
+import { STALLED_RESPONSE_MS } from "../../node/api/http/stalled-responses.ts";
 import type { SettingName } from "../../node/config/schema.ts";
 import {
   BULK_ITEMS_MAX,

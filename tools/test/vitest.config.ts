@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { defineConfig, type ViteUserConfig } from "vitest/config";
 
 /** Judges what the other tests did, and so runs after them. */
-const LAST = "test/integration/operator-rights.test.ts";
+const LAST = "test/integration/operator-rbac.test.ts";
 const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
-const permissions = join(tmpdir(), `concord-rights-${process.pid}`);
-process.env["CONCORD_TEST_RIGHTS"] = permissions;
+const permissions = join(tmpdir(), `concord-rbac-${process.pid}`);
+process.env["CONCORD_TEST_RBAC"] = permissions;
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;
 
 /** No test finds credentials of whoever runs it, or asks the instance that it runs on for some. */
@@ -33,9 +33,9 @@ export const SHARED = {
   // No test mocks a module, so the loader that would parse every test file for `vi.mock` is off.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   isolate: false,
-  env: { CONCORD_TEST_RIGHTS: permissions, NODE_COMPILE_CACHE, ...WITHOUT_AWS },
+  env: { CONCORD_TEST_RBAC: permissions, NODE_COMPILE_CACHE, ...WITHOUT_AWS },
   setupFiles: [tool("file-setup.ts")],
-  globalSetup: [tool("fresh-program.ts"), tool("rights-directory.ts")],
+  globalSetup: [tool("fresh-program.ts"), tool("rbac-directory.ts")],
 } satisfies ViteUserConfig["test"];
 
 export default defineConfig({

@@ -3,7 +3,7 @@ import { checkedOptions, objectOf, textOf, unexpected, checkedInteger } from "..
 import { type BackendOptions, REQUEST_OPTIONS, type RequestOptions } from "../../client/store/backend.ts";
 import { lenientOptions } from "../../client/store/lenient.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
-import { responseOf } from "../../service/refusals.ts";
+import { responseOf } from "../../service/rejections.ts";
 
 /** Changes the membership, the machine version and alarms, like the admin API. */
 export interface Administration extends Pick<

@@ -27,7 +27,7 @@ import type { ByteArena } from "../../machine/tables/byte-arena.ts";
 import type { NodeHandle } from "../../observability/events.ts";
 import type { NodeApi, NodeInfo } from "../../runtime/node-api.ts";
 import type { Principal } from "../../service/principal.ts";
-import { responseOf } from "../../service/refusals.ts";
+import { responseOf } from "../../service/rejections.ts";
 import type { Services } from "../../service/services.ts";
 import type { PeerStatistics } from "../../transport/tcp/statistics.ts";
 import { VERSION } from "../../package.ts";

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../contract/errors.ts";
-import type { WaitRequest, QueueEntry } from "../../service/contest.ts";
+import type { WaitRequest, QueueEntry } from "../../service/wait-queue.ts";
 import type { EtcdCalls, UnaryHandlers } from "./calls.ts";
 import type { CampaignRequest, ElectionRequest, LeaderKey, LockRequest, ProclaimRequest } from "./messages.ts";
 import { keyValue } from "./responses.ts";

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { Writable } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { truncateText } from "../../text/cut-text.ts";
+import { truncateText } from "../../text/truncate.ts";
 import { clientOf } from "../client-connection.ts";
 import type { Exchange } from "../http/exchange.ts";
 import type { HttpRequest, HttpResponse, RelayedResponse } from "../http/messages.ts";

@@ -33,7 +33,7 @@ import {
   PROBLEMS_OF_READS,
 } from "./endpoint.ts";
 import { flag, HEX_ID_PATTERN, hexId, isHexId, text, integerParameter } from "./parameters.ts";
-import { waitForReader } from "./stalled-answers.ts";
+import { waitForReader } from "./stalled-responses.ts";
 
 /** A transfer waits for the election of the next leader, a change for its commit. */
 const CHANGE_TIMEOUT_MS = 10_000;

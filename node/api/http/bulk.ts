@@ -17,7 +17,7 @@ import {
 import { type ReadMode, WRITE_QUERY } from "./parameters.ts";
 import { putItem, touchItem } from "./put-item.ts";
 import { keyOf, NO_BYTES } from "./row.ts";
-import { rowsJson, sendRows } from "./row-answer.ts";
+import { rowsJson, sendRows } from "./row-response.ts";
 
 const PROBLEMS_OF_KEYS = ["CONCORD_KEY_EMPTY", "CONCORD_TOO_MANY_OPERATIONS"] as const;
 const PROBLEMS = [...PROBLEMS_OF_KEYS, "CONCORD_DUPLICATE_KEY", ...PROBLEMS_OF_WRITES] as const;

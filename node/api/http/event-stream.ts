@@ -5,7 +5,7 @@ import { isAuthRejection } from "../../service/access/denials.ts";
 import { WatchDelivery } from "../watch-delivery.ts";
 import type { HttpResponse } from "./messages.ts";
 import { problemOf } from "./problem.ts";
-import { waitForReader } from "./stalled-answers.ts";
+import { waitForReader } from "./stalled-responses.ts";
 
 export interface EventStreamOptions {
   /** First revision to deliver; 0 starts at the next change. */

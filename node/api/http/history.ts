@@ -14,7 +14,7 @@ import {
 import { TRUNCATE_QUERY, KEY_PARAMETER, READ_QUERY, readMode, integerParameter } from "./parameters.ts";
 import { diff, revert } from "./query/differences.ts";
 import { pathKey } from "./row.ts";
-import { later, sendRows } from "./row-answer.ts";
+import { later, sendRows } from "./row-response.ts";
 
 const show = endpoint({
   id: "getHistory",

@@ -1,7 +1,7 @@
 import { AcquiredLock, AcquireLock, Deleted } from "../../contract/rest.ts";
 import { keyJson } from "../../contract/rest-row.ts";
 import { leaseText } from "../../contract/text.ts";
-import { contention, queueName, nameParameter, rejectIdempotencyKey, whileConnected } from "./contest.ts";
+import { contention, queueName, nameParameter, rejectIdempotencyKey, whileConnected } from "./wait-queue.ts";
 import { json, jsonBody, endpoint, type EndpointGroup, PROBLEMS_OF_WRITES } from "./endpoint.ts";
 import { LEASE_PARAMETER, leaseId } from "./parameters.ts";
 

@@ -24,7 +24,7 @@ import {
 import { TRUNCATE_QUERY, leaseId, READ_QUERY, readMode, WRITE_QUERY } from "./parameters.ts";
 import { putItem, touchItem } from "./put-item.ts";
 import { bytesOf, keyOf, keyRangeOf } from "./row.ts";
-import { rowsJson, sendRows } from "./row-answer.ts";
+import { rowsJson, sendRows } from "./row-response.ts";
 
 const carryOut = endpoint({
   id: "txn",

@@ -1,5 +1,5 @@
 import type { WebSocket } from "ws";
-import { type ChangesHeader, writeChanges, writeServerMessage } from "../../contract/wire/answers.ts";
+import { type ChangesHeader, writeChanges, writeServerMessage } from "../../contract/wire/responses.ts";
 import { WireWriter } from "../../contract/wire/fields.ts";
 import type { ServerMessage } from "../../contract/wire/types.ts";
 

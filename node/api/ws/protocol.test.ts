@@ -2,7 +2,7 @@ import type { KeyValue } from "../../contract/operations.ts";
 import { rangeOf } from "../../machine/operations.ts";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { decodeServerMessages, encodeServerMessages, RESPONSE, RESPONSE_KIND } from "../../contract/wire/answers.ts";
+import { decodeServerMessages, encodeServerMessages, RESPONSE, RESPONSE_KIND } from "../../contract/wire/responses.ts";
 import { decodeClientMessages, encodeClientMessages, REQUEST_KIND } from "../../contract/wire/requests.ts";
 import { SESSION_WINDOW as CLIENT_WINDOW, type ClientMessage, type ServerMessage } from "../../contract/wire/types.ts";
 import { SESSION_WINDOW } from "../../machine/tables/write-sessions.ts";

@@ -1,4 +1,4 @@
-import { encodeChanges } from "../../contract/wire/answers.ts";
+import { encodeChanges } from "../../contract/wire/responses.ts";
 import type { WireWriter } from "../../contract/wire/fields.ts";
 import type { WatchEnd } from "../../contract/wire/types.ts";
 import type { Watch, WatchBatch } from "../../runtime/node-api.ts";

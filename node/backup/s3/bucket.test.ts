@@ -13,7 +13,7 @@ import { freePort } from "../../../test/support/free-port.ts";
 import { createCa, issueCertificate } from "../../certificates/pki.ts";
 import { Bucket } from "./bucket.ts";
 import { download } from "./download.ts";
-import { s3Folder, s3Location } from "./place.ts";
+import { s3Folder, s3Location } from "./location.ts";
 import { Retries } from "./retries.ts";
 
 const MIB = 1 << 20;

@@ -1,5 +1,5 @@
 import { GetObjectCommand, HeadObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
-import { type Guard, locationError } from "../place.ts";
+import { type Guard, locationError } from "../location.ts";
 import type { Bucket } from "./bucket.ts";
 import { bytesOf, cannotRead } from "./download.ts";
 import { BucketFailure } from "./failure.ts";

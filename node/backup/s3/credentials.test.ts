@@ -8,7 +8,7 @@ import { awsVariables } from "../../../test/support/aws-variables.ts";
 import { FakeBucket } from "../../../test/support/fake-bucket.ts";
 import { IdentityService, type TemporaryKeys } from "../../../test/support/identity-service.ts";
 import { createCa, issueCertificate } from "../../certificates/pki.ts";
-import { s3Folder, s3Location } from "./place.ts";
+import { s3Folder, s3Location } from "./location.ts";
 
 const HOUR = 3_600_000;
 /** Nothing listens there: whatever a test does not serve itself fails on this machine. */

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Leader } from "../../client/store/contest.ts";
+import type { Leader } from "../../client/store/acquire.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { addClientOptions, type CommandIo, withSession } from "../context.ts";
 import { addHoldOptions, hold, type HoldFlags } from "../hold.ts";

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Lock, LockOptions } from "../../client/store/contest.ts";
+import type { Lock, LockOptions } from "../../client/store/acquire.ts";
 import { holderLabel } from "../../client/store/program-name.ts";
 import { addClientOptions, type CommandIo, withSession } from "../context.ts";
 import { addHoldOptions, hold, type HoldFlags } from "../hold.ts";

@@ -4,7 +4,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, connectionOptions } from "../context.ts";
 import { millisecondsOf } from "../flag-units.ts";
 import { followersFirst, loadAdminClient } from "../followers-first.ts";
-import { ENCRYPTION_OPTION, type EncryptionFlags, encryptionOf } from "../seal-options.ts";
+import { ENCRYPTION_OPTION, type EncryptionFlags, encryptionOf } from "../encryption-options.ts";
 import { ServiceManager } from "../service-manager.ts";
 import { surviveSignals } from "../signals.ts";
 
@@ -37,7 +37,7 @@ export function registerShip(snapshot: Command, io: CommandIo): void {
 async function ship(prefix: string, flags: ShipFlags, io: CommandIo): Promise<void> {
   const [{ Shipper }, { folderOf }, { jsonLogger }, AdminClient] = await Promise.all([
     import("../../backup/shipper.ts"),
-    import("../../backup/places.ts"),
+    import("../../backup/locations.ts"),
     import("../../observability/log.ts"),
     loadAdminClient(),
   ]);

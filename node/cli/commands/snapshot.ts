@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { rangeText, type Target } from "../../backup/archive.ts";
-import type { Folder, BackupLocation, Source } from "../../backup/place.ts";
+import type { Folder, BackupLocation, Source } from "../../backup/location.ts";
 import type { PointInTime } from "../../backup/point-in-time.ts";
 import type { Restored } from "../../backup/restore.ts";
-import type { Encryption } from "../../backup/seal-keys.ts";
+import type { Encryption } from "../../backup/encryption-keys.ts";
 import type { SnapshotInfo } from "../../backup/snapshot-file.ts";
 import type { FolderInfo } from "../../backup/verify.ts";
 import type { AccessSummary, RestoreAnswer } from "../../contract/admin.ts";
@@ -28,7 +28,7 @@ import {
   type EncryptionFlags,
   encryptionOf,
   UNENCRYPTED_OPTION,
-} from "../seal-options.ts";
+} from "../encryption-options.ts";
 import { registerShip } from "./snapshot-ship.ts";
 
 /** A state of what `concord snapshot ship` has saved. */
@@ -171,7 +171,7 @@ interface BootstrapFlags {
 }
 
 const placeOf = async (name: string, { env }: CommandIo, encryption: Encryption | undefined): Promise<BackupLocation> =>
-  (await import("../../backup/places.ts")).locationOf(name, env, encryption);
+  (await import("../../backup/locations.ts")).locationOf(name, env, encryption);
 
 function addTargetOptions(command: Command): Command {
   return command
@@ -203,7 +203,7 @@ async function folderAt(
   { env }: CommandIo,
   encryption: Encryption | undefined,
 ): Promise<Folder> {
-  const { folderOf, isFile } = await import("../../backup/places.ts");
+  const { folderOf, isFile } = await import("../../backup/locations.ts");
   if (await isFile(name)) {
     const flag = toTime === undefined ? "--to-revision" : "--to-time";
     const advice = 'Omit it, or give the directory of "concord snapshot ship"';
@@ -233,13 +233,13 @@ async function stoppedMemberAt(name: string, encryption: Encryption | undefined)
   if (!isDataDirectory(name)) return undefined;
   // Whoever can write to a folder of sealed backups can make it look like a data directory.
   if (encryption !== undefined && encryption.allowUnsealed !== true)
-    throw (await import("../../backup/seal.ts")).notEncrypted(name);
+    throw (await import("../../backup/encryption.ts")).notEncrypted(name);
   return stoppedMember(name);
 }
 
 /** A backup, a state of what was shipped, or all that a stopped member has. */
 async function sourceOf(name: string, flags: TargetFlags, io: CommandIo): Promise<Source | PointInTime> {
-  const { isFolder } = await import("../../backup/places.ts");
+  const { isFolder } = await import("../../backup/locations.ts");
   const target = targetOf(flags);
   const encryption = await encryptionOf(flags);
   const member = target === undefined ? await stoppedMemberAt(name, encryption) : undefined;
@@ -261,7 +261,7 @@ async function verify(
   io: CommandIo,
   encryption: Encryption | undefined,
 ): Promise<BackupInfo> {
-  const { isFolder } = await import("../../backup/places.ts");
+  const { isFolder } = await import("../../backup/locations.ts");
   const target = targetOf(flags);
   const member = target === undefined ? await stoppedMemberAt(name, encryption) : undefined;
   if (member === undefined && (target !== undefined || (await isFolder(name)))) {

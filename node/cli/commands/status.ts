@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { isAuthenticationFailure } from "../../client/refusals.ts";
+import { isAuthenticationFailure } from "../../client/rejections.ts";
 import type { MemberStatus } from "../../contract/admin.ts";
 import { ConcordError, type ErrorCode, exitStatus } from "../../contract/errors.ts";
 import { assess } from "../../contract/health/assess.ts";

@@ -3,8 +3,8 @@ import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { connectionFailure } from "../../client/client-tls.ts";
 import { collect } from "../../client/http-connection.ts";
-import { StallTolerantTimeout } from "../../client/patient-timeout.ts";
-import { problemError } from "../../client/refusals.ts";
+import { StallTolerantTimeout } from "../../client/stall-tolerant-timeout.ts";
+import { problemError } from "../../client/rejections.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Route } from "./route.ts";
 

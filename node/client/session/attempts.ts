@@ -1,7 +1,7 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
 import type { Operation } from "../../contract/operations.ts";
 import type { RequestSettings, SessionRequest } from "../../contract/wire/types.ts";
-import { isRejection } from "../refusals.ts";
+import { isRejection } from "../rejections.ts";
 import type { Deadline } from "./deadline.ts";
 import type { WriteSession } from "./write-session.ts";
 

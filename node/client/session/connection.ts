@@ -1,9 +1,9 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { InFlight } from "../../contract/in-flight.ts";
-import { StallTolerantTimeout } from "../patient-timeout.ts";
+import { StallTolerantTimeout } from "../stall-tolerant-timeout.ts";
 import { inBackground } from "../store/timers.ts";
 import { requestTooLarge } from "../../contract/rest-limits.ts";
-import { decodeServerMessages } from "../../contract/wire/answers.ts";
+import { decodeServerMessages } from "../../contract/wire/responses.ts";
 import { WireWriter } from "../../contract/wire/fields.ts";
 import { PROTOCOL_VERSION, writeClientMessage } from "../../contract/wire/requests.ts";
 import type {

@@ -1,6 +1,6 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { backoffMs, withJitter } from "../../contract/timing.ts";
-import { isRejection, isAuthenticationFailure } from "../refusals.ts";
+import { isRejection, isAuthenticationFailure } from "../rejections.ts";
 import type { BackendOptions } from "../store/backend.ts";
 import { pause } from "../store/timers.ts";
 import type { ResponseMessage, SessionRequest } from "../../contract/wire/types.ts";

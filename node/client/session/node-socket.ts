@@ -3,7 +3,7 @@ import { SESSION_PATH, SUBPROTOCOL } from "../../contract/wire/requests.ts";
 import { clientMaterial, connectionFailure } from "../client-tls.ts";
 import { bearerHeader } from "../credentials.ts";
 import { socketPathOf } from "../endpoint.ts";
-import { problemError } from "../refusals.ts";
+import { problemError } from "../rejections.ts";
 import { USER_AGENT } from "../user-agent.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import { SessionConnection } from "./connection.ts";

@@ -1,7 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
-import { isRejection } from "../refusals.ts";
+import { isRejection } from "../rejections.ts";
 import type { BackendWatch } from "../store/backend.ts";
-import { watchWarning } from "../store/unread.ts";
+import { watchWarning } from "../store/skipped.ts";
 import type { Change, WatchRequest } from "../../contract/wire/types.ts";
 import { Deadline } from "./deadline.ts";
 import type { SessionLink } from "./link.ts";

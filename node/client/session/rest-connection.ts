@@ -1,10 +1,10 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { InFlight } from "../../contract/in-flight.ts";
 import { connectionFailure } from "../client-tls.ts";
-import { isRejection, problemError } from "../refusals.ts";
+import { isRejection, problemError } from "../rejections.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import { type Call, collect, HttpConnection, neverSent } from "../http-connection.ts";
-import { StallTolerantTimeout } from "../patient-timeout.ts";
+import { StallTolerantTimeout } from "../stall-tolerant-timeout.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
 import { CLUSTER_ID_HEADER, jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
 import type {
@@ -16,7 +16,7 @@ import type {
 } from "../../contract/wire/types.ts";
 import { eventMessages } from "./event-messages.ts";
 import { type MemberConnection, type RequestOutcome, unreachable, type WatchListener } from "./member-connection.ts";
-import { freshnessOf, replyOf, replyOfNothing } from "./rest-answer.ts";
+import { freshnessOf, replyOf, replyOfNothing } from "./rest-response.ts";
 import { blameOlderMember } from "./rest-older-member.ts";
 import { callOf, watchCallOf } from "./rest-request.ts";
 

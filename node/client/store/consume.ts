@@ -3,7 +3,7 @@ import { WATCH_LOCK_PREFIX } from "../../contract/reserved-keys.ts";
 import type { WatchRequest } from "../../contract/wire/types.ts";
 import { type BackendWatch, type StoreBackend, completeRevisions } from "./backend.ts";
 import { type Names, optionsOf, signalOf, checkedInteger } from "./checks.ts";
-import type { Lock, LockOptions } from "./contest.ts";
+import type { Lock, LockOptions } from "./acquire.ts";
 import { keyRange, type Selection } from "./operations.ts";
 import { checkWatchName, digestOf, KEEP_SECONDS } from "./position-row.ts";
 import { type Change, changeOf } from "./row.ts";

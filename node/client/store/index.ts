@@ -1,7 +1,7 @@
 /** What a program has of a store, wherever the store is. */
 export type { Compare, CompareResult, Operation, OperationReply } from "../../contract/operations.ts";
 export type { RequestOptions } from "./backend.ts";
-export { type CampaignOptions, type ContestOptions, Leader, Leadership, Lock, type LockOptions } from "./contest.ts";
+export { type CampaignOptions, type ContestOptions, Leader, Leadership, Lock, type LockOptions } from "./acquire.ts";
 export { Lease, type LeaseTime } from "./lease.ts";
 export { type LiveChange, LiveMap, type LiveOptions, type LiveStatus, type LiveUpdate } from "./live-map.ts";
 export type { Bytes } from "./checks.ts";

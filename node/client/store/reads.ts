@@ -8,7 +8,7 @@ import { getOf, keyRange, RANGE_OPTIONS, type RangeOptions, type Selection } fro
 import { FIRST_PAGE } from "./pages.ts";
 import { Row } from "./row.ts";
 import { type CutOption, READ_MODE, type ReadMode, readOptions } from "./settings.ts";
-import { warnOfSkipped } from "./unread.ts";
+import { warnOfSkipped } from "./skipped.ts";
 import { type Path, type WhereOption, whereText } from "./where.ts";
 import { fromBase64, toBase64Url } from "./base64.ts";
 

@@ -2,7 +2,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import { RESERVED_PREFIX, WATCH_POSITION_PREFIX } from "../../contract/reserved-keys.ts";
 import { readWatchPosition, type WatchPosition } from "../../contract/watch-position.ts";
 import { send, type StoreBackend } from "./backend.ts";
-import type { Lock } from "./contest.ts";
+import type { Lock } from "./acquire.ts";
 import { op } from "./operations.ts";
 import { putPositionOf, stillHolds } from "./position-row.ts";
 

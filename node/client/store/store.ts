@@ -14,7 +14,7 @@ import {
   Lock,
   type LockOptions,
   observe,
-} from "./contest.ts";
+} from "./acquire.ts";
 import { diff, type Diff, type DiffOptions, revert, type Reverted, type RevertOptions } from "./differences.ts";
 import { folder, type Folder, type FolderOptions } from "./folder.ts";
 import { history, type History, type HistoryOptions } from "./history.ts";
@@ -25,7 +25,7 @@ import { assumedTtl, grantLease, Lease } from "./lease.ts";
 import { LiveMap, type LiveOptions } from "./live-map.ts";
 import { queueName, lenientOptions } from "./lenient.ts";
 import { op, PUT_OPTIONS, putOf, type PutOptions, RANGE_OPTIONS, type Selection, selectionOf } from "./operations.ts";
-import { QueueEntries } from "./places.ts";
+import { QueueEntries } from "./queue-entries.ts";
 import { Queue } from "./queue.ts";
 import {
   COUNT_OPTIONS,

@@ -1,6 +1,6 @@
 /** Which cluster this is, and who looks at it. */
 import { batch, effect, signal } from "@preact/signals";
-import { isAuthenticationFailure } from "../../client/refusals.ts";
+import { isAuthenticationFailure } from "../../client/rejections.ts";
 import { pause } from "../../client/store/timers.ts";
 import type { Caller, LoginAnswer } from "../../contract/access.ts";
 import type { About, ConsoleFeature } from "../../contract/console.ts";

@@ -1,4 +1,4 @@
-import { problemError } from "../../client/refusals.ts";
+import { problemError } from "../../client/rejections.ts";
 import { NO_CHALLENGE_HEADER } from "../../contract/console.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import { type Parameters, queryText } from "../text/address.ts";

@@ -1,7 +1,7 @@
 /** This tab's connection to its member, and whether it works. */
 import { batch, computed, effect, signal } from "@preact/signals";
 import type { Client } from "../../client/client.ts";
-import { isRejection } from "../../client/refusals.ts";
+import { isRejection } from "../../client/rejections.ts";
 import { SessionConnection } from "../../client/session/connection.ts";
 import { SessionLink } from "../../client/session/link.ts";
 import type { Dial } from "../../client/session/socket.ts";

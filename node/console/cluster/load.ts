@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { isRejection } from "../../client/refusals.ts";
+import { isRejection } from "../../client/rejections.ts";
 import { pause } from "../../client/store/timers.ts";
 import type { ConcordError } from "../../contract/errors.ts";
 import { failureOf } from "./api.ts";

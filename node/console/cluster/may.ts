@@ -1,5 +1,5 @@
 import { me } from "./account.ts";
-import { allows, type Question } from "./rights.ts";
+import { allows, type Question } from "./permissions.ts";
 
 /** Every button that changes something asks this one function: `may("write", { key })`, `may("operate")`. */
 export function may(...question: Question): boolean {

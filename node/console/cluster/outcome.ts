@@ -1,4 +1,4 @@
-import { isRejection } from "../../client/refusals.ts";
+import { isRejection } from "../../client/rejections.ts";
 import { ConcordError } from "../../contract/errors.ts";
 
 export type Outcome<T> =

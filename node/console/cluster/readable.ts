@@ -1,7 +1,7 @@
 import { prefixRange } from "../../client/store/prefix-range.ts";
 import type { Caller } from "../../contract/access.ts";
 import { keyAfter, compareBytes, startsWith } from "../text/bytes.ts";
-import { allows, rangeOf } from "./rights.ts";
+import { allows, rangeOf } from "./permissions.ts";
 
 /** The widest prefixes within `prefix` whose keys the caller may all read, in order. None of them contains another. */
 export function readablePrefixes(caller: Caller, prefix: Uint8Array): Uint8Array[] {

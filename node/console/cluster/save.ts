@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { isRejection } from "../../client/refusals.ts";
+import { isRejection } from "../../client/rejections.ts";
 import { toBase64Url } from "../../client/store/base64.ts";
 import { pause } from "../../client/store/timers.ts";
 import type { ConcordError } from "../../contract/errors.ts";

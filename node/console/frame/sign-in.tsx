@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { isAuthenticationFailure } from "../../client/refusals.ts";
+import { isAuthenticationFailure } from "../../client/rejections.ts";
 import type { About } from "../../contract/console.ts";
 import type { ConcordError } from "../../contract/errors.ts";
 import { signInWithPassword, signInWithToken } from "../cluster/account.ts";

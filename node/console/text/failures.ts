@@ -1,4 +1,4 @@
-import { isAuthenticationFailure } from "../../client/refusals.ts";
+import { isAuthenticationFailure } from "../../client/rejections.ts";
 import type { ConcordError, ErrorCode } from "../../contract/errors.ts";
 import { visible } from "./bytes.ts";
 

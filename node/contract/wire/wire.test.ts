@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import fc from "fast-check";
 import { ERROR_TABLE, type ErrorCode } from "../errors.ts";
 import type { KeyValue, Operation } from "../operations.ts";
-import { decodeServerMessages, encodeServerMessages } from "./answers.ts";
+import { decodeServerMessages, encodeServerMessages } from "./responses.ts";
 import { WireError, WireReader, WireWriter } from "./fields.ts";
 import { TXN_DEPTH_MAX } from "./operations.ts";
 import { INDEX_STATES, MATCHES } from "./query-types.ts";

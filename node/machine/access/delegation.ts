@@ -1,6 +1,6 @@
 /** Rules for who may change which users, roles and tokens. */
 import { type AccessChange, type AccessObject, type Actor, CERTIFICATE_USER_SETTING, type User } from "./objects.ts";
-import { Permissions, permissionsOfRole, type RolePermissions, ROOT_PERMISSIONS } from "./rights.ts";
+import { Permissions, permissionsOfRole, type RolePermissions, ROOT_PERMISSIONS } from "./permissions.ts";
 import type { AccessView } from "./table.ts";
 import { isTenantsName, roleOfTenant, tenantOfName, tenantOfObject } from "./tenants.ts";
 

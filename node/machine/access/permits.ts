@@ -6,7 +6,7 @@ import type { Store } from "../store.ts";
 import { type Access, accessesOf } from "./accesses.ts";
 import { mayChange } from "./delegation.ts";
 import type { Verb } from "./objects.ts";
-import { ALL_KEYS, hullOf, type Permissions } from "./rights.ts";
+import { ALL_KEYS, hullOf, type Permissions } from "./permissions.ts";
 
 /**
  * Only the API servers check token expiry. The log's wall time never goes back, so one leader with a clock a year ahead

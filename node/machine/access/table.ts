@@ -11,7 +11,7 @@ import {
   type Stored,
   type StoredOf,
 } from "./objects.ts";
-import { Permissions, permissionsOfRole, type RolePermissions, ROOT_PERMISSIONS } from "./rights.ts";
+import { Permissions, permissionsOfRole, type RolePermissions, ROOT_PERMISSIONS } from "./permissions.ts";
 import { historyLimitName, markName, tenantOfObject } from "./tenants.ts";
 
 /** Objects in the same bucket share a page of the checkpoint. */

@@ -17,7 +17,7 @@ import {
   usageOfVersion,
 } from "./ledger.ts";
 import type { Tenant } from "./objects.ts";
-import { merged } from "./rights.ts";
+import { merged } from "./permissions.ts";
 import { rangeOfTenant } from "./tenants.ts";
 
 /** Reads every version of the tenants' keys, and changes nothing. */

@@ -8,7 +8,7 @@ export interface NumberedWrite {
   readonly request: Bytes;
   /** The store's revision after the write. */
   readonly revision: number;
-  /** Parts of the reply that cannot be reread, usually empty. See reply-facts.ts. */
+  /** Parts of the reply that cannot be reread, usually empty. See reply-summary.ts. */
   readonly facts: Bytes;
 }
 

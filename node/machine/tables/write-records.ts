@@ -17,7 +17,7 @@ export interface WriteRecord {
   readonly revision: number;
   /** Cluster time until which a retry is recognised, s. */
   readonly expiresAtSeconds: number;
-  /** Parts of the reply that cannot be reread, usually empty. See reply-facts.ts. */
+  /** Parts of the reply that cannot be reread, usually empty. See reply-summary.ts. */
   readonly facts: Bytes;
 }
 

@@ -1,5 +1,5 @@
 import { lookPeriodically } from "./periodic.ts";
-import { FIRST_UNITS, type Work } from "../read-turns.ts";
+import { FIRST_UNITS, type Work } from "../read-scheduler.ts";
 import type { Replica } from "../replica/replica.ts";
 import { oldestPosition } from "./watch-positions.ts";
 

@@ -3,7 +3,7 @@ import { Budget, type Sliced } from "../../machine/budget.ts";
 import type { Machine } from "../../machine/machine.ts";
 import { type Span, spanOf } from "../../machine/tables/slot-walk.ts";
 import type { RuntimeLogger } from "../environment.ts";
-import { FIRST_UNITS, type ReadScheduler, type Work } from "../read-turns.ts";
+import { FIRST_UNITS, type ReadScheduler, type Work } from "../read-scheduler.ts";
 import { type DefinitionRow, DEFINITIONS, definitionsOf, readDefinitions } from "./index-definitions.ts";
 import { LiveIndex } from "./live-index.ts";
 

@@ -11,7 +11,7 @@ import type { ReplyMeter } from "../../machine/reply-meter.ts";
 import { ByteArena } from "../../machine/tables/byte-arena.ts";
 import type { Environment } from "../environment.ts";
 import type { FolderOptions, QueryOptions } from "../node-api.ts";
-import { FIRST_UNITS } from "../read-turns.ts";
+import { FIRST_UNITS } from "../read-scheduler.ts";
 import { MemoryDenied, withMemory } from "../response-memory.ts";
 import { diff } from "./diff.ts";
 import { folderPage } from "./folder.ts";

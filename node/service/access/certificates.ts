@@ -11,7 +11,7 @@ import {
   type Setting,
   VERBS,
 } from "../../machine/access/objects.ts";
-import { ALL_KEYS } from "../../machine/access/rights.ts";
+import { ALL_KEYS } from "../../machine/access/permissions.ts";
 import type { AccessView } from "../../machine/access/table.ts";
 import { isTenantsName } from "../../machine/access/tenants.ts";
 import { authSetting, newUser } from "./changes.ts";

@@ -1,7 +1,7 @@
 import type { Access } from "../../machine/access/accesses.ts";
 import type { AccessView } from "../../machine/access/table.ts";
 import type { Principal } from "../principal.ts";
-import type { Authorizer } from "./authority.ts";
+import type { Authorizer } from "./authorizer.ts";
 import { isAuthRejection } from "./denials.ts";
 
 /** An idle request ends at most this long after it loses its permission. */

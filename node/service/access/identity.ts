@@ -1,6 +1,6 @@
 import type { Access } from "../../machine/access/accesses.ts";
 import type { Actor, StoredOf } from "../../machine/access/objects.ts";
-import type { Permissions } from "../../machine/access/rights.ts";
+import type { Permissions } from "../../machine/access/permissions.ts";
 import type { AccessState } from "../../runtime/node-api.ts";
 
 /** The authenticated identity of a request. An administrator's certificate has an actor but no user. */

@@ -9,7 +9,7 @@ import { downloadKeys, type Environment } from "../../security/jwks-download.ts"
 import { areSameKeys, keysToStore } from "../../security/jwt-keys.ts";
 import type { Auditor } from "../audit/auditor.ts";
 import type { Principal } from "../principal.ts";
-import { refusalOf } from "../refusals.ts";
+import { refusalOf } from "../rejections.ts";
 import { putting } from "./changes.ts";
 import { definitionOf, newIssuer } from "./issuers.ts";
 

@@ -2,7 +2,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import { ACCESS_LIMITS } from "../../machine/access/shape.ts";
 import type { NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import type { Principal } from "../principal.ts";
-import type { Authorizer } from "./authority.ts";
+import type { Authorizer } from "./authorizer.ts";
 import type { PasswordChecks } from "./password-checks.ts";
 
 export interface Login {

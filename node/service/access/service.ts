@@ -12,15 +12,15 @@ import {
   ROOT,
   type StoredOf,
 } from "../../machine/access/objects.ts";
-import type { Permissions } from "../../machine/access/rights.ts";
+import type { Permissions } from "../../machine/access/permissions.ts";
 import { violationOf } from "../../machine/access/shape.ts";
 import { AccessTable, type AccessView } from "../../machine/access/table.ts";
 import { tenantConflict } from "../../machine/access/tenants.ts";
 import type { RejectionReason } from "../../machine/commands.ts";
 import type { NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import type { Principal } from "../principal.ts";
-import { refusalOf } from "../refusals.ts";
-import type { Authorizer, Identity } from "./authority.ts";
+import { refusalOf } from "../rejections.ts";
+import type { Authorizer, Identity } from "./authorizer.ts";
 import { notFound, putting, withConsequences, withoutHistoryLimits } from "./changes.ts";
 import { denied } from "./denials.ts";
 import type { Observation } from "./observations.ts";

@@ -1,5 +1,5 @@
 import type { Kind, Stored, StoredOf, User } from "../../machine/access/objects.ts";
-import type { Permissions } from "../../machine/access/rights.ts";
+import type { Permissions } from "../../machine/access/permissions.ts";
 import type { AccessView } from "../../machine/access/table.ts";
 import { tenantOfName } from "../../machine/access/tenants.ts";
 

@@ -1,7 +1,7 @@
 /** Describes the effect of a write for the audit log: which keys it put, and which it deleted. */
 import { type Action, type AuditEvent, type KeyForm, formatKey, type DisplayedRange } from "../../audit/line.ts";
 import type { Operation } from "../../contract/operations.ts";
-import { ALL_KEYS } from "../../machine/access/rights.ts";
+import { ALL_KEYS } from "../../machine/access/permissions.ts";
 import type { Command, Reply } from "../../machine/commands.ts";
 import { EMPTY, isSingleKey } from "../../machine/key-range.ts";
 import type { Machine } from "../../machine/machine.ts";

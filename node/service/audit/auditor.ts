@@ -10,10 +10,10 @@ import { currentRequest } from "../../observability/channels.ts";
 import type { Eventually } from "../../runtime/eventually.ts";
 import type { NodeApi, ReadResponse } from "../../runtime/node-api.ts";
 import { digestOf } from "../../security/api-token.ts";
-import type { Authorizer } from "../access/authority.ts";
+import type { Authorizer } from "../access/authorizer.ts";
 import { isAuthRejection } from "../access/denials.ts";
 import type { Principal } from "../principal.ts";
-import { refusalOf } from "../refusals.ts";
+import { refusalOf } from "../rejections.ts";
 import { effectOf, keysDeletedAt } from "./actions.ts";
 import { changeTarget, keysOf, leaseTarget, targetOf } from "./subjects.ts";
 

@@ -8,7 +8,7 @@ import type { RowDifference } from "../../contract/wire/query-types.ts";
 import type { Outcome } from "../../machine/commands.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 import { putOf } from "../../machine/operations.ts";
-import { responseOf } from "../refusals.ts";
+import { responseOf } from "../rejections.ts";
 import { canKeepTtl, ifUnchanged, type WriteLimits } from "./guard.ts";
 
 /** Every member accepts 500 operations, whatever `--max-txn-ops` allows etcd's clients. */

@@ -15,7 +15,7 @@ import { checkCommand, LIMIT_CEILINGS } from "../../machine/limits.ts";
 import { putOf, rangeOf } from "../../machine/operations.ts";
 import { applyPatch, parsePatch, type Patch } from "../../query/merge-patch.ts";
 import { parseWhere, Subject, type Where } from "../../query/where.ts";
-import { type AppliedReply, responseOf, refusalOf } from "../refusals.ts";
+import { type AppliedReply, responseOf, refusalOf } from "../rejections.ts";
 import { canKeepTtl, ifUnchanged, type WriteLimits } from "./guard.ts";
 
 /** A mod revision that no row has, not even a missing one. */

@@ -8,7 +8,7 @@ import type {
 } from "../../contract/wire/query-types.ts";
 import { EMPTY } from "../../machine/key-range.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
-import { responseOf } from "../refusals.ts";
+import { responseOf } from "../rejections.ts";
 import type { WriteLimits } from "./guard.ts";
 import { batchesOf, deletionOf, isAlive, missedOf, reversalOf, type RowChange, txnOf } from "./many-rows.ts";
 import type { Steps } from "./steps.ts";

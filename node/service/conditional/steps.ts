@@ -1,10 +1,10 @@
-import { StallTolerantTimeout } from "../../client/patient-timeout.ts";
+import { StallTolerantTimeout } from "../../client/stall-tolerant-timeout.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { KeyRange, TxnOperation } from "../../contract/operations.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import type { Outcome } from "../../machine/commands.ts";
 import type { NodeApi, ProposeOptions, QueryOptions, RequestOptions } from "../../runtime/node-api.ts";
-import type { Authorizer, Identity } from "../access/authority.ts";
+import type { Authorizer, Identity } from "../access/authorizer.ts";
 import type { Principal } from "../principal.ts";
 
 const TIMEOUT_MS = 5_000;

@@ -5,7 +5,7 @@ import { CodecError, NewerFormatError } from "../../codec/bytes.ts";
 import type { CheckpointMeta, LoadedCheckpoint, Pace, Page } from "../checkpoint-store.ts";
 import { newerData } from "../newer-data.ts";
 import { type Change, Database, DamagedFilesError } from "./database.ts";
-import { ExistingFiles } from "./found-files.ts";
+import { ExistingFiles } from "./existing-files.ts";
 import { OpenGuard } from "./guard.ts";
 import type { JobQueue } from "./job-queue.ts";
 import { PageTable, PageTotals } from "./page-table.ts";

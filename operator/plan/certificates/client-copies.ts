@@ -2,7 +2,7 @@ import type { ConcordClusterSpec } from "../../api/v1alpha1/cluster.ts";
 import { ANNOTATION } from "../../resources/labels.ts";
 import { clientSecretName, type ClusterName } from "../../resources/names.ts";
 import type { CopyClientSecretAction } from "../actions.ts";
-import { secretOf } from "./authority.ts";
+import { secretOf } from "./ca.ts";
 import type { ClientCopyInfo, SecretInfo } from "../observed.ts";
 import type { View } from "../view.ts";
 

@@ -2,7 +2,7 @@ import { describe, expect, it, test } from "vitest";
 import { NOW, newCluster } from "../../../test/support/operator-observed.ts";
 import type { IssueLeavesAction } from "../actions.ts";
 import type { CertificateInfo, Observed, SecretInfo } from "../observed.ts";
-import { keyRotation } from "./authority.ts";
+import { keyRotation } from "./ca.ts";
 import { planTls } from "./renewal.ts";
 import { buildView } from "../view.ts";
 

@@ -2,7 +2,7 @@ import { adminSecretName } from "../../resources/names.ts";
 import { buildMemberSecret, buildTlsSecret } from "../../resources/secrets.ts";
 import { knowsBackupRole } from "../access.ts";
 import type { CaKind, IssueCaAction, IssueLeavesAction, LeafRequest } from "../actions.ts";
-import { type CaPlan, type KeyRotation, planCa, renewalTime, secretOf } from "./authority.ts";
+import { type CaPlan, type KeyRotation, planCa, renewalTime, secretOf } from "./ca.ts";
 import { adminHolder, backupHolder, clientHolder, type Holder, memberHolder } from "./certificate-holders.ts";
 import type { SecretInfo } from "../observed.ts";
 import type { View } from "../view.ts";
@@ -19,7 +19,7 @@ export interface TlsPlan {
 type Authorities = Readonly<Record<CaKind, CaPlan>>;
 
 /**
- * Compares the certificates there are with those there should be. Authorities come first (`authority.ts`); whatever they say,
+ * Compares the certificates there are with those there should be. Authorities come first (`ca.ts`); whatever they say,
  * every holder follows.
  *
  * @param members names of the members that have, or are about to have, a pod

@@ -4,7 +4,7 @@ import { placeHolders } from "./discard.ts";
 import { presentMembers } from "./present-members.ts";
 import { removeStep } from "./membership.ts";
 import { byNode } from "./redundancy.ts";
-import { retiring } from "./refounding.ts";
+import { retiring } from "./rebootstrap.ts";
 import { act, wait, type Step } from "../step.ts";
 import { isHealthy, isLeader, isVoter, type ConfirmedLeader, type MemberView, type View } from "../view.ts";
 

@@ -7,7 +7,7 @@ import type { Rejection } from "../observed.ts";
 import type { Step } from "../step.ts";
 import { criticalZone, mayFail, sharedNodes } from "../members/redundancy.ts";
 import { remarksOn } from "./remarks.ts";
-import { type MemberProblem, problemText } from "./troubles.ts";
+import { type MemberProblem, problemText } from "./problems.ts";
 import { isUpdated, isVoter, majority, type View } from "../view.ts";
 
 /** What the conditions are read off. */

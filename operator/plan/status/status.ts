@@ -1,4 +1,4 @@
-import { truncateText } from "../../../node/text/cut-text.ts";
+import { truncateText } from "../../../node/text/truncate.ts";
 import type { ConcordClusterStatus, BootstrapStatus, MemberStatusEntry } from "../../api/v1alpha1/cluster-status.ts";
 import type { ConditionValue } from "../../api/v1alpha1/conditions.ts";
 import type { Condition } from "../../api/v1alpha1/parts.ts";
@@ -17,7 +17,7 @@ import { nodeTolerance, zoneTolerance } from "../members/redundancy.ts";
 import { relocationStatus } from "../members/relocation.ts";
 import type { Step } from "../step.ts";
 import { formatTime, parseTime } from "../time.ts";
-import { problemsOf } from "./troubles.ts";
+import { problemsOf } from "./problems.ts";
 import { isHealthy, isLeader, isUpdated, majority, type MemberView, type View } from "../view.ts";
 
 /** A status with a longer message is refused, and with it everything else that it says. */

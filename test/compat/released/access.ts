@@ -1,4 +1,4 @@
-import type { HttpRequest } from "./doors.ts";
+import type { HttpRequest } from "./apis.ts";
 import { get, json, post, put } from "./http-requests.ts";
 
 // The data that machine version 2 added, in a cluster with auth on, and the requests that show it.

@@ -1,4 +1,4 @@
-import type { HttpRequest } from "./doors.ts";
+import type { HttpRequest } from "./apis.ts";
 import { base64, get, json, post, put, remove } from "./http-requests.ts";
 
 // What a release writes into its data, so that everything the format knows is in it. Times to live are long: the time of a

@@ -1,4 +1,4 @@
-import type { HttpRequest } from "./doors.ts";
+import type { HttpRequest } from "./apis.ts";
 
 export type Headers = Readonly<Record<string, string>>;
 

@@ -11,7 +11,7 @@ import {
   type Secrets,
   TOKEN_REQUESTS,
 } from "./access.ts";
-import { sendHttp } from "./doors.ts";
+import { sendHttp } from "./apis.ts";
 import { json, post, remove } from "./http-requests.ts";
 import { ReleasedMember, type ReleasedProgram } from "./program.ts";
 import { moveIntoCheckpoint, type Recorder, revisionAt, ship, writeAll } from "./recorder.ts";

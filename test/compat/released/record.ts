@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { loadAll } from "js-yaml";
 import { FakeCluster } from "../../support/fake-apiserver/index.ts";
 import { attemptsOf, compactAt, questionsAbout, writesOf } from "./data.ts";
-import { sendHttp, EtcdClient, type HttpRequest, SessionClient } from "./doors.ts";
+import { sendHttp, EtcdClient, type HttpRequest, SessionClient } from "./apis.ts";
 import { get } from "./http-requests.ts";
 import {
   commandNames,

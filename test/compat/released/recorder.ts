@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FILLER } from "./data.ts";
-import { sendHttp, type HttpRequest } from "./doors.ts";
+import { sendHttp, type HttpRequest } from "./apis.ts";
 import { get, type Headers, post } from "./http-requests.ts";
 import { type ReleasedProgram, stopped, until } from "./program.ts";
 import type { Release } from "./release.ts";

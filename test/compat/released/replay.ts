@@ -1,4 +1,4 @@
-import { sendHttp } from "./doors.ts";
+import { sendHttp } from "./apis.ts";
 import { get, type Headers } from "./http-requests.ts";
 
 /** A request with the answer of the release, a line of a `.jsonl` file. */

@@ -1,4 +1,4 @@
-import type { EtcdRequest, HttpRequest, SessionStep } from "./doors.ts";
+import type { EtcdRequest, HttpRequest, SessionStep } from "./apis.ts";
 import { get, json, post, put, remove } from "./http-requests.ts";
 import type { Result } from "./program.ts";
 import { fieldsOf, frameOf } from "./session-records.ts";

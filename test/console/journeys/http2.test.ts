@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { startTestServer } from "../../support/open-doors.ts";
+import { startTestServer } from "../../support/test-server.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { launchBrowser } from "../support/browser.ts";
 import { sees } from "../support/journey.ts";

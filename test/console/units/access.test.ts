@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { permittedKeys } from "../../../node/client/permitted-keys.ts";
-import { rangeOf } from "../../../node/console/cluster/rights.ts";
+import { rangeOf } from "../../../node/console/cluster/permissions.ts";
 import {
   combined,
   isComplete,

@@ -6,7 +6,7 @@ import type { DiffReply, DiffRequest, QueryReply, QueryRequest } from "../../../
 import type { Command } from "../../../node/machine/commands.ts";
 import { Queries, type QueryHost, type RunOptions } from "../../../node/runtime/queries/queries.ts";
 import { parseDiff, parseQuery } from "../../../node/runtime/queries/requests.ts";
-import { ReadScheduler } from "../../../node/runtime/read-turns.ts";
+import { ReadScheduler } from "../../../node/runtime/read-scheduler.ts";
 import { bytes, Fixture, OPTIONS, put } from "../machine-fixture.ts";
 
 const PAGED = { key: bytes("k/"), rangeEnd: bytes("k0"), where: "", cursor: bytes(""), limit: 0 };

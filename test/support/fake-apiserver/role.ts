@@ -46,7 +46,7 @@ export class Role {
 }
 
 /** Where the test files of one run leave what they made use of. */
-const DIRECTORY = process.env["CONCORD_TEST_RIGHTS"];
+const DIRECTORY = process.env["CONCORD_TEST_RBAC"];
 
 /** @param testFile name without its folder */
 export function keepPermissions(testFile: string, permissions: ReadonlySet<string>): void {

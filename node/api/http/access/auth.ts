@@ -10,7 +10,7 @@ import {
   type Verb,
   VERBS,
 } from "../../../machine/access/objects.ts";
-import type { Permissions, RolePermissions } from "../../../machine/access/rights.ts";
+import type { Permissions, RolePermissions } from "../../../machine/access/permissions.ts";
 import { type AccessView, isExpired } from "../../../machine/access/table.ts";
 import { compareBytes, isOpenEnd, isSingleKey } from "../../../machine/key-range.ts";
 import { authObjects } from "../../../service/access/certificates.ts";

@@ -10,7 +10,7 @@ import {
   type StoredOf,
   VERBS,
 } from "../../../machine/access/objects.ts";
-import { ALL_KEYS } from "../../../machine/access/rights.ts";
+import { ALL_KEYS } from "../../../machine/access/permissions.ts";
 import { deleting, existing, putting } from "../../../service/access/changes.ts";
 import { type Endpoint, endpoint, json, jsonBody, PROBLEMS_OF_CLUSTER } from "../endpoint.ts";
 import { bytesOf, NO_BYTES } from "../row.ts";

@@ -1,6 +1,6 @@
 import type { KeyRange } from "../../../contract/operations.ts";
 import type { DeletedPage } from "../../../contract/rest-query.ts";
-import { whileConnected } from "../contest.ts";
+import { whileConnected } from "../wait-queue.ts";
 import type { QueryValues } from "../endpoint.ts";
 import type { Exchange } from "../exchange.ts";
 import { NO_BYTES } from "../row.ts";

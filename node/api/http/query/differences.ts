@@ -3,12 +3,12 @@ import { LIST_LIMIT_DEFAULT } from "../../../contract/rest-limits.ts";
 import { type Difference, DiffPage, RevertedPage } from "../../../contract/rest-query.ts";
 import { rowJson } from "../../../contract/rest-row.ts";
 import type { RowDifference } from "../../../contract/wire/query-types.ts";
-import { whileConnected } from "../contest.ts";
+import { whileConnected } from "../wait-queue.ts";
 import { endpoint, json, PROBLEMS_OF_READS, PROBLEMS_OF_WRITES, READ_HEADERS } from "../endpoint.ts";
 import { READ_QUERY, readMode, integerParameter } from "../parameters.ts";
 import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { NO_BYTES } from "../row.ts";
-import { later, sendRows } from "../row-answer.ts";
+import { later, sendRows } from "../row-response.ts";
 import { pageJson, PAGES_QUERY, positionOf } from "./pages.ts";
 import { rejectConditionHeaders, whereParameter } from "./where.ts";
 

@@ -7,13 +7,13 @@ import { FOLDER_LIMIT_DEFAULT, LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from "../../
 import { FolderPage, QueryPage } from "../../../contract/rest-query.ts";
 import type { Explanation, QueryRequest } from "../../../contract/wire/query-types.ts";
 import { rangeOf } from "../../../machine/operations.ts";
-import { whileConnected } from "../contest.ts";
+import { whileConnected } from "../wait-queue.ts";
 import { endpoint, json, PROBLEMS_OF_READS, type QueryParameter, type QueryValues, READ_HEADERS } from "../endpoint.ts";
 import { type Exchange, printable } from "../exchange.ts";
 import { choice, TRUNCATE_QUERY, flag, READ_QUERY, readMode, REVISION_QUERY, integerParameter } from "../parameters.ts";
 import { queriedRange, RANGE_QUERY } from "../range-query.ts";
 import { NO_BYTES } from "../row.ts";
-import { rowsJson, sendRows } from "../row-answer.ts";
+import { rowsJson, sendRows } from "../row-response.ts";
 import { SORT_TARGETS } from "../txn.ts";
 import { FOLDER_QUERY, folderPage } from "./folder.ts";
 import { pageJson, PAGES_QUERY, positionOf } from "./pages.ts";

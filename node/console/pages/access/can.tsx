@@ -5,7 +5,7 @@ import { me } from "../../cluster/account.ts";
 import { call } from "../../cluster/api.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
-import { VERBS } from "../../cluster/rights.ts";
+import { VERBS } from "../../cluster/permissions.ts";
 import { Field, Select } from "../../parts/form.tsx";
 import { Panel } from "../../parts/layout.tsx";
 import { Note } from "../../parts/state.tsx";

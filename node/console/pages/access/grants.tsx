@@ -2,7 +2,7 @@
 import { Fragment, type VNode } from "preact";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
-import { VERBS } from "../../cluster/rights.ts";
+import { VERBS } from "../../cluster/permissions.ts";
 import { Tag } from "../../parts/state.tsx";
 import { Loading } from "../../shared/loading.tsx";
 import { visible } from "../../text/bytes.ts";

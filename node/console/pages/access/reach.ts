@@ -4,7 +4,7 @@ import type { RoleInfo, UserInfo } from "../../../contract/access.ts";
 import { me } from "../../cluster/account.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
-import { hasAllPermissions, includesRole } from "../../cluster/rights.ts";
+import { hasAllPermissions, includesRole } from "../../cluster/permissions.ts";
 import { attempts } from "./changing.tsx";
 import { readList } from "./objects.ts";
 

@@ -3,7 +3,7 @@ import type { RoleInfo, RoleRequest, TenantInfo } from "../../../contract/access
 import { concord } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
-import { VERBS } from "../../cluster/rights.ts";
+import { VERBS } from "../../cluster/permissions.ts";
 import { Checkbox, Field, Select } from "../../parts/form.tsx";
 import { Icon } from "../../parts/icon.tsx";
 import type { Column } from "../../parts/table.tsx";

@@ -5,7 +5,7 @@ import { me } from "../../cluster/account.ts";
 import { concord } from "../../cluster/commands.ts";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
-import { hasAllPermissions } from "../../cluster/rights.ts";
+import { hasAllPermissions } from "../../cluster/permissions.ts";
 import { Checkbox, Field } from "../../parts/form.tsx";
 import { Note, State } from "../../parts/state.tsx";
 import type { Column } from "../../parts/table.tsx";

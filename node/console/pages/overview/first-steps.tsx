@@ -17,7 +17,7 @@ import { counted } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { presentDetails, sum } from "./members.ts";
 import { LANGUAGES, samples } from "./samples.ts";
-import { Steps } from "./verdict.tsx";
+import { Steps } from "./status-banner.tsx";
 
 const LOCK = "report";
 

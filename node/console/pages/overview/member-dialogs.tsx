@@ -11,7 +11,7 @@ import { counted } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import type { Member } from "./members.ts";
 import { operation } from "./steps.ts";
-import { TOOLS } from "./verdict.tsx";
+import { TOOLS } from "./status-banner.tsx";
 
 interface Props {
   member: Member;

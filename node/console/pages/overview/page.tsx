@@ -20,7 +20,7 @@ import { FirstSteps } from "./first-steps.tsx";
 import { MemberTable } from "./member-table.tsx";
 import { presentDetails, sum } from "./members.ts";
 import { Recover } from "./recover.tsx";
-import { ClusterStatusBanner } from "./verdict.tsx";
+import { ClusterStatusBanner } from "./status-banner.tsx";
 
 /** Answers come every second. A member that hangs refuses nothing, so only their age gives it away. */
 const BELIEVED_MS = 4000;

@@ -9,7 +9,7 @@ import { Note } from "../../parts/state.tsx";
 import { visible } from "../../text/bytes.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { operation, type Step } from "./steps.ts";
-import { Steps, TOOLS } from "./verdict.tsx";
+import { Steps, TOOLS } from "./status-banner.tsx";
 
 /** The steps stay when a majority is back, because that happens halfway through them. */
 export function Recover({ status }: { status: ClusterStatus }): VNode {

@@ -7,7 +7,7 @@ import { Command, CopyButton } from "../../parts/command.tsx";
 import { Empty, Page, Panel } from "../../parts/layout.tsx";
 import { State } from "../../parts/state.tsx";
 import { Table } from "../../parts/table.tsx";
-import { StatusBanner } from "../../parts/verdict.tsx";
+import { StatusBanner } from "../../parts/status-banner.tsx";
 import { zone } from "../../preferences.ts";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { visible } from "../../text/bytes.ts";

@@ -1,0 +1,54 @@
+import { isUtf8 } from "node:buffer";
+import { Type } from "typebox";
+import { invalidArgument, ConcordError } from "../../contract/errors.ts";
+import type { AcquireLock } from "../../contract/rest.ts";
+import { QUEUE_NAME_BYTES_MAX } from "../../contract/rest-limits.ts";
+import type { WaitRequest } from "../../service/wait-queue.ts";
+import type { Exchange } from "./exchange.ts";
+import type { PathParameter } from "./endpoint.ts";
+import { leaseId } from "./parameters.ts";
+
+type What = "lock" | "election";
+
+export function nameParameter(what: What): PathParameter {
+  return {
+    description: `Name of the ${what}, UTF-8, 1 to ${QUEUE_NAME_BYTES_MAX} bytes, percent-encoded`,
+    schema: Type.String({ minLength: 1, maxLength: QUEUE_NAME_BYTES_MAX }),
+    allowedInQuery: true,
+  };
+}
+
+export function queueName(what: What, bytes: Buffer): string {
+  if (bytes.length === 0) throw new ConcordError("CONCORD_KEY_EMPTY", `The name of the ${what} is empty`);
+  if (bytes.length > QUEUE_NAME_BYTES_MAX) {
+    const most = `at most ${QUEUE_NAME_BYTES_MAX} are allowed`;
+    throw invalidArgument(`The name of the ${what} has ${bytes.length} bytes, ${most}`);
+  }
+  if (!isUtf8(bytes)) throw invalidArgument(`The name of the ${what} is not valid UTF-8`);
+  return bytes.toString("utf8");
+}
+
+/** Parses the lease and the wait options. */
+export function contention(body: AcquireLock): Pick<WaitRequest, "lease" | "waitMs" | "keepPlace"> {
+  const { leaseId: id, ttlSeconds, waitMs = 0, keepPlace = false } = body;
+  if (id !== undefined && ttlSeconds === undefined) return { lease: { id: leaseId("leaseId", id) }, waitMs, keepPlace };
+  if (ttlSeconds !== undefined && id === undefined) return { lease: { ttlSeconds }, waitMs, keepPlace };
+  throw invalidArgument("Expected either leaseId or ttlSeconds");
+}
+
+/** Runs `work` with a signal that aborts when the client disconnects. */
+export async function whileConnected<T>(exchange: Exchange, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const gone = new AbortController();
+  const onClose = (): void => gone.abort();
+  exchange.response.once("close", onClose);
+  try {
+    return await work(gone.signal);
+  } finally {
+    exchange.response.off("close", onClose);
+  }
+}
+
+export function rejectIdempotencyKey(exchange: Exchange, what: string): void {
+  if (exchange.writeOptions().idempotencyKey === undefined) return;
+  throw invalidArgument(`${what} takes no Idempotency-Key; with a leaseId the request can be sent again as it is`);
+}

@@ -1,0 +1,156 @@
+import { randomBytes } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { link, lstat, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { basename, dirname, join, relative, resolve } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { type Folder, type Guard, type BackupLocation, locationError } from "./location.ts";
+
+const READ_BYTES = 1 << 20;
+/** A partial file that has not grown for this long belongs to a process that was killed. */
+const ABANDONED_MS = 60_000;
+/** File systems round modification times down by up to this much. */
+const TIMESTAMP_GRAIN_MS = 2_000;
+/** Each writer has its own partial file. Those of 0.1.0 lack the random part. */
+const PARTIAL_SUFFIX = /(\.[0-9a-f]{8})?\.partial$/;
+
+/** The name that a partial file was going to get. Undefined for every other file. */
+export const targetOfPartial = (name: string): string | undefined =>
+  PARTIAL_SUFFIX.test(name) ? name.replace(PARTIAL_SUFFIX, "") : undefined;
+
+/** A file that only its owner may read. It gets its name once it is complete and on disk. */
+export function fileLocation(path: string): BackupLocation {
+  const file = plainFile(path);
+  return {
+    ...file,
+    write: async (bytes, guard) => {
+      const startedMs = Date.now();
+      await guard?.check(() => file.read());
+      await removePartials(path, startedMs - ABANDONED_MS);
+      await file.write(bytes, guard);
+      await removePartials(path, startedMs - TIMESTAMP_GRAIN_MS);
+    },
+    remove: async (guard) => {
+      await file.remove(guard);
+      await removePartials(path, Infinity);
+    },
+  };
+}
+
+function plainFile(path: string): BackupLocation {
+  // An error of the file shows at its first byte.
+  const read: BackupLocation["read"] = () => Promise.resolve(readFile(path));
+  return {
+    name: path,
+    read,
+    write: async (bytes, guard) => {
+      const partial = `${path}.${randomBytes(4).toString("hex")}.partial`;
+      try {
+        const handle = await open(partial, "wx", 0o600);
+        try {
+          for await (const chunk of bytes) await handle.writeFile(chunk);
+          await handle.sync();
+        } finally {
+          await handle.close();
+        }
+        await publish(partial, path, guard);
+        await syncDirectory(dirname(path));
+      } catch (error) {
+        await rm(partial, { force: true }).catch(() => undefined);
+        // File system errors name the failed system call; errors from the source of the bytes do not.
+        throw error instanceof Error && "syscall" in error ? locationError(`Cannot write "${path}"`, error) : error;
+      }
+    },
+    remove: async (guard) => {
+      await guard?.check(read);
+      await rm(path, { force: true }).catch((cause: unknown) => {
+        throw locationError(`Cannot remove "${path}"`, cause);
+      });
+    },
+  };
+}
+
+/** Unlike a rename, a link fails if the name is taken, so only one of two writers gets a new name unchecked. */
+async function publish(partial: string, path: string, guard: Guard | undefined): Promise<void> {
+  if (guard === undefined) return rename(partial, path);
+  try {
+    await link(partial, path);
+  } catch {
+    // The name is taken, or the file system has no hard links.
+    await guard.check(() => plainFile(path).read());
+    return rename(partial, path);
+  }
+  await rm(partial, { force: true });
+}
+
+/** Frees the space of earlier attempts. A failure to do so must not fail a backup. */
+async function removePartials(path: string, modifiedBeforeMs: number): Promise<void> {
+  const directory = dirname(path);
+  const names = await readdir(directory).catch(() => []);
+  const partials = names.filter((name) => targetOfPartial(name) === basename(path));
+  await Promise.allSettled(
+    partials.map(async (name) => {
+      if ((await lstat(join(directory, name))).mtimeMs < modifiedBeforeMs) await rm(join(directory, name));
+    }),
+  );
+}
+
+/** A directory. It is made with what is first written to it. @param path - with a slash at its end */
+export function fileFolder(path: string): Folder {
+  return {
+    name: path,
+    list: (below = "") => listFiles(`${path}${below}`),
+    readEnd: (name, bytes) => readEnd(`${path}${name}`, bytes),
+    place: (name) => {
+      // Names in a folder are never reused, so retention removes their partial files.
+      const location = plainFile(`${path}${name}`);
+      const write: BackupLocation["write"] = async (bytes, guard) => {
+        await makeDirectory(dirname(location.name)).catch((cause: unknown) => {
+          throw locationError(`Cannot write "${location.name}"`, cause);
+        });
+        await location.write(bytes, guard);
+      };
+      return { ...location, write };
+    },
+  };
+}
+
+async function listFiles(path: string): Promise<string[]> {
+  try {
+    const found = await readdir(path, { recursive: true, withFileTypes: true });
+    const files = found.filter((each) => each.isFile());
+    return files.map(({ parentPath, name }) => relative(path, `${parentPath}/${name}`));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+    throw locationError(`Cannot read the directory "${path}"`, error);
+  }
+}
+
+async function readEnd(path: string, bytes: number): Promise<Uint8Array> {
+  try {
+    const { size } = await stat(path);
+    return await buffer(createReadStream(path, { start: Math.max(0, size - bytes) }));
+  } catch (cause) {
+    throw locationError(`Cannot read the file "${path}"`, cause);
+  }
+}
+
+/** A new directory survives a power loss only after its parent has been synced. */
+async function makeDirectory(path: string): Promise<void> {
+  const first = await mkdir(resolve(path), { recursive: true, mode: 0o700 });
+  if (first === undefined) return;
+  for (let created = resolve(path); created !== dirname(first); created = dirname(created))
+    await syncDirectory(dirname(created));
+}
+
+async function* readFile(path: string): AsyncGenerator<Uint8Array> {
+  try {
+    yield* createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Uint8Array>;
+  } catch (cause) {
+    throw locationError(`Cannot read the file "${path}"`, cause);
+  }
+}
+
+async function syncDirectory(path: string): Promise<void> {
+  const directory = await open(path, "r");
+  await directory.sync().finally(() => directory.close());
+}

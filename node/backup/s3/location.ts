@@ -1,0 +1,102 @@
+import { DeleteObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
+import { ConcordError } from "../../contract/errors.ts";
+import { type Folder, type Guard, isMissing, type BackupLocation, locationError } from "../location.ts";
+import { Bucket, type Timeouts } from "./bucket.ts";
+import { type Condition, GuardedObject } from "./conditional.ts";
+import type { Environment } from "./credentials.ts";
+import { download, downloadEnd } from "./download.ts";
+import { BucketFailure } from "./failure.ts";
+import { upload } from "./upload.ts";
+
+/** Where many small objects follow each other, who writes them tries again itself, and tells meanwhile how far it is. */
+const SMALL_OBJECT: Timeouts = { silenceMs: 30_000, retryMs: 20_000 };
+/** Wider than Amazon's current rules: other services, and old Amazon buckets, allow underscores, capitals and long names. */
+const LOCATION = /^s3:\/\/([A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9])(?:\/+(.*))?$/;
+
+/**
+ * An object of a bucket of Amazon S3 or whatever speaks its protocol. A large one is uploaded in parts and appears once the
+ * last one is there.
+ *
+ * @param env - the variables that the tools of AWS know
+ * @throws ConcordError `CONCORD_USAGE`
+ */
+export async function s3Location(name: string, env: Environment): Promise<BackupLocation> {
+  const { bucket, key } = await bucketOf(name, env);
+  if (key === "") throw new ConcordError("CONCORD_USAGE", `"${name}" names no object, expected s3://<bucket>/<key>`);
+  return objectLocation(bucket, name, key);
+}
+
+/** Objects whose names begin in the same way. @param name - with a slash at its end */
+export async function s3Folder(name: string, env: Environment): Promise<Folder> {
+  const { bucket, key: prefix } = await bucketOf(name, env);
+  return {
+    name,
+    list: (below = "") => guarded(`Cannot list "${name}${below}"`, () => list(bucket, `${prefix}${below}`)),
+    readEnd: (rest, bytes) =>
+      guarded(`Cannot read "${name}${rest}"`, () => downloadEnd(bucket, `${prefix}${rest}`, bytes)),
+    place: (rest) => objectLocation(bucket, `${name}${rest}`, `${prefix}${rest}`, SMALL_OBJECT),
+  };
+}
+
+async function bucketOf(name: string, env: Environment): Promise<{ readonly bucket: Bucket; readonly key: string }> {
+  const [, bucket, key = ""] = LOCATION.exec(name) ?? [];
+  if (bucket === undefined)
+    throw new ConcordError("CONCORD_USAGE", `"${name}" names no bucket, expected s3://<bucket>/<key>`);
+  return { bucket: await Bucket.open(bucket, env), key };
+}
+
+function objectLocation(bucket: Bucket, name: string, key: string, small?: Timeouts): BackupLocation {
+  const formerKey = bucket.formerKey(key);
+  const guardedObject = (at: string, guard?: Guard): GuardedObject | undefined =>
+    guard && new GuardedObject(bucket, at, guard);
+  const read = (from: string) => guarded(`Cannot read "${name}"`, () => download(bucket, from));
+  return {
+    name,
+    read: () =>
+      read(key).catch((error: unknown) => {
+        if (formerKey === undefined || !isMissing(error)) throw error;
+        return read(formerKey);
+      }),
+    write: (bytes, guard) =>
+      guarded(`Cannot write "${name}"`, () =>
+        upload(bucket, key, bytes, { small, existing: guardedObject(key, guard) }),
+      ),
+    remove: async (guard) => {
+      for (const each of formerKey === undefined ? [key] : [key, formerKey])
+        await guarded(`Cannot remove "${name}"`, () => remove(bucket, each, guardedObject(each, guard)));
+    },
+  };
+}
+
+async function remove(bucket: Bucket, Key: string, existing: GuardedObject | undefined): Promise<void> {
+  const send = async (condition: Condition): Promise<void> => {
+    try {
+      await bucket.send(new DeleteObjectCommand({ Bucket: bucket.name, Key, ...condition }));
+    } catch (error) {
+      // Amazon reports success for a missing key, but Google Cloud Storage responds with 404.
+      if (!(error instanceof BucketFailure && error.isNoSuchKey)) throw error;
+    }
+  };
+  await (existing?.delete(send) ?? send({}));
+}
+
+async function list(bucket: Bucket, prefix: string): Promise<string[]> {
+  const names: string[] = [];
+  let after: string | undefined;
+  do {
+    const query = { Bucket: bucket.name, Prefix: prefix, ContinuationToken: after };
+    const page = await bucket.send(new ListObjectsV2Command(query));
+    for (const { Key = "" } of page.Contents ?? []) names.push(Key.slice(prefix.length));
+    after = page.IsTruncated === true ? page.NextContinuationToken : undefined;
+  } while (after !== undefined);
+  return names;
+}
+
+/** Says what failed, when it was the bucket. */
+async function guarded<T>(what: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    throw error instanceof BucketFailure ? locationError(what, error) : error;
+  }
+}

@@ -1,0 +1,44 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { StallTolerantTimeout } from "./stall-tolerant-timeout.ts";
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+});
+
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+test("a deadline is over when its time is", () => {
+  const onOver = vi.fn();
+  new StallTolerantTimeout(onOver, 5_000);
+  vi.advanceTimersByTime(4_999);
+  expect(onOver).not.toHaveBeenCalled();
+  vi.advanceTimersByTime(1);
+  expect(onOver).toHaveBeenCalledOnce();
+});
+
+test("a process that stood still waits once more", () => {
+  const onOver = vi.fn();
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  new StallTolerantTimeout(onOver, 5_000);
+  // Ten seconds are gone when the timer is looked at.
+  now.mockReturnValue(10_000);
+  vi.advanceTimersByTime(5_000);
+  expect(onOver).not.toHaveBeenCalled();
+  vi.advanceTimersByTime(5_000);
+  expect(onOver).toHaveBeenCalledOnce();
+  now.mockRestore();
+});
+
+test("an answer ends the wait, the second one too", () => {
+  const onOver = vi.fn();
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  const timeout = new StallTolerantTimeout(onOver, 5_000);
+  now.mockReturnValue(10_000);
+  vi.advanceTimersByTime(5_000);
+  timeout.clear();
+  vi.advanceTimersByTime(10_000);
+  expect(onOver).not.toHaveBeenCalled();
+  now.mockRestore();
+});

@@ -1,0 +1,284 @@
+import { ConcordError } from "../../contract/errors.ts";
+import type { KeyRange } from "../../contract/operations.ts";
+import { send, changesOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
+import { type LeaderSeen, leaders, rethrowWithElection } from "./leaders.ts";
+import { checkNotRestored, grantLease, type Lease } from "./lease.ts";
+import { type Bytes, bytesOf, isSignal, leaseIdOf, type Names, objectOf, textOf, unexpected } from "./checks.ts";
+import { type Converters, ignored, lenientOptions, numeric } from "./lenient.ts";
+import type { QueueEntries } from "./queue-entries.ts";
+import { holderLabel } from "./program-name.ts";
+import { Row } from "./row.ts";
+import { pause } from "./timers.ts";
+
+/** Chooses the lease on which a lock or leadership is held. */
+export interface ContestOptions {
+  /** Your own lease, which you must renew. @default a new lease of `ttlSeconds`, renewed automatically while needed */
+  readonly lease?: Lease;
+  /**
+   * How long the lock or leadership stays held after its holder is killed, disconnected or paused.
+   * @default 60
+   */
+  readonly ttlSeconds?: number;
+  /** Cancels the wait. */
+  readonly signal?: AbortSignal;
+}
+
+export interface LockOptions extends ContestOptions {
+  /** Milliseconds to wait for the lock; 0: acquire it only if it is free; Infinity: no timeout. @default 0 */
+  readonly waitMs?: number;
+  /**
+   * A label of up to 160 bytes, shown by `concord locks` and in the errors of other clients; "" stores none.
+   * @default the script's file name, the pid and the host name
+   */
+  readonly holder?: string | undefined;
+}
+
+export interface CampaignOptions extends ContestOptions {
+  /** Milliseconds to wait to be elected; 0: succeed only if there is no leader. @default Infinity */
+  readonly waitMs?: number;
+}
+
+/** First place in the queue of a lock or election. */
+interface Won {
+  readonly name: string;
+  readonly lease: Lease;
+  /** The lease was granted automatically: it is renewed while the place is held, then revoked. */
+  readonly ownLease: boolean;
+  readonly key: Uint8Array;
+  readonly fencingToken: number;
+}
+
+export const ACQUIRE_OPTIONS: Names<LockOptions & CampaignOptions> = {
+  waitMs: true,
+  ttlSeconds: true,
+  lease: true,
+  signal: true,
+  holder: true,
+};
+
+export const ACQUIRE_CONVERTERS: Converters = {
+  waitMs: (name, value) => (value === null || value === false || value === "" ? 0 : numeric(name, value)),
+  holder: (name, value) => (typeof value === "string" ? value : ignored(name, "a string")),
+  lease: (_, value) => value ?? undefined,
+  signal: (name, value) => (value === null || isSignal(value) ? value : ignored(name, "an AbortSignal")),
+};
+
+/** The same as etcd's sessions. Programs rely on it to keep a lock while they block their event loop. */
+const TTL_SECONDS = 60;
+/** Maximum wait per request: proxies between a client and a member often time out after 30 s. */
+const WAIT_MS = 25_000;
+/** Time allowed for the response, in addition to the wait at the member. */
+const RESPONSE_MS = 5_000;
+/** Delay before retrying a request that the cluster could not serve. */
+const RETRY_MS = 200;
+
+/**
+ * A lock or leadership, held on a lease and lost when the lease ends. The resource it protects should reject any
+ * fencing token lower than the highest it has seen.
+ */
+class Held {
+  readonly name: string;
+  readonly lease: Lease;
+  readonly key: Uint8Array;
+  /** Greater than that of every earlier holder. */
+  readonly fencingToken: number;
+  /**
+   * Resolves with the reason when the lease can no longer be renewed or the store is closed. Never resolves after you
+   * release or resign, or if you passed your own `lease`.
+   */
+  readonly lost: Promise<Error>;
+  readonly #stop = new AbortController();
+  readonly #forget: () => void;
+  readonly #ownLease: boolean;
+
+  constructor({ name, lease, key, fencingToken, ownLease }: Won, entries: QueueEntries) {
+    this.name = name;
+    this.lease = lease;
+    this.key = key;
+    this.fencingToken = fencingToken;
+    this.#ownLease = ownLease;
+    let lose: (reason: Error) => void = () => undefined;
+    this.lost = new Promise((resolve) => {
+      lose = resolve;
+      if (ownLease)
+        lease.keepAlive(this.#stop.signal).catch((error: unknown) => {
+          resolve(error instanceof Error ? error : new Error(String(error)));
+        });
+    });
+    this.#forget = !ownLease
+      ? () => undefined
+      : entries.hold(async () => {
+          lose(new ConcordError("CONCORD_STOPPED"));
+          await this.end(() => Promise.resolve());
+        });
+  }
+
+  /** @param leave - gives the place up and keeps the lease, which is the caller's. */
+  protected async end(leave: () => Promise<unknown>): Promise<void> {
+    this.#forget();
+    this.#stop.abort();
+    if (this.#ownLease) await this.lease[Symbol.asyncDispose]();
+    else await leave();
+  }
+}
+
+/** A lock that is held. */
+export class Lock extends Held implements AsyncDisposable {
+  readonly #backend: StoreBackend;
+
+  constructor(backend: StoreBackend, won: Won, entries: QueueEntries) {
+    super(won, entries);
+    this.#backend = backend;
+  }
+
+  /** Releases the lock, and revokes its lease if that was granted automatically. */
+  async release(options: RequestOptions = {}): Promise<void> {
+    const { name, lease } = this;
+    const settings = lenientOptions("release", options, REQUEST_OPTIONS);
+    await this.end(() => this.#backend.carryOut({ type: "unlock", name, lease: lease.id }, settings));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release();
+  }
+}
+
+/** Leadership won in an election. */
+export class Leadership extends Held implements AsyncDisposable {
+  readonly #backend: StoreBackend;
+
+  constructor(backend: StoreBackend, won: Won, entries: QueueEntries) {
+    super(won, entries);
+    this.#backend = backend;
+  }
+
+  /**
+   * Publishes a new value to the election's observers.
+   *
+   * @throws ConcordError `CONCORD_ELECTION_NOT_LEADER` if leadership has been lost.
+   */
+  async proclaim(value: Bytes, options: RequestOptions = {}): Promise<void> {
+    const { name, lease, fencingToken } = this;
+    const request = { type: "proclaim", name, lease: lease.id, fencingToken, value: bytesOf(value, "value") } as const;
+    await this.#backend
+      .carryOut(request, lenientOptions("proclaim", options, REQUEST_OPTIONS))
+      .catch((error: unknown) => rethrowWithElection(name, error));
+  }
+
+  /** Passes leadership to the next candidate, and revokes the lease if it was granted automatically. */
+  async resign(options: RequestOptions = {}): Promise<void> {
+    const { name, lease, fencingToken } = this;
+    const settings = lenientOptions("resign", options, REQUEST_OPTIONS);
+    await this.end(() => this.#backend.carryOut({ type: "resign", name, lease: lease.id, fencingToken }, settings));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.resign();
+  }
+}
+
+/** The leader of an election: `value` is what it last proclaimed, and `lease` is the lease it campaigned with. */
+export class Leader extends Row {
+  /** Greater than that of every earlier leader. */
+  get fencingToken(): number {
+    return this.createRevision;
+  }
+}
+
+/**
+ * Resolves when the caller is first in the queue, even if members or connections fail meanwhile. Cleans up if the
+ * caller gives up.
+ *
+ * @throws ConcordError
+ */
+export async function contend(
+  backend: StoreBackend,
+  wish: { readonly type: "lock" } | { readonly type: "campaign"; readonly value: Uint8Array },
+  name: string,
+  options: LockOptions & { readonly waitMs: number },
+): Promise<Won> {
+  const { lease: given, ttlSeconds = TTL_SECONDS, waitMs, signal } = options;
+  textOf("name", name);
+  if (!(typeof waitMs === "number" && waitMs >= 0)) throw unexpected("waitMs", waitMs, "0 or more");
+  if (given !== undefined) leaseIdOf("The id of the lease", objectOf("lease", given, "a Lease").id);
+  const endsAt = performance.now() + waitMs;
+  // Granted without the signal: if the caller aborts meanwhile, the lease is revoked below.
+  const lease = given ?? (await grantLease(backend, ttlSeconds));
+  const { restores } = backend;
+  const over = new AbortController();
+  // When this fails, so does the wait.
+  if (given === undefined) lease.keepAlive(over.signal).catch(() => undefined);
+  let keptLocation = false;
+  let holder = wish.type === "lock" ? (options.holder ?? holderLabel()) : "";
+  try {
+    for (;;) {
+      const leftMs = Math.max(0, endsAt - performance.now());
+      const keepPlace = leftMs > WAIT_MS;
+      const stepMs = Math.ceil(Math.min(leftMs, WAIT_MS));
+      const request = { ...wish, name, lease: lease.id, ttlSeconds: 0, waitMs: stepMs, keepPlace, holder };
+      try {
+        const { reply } = await send(backend, request.type, request, { signal, timeoutMs: stepMs + RESPONSE_MS });
+        if (given === undefined) checkNotRestored(backend, restores);
+        return { name, lease, ownLease: given === undefined, key: reply.key, fencingToken: reply.fencingToken };
+      } catch (error) {
+        // A member of an earlier release rejects the label without doing anything, and the lock works without it.
+        if (holder !== "" && ConcordError.is(error) && error.code === "CONCORD_UNIMPLEMENTED") {
+          holder = "";
+          continue;
+        }
+        if (!keepPlace || !passes(error)) throw error;
+        keptLocation = true;
+        if (!isHeld(error)) await pause(RETRY_MS, signal);
+      }
+    }
+  } catch (error) {
+    // When this fails too, the place ends with the lease.
+    if (given === undefined) await lease.revoke().catch(() => undefined);
+    else if (keptLocation || !isHeld(error))
+      await backend.carryOut({ type: "unlock", name, lease: lease.id }, {}).catch(() => undefined);
+    const leftMs = endsAt - performance.now();
+    const isLeaseLost = ConcordError.is(error) && error.code === "CONCORD_LEASE_NOT_FOUND";
+    if (given !== undefined || !isLeaseLost || leftMs <= 0) throw error;
+    // The lease is ours and there is time left: rejoin at the end of the queue with a new one.
+    return await contend(backend, wish, name, { ...options, waitMs: leftMs });
+  } finally {
+    over.abort();
+  }
+}
+
+/** As `KeyValueStore.observe`. */
+export async function* observe(
+  backend: StoreBackend,
+  name: string,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Leader, undefined> {
+  const present = async (): ReturnType<Parameters<typeof leaders>[1]["leader"]> => {
+    const { revision, reply } = await send(backend, "leader", { type: "leader", name }, { signal });
+    return { revision, row: reply.row };
+  };
+  async function* changes(range: KeyRange, startRevision: number): AsyncGenerator<LeaderSeen, undefined> {
+    const watch = backend.watch({ ...range, startRevision, previous: false, filterPut: false, filterDelete: false });
+    watch.started.catch(() => undefined);
+    yield* changesOf(watch, signal, ({ row }) => ({ revision: row.modRevision, row }));
+    return undefined;
+  }
+  try {
+    for await (const { row } of leaders(bytesOf(textOf("name", name)), { leader: present, changes }))
+      yield new Leader(row);
+  } catch (error) {
+    // It ends as a watch does: with its signal, and with the store.
+    const isClosed = ConcordError.is(error) && error.code === "CONCORD_STOPPED";
+    if (!isClosed && signal?.aborted !== true) throw error;
+  }
+  return undefined;
+}
+
+/** Whether the error may be transient. A closed store stays closed. */
+function passes(error: unknown): boolean {
+  if (!ConcordError.is(error) || error.code === "CONCORD_STOPPED") return false;
+  return error.retryable || error.outcome === "unknown";
+}
+
+function isHeld(error: unknown): boolean {
+  return ConcordError.is(error) && (error.code === "CONCORD_LOCK_HELD" || error.code === "CONCORD_ELECTION_HELD");
+}

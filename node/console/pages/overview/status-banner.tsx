@@ -1,0 +1,141 @@
+import type { VNode } from "preact";
+import type { Folder } from "../../../client/store/folder.ts";
+import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import { offers } from "../../cluster/account.ts";
+import { concord, kubectl } from "../../cluster/commands.ts";
+import { type Loaded, LOCAL, useLoad } from "../../cluster/load.ts";
+import { may } from "../../cluster/may.ts";
+import { lostAt } from "../../cluster/connection.ts";
+import { Command } from "../../parts/command.tsx";
+import { State } from "../../parts/state.tsx";
+import { StatusBanner } from "../../parts/status-banner.tsx";
+import { Ago, Time } from "../../shared/time.tsx";
+import { link } from "../../text/address.ts";
+import { formatKey, visible } from "../../text/bytes.ts";
+import { explained } from "../../text/failures.ts";
+import { size, formatInteger } from "../../text/numbers.ts";
+import { type Advice, advise } from "./advice.ts";
+import { membersOf } from "./members.ts";
+import type { Step, Tools } from "./steps.ts";
+
+export const TOOLS: Tools = { concord, kubectl };
+const LABEL = "State of the cluster";
+const FOLDERS_DISPLAYED = 5;
+
+/** @param isOld - the last answer is too old to be believed */
+export function ClusterStatusBanner(props: {
+  loaded: Loaded<ClusterStatus>;
+  isOld: boolean;
+  withSteps: boolean;
+}): VNode {
+  const { data: status, at, error } = props.loaded;
+  const [verdict, ...notes] = status === undefined ? [] : advise(status, TOOLS);
+  if (verdict !== undefined && !props.isOld)
+    return (
+      <StatusBanner label={LABEL} tone={verdict.tone} title={verdict.title} text={<Meaning advice={verdict} />}>
+        {props.withSteps && verdict.steps.length > 0 && <Remedy advice={verdict} />}
+        {notes.map((note) => (
+          <details key={note.code} class="overview-note">
+            <summary>
+              <State tone={note.tone}>{note.title}</State>
+            </summary>
+            <div class="stack tight">
+              <p>
+                <Meaning advice={note} />
+              </p>
+              <Remedy advice={note} />
+            </div>
+          </details>
+        ))}
+      </StatusBanner>
+    );
+  const name = visible(status?.memberName ?? location.host);
+  const isSilent = error === undefined ? lostAt.value !== undefined : error.code === "CONCORD_UNREACHABLE";
+  const text = (
+    <>
+      {isSilent ? "The cluster may still work without it." : error && explained(error)}{" "}
+      {verdict !== undefined && (
+        <>
+          Last known state, at <Time ms={at} />: {verdict.title}.
+        </>
+      )}
+    </>
+  );
+  const title = isSilent ? `This page cannot reach ${name}` : error ? "The state is unknown" : `Asking ${name} …`;
+  return (
+    <StatusBanner label={LABEL} tone={isSilent ? "bad" : error ? "warn" : "idle"} title={title} text={text}>
+      {isSilent && <Steps steps={stepsWithoutMember(name, status)} />}
+    </StatusBanner>
+  );
+}
+
+function stepsWithoutMember(name: string, status: ClusterStatus | undefined): Step[] {
+  const pods = kubectl((cluster) => `get pods -l concord.io/cluster=${cluster}`);
+  // The addresses of pods are of no use to a browser.
+  const others = status && pods === undefined ? membersOf(status).filter(({ id }) => id !== status.memberId) : [];
+  const other = others.find(({ answers, clientUrls: [url = ""] }) => answers && /^https?:/.test(url));
+  const request = (url: string): Step => ({ text: "Ask another member:", link: [visible(url), `${url}/console/`] });
+  return [
+    { text: `Check your own network, and whether ${name} is running. This page keeps trying.`, command: pods },
+    ...(other?.clientUrls.slice(0, 1).map(request) ?? []),
+  ];
+}
+
+function Meaning({ advice: { sinceMs, text, warning } }: { advice: Advice }): VNode {
+  return (
+    <>
+      {sinceMs !== undefined && (
+        <>
+          Since <Time ms={sinceMs} />, <Ago ms={sinceMs} />.{" "}
+        </>
+      )}
+      {text} <b>{warning}</b>
+    </>
+  );
+}
+
+function Remedy({ advice: { code, steps } }: { advice: Advice }): VNode {
+  const isFull = code === "noSpace" || code === "fillsUp";
+  return (
+    <>
+      {isFull && offers("folders") && may("read", { prefix: "" }) && <LargestFolders />}
+      {steps.length > 0 && <Steps steps={steps} />}
+    </>
+  );
+}
+
+export function Steps({ steps }: { steps: readonly Step[] }): VNode {
+  return (
+    <ol class="overview-steps" aria-label="What to do">
+      {steps.map(({ text, warning, command, link: more }, at) => (
+        <li key={at}>
+          <p>
+            {text} <b>{warning}</b> {more && <a href={more[1]}>{more[0]}</a>}
+          </p>
+          {command !== undefined && <Command text={command} />}
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+function LargestFolders(): VNode | null {
+  const load = async (signal: AbortSignal): Promise<Folder> => {
+    // The health summary should not wait for the client library.
+    const { store } = await import("../../cluster/session.ts");
+    return store().folder("", { ...LOCAL, limit: 1000, signal });
+  };
+  const { data } = useLoad(load, [], 10_000);
+  const folders = data?.entries.filter((entry) => entry.type === "folder").sort((a, b) => b.bytes - a.bytes) ?? [];
+  if (data === undefined || folders.length === 0) return null;
+  return (
+    <p class="row wrap">
+      The largest folders{data.cursor !== undefined && ` among the first ${formatInteger(data.entries.length)} names`}:
+      {folders.slice(0, FOLDERS_DISPLAYED).map(({ prefix, prefixBytes, bytes }) => (
+        <a key={prefix} href={link("keys", prefixBytes)}>
+          <code>{formatKey(prefixBytes)}</code> {size(bytes)}
+        </a>
+      ))}
+    </p>
+  );
+}

@@ -1,0 +1,165 @@
+import type {
+  ClusterInfo,
+  ObjectInfo,
+  ObjectIdentity,
+  PodInfo,
+  SecretInfo,
+  StatefulSetInfo,
+  VolumeClaimInfo,
+} from "../plan/observed.ts";
+import { ANNOTATION } from "../resources/labels.ts";
+import { CONTAINER_NAME } from "../resources/names.ts";
+import { controllerOf, type KubernetesObject } from "../runtime/kubernetes-object.ts";
+import type { Cluster } from "./caches.ts";
+import { type CaKey, certificateInfoOf } from "./certificate-info.ts";
+import { podProblem } from "./pod-problem.ts";
+import type { ContainerStatus, PodObject, SecretObject, StatefulSetObject, VolumeClaimObject } from "./shapes.ts";
+
+export type LastApplied = ObjectInfo["lastApplied"];
+
+export const identityOf = ({ metadata }: KubernetesObject): ObjectIdentity => ({
+  name: metadata.name,
+  namespace: metadata.namespace ?? "",
+  uid: metadata.uid ?? "",
+  generation: metadata.generation ?? 0,
+  resourceVersion: metadata.resourceVersion ?? "",
+  createdAt: Date.parse(metadata.creationTimestamp ?? "") || 0,
+  deleting: metadata.deletionTimestamp !== undefined,
+});
+
+export const clusterInfo = (cluster: Cluster): ClusterInfo => ({
+  ...identityOf(cluster),
+  annotations: cluster.metadata.annotations ?? {},
+  spec: cluster.spec ?? {},
+  status: cluster.status ?? {},
+});
+
+/** Changes with what an object says, where it has a generation, and not with its status. */
+export const contentVersionOf = ({ metadata }: KubernetesObject): string =>
+  metadata.generation === undefined ? (metadata.resourceVersion ?? "") : `generation ${metadata.generation}`;
+
+export function objectInfo(kind: string, object: KubernetesObject, lastApplied: LastApplied): ObjectInfo {
+  const { metadata } = object;
+  return {
+    kind,
+    name: metadata.name,
+    uid: metadata.uid ?? "",
+    resourceVersion: metadata.resourceVersion ?? "",
+    contentVersion: contentVersionOf(object),
+    deleting: metadata.deletionTimestamp !== undefined,
+    labels: metadata.labels ?? {},
+    annotations: metadata.annotations ?? {},
+    controllerUid: controllerOf(object)?.uid,
+    lastApplied,
+  };
+}
+
+export function statefulSetInfo(object: StatefulSetObject, lastApplied: LastApplied): StatefulSetInfo {
+  const template = object.spec?.template;
+  return {
+    ...objectInfo("StatefulSet", object, lastApplied),
+    templateHash: template?.metadata?.annotations?.[ANNOTATION.templateHash],
+    image: template?.spec?.containers?.find(({ name }) => name === CONTAINER_NAME)?.image,
+    replicas: object.spec?.replicas ?? 1,
+    readyReplicas: object.status?.readyReplicas ?? 0,
+    settled: (object.status?.observedGeneration ?? 0) >= (object.metadata.generation ?? 0),
+  };
+}
+
+/** A driver that can grows the file system under a running pod, seconds after the volume. */
+const RESIZE_MS_MAX = 60_000;
+
+/** @param now Unix milliseconds */
+export function volumeClaimInfo(object: VolumeClaimObject, lastApplied: LastApplied, now: number): VolumeClaimInfo {
+  const resize = object.status?.conditions?.find(
+    ({ type, status }) => type === "FileSystemResizePending" && status === "True",
+  );
+  const since = Date.parse(resize?.lastTransitionTime ?? "");
+  return {
+    ...objectInfo("PersistentVolumeClaim", object, lastApplied),
+    phase: object.status?.phase ?? "",
+    requestedSize: object.spec?.resources?.requests?.storage ?? "",
+    storageClassName: object.spec?.storageClassName,
+    nodeName: object.metadata.annotations?.["volume.kubernetes.io/selected-node"],
+    restartWantedSince: now - since > RESIZE_MS_MAX ? since : undefined,
+  };
+}
+
+/** Values of a Secret, decoded as text. */
+export function secretData(object: SecretObject): ReadonlyMap<string, string> {
+  return new Map(
+    Object.entries(object.data ?? {}).map(([key, value]) => [key, Buffer.from(value, "base64").toString("utf8")]),
+  );
+}
+
+/** Reading certificates would be half the work of a reconcile. A Secret that has changed is another object. */
+const certificatesRead = new WeakMap<
+  SecretObject,
+  { readonly issuers: string; readonly certificates: SecretInfo["certificates"] }
+>();
+
+export function secretInfo(object: SecretObject, authorities: readonly CaKey[], lastApplied: LastApplied): SecretInfo {
+  const data = secretData(object);
+  const issuers = authorities.map(({ certificate }) => certificate.fingerprint256).join();
+  const read = certificatesRead.get(object);
+  const certificates = read?.issuers === issuers ? read.certificates : certificateInfoOf(data, authorities);
+  certificatesRead.set(object, { issuers, certificates });
+  return {
+    ...objectInfo("Secret", object, lastApplied),
+    certificates,
+    keys: [...data].filter(([, value]) => value !== "").map(([key]) => key),
+  };
+}
+
+/** What a kubelet that answers needs at most, beyond the grace period, to end a pod and to say so. */
+const POD_END_MS_MAX = 30_000;
+
+/** @param now Unix milliseconds */
+export function podInfo(pod: PodObject, now: number): PodInfo {
+  const { metadata, status } = pod;
+  const container = status?.containerStatuses?.find(({ name }) => name === CONTAINER_NAME);
+  const ready = status?.conditions?.find((condition) => condition.type === "Ready" && condition.status === "True");
+  const scheduled = status?.conditions?.find(({ type }) => type === "PodScheduled");
+  return {
+    name: metadata.name,
+    uid: metadata.uid ?? "",
+    resourceVersion: metadata.resourceVersion ?? "",
+    createdAt: Date.parse(metadata.creationTimestamp ?? "") || 0,
+    deleting: metadata.deletionTimestamp !== undefined,
+    // The API server sets the timestamp to the end of the grace period.
+    overdue: now > Date.parse(metadata.deletionTimestamp ?? "") + POD_END_MS_MAX,
+    labels: metadata.labels ?? {},
+    annotations: metadata.annotations ?? {},
+    controllerUid: controllerOf(pod)?.uid,
+    ready: ready !== undefined,
+    readyMs: ready === undefined ? 0 : Math.max(0, now - Date.parse(ready.lastTransitionTime ?? "")) || 0,
+    running: container?.state?.running !== undefined,
+    nodeName: pod.spec?.nodeName,
+    restartCount: container?.restartCount ?? 0,
+    lastTermination: lastTermination(container),
+    trouble: ready === undefined ? podProblem(pod) : undefined,
+    unscheduledMs:
+      scheduled?.status === "False" ? Math.max(0, now - Date.parse(scheduled.lastTransitionTime ?? "")) || 0 : 0,
+    waitingReason:
+      container?.state?.waiting?.reason ?? (scheduled?.status === "False" ? (scheduled.reason ?? "") : undefined),
+  };
+}
+
+function lastTermination(container: ContainerStatus | undefined): PodInfo["lastTermination"] {
+  const terminated = container?.state?.terminated ?? container?.lastState?.terminated;
+  if (terminated === undefined) return undefined;
+  const text = terminated.message ?? "";
+  const { code, message } = terminationMessage(text);
+  return { exitCode: terminated.exitCode, reason: terminated.reason ?? "", code, message };
+}
+
+/** A member writes `{"code": …, "message": …}` before it exits by its own decision. */
+function terminationMessage(text: string): { readonly code: string; readonly message: string } {
+  try {
+    const parsed = JSON.parse(text) as { readonly code?: unknown; readonly message?: unknown } | null;
+    const code = typeof parsed?.code === "string" ? parsed.code : "";
+    return { code, message: typeof parsed?.message === "string" ? parsed.message : text };
+  } catch {
+    return { code: "", message: text };
+  }
+}

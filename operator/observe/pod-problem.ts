@@ -1,0 +1,72 @@
+import { truncateText } from "../../node/text/truncate.ts";
+import type { Problem } from "../plan/observed.ts";
+import type { ContainerStatus, PodObject } from "./shapes.ts";
+
+const TEXT_BYTES_MAX = 500;
+/** A container that is on its way says so too. */
+const ON_ITS_WAY: ReadonlySet<string> = new Set(["ContainerCreating", "PodInitializing"]);
+const PULL_REASONS: ReadonlySet<string> = new Set(["ErrImagePull", "ImagePullBackOff"]);
+
+/**
+ * Why a pod that is not ready does not start, or does not stay. Equal while the cause is the same: numbers and times that only
+ * count further are left out, since each change would be written into a status.
+ */
+export function podProblem({ status }: PodObject): Problem | undefined {
+  if (status === undefined) return undefined;
+  if (status.phase === "Failed") return problem(status.reason ?? "Failed", status.message ?? "");
+  const scheduled = status.conditions?.find(({ type }) => type === "PodScheduled");
+  if (scheduled?.status === "False")
+    return problem(scheduled.reason ?? "Unschedulable", schedulerText(scheduled.message));
+  const containers = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
+  return containers.map(containerProblem).find((each) => each !== undefined);
+}
+
+const problem = (reason: string, message: string): Problem => ({
+  reason,
+  message: truncateText(message, TEXT_BYTES_MAX),
+});
+
+/** What the scheduler says of moving others away follows behind, and repeats the same. */
+const schedulerText = (message = ""): string =>
+  (message.split(/\.?\s*(?:no new claims to deallocate,\s*)?preemption:/)[0] ?? "").replace(/\.$/, "");
+
+function containerProblem(container: ContainerStatus): Problem | undefined {
+  const { name, image = "", state, lastState, ready, restartCount = 0 } = container;
+  const { reason = "", message = "" } = state?.waiting ?? {};
+  if (PULL_REASONS.has(reason)) return problem("ImagePullBackOff", pullText(image, message));
+  const ended = state?.terminated ?? lastState?.terminated;
+  const crashes = reason === "CrashLoopBackOff" || (ready !== true && restartCount > 1);
+  if (crashes && ended !== undefined && ended.exitCode !== 0) {
+    const isOutOfMemory = ended.reason === "OOMKilled";
+    const why = isOutOfMemory ? "it needs more memory than resources.limits.memory" : lastWords(ended.message);
+    const text = `container ${name} ends with status ${ended.exitCode}${why === "" ? "" : `: ${why}`}`;
+    return problem(isOutOfMemory ? "OOMKilled" : "CrashLoopBackOff", text);
+  }
+  return reason === "" || reason === "CrashLoopBackOff" || ON_ITS_WAY.has(reason)
+    ? undefined
+    : problem(reason, message);
+}
+
+/** Kubelets say in turn what went wrong, and that they wait before they try again. */
+function pullText(image: string, message: string): string {
+  const cause = message
+    .replace(/^Back-off pulling image "[^"]*"(: (ErrImagePull: )?)?/, "")
+    // The port of each try is another one.
+    .replaceAll(/\S+:\d+->/g, "");
+  return `${image} cannot be pulled${cause === "" ? "" : `: ${cause}`}`;
+}
+
+const LAST_LINES = 3;
+
+/** A member writes why it ends as JSON; of one that could not, the end of its log is there. */
+export function lastWords(text = ""): string {
+  const lines = text.trim().split(/\s*\n\s*/);
+  const line = lines.at(-1) ?? "";
+  try {
+    const { message, reason } = JSON.parse(line) as { readonly message?: unknown; readonly reason?: unknown };
+    const words = [message, reason].filter((each) => typeof each === "string" && each !== "");
+    return words.length === 0 ? line : words.join(": ");
+  } catch {
+    return lines.slice(-LAST_LINES).join(" ");
+  }
+}

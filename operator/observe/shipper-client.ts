@@ -1,0 +1,77 @@
+import type { ShipperInfo } from "../plan/observed.ts";
+import { isIPv6 } from "node:net";
+import type { ShipperPod, ShipperReport } from "../plan/observed.ts";
+import { ANNOTATION } from "../resources/labels.ts";
+import { type ClusterName, METRICS_PORT, podName } from "../resources/names.ts";
+import { controllerOf, RESOURCES } from "../runtime/kubernetes-object.ts";
+import type { RestClient } from "../runtime/rest-client.ts";
+import { podInfo } from "./object-info.ts";
+import { type Incidents, stuckObjects, textOf } from "./incidents.ts";
+import { podProblem } from "./pod-problem.ts";
+import type { PodObject, StatefulSetObject } from "./shapes.ts";
+
+const RESPONSE_MS_MAX = 2_000;
+
+/** The pod of a continuous backup, and what it says of itself: it has neither keys nor data, so the way there is plain HTTP. */
+export class ShipperClient {
+  readonly #client: RestClient;
+  readonly #incidents: Incidents;
+  readonly #port: number;
+  /** By cluster UID. A pod whose node is lost cannot say any more how far it came. */
+  readonly #last = new Map<string, ShipperReport>();
+
+  constructor(client: RestClient, incidents: Incidents, port = METRICS_PORT) {
+    this.#client = client;
+    this.#incidents = incidents;
+    this.#port = port;
+  }
+
+  async observe(cluster: ClusterName, statefulSet: StatefulSetObject, signal: AbortSignal): Promise<ShipperInfo> {
+    const name = podName(statefulSet.metadata.name);
+    const holder = await this.#client.get<PodObject>(RESOURCES.pods, cluster.namespace, name, { signal });
+    // Somebody else may have made one of that name.
+    const pod = holder !== undefined && controllerOf(holder)?.uid === statefulSet.metadata.uid ? holder : undefined;
+    const report = pod && (await this.#request(pod, signal));
+    if (report?.to !== undefined) this.#last.set(cluster.uid, report);
+    const problem = pod && podProblem(pod);
+    const stuck = stuckObjects({ statefulSets: [statefulSet], pods: pod === undefined ? [] : [pod] }, Date.now());
+    return {
+      pod: pod && podOf(pod),
+      trouble: problem === undefined ? await this.#incidents.textOf(stuck, signal) : textOf(problem),
+      report,
+      lastReport: this.#last.get(cluster.uid),
+    };
+  }
+
+  forget(clusterUid: string): void {
+    this.#last.delete(clusterUid);
+  }
+
+  async #request({ status }: PodObject, signal: AbortSignal): Promise<ShipperReport | undefined> {
+    const address = status?.podIP;
+    if (address === undefined) return undefined;
+    const host = isIPv6(address) ? `[${address}]` : address;
+    try {
+      const response = await fetch(`http://${host}:${this.#port}/status`, {
+        // Whoever controls the pod must not choose what the operator calls.
+        redirect: "error",
+        signal: AbortSignal.any([signal, AbortSignal.timeout(RESPONSE_MS_MAX)]),
+      });
+      // One of an older image does not know the question.
+      return response.ok ? ((await response.json()) as ShipperReport) : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+}
+
+function podOf(pod: PodObject): ShipperPod {
+  const { name, uid, nodeName, deleting, overdue, annotations } = podInfo(pod, Date.now());
+  const holds = (type: string) => pod.status?.conditions?.find((each) => each.type === type)?.status === "True";
+  return {
+    ...{ name, uid, nodeName, deleting, overdue },
+    templateHash: annotations[ANNOTATION.templateHash],
+    // The kubelet always says both; without it, Kubernetes takes back only one.
+    isNodeSilent: holds("ContainersReady") && !holds("Ready"),
+  };
+}

@@ -1,0 +1,81 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { permittedKeys } from "../../../node/client/permitted-keys.ts";
+import { allows, includesRole } from "../../../node/console/cluster/permissions.ts";
+import type { Caller } from "../../../node/contract/access.ts";
+import { Permissions, permissionsOfRole } from "../../../node/machine/access/permissions.ts";
+
+const NOBODY: Caller = { auth: "on", roles: [], permissions: [], capabilities: [] };
+
+test("a verb is allowed on a range exactly if each key of it is in some permission for that verb", () => {
+  const point = fc.integer({ min: 250, max: 255 });
+  const span = fc.uniqueArray(point, { minLength: 2, maxLength: 2 }).map((ends) => ends.toSorted() as [number, number]);
+  const granted = fc.array(fc.tuple(span, fc.constantFrom("read", "write")), { maxLength: 6 });
+  const responses = new Set<boolean>();
+  fc.assert(
+    fc.property(granted, span, (spans, [from, to]) => {
+      const permissions = spans.map(([[start, end], verb]) => ({
+        verbs: [verb],
+        ...permittedKeys({ key: Uint8Array.of(start), rangeEnd: Uint8Array.of(end) }),
+      }));
+      const isIn = (key: number) => spans.some(([[start, end], verb]) => verb === "read" && start <= key && key < end);
+      const response = allows({ ...NOBODY, permissions }, "read", { from: Uint8Array.of(from), to: Uint8Array.of(to) });
+      responses.add(response);
+      return response === Array.from({ length: to - from }, (_, at) => from + at).every(isIn);
+    }),
+    { seed: 25, numRuns: 500 },
+  );
+  expect(responses.size).toBe(2);
+});
+
+test("a key is not the prefix of its name, and only an empty prefix is every key", () => {
+  const one: Caller = { ...NOBODY, permissions: [{ verbs: ["write"], keyText: "a" }] };
+  expect([allows(one, "write", { key: "a" }), allows(one, "write", { prefix: "a" })]).toEqual([true, false]);
+  expect([allows(one, "write"), allows(one, "delete")]).toEqual([true, false]);
+  const under = (keyText: string): Caller => ({ ...NOBODY, permissions: [{ verbs: ["read"], keyText, prefix: true }] });
+  expect(["", "a"].map((prefix) => allows(under(prefix), "read", { prefix: "" }))).toEqual([true, false]);
+});
+
+test("while auth is not on, the rights of a user do not count", () => {
+  const caller: Caller = {
+    ...NOBODY,
+    auth: "off",
+    capabilities: ["operate"],
+    withoutAuth: { keys: true, capabilities: [] },
+  };
+  expect([allows(caller, "operate"), allows(caller, "delete", { prefix: "" })]).toEqual([false, true]);
+});
+
+test("the page and the member agree on whether a role has rights that the caller lacks", () => {
+  const range = fc
+    .uniqueArray(fc.integer({ min: 0, max: 4 }), { minLength: 2, maxLength: 2 })
+    .map((ends) => ends.toSorted() as [number, number])
+    .chain(([start, end]) =>
+      fc.record({
+        key: fc.constant(Uint8Array.of(start)),
+        rangeEnd: fc.constantFrom(Uint8Array.of(end), Uint8Array.of(0), Uint8Array.of()),
+        verbs: fc.subarray(["read", "write"] as const, { minLength: 1 }),
+      }),
+    );
+  const role = (maxLength: number) =>
+    fc.record({
+      name: fc.constant("some"),
+      permissions: fc.array(range, { maxLength }),
+      capabilities: fc.subarray(["audit"] as const),
+    });
+  const responses = new Set<boolean>();
+  fc.assert(
+    fc.property(role(6), role(2), (...both) => {
+      const [own, other] = both.map((each) => ({
+        ...each,
+        permissions: each.permissions.map((keys) => ({ verbs: keys.verbs, ...permittedKeys(keys) })),
+      }));
+      const [ownRights, otherRights] = both.map((each) => permissionsOfRole({ kind: "role", ...each }));
+      const response = includesRole({ ...NOBODY, ...own }, other!);
+      responses.add(response);
+      return response === new Permissions([ownRights!]).includes(otherRights!);
+    }),
+    { seed: 25, numRuns: 1000 },
+  );
+  expect(responses.size).toBe(2);
+});

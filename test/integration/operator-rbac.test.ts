@@ -1,0 +1,39 @@
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { permissionsOf } from "../support/fake-apiserver/index.ts";
+import { CLUSTER_RULES, LEASE_RULES, OWN_POD_RULES } from "../../tools/generate/rbac.ts";
+
+const HERE = new URL(".", import.meta.url).pathname;
+const USED = process.env["CONCORD_TEST_RBAC"] ?? "";
+
+/** Test files that let an operator work. */
+const FILES = readdirSync(HERE).filter(
+  (file) => file.endsWith(".test.ts") && /FakeCluster\.open\(/.test(readFileSync(join(HERE, file), "utf8")),
+);
+
+/** Rights that no request shows, and who asks for them. */
+const REQUESTED_BY_OTHERS = [
+  // The admission plugin OwnerReferencesPermissionEnforcement, of whoever sets blockOwnerDeletion.
+  /^concord\.io\/[a-z]+\/finalizers update$/,
+];
+
+describe("rbac-minimal-verbs: the operator's rights", () => {
+  const granted = permissionsOf([...CLUSTER_RULES, ...LEASE_RULES]);
+
+  test("name what they are for, and let nobody look through Secrets [C121]", () => {
+    const all = [...granted, ...permissionsOf(OWN_POD_RULES)];
+    expect(all.filter((right) => right.includes("*"))).toEqual([]);
+    expect(all.filter((right) => /^\/secrets (list|watch|deletecollection)$/.test(right))).toEqual([]);
+    expect(new Set(granted).size).toBe(granted.length);
+  });
+
+  // Refused requests fail the tests that make them, so what is used was granted. This is the other half.
+  test("are all made use of by the tests of the operator [C121]", (context) => {
+    const missing = FILES.filter((file) => !existsSync(join(USED, file)));
+    context.skip(missing.length > 0, `only in a run with ${missing.join(", ")}`);
+    const used = new Set(FILES.flatMap((file) => readFileSync(join(USED, file), "utf8").split("\n")));
+    const idle = granted.filter((right) => !used.has(right) && !REQUESTED_BY_OTHERS.some((each) => each.test(right)));
+    expect(idle).toEqual([]);
+  });
+});

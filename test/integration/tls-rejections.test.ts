@@ -1,0 +1,135 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { credentials } from "@grpc/grpc-js";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from "vitest";
+import type { ClientTls } from "../../node/client/client-tls.ts";
+import { connect } from "../../node/client/connect.ts";
+import { HttpConnection } from "../../node/client/http-connection.ts";
+import { createCa, issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
+import { SILENT_LOGGER } from "../../node/observability/log.ts";
+import { TlsSource } from "../../node/security/tls.ts";
+import { etcdClient, startTestServer, type TestServer } from "../support/test-server.ts";
+
+/** Who is turned away hears why, and so does who reads the log of the member. */
+const DAY_MS = 86_400_000;
+const authority = await createCa({ commonName: "clients", days: 100, now: new Date(Date.now() - 50 * DAY_MS) });
+const stranger = await createCa({ commonName: "another", days: 1 });
+const leaf = (issuer: KeyPair, options: Partial<Parameters<typeof issueCertificate>[1]> = {}): Promise<KeyPair> =>
+  issueCertificate(issuer, { commonName: "app", days: 1, usages: ["clientAuth"], ...options });
+const format = ({ certificate, privateKey }: KeyPair, ca = authority): ClientTls => ({
+  ...{ ca: ca.certificate, cert: certificate, key: privateKey },
+});
+
+let directory: string;
+let tls: TlsSource;
+let apis: TestServer;
+let log: string[];
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), "concord-refusals-"));
+  const server = await leaf(authority, { ipAddresses: ["127.0.0.1"], usages: ["serverAuth"] });
+  const files = { certificateFile: "tls.crt", privateKeyFile: "tls.key", trustedCaFile: "ca.crt" };
+  const path = (name: string): string => join(directory, name);
+  writeFileSync(path("tls.crt"), server.certificate);
+  writeFileSync(path("tls.key"), server.privateKey, { mode: 0o600 });
+  writeFileSync(path("ca.crt"), authority.certificate);
+  tls = new TlsSource(
+    Object.fromEntries(Object.entries(files).map(([name, file]) => [name, path(file)])) as unknown as typeof files,
+    { logger: SILENT_LOGGER },
+  );
+  tls.open();
+});
+beforeEach(async () => {
+  log = [];
+  const warn = (_: string, fields: Readonly<Record<string, unknown>> = {}): void =>
+    void log.push(String(fields["reason"]));
+  apis = await startTestServer({ tls, logger: { ...SILENT_LOGGER, warn } });
+});
+afterEach(() => apis.close());
+afterAll(() => {
+  tls.close();
+  rmSync(directory, { recursive: true });
+});
+
+const rejectedAs = async (open: () => Promise<unknown>): Promise<string> => {
+  const error: unknown = await open().then(
+    () => new Error("It was let in"),
+    (reason: unknown) => reason,
+  );
+  return (error as Error).message;
+};
+
+it.each<[string, () => Promise<ClientTls>, string]>([
+  [
+    "has expired",
+    async () => format(await leaf(authority, { now: new Date(Date.now() - 10 * DAY_MS) })),
+    'the client certificate "CN=app" has expired, or one above it',
+  ],
+  [
+    "is not valid yet",
+    async () => format(await leaf(authority, { now: new Date(Date.now() + DAY_MS) })),
+    'the client certificate "CN=app" is not valid yet, or one above it; compare the clocks',
+  ],
+  [
+    "is of another authority",
+    async () => format(await leaf(stranger)),
+    'the client certificate "CN=app" is signed by none of the trusted authorities',
+  ],
+  [
+    "is made for servers",
+    async () => format(await leaf(authority, { usages: ["serverAuth"] })),
+    'the client certificate "CN=app" is not made for this use: its extended key usage lacks clientAuth or serverAuth',
+  ],
+  [
+    "is missing",
+    () => Promise.resolve({ ca: authority.certificate }),
+    "a client certificate is required, and none was shown",
+  ],
+])("a client whose certificate %s hears so over every protocol [C22]", async (_, make, reason) => {
+  const material = await make();
+  const { url } = apis;
+  const sentence = `${url} refused the connection: ${reason}`;
+  for (const transport of ["session", "rest"] as const)
+    expect(await rejectedAs(() => connect({ endpoints: [url], tls: material, transport }))).toBe(sentence);
+  const http = new HttpConnection(url, { tls: material });
+  expect(await rejectedAs(() => http.call({ method: "PUT", path: "/api/v1/kv/a", body: "1" }))).toBe(sentence);
+  await http.close();
+  const [ca, key, cert] = [material.ca, material.key, material.cert].map((each) =>
+    each === undefined ? null : Buffer.from(each),
+  );
+  const etcd = etcdClient(`127.0.0.1:${apis.port}`, credentials.createSsl(ca, key, cert));
+  await expect(etcd.call("KV", "Range", { key: Buffer.from("a") })).rejects.toMatchObject({
+    code: 16,
+    details: reason,
+  });
+  etcd.close();
+  expect([...new Set(log)]).toEqual([reason]);
+});
+
+it("http to a port with TLS, and https to one without, say what to use [C20]", async () => {
+  const plain = await startTestServer();
+  const [http, https] = [apis.url.replace("https:", "http:"), plain.url.replace("http:", "https:")];
+  expect(await rejectedAs(() => connect({ endpoints: [http] }))).toBe(
+    `${http} refused the connection: this address speaks TLS, and the client does not: use https`,
+  );
+  expect(log).toEqual(["this address speaks TLS, and the client does not: use https"]);
+  expect(await rejectedAs(() => connect({ endpoints: [https] }))).toBe(
+    `${https} does not answer: the other side does not speak TLS`,
+  );
+  await plain.close();
+});
+
+it("a client that cannot verify the member says what is wrong with its certificate", async () => {
+  const pair = await leaf(authority);
+  const localhost = apis.url.replace("127.0.0.1", "localhost");
+  expect(await rejectedAs(() => connect({ endpoints: [localhost], tls: format(pair) }))).toBe(
+    `${localhost} does not answer: its certificate is not for "localhost", but for IP Address:127.0.0.1`,
+  );
+  expect(await rejectedAs(() => connect({ endpoints: [apis.url], tls: format(pair, stranger) }))).toBe(
+    `${apis.url} does not answer: its certificate is signed by none of the trusted authorities`,
+  );
+  expect(await rejectedAs(() => connect({ endpoints: [apis.url], tls: { ca: "/etc/concord/ca.crt" } }))).toBe(
+    'tls.ca is "/etc/concord/ca.crt", expected the text of a PEM file and not its path',
+  );
+});

@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { runMutant } from "../simulation/mutation.ts";
+import { IS_DEEP } from "../support/depth.ts";
+import { checkSharedTurns, RUNS } from "./read-scheduler.ts";
+
+const FILE = "node/runtime/read-scheduler.ts";
+const MUTANTS = [
+  {
+    name: "a read keeps the whole turn",
+    find: "if (!work(slice)) queue.push(work);",
+    replace: "while (!work(slice));",
+  },
+  { name: "slices are not counted", find: "left -= slice;", replace: "" },
+  { name: "the clock ends no turn", find: "now() + ITERATION_MS", replace: "now() + Infinity" },
+  {
+    name: "builds wait for all reads",
+    find: "this.#serve(background",
+    replace: "if (read.length === 0) this.#serve(background",
+  },
+];
+
+test(`long reads share each turn, ${RUNS} runs`, checkSharedTurns);
+
+test.each(IS_DEEP ? MUTANTS : [])("finds the mutant in which $name", async (mutant) => {
+  const program = 'import { checkSharedTurns } from "./test/model/shared-turns.ts"; checkSharedTurns();';
+  const copied = [FILE, "test/model/read-scheduler.ts", "package.json"];
+  const output = await runMutant({ ...mutant, file: FILE }, copied, ["--input-type=module", "--eval", program]);
+  expect(output).toMatch(/Property failed[^]*AssertionError/);
+});
