@@ -198,7 +198,7 @@ function memoryStorage(): Storage {
     openLog: () => ({ type: "empty" }),
     createLog: (identity) => new MemoryLogStore(identity),
     setAside: () => {
-      throw new ConcordError("CONCORD_INTERNAL", "A store in memory has nothing to set aside");
+      throw new ConcordError("CONCORD_INTERNAL", "An in-memory store has no damaged files to move aside");
     },
     formerId: { read: () => NONE, write: () => undefined },
     checkpoints: checkpoints.factory(),

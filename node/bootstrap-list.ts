@@ -20,7 +20,7 @@ export async function bootstrapList(options: OpenOptions): Promise<BootstrapList
   const { name = firstLabel(hostname()) } = options;
   const { service, size, servers } = cluster.members;
   if (!(Number.isSafeInteger(size) && size >= 1)) {
-    const message = `cluster.members.size is ${size}, expected the number of members that found the cluster`;
+    const message = `cluster.members.size is ${size}, expected the number of members that bootstrap the cluster`;
     throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
   }
   // The list matters only to those who found the cluster.

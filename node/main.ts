@@ -42,7 +42,7 @@ export const PROCESS_COMMANDS: readonly CommandGroup[] = [
         program
           .command("report")
           .description(
-            "collect objects, events, logs and metrics of a cluster on Kubernetes in one archive (see: concord report --help)",
+            "collect objects, events, logs and metrics of a cluster on Kubernetes into one archive (see: concord report --help)",
           );
       }),
   },

@@ -16,6 +16,7 @@ export function packagePath(path: string): string {
 function rootOf(candidates: readonly string[]): URL {
   const roots = candidates.map((candidate) => new URL(`${candidate}/`, new URL(".", import.meta.url)));
   const root = roots.find((each) => existsSync(new URL("node/cli/concord.js", each)));
-  if (root === undefined) throw new Error("The package of Concord is not whole: node/cli/concord.js is missing");
+  if (root === undefined)
+    throw new Error("The Concord package is incomplete: node/cli/concord.js is missing. Reinstall it");
   return root;
 }

@@ -77,8 +77,7 @@ export class RootToken {
       if (!ConcordError.is(error)) throw error;
       if (this.#isClosed) return;
       const { code, message: reason } = error;
-      if (code !== this.#lastFailure)
-        this.#logger.warn("The file with the token of root cannot be brought up to date", { code, reason });
+      if (code !== this.#lastFailure) this.#logger.warn("Cannot update the root token file", { code, reason });
       this.#lastFailure = code;
       // Trying again would add an entry to the log each time, and help nobody. The next start does.
       if (code === "CONCORD_STORAGE_FAILED" || code === "CONCORD_ACCESS_FULL") return;
@@ -94,9 +93,9 @@ export class RootToken {
       await access.change(OWNER, () => putting(token));
       this.#requireOpen();
       this.#file.write(text);
-      this.#logger.warn("Root has a new token, as concord auth recover asked", { tokenId: token.name });
+      this.#logger.warn("Created a new root token, as requested by concord auth recover", { tokenId: token.name });
     } else {
-      this.#logger.warn("Auth is not on, so concord auth recover has made no token");
+      this.#logger.warn("Auth is not on, so concord auth recover did not create a token");
     }
     this.#file.clearRequest();
   }
@@ -112,7 +111,7 @@ export class RootToken {
     this.#requireOpen();
     if (!isGone || this.#file.read() !== text) return true;
     this.#file.remove();
-    this.#logger.info("Removed the file with a token of root that is no longer valid", { file: this.#file.path });
+    this.#logger.info("Removed the root token file, because its token is no longer valid", { file: this.#file.path });
     return false;
   }
 
@@ -121,10 +120,10 @@ export class RootToken {
     const file = this.#file.path;
     if (hasFile) {
       const next = `concord login --token-file ${quoted(file)} --endpoints ${quoted(endpoint)}`;
-      this.#logger.info("Auth is on. The token of root is in a file", { file, next });
+      this.#logger.info("Auth is on. The root token is in a file", { file, next });
     } else if (authority.access.tokensOf(ROOT).some(({ initial }) => initial)) {
-      const next = `Look for the file root-token at the member that founded the cluster. If it is lost, run "concord auth recover"`;
-      this.#logger.info("Auth is on. The token of root is not at this member", { next });
+      const next = `Look for the file root-token on the member that bootstrapped the cluster. If it is lost, run "concord auth recover"`;
+      this.#logger.info("Auth is on. The root token is not on this member", { next });
     }
   }
 

@@ -181,7 +181,7 @@ export class NodeServer {
     const { configuration } = this.#source;
     const { services } = this.#server;
     for (const reason of authWarnings(configuration, services.authority.mode))
-      this.#logger.warn("A setting needs attention", { reason });
+      this.#logger.warn("Configuration warning", { reason });
     await this.#rootToken.open(services, localEndpoint(configuration));
   }
 

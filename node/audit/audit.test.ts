@@ -90,7 +90,7 @@ describe("the audit log in files", () => {
     const logger = { ...SILENT_LOGGER, error: (message: string) => void errors.push(message) };
     const log = new AuditLog("a", new FileSink(directory, sizes), logger);
     log.record(PUT);
-    await expect.poll(() => errors).toEqual(["The audit log cannot be written"]);
+    await expect.poll(() => errors).toEqual(["Cannot write the audit log"]);
     expect(await text()).toBe("");
     sizes.reserveBytes = 0;
     await expect.poll(() => log.counts).toEqual({ written: 2, dropped: 0 });

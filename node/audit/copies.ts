@@ -69,7 +69,7 @@ export class CopyReader {
     const output = unwrap(line);
     const continuesLine = output !== undefined && this.#unfinished.has(output.stream);
     if (output === undefined) yield* foundIn(place, line);
-    else if (output.text === undefined) return "journalctl left out a long message: run it with --all";
+    else if (output.text === undefined) return "journalctl omitted a long message: run it with --all";
     else yield* this.#readPiece({ place, text: output.text, count: 1 }, output.stream, output.partial);
     if (continuesLine || line.includes(MARK) || output?.text?.includes(MARK) === true) return undefined;
     if (REFORMATTED.test(line))

@@ -18,7 +18,7 @@ const UNREADABLE: readonly (readonly [RegExp, format: string, command: string])[
   [/^04224d18/, "compressed with lz4", "lz4cat"],
   [/^1f9d/, "compressed with compress", "zcat"],
   [/^504b0304/, "a zip archive", "unzip -p"],
-  [/^4c504b5348485248/, "a journal of systemd", "journalctl --all --output=json --file"],
+  [/^4c504b5348485248/, "a systemd journal", "journalctl --all --output=json --file"],
 ];
 
 /**

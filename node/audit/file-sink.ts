@@ -85,7 +85,7 @@ export class FileSink implements Sink {
   async read({ cursor, backward = false, sinceMs = 0, untilMs = Infinity }: AuditQuery): Promise<AuditPage> {
     const from = cursor ?? (backward ? AFTER_ALL : "0-0");
     if (!/^\d{1,10}-\d{1,10}$/.test(from))
-      throw new ConcordError("CONCORD_INVALID_ARGUMENT", 'The cursor must be the field "next" of a page');
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", 'The cursor must be the "next" field of an earlier response');
     const [number = 0, offset = 0] = from.split("-").map(Number);
     try {
       const files = await filesBetween(this.#directory, sinceMs, untilMs);
@@ -120,7 +120,10 @@ export class FileSink implements Sink {
     }
     const { bavail, bsize } = await statfs(this.#directory);
     if (bavail * bsize - requested < this.#sizes.reserveBytes)
-      throw new ConcordError("CONCORD_NO_SPACE", "The disk is nearly full, and the rest is left to the store");
+      throw new ConcordError(
+        "CONCORD_NO_SPACE",
+        "The disk is nearly full, and the remaining space is reserved for the store",
+      );
   }
 }
 

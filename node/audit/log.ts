@@ -72,7 +72,7 @@ export class AuditLog {
     await Promise.race([late, Promise.resolve(this.#writing).then(() => this.#writeWhileOver(0))]);
     clearTimeout(this.#timer);
     const lines = this.#queue.splice(0).length;
-    if (lines > 0) this.#logger.warn("The end of the audit log was not written", { lines });
+    if (lines > 0) this.#logger.warn("The last audit log lines were not written before shutdown", { lines });
   }
 
   #enqueue(event: AuditEvent): void {
@@ -114,10 +114,10 @@ export class AuditLog {
         if (this.#queue.length > 0) this.#last = await this.#writeBatch(this.#last);
         this.#reportDrops();
       } while (this.#queue.length > 0 && this.#queuedBytes > bytes);
-      if (this.#isFailing) this.#logger.info("The audit log is written again");
+      if (this.#isFailing) this.#logger.info("Writing to the audit log has resumed");
       this.#isFailing = false;
     } catch (error) {
-      if (!this.#isFailing) this.#logger.error("The audit log cannot be written", { error });
+      if (!this.#isFailing) this.#logger.error("Cannot write the audit log", { error });
       this.#isFailing = true;
     }
   }

@@ -30,7 +30,7 @@ export class StdoutSink implements Sink {
   }
 
   read(): Promise<never> {
-    const message = "This member writes its audit log to standard output: read it where that is collected";
+    const message = "This member writes its audit log to standard output. Read it from your log collector";
     return Promise.reject(new ConcordError("CONCORD_NOT_FOUND", message));
   }
 }

@@ -77,7 +77,7 @@ function violationOf(
     return { kind: "removed", place, message, missing: { chain, seq: lastSeq + 1 } };
   }
   if (line.previous === lastHash) return undefined;
-  return { kind: "changed", place: lastPlace, message: `this line was changed: ${place} followed another one` };
+  return { kind: "changed", place: lastPlace, message: `this line was changed: ${place} refers to a different hash` };
 }
 
 function extended(known: Chain | undefined, line: AuditLine, lastPlace: string): Chain {

@@ -12,7 +12,7 @@ const LOCKED_OUT: Readonly<Partial<Record<ErrorCode, string>>> = {
   CONCORD_TOKEN_INVALID: ENDED,
   CONCORD_LOGIN_FAILED: ENDED,
   CONCORD_PERMISSION_DENIED: ENDED,
-  CONCORD_CREDENTIALS_MISSING: "Commands need credentials from now on",
+  CONCORD_CREDENTIALS_MISSING: "Commands now require credentials",
 };
 
 export function withAdmin<T>(options: ClientOptions, use: (admin: AdminClient) => Promise<T>): Promise<T> {
@@ -84,5 +84,5 @@ export function listCell(names: readonly string[]): string {
 export function oneOf<T extends string>(what: string, text: string, choices: readonly T[]): T {
   const chosen = choices.find((each) => each === text);
   if (chosen !== undefined) return chosen;
-  throw new ConcordError("CONCORD_USAGE", `There is no ${what} "${text}", expected one of ${choices.join(", ")}`);
+  throw new ConcordError("CONCORD_USAGE", `Unknown ${what} "${text}", expected one of ${choices.join(", ")}`);
 }

@@ -24,7 +24,7 @@ export async function* linesOfMembers(
   const sources: AsyncGenerator<Found>[] = [];
   for (const { id, name } of members) {
     const url = urls.get(id) ?? others.get(id);
-    if (url === undefined) warnings.missing(`${name} does not answer, so its lines are missing`);
+    if (url === undefined) warnings.missing(`${name} is not responding, so its lines are missing`);
     else {
       const reader = new CopyReader((message) => warnings.missing(message));
       sources.push(reader.read(name, pages(url, options, sinceMs, warnings)));

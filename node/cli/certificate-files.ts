@@ -37,7 +37,8 @@ export function clusterOf({ certificate }: KeyPair): string | undefined {
 export function savePair(directory: string, name: string, pair: KeyPair): SavedPair {
   const [certificate, key] = [join(directory, `${name}.crt`), join(directory, `${name}.key`)];
   const present = [certificate, key].find((path) => existsSync(path));
-  if (present !== undefined) throw failed(`The file "${present}" exists, and nothing was written: move it away first`);
+  if (present !== undefined)
+    throw failed(`The file "${present}" already exists, so nothing was written. Move or delete it first`);
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     writeFileSync(key, pair.privateKey, { flag: "wx", mode: 0o600 });

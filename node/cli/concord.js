@@ -106,7 +106,7 @@ async function handOver() {
     .map(file)
     .find((path) => existsSync(path));
   if (node === undefined) {
-    process.stderr.write(`Concord needs Node.js ${NODE_MAJOR} or newer, this is ${process.version}\n`);
+    process.stderr.write(`Concord needs Node.js ${NODE_MAJOR} or newer, but this is ${process.version}\n`);
     process.exitCode = 69;
     return;
   }

@@ -50,7 +50,7 @@ function conditionsOf(key: string, { ifAbsent, ifRevision }: WriteFlags): readon
   const revision = optionalNumber("--if-revision", ifRevision, 1);
   if (ifAbsent !== true) return revision === undefined ? [] : [when.modRevision(key, revision)];
   if (revision === undefined) return [when.missing(key)];
-  throw new ConcordError("CONCORD_USAGE", "--if-revision and --if-absent exclude each other");
+  throw new ConcordError("CONCORD_USAGE", "Give either --if-revision or --if-absent, not both");
 }
 
 /** The key is read separately, because an else branch would change the request that an idempotency key stands for. */

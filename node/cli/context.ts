@@ -69,7 +69,7 @@ export function addEndpointOptions(command: Command, io: CommandIo): Command {
     .addOption(option("--cacert <path>", "CA certificates of the servers (PEM)", variable(env, "CONCORD_CACERT")))
     .addOption(option("--cert <path>", "client certificate (PEM)", variable(env, "CONCORD_CERT")))
     .addOption(option("--key <path>", "private key of the client certificate (PEM)", variable(env, "CONCORD_KEY")))
-    .addOption(option("--timeout <duration>", "how long a request may take; a plain number is milliseconds", "5s"))
+    .addOption(option("--timeout <duration>", "request timeout; a plain number is milliseconds", "5s"))
     .hook("preAction", () => {
       const files = etcdctlFiles(command.opts(), env, (message) => io.stderr(`Warning: ${message}\n`));
       for (const [name, path] of Object.entries(files)) command.setOptionValue(name, path);
@@ -82,7 +82,7 @@ export function addClientOptions(command: Command, io: CommandIo): Command {
   const request = async (prompt: string): Promise<string> => {
     if (io.terminal?.() !== undefined) return (await import("./password-input.ts")).readPassword(io, prompt);
     // Standard input belongs to the command: it may be the value of a put.
-    const message = "The user has no password, and there is no terminal to ask at: set CONCORD_PASSWORD";
+    const message = "No password was given, and there is no terminal to prompt for one. Set CONCORD_PASSWORD";
     throw new ConcordError("CONCORD_USAGE", message);
   };
   return addCredentialOptions(addEndpointOptions(command, io)).hook("preAction", async () => {
@@ -118,7 +118,7 @@ export function connectionOptions(
 ): { readonly tls: ClientTls; readonly timeoutMs: number; readonly credentials: Credentials | undefined } {
   const files = tlsFiles(options);
   if ((files.cert === undefined) !== (files.key === undefined)) {
-    throw new ConcordError("CONCORD_USAGE", "--cert and --key are given together or not at all");
+    throw new ConcordError("CONCORD_USAGE", "--cert and --key must be given together");
   }
   const token = options.credentials === undefined ? options.logins?.tokenFor(urls) : undefined;
   const credentials = token === undefined ? options.credentials : { token };

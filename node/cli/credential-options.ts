@@ -35,7 +35,7 @@ export async function credentialsOf(
   if (tokenFile !== "") throw new ConcordError("CONCORD_USAGE", "Give either a user or a token file, not both");
   const separate = variable(env, "CONCORD_PASSWORD", "ETCDCTL_PASSWORD");
   if (!user.includes(":")) {
-    const password = separate ?? (await request(`Password of ${user}: `));
+    const password = separate ?? (await request(`Password for ${user}: `));
     if (password !== "") return { user, password };
   }
   // With a separate password, `system:backup` is either a name or name:password. A flag wins over a variable.

@@ -6,8 +6,8 @@ export interface EncryptionFlags {
 }
 
 export const ENCRYPTION_OPTION = ["--seal-key-file <path>", "encrypt with the first key in this file"] as const;
-export const OPEN_OPTION = ["--seal-key-file <path>", "file with the keys of a sealed backup"] as const;
-export const UNENCRYPTED_OPTION = ["--allow-unsealed", "with --seal-key-file: also read what is not sealed"] as const;
+export const OPEN_OPTION = ["--seal-key-file <path>", "file with the keys of an encrypted backup"] as const;
+export const UNENCRYPTED_OPTION = ["--allow-unsealed", "with --seal-key-file, also read unencrypted files"] as const;
 
 /** Once for a command, since the file may be a pipe. @throws ConcordError `CONCORD_FILE_FAILED` */
 export async function encryptionOf({

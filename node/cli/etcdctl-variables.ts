@@ -55,7 +55,7 @@ function otherCa(own: string | undefined, theirs: string | undefined): string | 
   });
   return others.length === 0 || others.some((each) => ours.includes(each))
     ? undefined
-    : `"${theirs}" is another CA than "${own}"`;
+    : `"${theirs}" is a different CA from "${own}"`;
 }
 
 function tryReading(files: Parameters<typeof clientTlsFromFiles>[0]): ClientTls | ConcordError {

@@ -24,7 +24,7 @@ const STOP_TIMEOUT_MS = 5_000;
 /** @param what - is held, for the help. */
 export function addHoldOptions(command: Command, what: string): Command {
   return command
-    .option("--ttl <duration>", `how long the ${what} stays taken after its holder was killed`, "30s")
+    .option("--ttl <duration>", `how long the ${what} remains held after its holder is killed`, "30s")
     .option("--wait <duration>", "give up after this time; 0: take it only if it is free; default: wait forever");
 }
 
@@ -126,7 +126,7 @@ async function statusOf(child: ChildProcess): Promise<number> {
     return code ?? EXIT_SIGNALLED + (signal === null ? 0 : constants.signals[signal]);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return EXIT_COMMAND_NOT_FOUND;
-    throw new ConcordError("CONCORD_FILE_FAILED", `The command cannot be started: ${String(error)}`, { cause: error });
+    throw new ConcordError("CONCORD_FILE_FAILED", `Cannot start the command: ${String(error)}`, { cause: error });
   }
 }
 

@@ -24,7 +24,7 @@ export function rangeOfArguments(
   { prefix = false, fromKey = false, base64 = false }: KeyFlags,
 ): KeyRange {
   if ([end !== undefined, prefix, fromKey].filter(Boolean).length > 1)
-    throw new ConcordError("CONCORD_USAGE", "An end, --prefix and --from-key exclude each other");
+    throw new ConcordError("CONCORD_USAGE", "Give only one of a range end, --prefix and --from-key");
   const key = bytesOf(first, base64);
   if (prefix || (fromKey && key.length === 0)) return prefixRange(key);
   if (key.length === 0) throw new ConcordError("CONCORD_USAGE", "The key is empty; add --prefix to mean every key");

@@ -28,10 +28,7 @@ export function localMembers(options: {
 }): LocalMember[] {
   const { directory, members, port, portStep = PORT_STEP } = options;
   if (!Number.isInteger(members) || members < 1 || members > MEMBERS_MAX)
-    throw new ConcordError(
-      "CONCORD_USAGE",
-      `--members is ${members}, expected a whole number from 1 to ${MEMBERS_MAX}`,
-    );
+    throw new ConcordError("CONCORD_USAGE", `--members is ${members}, expected an integer from 1 to ${MEMBERS_MAX}`);
   if (!Number.isInteger(port) || port < 1 || port + 1 + (members - 1) * portStep > 65_535)
     throw new ConcordError(
       "CONCORD_USAGE",
@@ -102,7 +99,7 @@ export async function requireFreePorts(members: readonly LocalMember[]): Promise
     await new Promise<void>((resolve, reject) => {
       const server = createServer();
       server.once("error", () =>
-        reject(new ConcordError("CONCORD_USAGE", `Port ${port} is taken; choose another one with --port`)),
+        reject(new ConcordError("CONCORD_USAGE", `Port ${port} is already in use. Choose another one with --port`)),
       );
       server.listen(Number(port), hostname, () => server.close(() => resolve()));
     });

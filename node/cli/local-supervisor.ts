@@ -60,8 +60,8 @@ export class LocalSupervisor {
     this.#running.set(member, child);
     child.once("error", () => this.#ended(member, "failed", "could not be started"));
     child.once("exit", (code, signal) => {
-      if (signal !== null) this.#ended(member, "killed", `was ended by ${signal}`);
-      else this.#ended(member, code === 0 ? "killed" : "failed", `ended with status ${code}`);
+      if (signal !== null) this.#ended(member, "killed", `was killed by ${signal}`);
+      else this.#ended(member, code === 0 ? "killed" : "failed", `exited with status ${code}`);
     });
   }
 
@@ -74,9 +74,9 @@ export class LocalSupervisor {
       this.#failed = member;
       this.stop();
     } else if (kind === "failed") {
-      this.#report(`Member ${member.name} ${how}; its log is ${member.logFile}`);
+      this.#report(`Member ${member.name} ${how}. See its log: ${member.logFile}`);
     } else {
-      this.#report(`Member ${member.name} ${how}; it is started again`);
+      this.#report(`Member ${member.name} ${how}; restarting it`);
       const timer = setTimeout(() => {
         this.#waiting.delete(timer);
         this.#start(member);

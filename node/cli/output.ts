@@ -9,7 +9,7 @@ import type { CommandIo, OutputFormat } from "./context.ts";
 /** For commands that speak to no member; those that do have it among their client options. */
 export function addOutputOption(command: Command): Command {
   return command.addOption(
-    new Option("-o, --output <format>", "how to print").choices(["text", "json"]).default("text"),
+    new Option("-o, --output <format>", "output format").choices(["text", "json"]).default("text"),
   );
 }
 

@@ -9,7 +9,7 @@ export interface OverwriteFlags {
 
 export const OVERWRITE_OPTION = [
   "--overwrite",
-  "replace whatever has this name, even another cluster's backup or a file that cannot be read (CONCORD_OVERWRITE)",
+  "replace any existing file with this name, even another cluster's backup or a file that cannot be read (CONCORD_OVERWRITE)",
 ] as const;
 
 /** @throws ConcordError `CONCORD_USAGE` */

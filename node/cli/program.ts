@@ -183,7 +183,7 @@ function rejectOtherEncodings(argv: readonly string[]): void {
   // Started on an older Node.js, the launcher has read them first.
   const lines = ["self", process.ppid].map((id) => `/proc/${id}/cmdline`).filter((path) => existsSync(path));
   if (lines.every((path) => isUtf8(readFileSync(path)))) return;
-  throw new ConcordError("CONCORD_USAGE", `The argument "${wrong}" is not UTF-8: set the terminal or the script to it`);
+  throw new ConcordError("CONCORD_USAGE", `The argument "${wrong}" is not UTF-8. Set your terminal or script to UTF-8`);
 }
 
 /** Of standard input; the largest value or txn that a member takes is far smaller. */

@@ -23,7 +23,7 @@ export function exactOption(): Option {
 }
 
 export function toOption(): Option {
-  return new Option("--to <key>", "take the range from the first argument up to this key, which is not included");
+  return new Option("--to <key>", "select the range from the first argument up to, but not including, this key");
 }
 
 export function whereOption(description: string): Option {
@@ -43,7 +43,7 @@ export function whereOption(description: string): Option {
 export function selectionOf(argument: string, meaning: "key" | "prefix", { prefix, exact, to }: RowFlags): Selection {
   if (exact === true) return { key: argument };
   if (to === undefined) return prefix === true || meaning === "prefix" ? { prefix: argument } : { key: argument };
-  if (prefix === true) throw new ConcordError("CONCORD_USAGE", "--prefix and --to exclude each other");
+  if (prefix === true) throw new ConcordError("CONCORD_USAGE", "Give either --prefix or --to, not both");
   if (Buffer.compare(Buffer.from(argument), Buffer.from(to)) >= 0)
     throw new ConcordError("CONCORD_USAGE", `--to is "${to}", expected a key that comes after "${argument}"`);
   return { from: argument === "" ? "\0" : argument, to };
@@ -57,7 +57,7 @@ export function isPath(text: string): text is Path {
 export function reportSkipped(io: CommandIo, { where }: RowFlags, unread: number): { readonly unread?: number } {
   if (unread > 0)
     io.stderr(
-      `Warning: ${unread === 1 ? "1 row was" : `${unread} rows were`} left out as unread: ` +
+      `Warning: ${unread === 1 ? "1 key was" : `${unread} keys were`} skipped: ` +
         "a value or a string is too large for the filter or the sort\n",
     );
   return where === undefined && unread === 0 ? {} : { unread };

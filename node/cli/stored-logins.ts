@@ -59,7 +59,7 @@ export class StoredLogins {
     try {
       change();
     } catch (cause) {
-      const message = `Cannot write to "${this.folder}"; XDG_CONFIG_HOME chooses another place`;
+      const message = `Cannot write to "${this.folder}". Set XDG_CONFIG_HOME to use another directory`;
       throw new ConcordError("CONCORD_FILE_FAILED", message, { cause });
     }
   }

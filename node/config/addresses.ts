@@ -91,11 +91,11 @@ export function advertisedToPeers(
   const host = ownAddress();
   if (host === undefined) {
     throw invalidConfiguration(
-      `--initial-advertise-peer-urls is not given, expected an address that others can reach: the node listens on ${every}`,
+      `--initial-advertise-peer-urls is required because the member listens on ${every}. Set it to an address that other members can reach`,
     );
   }
   const own = withHost(every, host);
-  warnings.push(`--initial-advertise-peer-urls is not given; other members are told ${own}`);
+  warnings.push(`--initial-advertise-peer-urls is not set, so this member advertises ${own}`);
   return [own];
 }
 
@@ -107,5 +107,5 @@ export function plainAddresses(settings: Settings, side: "client" | "peer"): str
   if (!addresses.some(({ secure }) => secure)) return [];
   return addresses
     .filter((address) => !address.secure && !isOfThisMachine(address))
-    .map(({ each }) => `--${flag} contains ${each}: there nothing is encrypted, and nobody is asked for a certificate`);
+    .map(({ each }) => `--${flag} contains ${each}, which is not encrypted and requires no certificate`);
 }

@@ -46,7 +46,7 @@ describe("a new cluster", () => {
     [`${EVERY} --start-mode=wait`, {}],
     [EVERY, { ETCD_NAME: "n1" }],
   ])("is not opened to the network by accident with %s %j", (line, env) => {
-    expect(() => load(line, env)).toThrow("or --auth=on or --auth=off");
+    expect(() => load(line, env)).toThrow("or set --auth=on or --auth=off");
   });
 
   test("does not depend on variables that only look like etcd's", () => {

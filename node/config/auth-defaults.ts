@@ -35,7 +35,7 @@ export function bootstrapAuth(settings: AuthSettings, hasEtcdFlags: boolean): "o
   // etcd rejects this too. If it meant "off", one stray variable would open the cluster to the whole network.
   throw new ConcordError(
     "CONCORD_CONFIGURATION_INVALID",
-    `--advertise-client-urls is not given, expected an address that others can reach, or --auth=on or --auth=off: the node listens on ${every}`,
+    `--advertise-client-urls is required because the member listens on ${every}. Set it to an address that clients can reach, or set --auth=on or --auth=off`,
   );
 }
 
@@ -43,7 +43,7 @@ export function bootstrapAuth(settings: AuthSettings, hasEtcdFlags: boolean): "o
 export function authWarnings(settings: AuthSettings, mode: "off" | "observe" | "on"): string[] {
   const { auth, startMode } = settings;
   const command = auth === "on" ? "enable" : "disable";
-  const ignored = `--auth=${auth} only counts at the member that founds a cluster. In this cluster auth is "${mode}"; "concord auth ${command}" changes that`;
+  const ignored = `--auth=${auth} applies only when a member bootstraps a cluster. In this cluster auth is "${mode}". To change it, run "concord auth ${command}"`;
   return [
     ...(auth === "auto" || auth === mode ? [] : [ignored]),
     // In `wait` mode, the operator that bootstraps the cluster controls access.
@@ -56,7 +56,7 @@ function exposures(settings: AuthSettings, isOn: boolean): string[] {
   if (!isOn) {
     return unguarded(clientUrls, needsCertificate(settings)).map(
       (url) =>
-        `Everybody who can reach ${url} can read and write all keys. Turn auth on with "concord auth enable", or found new clusters with --auth=on`,
+        `Anyone who can reach ${url} can read and write all keys. Turn auth on with "concord auth enable", or bootstrap new clusters with --auth=on`,
     );
   }
   return [
@@ -66,7 +66,7 @@ function exposures(settings: AuthSettings, isOn: boolean): string[] {
     ),
     ...unguarded(settings.listenPeerUrls, settings.peerClientCertAuth).map(
       (url) =>
-        `Everybody who can reach ${url} can act as a member, and members have all rights. Use https, with --peer-trusted-ca-file`,
+        `Anyone who can reach ${url} can act as a member, and members have all permissions. Use https, with --peer-trusted-ca-file`,
     ),
   ];
 }

@@ -231,7 +231,7 @@ function sessionFrameBytes({ maxSessionFrameBytes: given, maxRequestBytes }: Set
   if (given === 0) return least;
   if (given >= least) return given;
   throw invalidConfiguration(
-    `--max-session-frame-bytes is ${given}, expected at least --max-request-bytes and 512 KiB, ${least}`,
+    `--max-session-frame-bytes is ${given}, expected at least ${least} (--max-request-bytes plus 512 KiB)`,
   );
 }
 
@@ -255,7 +255,7 @@ function initialMembers(
   if (settings.startMode === "wait") {
     if (startedLikeEtcd(given)) {
       throw invalidConfiguration(
-        "--start-mode is wait, expected no --initial-cluster flags with it: an operator founds the cluster",
+        "--start-mode=wait cannot be combined with the --initial-cluster flags, because the cluster is bootstrapped later. Remove them",
       );
     }
     return [];
@@ -276,7 +276,9 @@ function autoCompaction(settings: Settings, likeEtcd: boolean, warnings: string[
   const { autoCompactionMode: mode, autoCompactionRetention: retention } = settings;
   if (retention === "") {
     if (mode === "revision") {
-      throw invalidConfiguration("--auto-compaction-retention is not given, expected a number of revisions");
+      throw invalidConfiguration(
+        "--auto-compaction-retention is required in revision mode. Set it to a number of revisions",
+      );
     }
     if (!likeEtcd) return { mode: "periodic", retentionMs: RETENTION_DEFAULT_MS };
     warnings.push(

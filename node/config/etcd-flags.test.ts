@@ -338,10 +338,10 @@ test("what has no effect here is accepted with a warning, once", () => {
 });
 
 test.each([
-  ["--force-new-cluster", "true", "a member with data never founds a new cluster because of a flag"],
-  ["--host-whitelist", "a.example", "a member that passed over it would let in whom it keeps out"],
+  ["--force-new-cluster", "true", "a flag cannot turn existing data into a new cluster. Use concord snapshot restore"],
+  ["--host-whitelist", "a.example", "ignoring it would admit clients that it is meant to block"],
 ])("%s=%s cannot be passed over", (flag, value, because) => {
-  const sentence = `is "${value}", which cannot be honoured: ${because}`;
+  const sentence = `is "${value}", which is not supported: ${because}`;
   expect(rejection(() => load([`${flag}=${value}`]))).toBe(`CONCORD_USAGE: ${flag} ${sentence}`);
   const variable = `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`;
   expect(rejection(() => load([], { [variable]: value }))).toBe(

@@ -88,7 +88,7 @@ export const FLAGS_WITHOUT_EFFECT: readonly string[] = [
 
 /** Hints appended to the warning about an ignored flag. */
 const INSTEAD: Readonly<Record<string, string>> = {
-  "auth-token": ": login tokens are signed with keys that the members make themselves",
+  "auth-token": ": login tokens are signed with keys that the members generate",
   "auth-token-ttl": ": a login is valid for 12 hours",
   "bcrypt-cost": ": passwords are hashed with Argon2id",
   cors: "; list the web pages that may use the REST API in --console-origins",
@@ -108,8 +108,8 @@ interface RejectedFlag {
 }
 
 const OTHER_CLUSTER =
-  "the founding list is given by --initial-cluster, and a member without it would found another cluster";
-const LETS_IN = "a member that passed over it would let in whom it keeps out";
+  "list the members in --initial-cluster instead, or this member would bootstrap a separate cluster";
+const LETS_IN = "ignoring it would admit clients that it is meant to block";
 
 /** etcd flags that are rejected when set, because ignoring them would change access or the cluster's identity. */
 export const REJECTED_FLAGS: Readonly<Record<string, RejectedFlag>> = {
@@ -119,10 +119,10 @@ export const REJECTED_FLAGS: Readonly<Record<string, RejectedFlag>> = {
   "discovery-token": { harmless: [""], because: OTHER_CLUSTER },
   "force-new-cluster": {
     harmless: ["", "false"],
-    because: "a member with data never founds a new cluster because of a flag",
+    because: "a flag cannot turn existing data into a new cluster. Use concord snapshot restore",
   },
   "host-whitelist": { harmless: ["", "*"], because: LETS_IN },
-  proxy: { harmless: ["", "off"], because: "a member is no proxy; clients find the members by themselves" },
+  proxy: { harmless: ["", "off"], because: "Concord has no proxy mode. Connect clients to the members directly" },
 };
 
 /** All flags that are accepted besides the settings. */
@@ -194,7 +194,7 @@ export function etcdWarnings(
     else if (!isNoOp(rejected, given.value)) {
       const code = typed === undefined ? "CONCORD_CONFIGURATION_INVALID" : "CONCORD_USAGE";
       const value = String(given.value).slice(0, 200);
-      throw new ConcordError(code, `${given.label} is "${value}", which cannot be honoured: ${rejected.because}`);
+      throw new ConcordError(code, `${given.label} is "${value}", which is not supported: ${rejected.because}`);
     }
   }
   for (const [variable, value] of Object.entries(env)) {

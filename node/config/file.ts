@@ -97,7 +97,7 @@ function entriesOf(path: string, bytes: Uint8Array): readonly Entry[] {
   }
   const [content] = documents;
   if (documents.length > 1)
-    throw invalidConfiguration(`The configuration file "${path}" holds ${documents.length} documents`);
+    throw invalidConfiguration(`The configuration file "${path}" has ${documents.length} documents, expected one`);
   if (content === undefined || content === null) return [];
   if (!isMap(content)) throw invalidConfiguration(`The configuration file "${path}" must be a map of settings`);
   if (hasTooManyValues(content))

@@ -143,29 +143,26 @@ describe("refusals are one sentence that names the value and what was expected",
   test.each([
     [["--nmae", "x"], "CONCORD_USAGE: unknown option '--nmae' (Did you mean --name?)"],
     [["--nmae=x"], "CONCORD_USAGE: unknown option '--nmae' (Did you mean --name?)"],
-    [
-      ["--name", "a=b"],
-      'CONCORD_USAGE: --name is "a=b", expected 1 to 253 characters without "=", "," and white space',
-    ],
-    [
-      ["--heartbeat-interval=1e3"],
-      'CONCORD_USAGE: --heartbeat-interval is "1e3", expected a whole number from 5 to 10000',
-    ],
+    [["--name", "a=b"], 'CONCORD_USAGE: --name is "a=b", expected 1 to 253 characters without "=", "," or white space'],
+    [["--heartbeat-interval=1e3"], 'CONCORD_USAGE: --heartbeat-interval is "1e3", expected an integer from 5 to 10000'],
     [["--log-level=loud"], 'CONCORD_USAGE: --log-level is "loud", expected one of debug, info, warn, error'],
     [["--listen-client-urls=localhost:2379"], "expected URLs like https://host:2379"],
     [["--listen-client-urls=http://h:70000"], "expected URLs like https://host:2379"],
     [["--client-cert-auth=maybe"], 'CONCORD_USAGE: --client-cert-auth is "maybe", expected true or false'],
     [["--heartbeat-interval=100"], "--election-timeout is 300 ms, expected at least 5 times --heartbeat-interval"],
-    [["--cert-file=c"], "--key-file is not given, expected one together with --cert-file"],
+    [["--cert-file=c"], "--cert-file requires --key-file"],
     [["--cert-file=c", "--key-file=k"], "contains http://localhost:2379, expected https"],
     [["--listen-client-urls=https://localhost:2379"], "expected http, or --cert-file and --key-file"],
-    [["--client-cert-auth"], "--trusted-ca-file is not given"],
-    [["--start-mode=wait", "--initial-cluster=a=http://h:1"], "--start-mode is wait, expected no --initial-cluster"],
+    [["--client-cert-auth"], "--client-cert-auth requires --trusted-ca-file"],
+    [
+      ["--start-mode=wait", "--initial-cluster=a=http://h:1"],
+      "--start-mode=wait cannot be combined with the --initial-cluster",
+    ],
     [["--initial-cluster=a=http://h:1"], 'does not contain this member\'s name "default"'],
     [["--initial-cluster=default=http://h:1"], "expected the value of --initial-advertise-peer-urls"],
     [["--initial-cluster=default"], '--initial-cluster contains "default", expected name=url'],
     [["--auto-compaction-retention=soon"], "expected a duration like 30m"],
-    [["--auto-compaction-mode=revision"], "expected a number of revisions"],
+    [["--auto-compaction-mode=revision"], "Set it to a number of revisions"],
     [["extra"], "CONCORD_USAGE"],
   ])("%j", (argv, sentence) => {
     expect(rejection(argv)).toContain(sentence);
@@ -190,9 +187,9 @@ describe("refusals are one sentence that names the value and what was expected",
     ["__proto__: {name: x}", '"__proto__" in line 1 of c.yaml is not a setting'],
     ["name: a\nname: b", "neither YAML nor JSON: duplicated mapping key in line 2"],
     ["# first\n\n\tname: a", "neither YAML nor JSON"],
-    ["name: a\n---\nname: b", "holds 2 documents"],
+    ["name: a\n---\nname: b", "has 2 documents"],
     ["wal-dir: x\nkey-file: k.pem", '(--key-file comes from "key-file" in line 2 of c.yaml)'],
-    ["heartbeat-interval: 1.5", '"heartbeat-interval" in line 1 of c.yaml is "1.5", expected a whole number'],
+    ["heartbeat-interval: 1.5", '"heartbeat-interval" in line 1 of c.yaml is "1.5", expected an integer'],
     ["listen-client-urls: {a: b}", "expected URLs like"],
   ])("file %j [C105]", (text, sentence) => {
     const message = rejection(["--config-file=c.yaml"], {}, fileOf(text));
@@ -260,7 +257,7 @@ describe("etcd's own flags and variables", () => {
       warnings: [],
     });
     expect(rejection([], { ETCD_HEARTBEAT_INTERVAL: "soon" })).toMatch(
-      /^CONCORD_CONFIGURATION_INVALID: ETCD_HEARTBEAT_INTERVAL is "soon", expected a whole number/,
+      /^CONCORD_CONFIGURATION_INVALID: ETCD_HEARTBEAT_INTERVAL is "soon", expected an integer/,
     );
   });
 

@@ -110,7 +110,7 @@ function readConfiguration(
       );
     const most = mostAllowed(name, found.value);
     if (most !== undefined)
-      warnings.push(`${found.label} is ${String(found.value)}; it is ${most} here, the most there is`);
+      warnings.push(`${found.label} is ${String(found.value)}, which exceeds the maximum. Using ${most}`);
     settings[name] = most ?? parse(name, found);
   }
   const ofEtcd = etcdWarnings(flags, env, SETTING_NAMES, file?.others);

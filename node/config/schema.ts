@@ -49,12 +49,12 @@ const MEMBER = {
   name: text("Name of this member, unique in the cluster", "default", "name", "^[^=,\\s]{1,253}$"),
   dataDir: text("Directory of this member's data. Default: <name>.concord in the working directory", "", "path"),
   startMode: choice(
-    "static: found or join the cluster that --initial-cluster describes. wait: do nothing until a cluster is founded here, or adds this member",
+    "static: bootstrap or join the cluster in --initial-cluster. wait: stay idle until a cluster is bootstrapped on this member or adds it",
     ["static", "wait"],
     "static",
   ),
   clusterUid: text(
-    "Unique id of the cluster, on Kubernetes the UID of its ConcordCluster; certificates are checked against it",
+    "Unique id of the cluster (on Kubernetes, the UID of its ConcordCluster). Certificates are checked against it",
     "",
     "uid",
     "^[A-Za-z0-9-]{0,64}$",
@@ -65,96 +65,109 @@ const MEMBER = {
     "name=url,...",
   ),
   initialClusterState: choice(
-    "new: found a cluster with the other members of the list. existing: join a running cluster",
+    "new: bootstrap a cluster with the other members in --initial-cluster. existing: join a running cluster",
     ["new", "existing"],
     "new",
   ),
-  initialClusterToken: text("Distinguishes clusters that are founded from the same list", "concord-cluster", "token"),
+  initialClusterToken: text(
+    "Distinguishes clusters that are bootstrapped from the same member list",
+    "concord-cluster",
+    "token",
+  ),
   shutdownDelayDuration: text(
     "How long a member still accepts connections after SIGTERM, so that a load balancer can notice that it is not ready. The operator sets 5s",
     "0",
     "duration",
   ),
   shutdownTimeout: text(
-    "Longest time that a stop may take; requests that still run then are cut off. At least 5s more than --shutdown-delay-duration, and less than the grace period of a pod",
+    "Maximum duration of a shutdown, after which remaining requests are aborted. Must be at least 5s more than --shutdown-delay-duration, and less than the pod's grace period",
     "20s",
     "duration",
   ),
-  terminationMessagePath: file("File that receives code and message of the error that ended the process, as JSON"),
+  terminationMessagePath: file("File to which the code and message of a fatal error are written, as JSON"),
 };
 
 const ADDRESSES = {
   listenClientUrls: urls(
-    "Addresses for clients of every kind. URLs with http and https can be mixed; unix:///path is a socket on this machine",
+    "URLs to listen on for all client traffic. You can mix http and https; unix:///path is a Unix socket",
     ["http://localhost:2379"],
   ),
-  listenClientHttpUrls: urls("More addresses for clients, without gRPC", []),
+  listenClientHttpUrls: urls("Additional client URLs to listen on, without gRPC", []),
   advertiseClientUrls: urls(
-    "Addresses that clients are told to use. Default: those of --listen-client-urls that other machines can reach; for 0.0.0.0 the name of this machine",
+    "URLs to advertise to clients. Default: the --listen-client-urls that other machines can reach, with the host name in place of 0.0.0.0",
     [],
   ),
-  listenPeerUrls: urls("Addresses for the other members; unix:///path is a socket for members on this machine", [
-    "http://localhost:2380",
-  ]),
+  listenPeerUrls: urls(
+    "URLs to listen on for peer traffic; unix:///path is a Unix socket for members on this machine",
+    ["http://localhost:2380"],
+  ),
   initialAdvertisePeerUrls: urls(
-    "Addresses at which the other members reach this one. Default: --listen-peer-urls; for 0.0.0.0 what --initial-cluster has, or an address of this machine",
+    "URLs to advertise to the other members. Default: --listen-peer-urls; for 0.0.0.0, this member's URLs in --initial-cluster, or an address of this machine",
     [],
   ),
   enableGrpcGateway: yesNo("Serve etcd's JSON gateway, POST /v3/*, on the client addresses", true),
   listenMetricsUrls: urls(
-    "More addresses for /metrics and the probes, which ask for no client certificate; 9568 is the usual port",
+    "Additional URLs for /metrics and the health probes, which require no client certificate; 9568 is the usual port",
     [],
   ),
 };
 
 const SECURITY = {
   auth: choice(
-    "Whether a new cluster asks for credentials; an existing one keeps its setting. With on, the member that founds it writes the token of root to root-token in its data directory. auto: on if this member listens on all addresses without --advertise-client-urls and without requiring client certificates",
+    "Whether a new cluster requires credentials; an existing one keeps its setting. With on, the member that bootstraps it writes the root token to root-token in its data directory. auto: on if this member listens on all addresses without --advertise-client-urls and without requiring client certificates",
     ["auto", "on", "off"],
     "auto",
   ),
-  certFile: file("Server certificate of the client addresses (PEM); read again when it changes"),
+  certFile: file("Server certificate for client connections (PEM); reloaded when it changes"),
   keyFile: file("Private key of the server certificate (PEM)"),
-  clientCertAuth: yesNo("Require a certificate that --trusted-ca-file has signed; that flag turns this on"),
+  clientCertAuth: yesNo("Require a certificate signed by --trusted-ca-file; setting that flag implies this one"),
   clientCertOptional: yesNo("Accept clients without a certificate too, as anonymous clients"),
   trustedCaFile: file("CA certificates that client certificates are checked against (PEM)"),
   clientCrlFile: file(
-    "Revoked client certificates: lists in PEM, or one in DER; read again when it changes. New connections with them are refused",
+    "Revocation lists for client certificates (PEM, or one list in DER); reloaded when the file changes. New connections with a revoked certificate are rejected",
   ),
   clientCertAllowedHostname: names(
-    "Host names; a client certificate must be valid for one of them. Default: any",
+    "Allowed host names; a client certificate must be valid for one of them. Default: any",
     100,
     "host,...",
   ),
   autoTls: yesNo(
-    "Encrypt the client addresses with a self-signed certificate, which is kept in fixtures/client of the data directory; nobody is verified",
+    "Encrypt client connections with a self-signed certificate, stored in fixtures/client in the data directory. Identities are not verified",
   ),
   peerCertFile: file("Certificate for connections with other members, as server and as client (PEM)"),
   peerKeyFile: file("Private key of the peer certificate (PEM)"),
-  peerClientCertAuth: yesNo("Require a certificate that --peer-trusted-ca-file has signed; that flag turns this on"),
+  peerClientCertAuth: yesNo(
+    "Require a certificate signed by --peer-trusted-ca-file; setting that flag implies this one",
+  ),
   peerTrustedCaFile: file("CA certificates that peer certificates are checked against (PEM)"),
-  peerClientCertFile: file("Certificate that this member shows when it connects to others. Default: --peer-cert-file"),
+  peerClientCertFile: file(
+    "Certificate that this member presents when it connects to others. Default: --peer-cert-file",
+  ),
   peerClientKeyFile: file("Private key of --peer-client-cert-file (PEM)"),
-  peerCrlFile: file("Revoked peer certificates, in the form of --client-crl-file"),
-  peerCertAllowedCn: names("Common names; a peer certificate must have one of them. Default: any", 100, "name,..."),
+  peerCrlFile: file("Revocation lists for peer certificates, in the same format as --client-crl-file"),
+  peerCertAllowedCn: names(
+    "Allowed common names; a peer certificate must have one of them. Default: any",
+    100,
+    "name,...",
+  ),
   peerCertAllowedHostname: names(
-    "Host names; a peer certificate must be valid for one of them. Default: any",
+    "Allowed host names; a peer certificate must be valid for one of them. Default: any",
     100,
     "host,...",
   ),
   peerAutoTls: yesNo(
-    "Encrypt the peer addresses with a self-signed certificate; nobody is verified. Set it at all members",
+    "Encrypt peer connections with a self-signed certificate. Identities are not verified. Set it on all members",
   ),
-  selfSignedCertValidity: integerSetting("How long certificates of --auto-tls and --peer-auto-tls are valid", {
+  selfSignedCertValidity: integerSetting("Validity of the certificates that --auto-tls and --peer-auto-tls generate", {
     minimum: 1,
     maximum: 100,
     default: 1,
     placeholder: "years",
   }),
-  tlsMinVersion: tlsVersion("Oldest version of TLS that is accepted", "TLS1.2"),
-  tlsMaxVersion: tlsVersion("Newest version of TLS that is accepted. Default: the newest there is", ""),
+  tlsMinVersion: tlsVersion("Minimum TLS version", "TLS1.2"),
+  tlsMaxVersion: tlsVersion("Maximum TLS version. Default: the latest supported", ""),
   cipherSuites: names(
-    "Cipher suites of TLS 1.2 by their IANA names, preferred ones first; those of TLS 1.3 are always on. Default: the safe ones",
+    "TLS 1.2 cipher suites by IANA name, in order of preference; TLS 1.3 suites are always enabled. Default: a secure set",
     50,
     "suite,...",
   ),
@@ -162,7 +175,7 @@ const SECURITY = {
 
 const CONSOLE = {
   enableConsole: yesNo("Serve the web console at /console/ on the client addresses", true),
-  consoleLabel: text("Shown in red beside the name of the cluster, such as production", "", "text", "^.{0,32}$"),
+  consoleLabel: text("Label shown in red next to the cluster name, such as production", "", "text", "^.{0,32}$"),
   consoleLinks: Type.Array(Type.String({ format: "link" }), {
     description: "Links to other tools, such as Grafana=https://grafana.example.org. They are shown without signing in",
     default: [],
@@ -179,7 +192,7 @@ const CONSOLE = {
 };
 
 const CONSENSUS = {
-  heartbeatInterval: integerSetting("Time between two heartbeats of the leader", {
+  heartbeatInterval: integerSetting("Interval between the leader's heartbeats", {
     minimum: 5,
     maximum: 10_000,
     default: 50,
@@ -202,11 +215,11 @@ const CONSENSUS = {
 
 const STORAGE = {
   quotaBackendBytes: integerSetting(
-    "Most data, including history; beyond it writes are refused (NOSPACE). 0: the smallest of 8 GiB, 60 % of the memory this process may use, and 30 % of what the disk has beyond 32 MiB. -1: the same without the 8 GiB",
+    "Maximum data size, including history; above it, writes are rejected (NOSPACE). 0: the smallest of 8 GiB, 60% of the available memory, and 30% of the disk size minus 32 MiB. -1: the same without the 8 GiB cap",
     { minimum: -1, maximum: Number.MAX_SAFE_INTEGER, default: 0, placeholder: "size" },
   ),
   compressValuesOver: integerSetting(
-    "Values longer than this are stored and replicated compressed (zstd); clients see no difference. 0: only when a write asks for it",
+    "Values longer than this are stored and replicated compressed (zstd); clients see no difference. 0: only when a write requests it",
     { minimum: 0, maximum: 64 * 1024 * 1024, default: 32_768, placeholder: "size" },
   ),
   autoCompactionMode: choice(
@@ -222,14 +235,14 @@ const STORAGE = {
 };
 
 const LIMITS = {
-  maxRequestBytes: integerSetting("Largest request of a client", {
+  maxRequestBytes: integerSetting("Maximum size of a client request", {
     minimum: 1024,
     maximum: 64 * 1024 * 1024,
     default: 1_572_864,
     placeholder: "size",
   }),
   maxKeyBytes: integerSetting(
-    "Longest key of an etcd client; other clients may use 1024 bytes at most. 0: --max-request-bytes",
+    "Maximum key length for etcd clients; other clients are limited to 1024 bytes. 0: --max-request-bytes",
     {
       minimum: 0,
       maximum: KEY_BYTES_MAX,
@@ -237,55 +250,58 @@ const LIMITS = {
       placeholder: "size",
     },
   ),
-  maxTxnOps: integerSetting("Most operations in one branch of a txn of an etcd client; other clients may use 500", {
-    minimum: 1,
-    maximum: 4096,
-    default: 128,
-    placeholder: "operations",
-  }),
-  maxConnections: integerSetting("Most open connections at each client address; those without a user give way", {
+  maxTxnOps: integerSetting(
+    "Maximum operations per transaction branch for etcd clients; other clients are limited to 500",
+    {
+      minimum: 1,
+      maximum: 4096,
+      default: 128,
+      placeholder: "operations",
+    },
+  ),
+  maxConnections: integerSetting("Maximum open connections per client URL; unauthenticated ones are closed first", {
     minimum: 1,
     maximum: 1_000_000,
     default: 10_000,
     placeholder: "connections",
   }),
-  maxSessions: integerSetting("Most open sessions (WebSocket); further ones are refused", {
+  maxSessions: integerSetting("Maximum open WebSocket sessions; additional ones are rejected", {
     minimum: 1,
     maximum: 1_000_000,
     default: 5_000,
     placeholder: "sessions",
   }),
   maxSessionFrameBytes: integerSetting(
-    "Largest frame of a session, which may hold many requests. 0: 512 KiB more than --max-request-bytes",
+    "Maximum size of a session frame, which may hold many requests. 0: 512 KiB more than --max-request-bytes",
     { minimum: 0, maximum: 128 * 1024 * 1024, default: 0, placeholder: "size" },
   ),
-  maxSessionRequests: integerSetting("Most unanswered requests of a session; further ones are refused", {
+  maxSessionRequests: integerSetting("Maximum in-flight requests per session; additional ones are rejected", {
     minimum: 1,
     maximum: 100_000,
     default: 1_000,
     placeholder: "requests",
   }),
-  maxSessionWatches: integerSetting("Most open watches of a session; further ones are refused", {
+  maxSessionWatches: integerSetting("Maximum open watches per session; additional ones are rejected", {
     minimum: 1,
     maximum: 100_000,
     default: 1_000,
     placeholder: "watches",
   }),
   maxSessionBufferBytes: integerSetting(
-    "Most data that waits for the client of a session to read it. Beyond it requests and watches pause, and watches end after 10 seconds",
+    "Maximum data buffered for a slow session client. Above it, requests and watches pause, and watches are closed after 10 seconds",
     { minimum: 65_536, maximum: 1024 * 1024 * 1024, default: 4_194_304, placeholder: "size" },
   ),
   idempotencyTtl: text(
-    "How long the result of a write with an idempotency key is remembered, and the write session of a client",
+    "How long to retain the results of writes with idempotency keys, and clients' write sessions",
     "24h",
     "duration",
   ),
   idempotencyBytesMax: integerSetting(
-    "Most memory for idempotency keys and write sessions; beyond it writes with new ones are refused. 0: half of the quota",
+    "Maximum memory for idempotency keys and write sessions; above it, writes with new ones are rejected. 0: half of the quota",
     { minimum: 0, maximum: Number.MAX_SAFE_INTEGER, default: 0, placeholder: "size" },
   ),
   watchProgressNotifyInterval: text(
-    "How often an idle watch gets the current revision, if it asked for progress",
+    "Interval between progress notifications to idle watches that request them",
     "10m",
     "duration",
   ),
@@ -293,25 +309,33 @@ const LIMITS = {
 
 const LOGGING = {
   logLevel: choice(
-    "Least severe messages to log. With dpanic, panic and fatal, which etcd has too, nothing is logged: error is the most severe",
+    "Minimum severity to log. etcd's levels dpanic, panic and fatal are accepted and log nothing, because error is the highest severity",
     ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"],
     "info",
   ),
-  warningUnaryRequestDuration: text("Requests that take longer are logged as a warning. 0: none", "300ms", "duration"),
+  warningUnaryRequestDuration: text(
+    "Requests that take longer are logged as a warning. 0: disabled",
+    "300ms",
+    "duration",
+  ),
 };
 
 const AUDIT = {
   audit: choice(
-    "What the audit log records. access: logins, refusals and administration. writes: also every write. all: also every read. auto: access, but nothing while auth is off",
+    "Events to record in the audit log. access: logins, rejected requests and administration. writes: also every write. all: also every read. auto: access, but nothing while auth is off",
     ["auto", "off", "access", "writes", "all"],
     "auto",
   ),
   auditSink: choice(
-    "Where the audit log goes. file: into the folder audit of the data directory. auto: stdout with --start-mode=wait, as on Kubernetes, otherwise file",
+    "Destination of the audit log. file: the audit folder in the data directory. auto: stdout with --start-mode=wait, as on Kubernetes, otherwise file",
     ["auto", "file", "stdout"],
     "auto",
   ),
-  auditKeys: choice("How keys appear in the audit log: as SHA-256, or as they are", ["hashed", "plain"], "hashed"),
+  auditKeys: choice(
+    "How keys appear in the audit log: as SHA-256 hashes, or in plain text",
+    ["hashed", "plain"],
+    "hashed",
+  ),
 };
 
 const TRACING = {
@@ -321,7 +345,7 @@ const TRACING = {
     "url",
   ),
   distributedTracingSamplingRate: integerSetting(
-    "How many of a million requests start a trace; those that their client has sampled are always traced",
+    "Number of requests per million that start a trace; requests sampled by the client are always traced",
     { minimum: 0, maximum: 1_000_000, default: 0, placeholder: "requests" },
   ),
   distributedTracingServiceName: text(

@@ -58,7 +58,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
     }, DISK_LOOK_MS).unref();
     if (configFile === undefined) return;
     const onUnwatched = (directory: string, reason: string): void =>
-      logger.info("Directory of the configuration file cannot be watched", { directory, reason });
+      logger.info("Cannot watch the configuration file's directory; polling instead", { directory, reason });
     this.#files = new WatchedFiles([configFile.path], () => this.check(), { ...options, onUnwatched });
   }
 
@@ -80,7 +80,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
       // The same file is checked repeatedly, so report each error only once.
       if (error.message === this.#rejection?.message) return;
       this.#rejection = error;
-      this.#logger?.error("The new configuration is not taken", { configFile: before?.path, reason: error.message });
+      this.#logger?.error("The new configuration was rejected", { configFile: before?.path, reason: error.message });
       this.emit("rejected", error);
     }
   }
@@ -89,7 +89,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
   #takeQuota({ quotaBackendBytes, idempotency }: Configuration): void {
     if (quotaBackendBytes === this.configuration.quotaBackendBytes) return;
     Object.assign(this.configuration, { quotaBackendBytes, idempotency });
-    this.#logger?.info("The disk has another size, and so has the quota", { quotaBackendBytes });
+    this.#logger?.info("The quota was adjusted because the disk size changed", { quotaBackendBytes });
     this.emit("changed");
   }
 

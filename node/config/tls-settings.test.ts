@@ -30,10 +30,10 @@ test("suites by their IANA names; those of TLS 1.3 are always there", () => {
   // Listing no TLS 1.2 suite enables only TLS 1.3, as in etcd.
   expect(suites("TLS_AES_128_GCM_SHA256")).toMatchObject({ ciphers: undefined, minVersion: "TLSv1.3" });
   expect(rejection(...CLIENT, "--cipher-suites=TLS_RSA_WITH_RC4_128_SHA")).toMatch(
-    /^--cipher-suites contains "TLS_RSA_WITH_RC4_128_SHA", expected suites that OpenSSL has/,
+    /^--cipher-suites contains "TLS_RSA_WITH_RC4_128_SHA", expected suites that OpenSSL supports/,
   );
   expect(rejection(...CLIENT, "--cipher-suites=TLS_AES_128_GCM_SHA256", "--tls-min-version=TLS1.3")).toMatch(
-    /^--cipher-suites is given, expected none with --tls-min-version=TLS1.3/,
+    /^--cipher-suites cannot be combined with --tls-min-version=TLS1.3/,
   );
 });
 
@@ -68,14 +68,10 @@ test("what keeps somebody out is never passed over", () => {
     allowed: { commonNames: [], hostnames: ["a.b", "c.d"] },
   });
   for (const flag of ["client-crl-file", "client-cert-allowed-hostname"])
-    expect(rejection(...CLIENT, `--${flag}=x`)).toBe(`--${flag} is given, expected --trusted-ca-file with it`);
-  expect(rejection("--peer-cert-allowed-cn=m")).toBe(
-    "--peer-cert-allowed-cn is given, expected --peer-trusted-ca-file with it",
-  );
+    expect(rejection(...CLIENT, `--${flag}=x`)).toBe(`--${flag} requires --trusted-ca-file`);
+  expect(rejection("--peer-cert-allowed-cn=m")).toBe("--peer-cert-allowed-cn requires --peer-trusted-ca-file");
   expect(rejection("--peer-cert-allowed-cn=m", "--peer-cert-allowed-hostname=h")).toBe(
-    "--peer-cert-allowed-cn and --peer-cert-allowed-hostname are given, expected one of them",
+    "--peer-cert-allowed-cn and --peer-cert-allowed-hostname cannot be combined. Remove one of them",
   );
-  expect(rejection("--peer-client-cert-file=a.crt")).toBe(
-    "--peer-client-key-file is not given, expected one together with --peer-client-cert-file",
-  );
+  expect(rejection("--peer-client-cert-file=a.crt")).toBe("--peer-client-cert-file requires --peer-client-key-file");
 });

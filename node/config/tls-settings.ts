@@ -78,12 +78,10 @@ export function tlsSettings(settings: Settings, side: TlsSide, dataDir: string):
   const withTls = flags.cert !== "" || isAuto;
   requireSchemes(flags, withTls, isAuto ? `${prefix}auto-tls` : `${prefix}cert-file`);
   if (flags.asks && ca === "")
-    throw invalidConfiguration(
-      `--${prefix}trusted-ca-file is not given, expected one with --${prefix}client-cert-auth`,
-    );
+    throw invalidConfiguration(`--${prefix}client-cert-auth requires --${prefix}trusted-ca-file`);
   if (flags.commonNames.length > 0 && flags.hostnames.length > 0)
     throw invalidConfiguration(
-      "--peer-cert-allowed-cn and --peer-cert-allowed-hostname are given, expected one of them",
+      "--peer-cert-allowed-cn and --peer-cert-allowed-hostname cannot be combined. Remove one of them",
     );
   const names = [...flags.commonNames, ...flags.hostnames];
   // Without a CA no certificate is required, so these restrictions would have no effect.
@@ -91,12 +89,10 @@ export function tlsSettings(settings: Settings, side: TlsSide, dataDir: string):
     [flags.crlFlag, flags.crl !== ""],
     [flags.allowedFlag, names.length > 0],
   ] as const)
-    if (given && (ca === "" || isAuto))
-      throw invalidConfiguration(`--${flag} is given, expected --${prefix}trusted-ca-file with it`);
+    if (given && (ca === "" || isAuto)) throw invalidConfiguration(`--${flag} requires --${prefix}trusted-ca-file`);
   const protocol = protocolOf(settings);
   if (!withTls) {
-    if (ca !== "")
-      throw invalidConfiguration(`--${prefix}trusted-ca-file is given, expected --${prefix}cert-file with it`);
+    if (ca !== "") throw invalidConfiguration(`--${prefix}trusted-ca-file requires --${prefix}cert-file`);
     return undefined;
   }
   const own = join(dataDir, "fixtures", side);
@@ -133,9 +129,7 @@ function requireSchemes({ listen, prefix }: ReturnType<typeof flagsOf>, withTls:
 function requirePair(certificate: string, key: string, prefix: string): void {
   if ((certificate === "") === (key === "")) return;
   const [missing, present] = certificate === "" ? ["cert", "key"] : ["key", "cert"];
-  throw invalidConfiguration(
-    `--${prefix}${missing}-file is not given, expected one together with --${prefix}${present}-file`,
-  );
+  throw invalidConfiguration(`--${prefix}${present}-file requires --${prefix}${missing}-file`);
 }
 
 function protocolOf({
@@ -152,12 +146,12 @@ function protocolOf({
   if (cipherSuites.length === 0) return { minVersion, maxVersion, ciphers: undefined };
   if (minVersion === "TLSv1.3")
     throw invalidConfiguration(
-      "--cipher-suites is given, expected none with --tls-min-version=TLS1.3, whose suites are fixed",
+      "--cipher-suites cannot be combined with --tls-min-version=TLS1.3, because TLS 1.3 suites are not configurable",
     );
   const suites = cipherSuites.map(opensslCipher).filter((name) => name !== undefined);
   if (suites.length > 0) return { minVersion, maxVersion, ciphers: suites.join(":") };
   if (maxVersion === "TLSv1.2")
-    throw invalidConfiguration("--cipher-suites names suites of TLS 1.3 alone, which --tls-max-version does not allow");
+    throw invalidConfiguration("--cipher-suites lists only TLS 1.3 suites, which --tls-max-version does not allow");
   return { minVersion: "TLSv1.3", maxVersion, ciphers: undefined };
 }
 
@@ -177,7 +171,7 @@ function opensslCipher(name: string): string | undefined {
   const openssl = `${exchange === "RSA" ? "" : `${exchange}_`}${plain}`.replaceAll("_", "-");
   if (exchange !== "" && known.includes(openssl.toLowerCase())) return openssl;
   throw invalidConfiguration(
-    `--cipher-suites contains "${name}", expected suites that OpenSSL has, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`,
+    `--cipher-suites contains "${name}", expected suites that OpenSSL supports, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`,
   );
 }
 

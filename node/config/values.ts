@@ -58,7 +58,7 @@ function integer(name: SettingName, given: unknown): number {
     // Go accepts integers beyond the safe range. Such limits are all effectively unbounded, so clamp them.
     if (maximum === Number.MAX_SAFE_INTEGER && value <= GO_NUMBER_MAX) return maximum;
   }
-  throw new BadValue(`a whole number ${rangeText(minimum, maximum)}${UNITS[placeholder]?.hint ?? ""}`);
+  throw new BadValue(`an integer ${rangeText(minimum, maximum)}${UNITS[placeholder]?.hint ?? ""}`);
 }
 
 const GO_NUMBER_MAX = 2 ** 64;
@@ -95,20 +95,20 @@ function string(name: SettingName, given: unknown): string {
   const schema = settingSchema(name);
   // YAML turns `auto-compaction-retention: 5` into a number.
   const value = typeof given === "number" ? String(given) : given;
-  if (typeof value !== "string") throw new BadValue("a text");
+  if (typeof value !== "string") throw new BadValue("a string");
   if (schema.enum !== undefined && !schema.enum.includes(value)) throw new BadValue(`one of ${schema.enum.join(", ")}`);
   if (value.includes("\0") || value.length > (schema.maxLength ?? 4096)) {
-    throw new BadValue(`a text of at most ${schema.maxLength ?? 4096} characters without NUL`);
+    throw new BadValue(`a string of at most ${schema.maxLength ?? 4096} characters without NUL`);
   }
   if (schema.pattern !== undefined && !new RegExp(schema.pattern, "u").test(value)) {
-    throw new BadValue(PATTERN_TEXT[flagName(name)] ?? `a text like ${schema.pattern}`);
+    throw new BadValue(PATTERN_TEXT[flagName(name)] ?? `a string that matches ${schema.pattern}`);
   }
   return value;
 }
 
 /** Descriptions of the schema's patterns, for error messages. */
 const PATTERN_TEXT: Readonly<Record<string, string>> = {
-  name: '1 to 253 characters without "=", "," and white space',
+  name: '1 to 253 characters without "=", "," or white space',
   "tls-min-version": "TLS1.2 or TLS1.3",
   "tls-max-version": "TLS1.2 or TLS1.3",
   "console-label": "one line of at most 32 characters",
@@ -118,7 +118,7 @@ const PATTERN_TEXT: Readonly<Record<string, string>> = {
 /** Parses a name or an address in a list. */
 function entry(given: unknown): string {
   if (typeof given === "string" && given.trim() !== "" && given.length <= 253) return given.trim();
-  throw new BadValue("names with commas between them");
+  throw new BadValue("a comma-separated list of names");
 }
 
 function list(given: unknown, most: number, read: (entry: unknown) => string): readonly string[] {
@@ -149,7 +149,7 @@ export function clientUrl(given: unknown): string {
   if (match === null) return url(given, "URLs like https://host:2379 or unix:///run/concord.sock");
   const [, scheme = "", path = ""] = match;
   if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return `${scheme}://${path}`;
-  throw new BadValue(`the path of a socket to have at most ${SOCKET_PATH_BYTES_MAX} bytes`);
+  throw new BadValue(`a socket path of at most ${SOCKET_PATH_BYTES_MAX} bytes`);
 }
 
 export interface ListenAddress {

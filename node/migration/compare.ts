@@ -88,7 +88,7 @@ function* rowsOf(machine: Machine): Generator<KeyValue, undefined> {
 
 function difference(requested: KeyValue, row: ImportedRow, bump: number): string | undefined {
   const value = requested.compressed ? decompressValue(requested.value) : requested.value;
-  if (value === undefined || compareBytes(value, row.value) !== 0) return "has another value";
+  if (value === undefined || compareBytes(value, row.value) !== 0) return "has a different value";
   if (row.createRevision !== requested.createRevision + bump) return `was created at revision ${row.createRevision}`;
   if (row.modRevision !== requested.modRevision + bump) return `was changed at revision ${row.modRevision}`;
   if (row.version !== requested.version) return `has version ${row.version}`;

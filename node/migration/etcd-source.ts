@@ -276,5 +276,8 @@ function rowOf(row: KeyValue): ImportedRow {
 function numberOf(text: string): number {
   const value = Number(text);
   if (Number.isSafeInteger(value)) return value;
-  throw new ConcordError("CONCORD_INVALID_ARGUMENT", `etcd is at revision ${text}, Concord counts up to 2^53`);
+  throw new ConcordError(
+    "CONCORD_INVALID_ARGUMENT",
+    `etcd is at revision ${text}, but Concord supports revisions only up to 2^53`,
+  );
 }

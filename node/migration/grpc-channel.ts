@@ -45,7 +45,7 @@ export class GrpcChannel {
   /** The only answer to a request. Rejects as `stream` does. */
   async unary<Response>(method: Method, request: object, token: string): Promise<Response> {
     for await (const response of this.stream<Response>(method, request, token)) return response;
-    throw new ConcordError("CONCORD_UNREACHABLE", `${this.#url} gave no answer to ${method.path}`);
+    throw new ConcordError("CONCORD_UNREACHABLE", `${this.#url} sent no response to ${method.path}`);
   }
 
   /**
@@ -59,7 +59,7 @@ export class GrpcChannel {
     const { signal, timeoutMs } = this.#options;
     if (signal.aborted) throw new ConcordError("CONCORD_CANCELLED");
     let stream: ClientHttp2Stream | undefined;
-    const silent = new ConcordError("CONCORD_TIMEOUT", `${this.#url} says nothing for ${timeoutMs} ms`);
+    const silent = new ConcordError("CONCORD_TIMEOUT", `${this.#url} did not respond within ${timeoutMs} ms`);
     // The timeout does not apply to a slow consumer.
     let isAwaited = true;
     const timer = setTimeout(() => {
@@ -95,7 +95,7 @@ export class GrpcChannel {
     } catch (error) {
       if (ConcordError.is(error)) throw error;
       const cause = error instanceof Error ? error : new Error(String(error));
-      throw new ConcordError("CONCORD_UNREACHABLE", `${this.#url} does not answer: ${cause.message}`, { cause });
+      throw new ConcordError("CONCORD_UNREACHABLE", `${this.#url} is not responding: ${cause.message}`, { cause });
     } finally {
       clearTimeout(timer);
       signal.removeEventListener("abort", cancel);
@@ -134,7 +134,10 @@ function rejectBad(headers: IncomingHttpHeaders): void {
   const code = Number(headers["grpc-status"] ?? NaN);
   if (code === STATUS.ok) return;
   if (Number.isNaN(code))
-    throw new ConcordError("CONCORD_UNREACHABLE", `No gRPC server answers: HTTP status ${String(headers[":status"])}`);
+    throw new ConcordError(
+      "CONCORD_UNREACHABLE",
+      `The endpoint is not a gRPC server (HTTP status ${String(headers[":status"])}). Check --endpoints`,
+    );
   const text = String(headers["grpc-message"] ?? "").replace(/%(?![0-9a-f]{2})/gi, "%25");
   throw rejection(decodeURIComponent(text), code);
 }
@@ -147,5 +150,8 @@ function rejectBad(headers: IncomingHttpHeaders): void {
 export function rejection(text: string, code: number): ConcordError {
   const own = text.startsWith(PREFIX) ? text.slice(PREFIX.length) : text;
   const known = (Object.keys(ERROR_TABLE) as ErrorCode[]).find((each) => ERROR_TABLE[each].message === own);
-  return new ConcordError(known ?? CODES[code] ?? "CONCORD_INVALID_ARGUMENT", `The cluster refuses: ${own}`);
+  return new ConcordError(
+    known ?? CODES[code] ?? "CONCORD_INVALID_ARGUMENT",
+    `The cluster rejected the request: ${own}`,
+  );
 }

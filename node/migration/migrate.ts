@@ -66,7 +66,8 @@ export async function migrate(
   // The place is opened first: what was followed for hours must not end at one that cannot be written.
   const stored = new Measured(packed(location, backup()));
   await location.write(stored, guard);
-  if (info === undefined) throw new ConcordError("CONCORD_INTERNAL", `"${location.name}" took a part for the whole`);
+  if (info === undefined)
+    throw new ConcordError("CONCORD_INTERNAL", `Writing "${location.name}" ended before the backup was complete`);
   return { file: location.name, ...stored.measure(), ...info };
 }
 
@@ -83,10 +84,10 @@ async function imported(source: EtcdSource, options: MigrationOptions): Promise<
     } catch (error) {
       if (!ConcordError.is(error) || error.code !== "CONCORD_COMPACTED") throw error;
       if (attempt === ATTEMPTS) {
-        const message = `etcd was compacted ${ATTEMPTS} times before all rows were read: compact it less often`;
+        const message = `etcd was compacted ${ATTEMPTS} times before all keys were read. Compact it less often`;
         throw new ConcordError("CONCORD_COMPACTED", message, { cause: error });
       }
-      options.report("etcd was compacted meanwhile: starting again");
+      options.report("etcd was compacted during the copy; restarting");
     }
   }
 }
@@ -134,7 +135,10 @@ async function leasesOf(source: EtcdSource, store: ImportedStore): Promise<reado
   for await (const leases of source.leases(store.leases)) {
     all.push(...leases);
     if (all.length > LEASES_MAX)
-      throw new ConcordError("CONCORD_TOO_MANY_LEASES", `There are more than ${LEASES_MAX} leases, which is the most`);
+      throw new ConcordError(
+        "CONCORD_TOO_MANY_LEASES",
+        `etcd has more than ${LEASES_MAX} leases, which is Concord's limit. Revoke some first`,
+      );
   }
   return all;
 }
@@ -178,14 +182,14 @@ class Lengths {
     const { keyBytesMax, valueBytesMax } = LIMIT_CEILINGS;
     throw new ConcordError(
       "CONCORD_REQUEST_TOO_LARGE",
-      `${this.#count} rows have keys beyond ${keyBytesMax} or values beyond ${valueBytesMax} bytes: ${this.#named.join(", ")}`,
+      `${this.#count} entries exceed the limit of ${keyBytesMax} bytes for a key or ${valueBytesMax} bytes for a value: ${this.#named.join(", ")}. Delete or shorten them first`,
     );
   }
 }
 
 function mismatch(row: ImportedRow | undefined): ConcordError {
-  const at = row === undefined ? "" : ` at revision ${row.modRevision}, first of ${nameOf(row.key)}`;
-  return new ConcordError("CONCORD_INVALID_ARGUMENT", `What the cluster says does not fit together${at}`);
+  const at = row === undefined ? "" : ` at revision ${row.modRevision}, starting with the key ${nameOf(row.key)}`;
+  return new ConcordError("CONCORD_INVALID_ARGUMENT", `The cluster returned inconsistent data${at}`);
 }
 
 const NAME_BYTES_MAX = 100;

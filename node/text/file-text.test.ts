@@ -25,8 +25,8 @@ test.each([
   ["a character that is cut off", Buffer.from("a\u20ac").subarray(0, 3), "is not UTF-8 (byte 0xe2 in line 1)"],
   ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), "is UTF-32"],
   ["UTF-32 without a mark", Buffer.from([0x61, 0, 0, 0]), "is UTF-32"],
-  ["half of UTF-16", utf16le.subarray(0, 5), "is UTF-16 that ends within a character"],
-  ["half a pair in UTF-16", Buffer.from("a\ud800b", "utf16le"), "is UTF-16 with characters that do not exist"],
+  ["half of UTF-16", utf16le.subarray(0, 5), "is UTF-16 with a truncated last character"],
+  ["half a pair in UTF-16", Buffer.from("a\ud800b", "utf16le"), "is UTF-16 with invalid characters"],
 ])("%s is refused", (_, bytes, reason) => {
   expect(() => decodeText(bytes, 'The file "a.json"', "CONCORD_USAGE")).toThrow(
     expect.objectContaining({ code: "CONCORD_USAGE", message: `The file "a.json" ${reason}; save it as UTF-8` }),

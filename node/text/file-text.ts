@@ -13,11 +13,11 @@ export function decodeText(bytes: Uint8Array, name: string, code: ErrorCode = "C
   const reject = (reason: string): ConcordError => new ConcordError(code, `${name} ${reason}; save it as UTF-8`);
   const encoding = encodingOf(bytes);
   if (encoding === "utf-32") throw reject("is UTF-32");
-  if (encoding !== "utf-8" && bytes.length % 2 === 1) throw reject("is UTF-16 that ends within a character");
+  if (encoding !== "utf-8" && bytes.length % 2 === 1) throw reject("is UTF-16 with a truncated last character");
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
-    if (encoding !== "utf-8") throw reject("is UTF-16 with characters that do not exist");
+    if (encoding !== "utf-8") throw reject("is UTF-16 with invalid characters");
     const at = firstWrongByte(bytes);
     const line = bytes.subarray(0, at).reduce((lines, byte) => (byte === LINE_FEED ? lines + 1 : lines), 1);
     const byte = (bytes[at] ?? 0).toString(16).padStart(2, "0");

@@ -12,16 +12,19 @@ const reported = (text: string): string => {
 
 test.each([
   ['{"a": 1}', 'read {"a":1}'],
-  ['{\n  // first\n  "a": 1\n}', 'It is not JSON in line 2, column 3: "// first" is a comment, and JSON has none'],
-  ['{"a": 1 /* one */}', 'It is not JSON in line 1, column 9: "/* one */}" is a comment, and JSON has none'],
-  ["# a\r\n{}", 'It is not JSON in line 1, column 1: "# a" is a comment, and JSON has none'],
-  ["[\r\n1,\r\n2,\r\n]", 'It is not JSON in line 4, column 1: the comma before "]" is one too many'],
-  ['{"a":1,\n}', 'It is not JSON in line 2, column 1: the comma before "}" is one too many'],
-  ["{'a': 1}", `It is not JSON in line 1, column 2: "'a': 1}" has single quotes, and JSON has double ones`],
-  ['{"a": 1\n', "It is not JSON in line 2, column 1: it ends there, and more was expected"],
+  [
+    '{\n  // first\n  "a": 1\n}',
+    'It is not JSON in line 2, column 3: "// first" is a comment, which JSON does not allow',
+  ],
+  ['{"a": 1 /* one */}', 'It is not JSON in line 1, column 9: "/* one */}" is a comment, which JSON does not allow'],
+  ["# a\r\n{}", 'It is not JSON in line 1, column 1: "# a" is a comment, which JSON does not allow'],
+  ["[\r\n1,\r\n2,\r\n]", 'It is not JSON in line 4, column 1: remove the trailing comma before "]"'],
+  ['{"a":1,\n}', 'It is not JSON in line 2, column 1: remove the trailing comma before "}"'],
+  ["{'a': 1}", `It is not JSON in line 1, column 2: "'a': 1}" uses single quotes, but JSON requires double quotes`],
+  ['{"a": 1\n', "It is not JSON in line 2, column 1: unexpected end of input"],
   ["\n", "It is empty, expected JSON"],
   ['{"a": True}', 'It is not JSON in line 1, column 7: "True}" was not expected'],
-  ['{"a": "b\nc"}', "It is not JSON in line 1, column 9: a text may not have a line end in it"],
+  ['{"a": "b\nc"}', "It is not JSON in line 1, column 9: a string cannot contain a line break"],
   ["{}\n{}", 'It is not JSON in line 2, column 1: "{}" was not expected'],
 ])("%j", (text, expected) => {
   expect(reported(text)).toBe(expected);
@@ -46,5 +49,5 @@ test("a character that cannot stand anywhere is found where it was put", () => {
 test("every beginning of JSON is only too short", () => {
   const text = String.raw`{"a\u00e4\n": [-0.5e+3, 10E2, true, false, null, {}, [[]]], "": "\\"}`;
   for (let length = 1; length < text.length; length += 1)
-    expect(reported(text.slice(0, length))).toContain(`column ${length + 1}: it ends there`);
+    expect(reported(text.slice(0, length))).toContain(`column ${length + 1}: unexpected end of input`);
 });

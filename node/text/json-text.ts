@@ -26,12 +26,12 @@ export function parseJson(text: string, name: string, code: ErrorCode, searchedM
 
 function whatIsWrong(text: string, at: number): string {
   const rest = text.slice(at);
-  if (rest === "") return "it ends there, and more was expected";
-  if (/^[\r\n]/.test(rest)) return "a text may not have a line end in it";
+  if (rest === "") return "unexpected end of input";
+  if (/^[\r\n]/.test(rest)) return "a string cannot contain a line break";
   const displayed = JSON.stringify((rest.split(/[\r\n]/, 1)[0] ?? "").slice(0, DISPLAYED_MAX));
-  if (/^(\/\/|\/\*|#)/.test(rest)) return `${displayed} is a comment, and JSON has none`;
-  if (/^[\]}]/.test(rest) && /,\s*$/.test(text.slice(0, at))) return `the comma before ${displayed} is one too many`;
-  if (rest.startsWith("'")) return `${displayed} has single quotes, and JSON has double ones`;
+  if (/^(\/\/|\/\*|#)/.test(rest)) return `${displayed} is a comment, which JSON does not allow`;
+  if (/^[\]}]/.test(rest) && /,\s*$/.test(text.slice(0, at))) return `remove the trailing comma before ${displayed}`;
+  if (rest.startsWith("'")) return `${displayed} uses single quotes, but JSON requires double quotes`;
   return `${displayed} was not expected`;
 }
 

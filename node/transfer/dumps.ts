@@ -49,7 +49,7 @@ export function* writeEtcd(entries: readonly Entry[]): Generator<string> {
 
 /** Reads the output of `consul kv export`. */
 export function readConsul(tree: Tree, locate: Locate): Input {
-  if (tree.kind !== "list") throw inputError(locate(tree.at), "an export of Consul is a list. Omit --format");
+  if (tree.kind !== "list") throw inputError(locate(tree.at), "a Consul export must be a list. Omit --format");
   const flagged: Uint8Array[] = [];
   const scoped: Uint8Array[] = [];
   const entries = tree.items.map((item) => {

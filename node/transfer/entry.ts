@@ -96,6 +96,6 @@ export function warningFor(keys: readonly Uint8Array[], sentence: (keys: string)
 }
 
 export function sizeError(location: string, key: Uint8Array, bytes: number, bytesMax: number): ConcordError {
-  const reason = `the value of ${quote(key)} has ${bytes} bytes, and the cluster accepts ${bytesMax}`;
-  return inputError(location, `${reason}. Remove it, or raise --max-request-bytes of the members`);
+  const reason = `the value of ${quote(key)} has ${bytes} bytes, but the cluster accepts at most ${bytesMax}`;
+  return inputError(location, `${reason}. Remove it, or raise --max-request-bytes on the members`);
 }

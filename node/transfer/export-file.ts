@@ -33,7 +33,9 @@ export function headerOf(prefix: Uint8Array): { readonly [MARKER]: number; reado
 export function readHeader(header: Fields, locate: Locate): Uint8Array {
   const version = header.text(MARKER) ?? "";
   if (Number(version) !== VERSION)
-    throw header.error(`its format is version ${quote(version)}, and this Concord reads ${VERSION}. Upgrade Concord`);
+    throw header.error(
+      `its format is version ${quote(version)}, but this Concord reads version ${VERSION}. Upgrade Concord`,
+    );
   return parseKey(header.text("prefix") ?? "", header.at, locate);
 }
 

@@ -170,7 +170,7 @@ test.each([
   ["a.json", '{\n"a": "\\ud800"}', "line 2.*surrogate"],
   ["a.json", '{"": 1}', "the key is empty"],
   ["a.json", `{"${"é".repeat(600)}": 1}`, "longer than 1024 bytes"],
-  ["a.json", `{"a": "${"x".repeat(1001)}"}`, "has 1001 bytes, and the cluster accepts 1000"],
+  ["a.json", `{"a": "${"x".repeat(1001)}"}`, "has 1001 bytes, but the cluster accepts at most 1000"],
   ["a.json", '{"a":'.repeat(200) + "1" + "}".repeat(200), "nested deeper"],
   ["a.json", "[1]", "expected names with values"],
   ["a.json", '{"concordExport": 2, "other": 1}', "Upgrade Concord"],

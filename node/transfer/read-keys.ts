@@ -29,7 +29,7 @@ export function isReserved(key: Uint8Array, prefix: Uint8Array): boolean {
 export const reservedWarning = (keys: readonly Uint8Array[]): string[] =>
   warningFor(
     keys,
-    (some) => `Skipped ${some} of Concord itself. To transfer them, use a prefix with ${RESERVED_PREFIX}`,
+    (some) => `Skipped ${some} reserved by Concord. To transfer them, use a prefix with ${RESERVED_PREFIX}`,
   );
 
 /** Without its lease, a lock or a registration would never be released. */

@@ -14,8 +14,8 @@ const INCOMPLETE = 1;
 const WARNINGS_MAX = 20;
 const MORE_WARNINGS = "Further warnings are not shown";
 const PATHS =
-  "files (also gzip, zstd and container logs), directories, or - for standard input; default: ask all members";
-const SINCE = "from this time on: 2026-12-17T09:30:00Z, or 2h for two hours ago";
+  "files (also gzip, zstd and container logs), directories, or - for standard input; default: query all members";
+const SINCE = "start time, such as 2026-12-17T09:30:00Z, or 2h for two hours ago";
 const DETAILS = [
   "code",
   "count",
@@ -79,7 +79,7 @@ class CommandWarnings implements Warnings {
 
 /** `concord audit query`, `export`, `verify`. */
 export function registerAudit(program: Command, io: StreamingIo, setStatus: (status: number) => void): void {
-  const audit = program.command("audit").description("read and check the audit log: who did what");
+  const audit = program.command("audit").description("query, export and verify the audit log");
   const command = (name: string): Command => addClientOptions(audit.command(name).argument("[paths...]", PATHS), io);
   const warnings = new CommandWarnings(io);
   audit.hook("postAction", () => {
@@ -109,12 +109,12 @@ export function registerAudit(program: Command, io: StreamingIo, setStatus: (sta
   command("query")
     .description("show the last lines that match")
     .option("--since <time>", SINCE)
-    .option("--until <time>", "before this time, written like --since")
-    .option("--by <name>", "of this user, token id, subject or certificate")
-    .addOption(new Option("--event <event>", "of this kind").choices(EVENTS))
-    .addOption(new Option("--outcome <outcome>", "with this outcome").choices(OUTCOMES))
+    .option("--until <time>", "end time (exclusive), in the same format as --since")
+    .option("--by <name>", "only lines for this user, token id, subject or certificate")
+    .addOption(new Option("--event <event>", "only lines with this event type").choices(EVENTS))
+    .addOption(new Option("--outcome <outcome>", "only lines with this outcome").choices(OUTCOMES))
     .option("--for-key <key>", "only lines for this key, or for a prefix, range or lease that contained it")
-    .option("--limit <count>", "most lines to show", "100")
+    .option("--limit <count>", "maximum number of lines to show", "100")
     .action(async (paths: string[], options: QueryOptions) => {
       const limit = parseInteger("--limit", options.limit, 1);
       const period = periodOf(options);
@@ -159,7 +159,9 @@ export function registerAudit(program: Command, io: StreamingIo, setStatus: (sta
     });
 
   command("verify")
-    .description("name the first line that was changed, moved or removed; fails if there is one, or no line at all")
+    .description(
+      "report the first line that was changed, moved or removed; fails if there is one, or if the log is empty",
+    )
     .action(async (paths: string[], options: ClientOptions) => {
       const found = await verify(open(paths, options));
       const intact = found.flaw === undefined && found.chains.length > 0 && !warnings.linesAreMissing;
@@ -216,7 +218,7 @@ function cell(text = "-"): string {
 
 function queryText(lines: readonly AuditLine[], matched: number, complete: boolean, isKey?: KeyTest): string {
   if (matched === 0 && !complete) return "No line matches among those that were read: see the warnings\n";
-  if (matched === 0) return "No line matches. What a member records depends on its --audit\n";
+  if (matched === 0) return "No line matches. Check that the members record these events with --audit\n";
   const rows = lines.map((line) => {
     const { time, member, user = line.certificate, from, event, operation, outcome } = line;
     const details = DETAILS.flatMap((name) => (line[name] === undefined ? [] : `${name}=${asciiJson(line[name])}`));
@@ -228,13 +230,14 @@ function queryText(lines: readonly AuditLine[], matched: number, complete: boole
   return table([["TIME", "MEMBER", "WHO", "FROM", "EVENT", "OPERATION", "OUTCOME", "DETAILS"], ...rows]) + note;
 }
 
-const tornText = (location: string): string => `${location}: this line has no end, as when a member is killed`;
+const tornText = (location: string): string =>
+  `${location}: this line is incomplete, which can happen when a member is killed`;
 
 function verificationText({ chains, torn, crashes, flaw }: Verification, intact: boolean): string {
   const notes = [
     ...torn.map((location) => `${tornText(location)}\n`),
     ...crashes.map(
-      (location) => `${location}: the member started without having stopped; its last lines may be missing\n`,
+      (location) => `${location}: the member restarted without a clean shutdown; its last lines may be missing\n`,
     ),
   ].join("");
   if (flaw !== undefined) return `${notes}${flaw.place}: ${flaw.message}\n`;

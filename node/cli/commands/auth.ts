@@ -20,7 +20,7 @@ interface SwitchOptions extends ClientOptions {
 
 const NOT_ALLOWED = 1;
 const MODE_TEXT: Readonly<Record<AuthMode, string>> = {
-  off: "Auth is off: everybody who can connect may use all keys\n",
+  off: "Auth is off: anyone who can connect can read and write all keys\n",
   observe:
     "Auth is in dry-run mode: all clients may use all keys, and members record the requests that they would reject\n",
   on: "Auth is on\n",
@@ -28,7 +28,7 @@ const MODE_TEXT: Readonly<Record<AuthMode, string>> = {
 
 /** `concord auth`. */
 export function registerAuth(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
-  const auth = program.command("auth").description("turn auth on or off, and check who may do what");
+  const auth = program.command("auth").description("turn auth on or off, and check permissions");
 
   addClientOptions(auth.command("status"), io)
     .description("show whether auth is on; in dry-run mode, also the clients and keys that it would reject")
@@ -45,18 +45,18 @@ export function registerAuth(program: Command, io: CommandIo, setStatus: (status
     });
 
   addClientOptions(auth.command("observe"), io)
-    .description("start dry-run mode: allow what auth off allows, and record what auth on would reject")
-    .option("-y, --yes", "do not ask, even if auth is on now")
+    .description("start dry-run mode: allow requests as if auth were off, and record those that auth would reject")
+    .option("-y, --yes", "skip the confirmation prompt, even if auth is on")
     .action(async (options: SwitchOptions) => {
       if ((await modeOf(options)) === "on")
-        await confirm(io, options, "Auth is on, and observing opens all keys to everybody");
+        await confirm(io, options, "Auth is on, and dry-run mode gives every client access to all keys");
       await switchTo(io, options, { mode: "observe" });
     });
 
   addClientOptions(auth.command("enable"), io)
-    .description("list what the members have observed, ask, and turn auth on")
-    .option("-y, --yes", "do not ask")
-    .option("--force", "even if root has neither a password nor a token")
+    .description("turn auth on, after listing the requests that it would reject and prompting for confirmation")
+    .option("-y, --yes", "skip the confirmation prompt")
+    .option("--force", "turn auth on even if root has neither a password nor a token")
     .action((options: SwitchOptions) => enable(io, options));
 
   addClientOptions(auth.command("disable"), io)
@@ -118,7 +118,7 @@ function switchTo(io: CommandIo, options: ClientOptions, request: AuthRequest): 
 /** @throws ConcordError `CONCORD_CANCELLED` unless the answer is yes, `CONCORD_USAGE` if there is nobody to ask */
 async function confirm(io: CommandIo, { yes = false }: SwitchOptions, warning: string): Promise<void> {
   if (yes) return;
-  if (io.terminal?.() === undefined) throw new ConcordError("CONCORD_USAGE", `${warning}; add --yes to go on`);
+  if (io.terminal?.() === undefined) throw new ConcordError("CONCORD_USAGE", `${warning}; add --yes to continue`);
   if (!(await promptYesNo(io, `${warning}. Continue?`)))
     throw new ConcordError("CONCORD_CANCELLED", "Nothing was changed");
 }

@@ -38,19 +38,19 @@ const FAILED = 1;
 
 /** `concord bench put`, `get`: the load that programs with the client library make. */
 export function registerBench(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
-  const bench = program.command("bench").description("measure puts and gets");
+  const bench = program.command("bench").description("benchmark puts and gets");
   for (const operation of ["put", "get"] as const) {
     addClientOptions(bench.command(operation), io)
       .description(
         operation === "put" ? "write values, and leave them in the store" : "read keys that bench put has written",
       )
-      .option("--clients <number>", "requests in progress at the same time", "16")
+      .option("--clients <number>", "number of concurrent requests", "16")
       .option(
         "--connections <number>",
         "connections that the clients share for each endpoint; by default, each client has its own",
       )
       .option("--total <number>", "number of requests", "10000")
-      .option("--size <size>", "length of a value", "256")
+      .option("--size <size>", "size of each value", "256")
       .option("--keys <number>", "number of keys", "1000")
       .option("--prefix <key>", "prefix of the keys", "concord-bench/")
       .action(async (options: BenchFlags) => {
@@ -128,7 +128,7 @@ async function measure(operation: "put" | "get", options: BenchFlags, io: Comman
 function bounded(flag: string, text: string, maximum: number): number {
   const number = parseInteger(flag, text, 1);
   if (number <= maximum) return number;
-  throw new ConcordError("CONCORD_USAGE", `${flag} is ${number}, at most ${maximum} is allowed`);
+  throw new ConcordError("CONCORD_USAGE", `${flag} is ${number}, but the maximum is ${maximum}`);
 }
 
 const rounded = (number: number): number => Math.round(number * 1000) / 1000;

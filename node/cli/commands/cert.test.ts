@@ -52,7 +52,9 @@ test("nothing is replaced [C103]", async () => {
   const before = readFileSync(join(dir, "alice.key"));
   expect(await concord("admin", "alice")).toMatchObject({
     status: 74,
-    error: expect.stringContaining(`The file "${join(dir, "alice.crt")}" exists, and nothing was written`) as string,
+    error: expect.stringContaining(
+      `The file "${join(dir, "alice.crt")}" already exists, so nothing was written`,
+    ) as string,
   });
   expect(readFileSync(join(dir, "alice.key"))).toEqual(before);
 });
@@ -65,7 +67,7 @@ test("the list of revoked certificates grows", async () => {
 });
 
 test("a name or an authority that cannot be used is named [C103]", async () => {
-  expect((await concord("client", "../x")).error).toContain('"../x" is no name for a certificate');
+  expect((await concord("client", "../x")).error).toContain('"../x" is not a valid certificate name');
   expect((await concord("client", "x", "--days", "0")).error).toContain('--days is "0"');
   expect((await concord("client", "x", "--ca", join(dir, "n1.crt"), "--ca-key", join(dir, "n1.key"))).error).toContain(
     'The certificate of "CN=n1" is not that of an authority that may sign',

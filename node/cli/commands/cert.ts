@@ -35,7 +35,7 @@ const NAME = /^[A-Za-z0-9_~][A-Za-z0-9._~-]{0,63}$/;
 const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
 const ROLES: Readonly<Record<CertificateRole, string>> = {
-  admin: "create the certificate of an administrator, who may also change members and take backups",
+  admin: "create an administrator certificate, which can also change members and take backups",
   backup: "create a certificate for backups, which can read all data and change nothing",
   monitor: "create a certificate for monitoring, which can read the state of members and no keys",
 };
@@ -51,11 +51,11 @@ export function registerCert(program: Command, io: CommandIo): void {
   const leaf = (usage: string, description: string): Command =>
     withCa(add(usage, description, LEAF_DAYS)).option(
       "--cluster-uid <uid>",
-      "unique id of the cluster; default: the one in the authority's certificate",
+      "unique id of the cluster; default: the one in the CA certificate",
     );
 
-  add("ca", "create the authority that signs all other certificates: ca.crt and ca.key", CA_DAYS)
-    .option("--cluster-uid <uid>", "unique id of the cluster, which its members get too; default: a new one")
+  add("ca", "create the certificate authority (CA) that signs all other certificates: ca.crt and ca.key", CA_DAYS)
+    .option("--cluster-uid <uid>", "unique id of the cluster, which you also pass to its members; default: a new one")
     .action(async (options: CertOptions) => {
       const { createCa } = await import("../../certificates/pki.ts");
       const clusterUid = checkedUid(options.clusterUid ?? randomUUID());
@@ -65,11 +65,11 @@ export function registerCert(program: Command, io: CommandIo): void {
       // Empty, so that members can be started with it and hear of what is revoked later.
       await revoke(options.dir, { ...pair, path: saved.certificate }, []);
       print(io, options.output, { ...saved, clusterUid }, () =>
-        lines(wrote(saved), `Keep ${saved.key} where no member runs: who has it can make certificates for everybody`),
+        lines(wrote(saved), `Keep ${saved.key} off the members' machines: anyone who has it can issue any certificate`),
       );
     });
 
-  leaf("member <name>", "create the certificate of a member, for clients and for other members")
+  leaf("member <name>", "create a member certificate, for both client and peer connections")
     .requiredOption("--hosts <host,...>", "names and addresses at which clients and members reach it")
     .action(async (name: string, options: CertOptions) => {
       const hosts = [...new Set([...(options.hosts ?? "").split(","), ...LOCAL_HOSTS])].map((each) => each.trim());
@@ -96,7 +96,7 @@ export function registerCert(program: Command, io: CommandIo): void {
       );
     });
 
-  leaf("client <name>", "create the certificate of a client, which may read and write").action(
+  leaf("client <name>", "create a client certificate, which can read and write keys").action(
     async (name: string, options: CertOptions) =>
       printClient(io, options, await issue(name, options, { hosts: [], usages: ["clientAuth"], uri: () => undefined })),
   );
@@ -105,28 +105,30 @@ export function registerCert(program: Command, io: CommandIo): void {
     leaf(`${role} <name>`, description).action(async (name: string, options: CertOptions) => {
       const uri = (uid: string | undefined): string => {
         if (uid !== undefined) return roleUri(uid, role);
-        throw usageError("The authority names no cluster, expected --cluster-uid with the value that the members have");
+        throw usageError(
+          "The CA certificate has no cluster UID. Pass --cluster-uid with the value that the members use",
+        );
       };
       printClient(io, options, await issue(name, options, { hosts: [], usages: ["clientAuth"], uri }));
     });
 
-  withCa(
-    add("revoke <file...>", "add certificates to ca.crl, the list of those that members refuse", undefined),
-  ).action(async (files: readonly string[], options: CertOptions) => {
-    const list = await revoke(options.dir, readCaFiles(options), files);
-    print(io, options.output, list, () =>
-      lines(
-        `${list.path} lists ${list.size} ${list.size === 1 ? "certificate" : "certificates"}`,
-        "Members that have it in --client-crl-file and --peer-crl-file read it now, and refuse new connections",
-      ),
-    );
-  });
+  withCa(add("revoke <file...>", "add certificates to the revocation list ca.crl", undefined)).action(
+    async (files: readonly string[], options: CertOptions) => {
+      const list = await revoke(options.dir, readCaFiles(options), files);
+      print(io, options.output, list, () =>
+        lines(
+          `${list.path} lists ${list.size} ${list.size === 1 ? "certificate" : "certificates"}`,
+          "Members that have it in --client-crl-file and --peer-crl-file reload it and reject new connections with these certificates",
+        ),
+      );
+    },
+  );
 }
 
 function withCa(command: Command): Command {
   return command
-    .option("--ca <path>", "certificate of the authority; default: ca.crt in --dir")
-    .option("--ca-key <path>", "private key of the authority; default: ca.key in --dir");
+    .option("--ca <path>", "CA certificate; default: ca.crt in --dir")
+    .option("--ca-key <path>", "CA private key; default: ca.key in --dir");
 }
 
 interface Requested {
@@ -143,7 +145,7 @@ interface Issued extends SavedPair {
 async function issue(name: string, options: CertOptions, { hosts, usages, uri }: Requested): Promise<Issued> {
   if (!NAME.test(name))
     throw usageError(
-      `"${name}" is no name for a certificate, expected up to 64 letters, digits, dots, dashes and underscores`,
+      `"${name}" is not a valid certificate name. Use up to 64 letters, digits, dots, dashes and underscores`,
     );
   const ca = readCaFiles(options);
   const [{ issueCertificate }, { isIP }] = await Promise.all([import("../../certificates/pki.ts"), import("node:net")]);

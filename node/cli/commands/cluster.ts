@@ -25,23 +25,23 @@ export function registerCluster(program: Command, io: CommandIo): void {
     .description("add a waiting member as a learner, by its peer URLs (url,...); promote it when it has caught up")
     .action(async (name: string, peerUrls: string, options: ClientOptions) => {
       const request = { name, peerUrls: commaList(peerUrls) };
-      await change(options, io, `${name} is added as a learner`, (admin) => admin.addLearner(request));
+      await change(options, io, `${name} was added as a learner`, (admin) => admin.addLearner(request));
     });
 
   addClientOptions(members.command("promote <member>"), io)
-    .description("give a learner (its id or name) a vote")
+    .description("promote a learner (by id or name) to a voter")
     .action((member: string, options: ClientOptions) =>
-      change(options, io, `${member} has a vote`, async (admin) =>
+      change(options, io, `${member} is now a voter`, async (admin) =>
         admin.promote(memberId(await admin.status(), member)),
       ),
     );
 
   addConfirmOptions(addClientOptions(members.command("remove <member>"), io))
-    .description("remove a member (its id or name) from the cluster")
+    .description("remove a member (by id or name) from the cluster")
     .action((member: string, options: ClientOptions & ConfirmFlags) => remove(member, options, io));
 
   addClientOptions(members.command("transfer-leadership [member]"), io)
-    .description("make a member (its id or name) the leader; default: the one that is most up to date")
+    .description("make a member (by id or name) the leader; default: the one that is most up to date")
     .action(async (member: string | undefined, options: ClientOptions) => {
       const response = await atAnyEndpoint(options, load, async (admin) =>
         admin.transfer(member === undefined ? "" : memberId(await admin.status(), member)),
@@ -77,7 +77,7 @@ async function remove(member: string, options: ClientOptions & ConfirmFlags, io:
     return removalPlan(list, displayedId);
   };
   if (!(await confirm(io, options, makePlan))) return;
-  await change(options, io, `${member} is removed`, async (admin) =>
+  await change(options, io, `${member} was removed`, async (admin) =>
     admin.remove(displayedId ?? memberId(await admin.status(), member)),
   );
 }
@@ -119,5 +119,8 @@ function memberTable({ members, leaderId }: MemberList): string {
 export function memberId({ members }: Pick<MemberStatus, "members">, requested: string): string {
   const found = members.find((member) => member.id === requested || member.name === requested);
   if (found !== undefined) return found.id;
-  throw new ConcordError("CONCORD_MEMBER_NOT_FOUND", `"${requested}" is neither the id nor the name of a member`);
+  throw new ConcordError(
+    "CONCORD_MEMBER_NOT_FOUND",
+    `No member has the id or name "${requested}". See concord members list`,
+  );
 }

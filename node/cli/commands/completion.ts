@@ -18,7 +18,7 @@ export function registerCompletion(program: Command, io: CommandIo): void {
     .description("print the completion script for bash, zsh or fish")
     .action((shell: string) => {
       if (!isShell(shell))
-        throw new ConcordError("CONCORD_USAGE", `There is no completion for "${shell}", expected bash, zsh or fish`);
+        throw new ConcordError("CONCORD_USAGE", `Unsupported shell "${shell}", expected bash, zsh or fish`);
       io.stdout(SCRIPTS[shell](completionsOf(program, [])));
     });
 }

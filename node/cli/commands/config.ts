@@ -20,8 +20,8 @@ export function registerConfig(program: Command, io: CommandIo): void {
       );
       print(io, flags.output, { settings, warnings }, () =>
         [
-          `OK, a configuration for member "${settings.name}"`,
-          ...(settings.bootstrapAuth === "on" ? ["A cluster that it founds has auth on"] : []),
+          `OK, the configuration for member "${settings.name}" is valid`,
+          ...(settings.bootstrapAuth === "on" ? ["If it bootstraps a cluster, auth will be on"] : []),
           ...fileLines(settings.configFile),
           ...warnings.map((each) => `Warning: ${each}`),
           "",
@@ -38,7 +38,7 @@ function fileLines(file: ConfigurationFile | undefined): readonly string[] {
   const list = (names: readonly SettingName[]): string => names.map((name) => flagName(name)).join(", ") || "none";
   return [
     `SHA-256 of ${path}: ${hash}`,
-    `Taken over while a member runs: ${list(settings.filter((name) => isReloadable(name)))}`,
-    `With a restart: ${list(settings.filter((name) => !isReloadable(name)))}`,
+    `Applied without a restart: ${list(settings.filter((name) => isReloadable(name)))}`,
+    `Requires a restart: ${list(settings.filter((name) => !isReloadable(name)))}`,
   ];
 }

@@ -9,10 +9,10 @@ type ConsoleFlags = ClientOptions & ServerFlags & KubernetesFlags & { readonly p
 /** `concord console` for `--endpoints`. With the name of a cluster, the launcher starts the operator's program instead. */
 export function registerConsole(program: Command, io: CommandIo): void {
   addClientOptions(addConsoleOptions(program.command("console")), io)
-    .option("--no-path-secret", "serve it without a secret in the address; needs auth on, and everybody signs in")
+    .option("--no-path-secret", "serve it without a secret in the URL; requires auth, and every user must sign in")
     .action(async (cluster: string | undefined, flags: ConsoleFlags) => {
       if ((cluster ?? flags.namespace ?? flags.secret ?? flags.kubeconfig ?? flags.context) !== undefined)
-        throw new ConcordError("CONCORD_USAGE", "For Kubernetes, expected: concord console <cluster> [flags]");
+        throw new ConcordError("CONCORD_USAGE", "For a cluster on Kubernetes, run: concord console <cluster> [flags]");
       await serve(flags, io);
     });
 }
@@ -25,7 +25,8 @@ async function serve(flags: ConsoleFlags, io: CommandIo): Promise<void> {
     endpoints,
   );
   if (!pathSecret && (credentials ?? tls.cert) !== undefined) {
-    const message = "--no-path-secret would give your rights to everybody: use it without a certificate, user or token";
+    const message =
+      "--no-path-secret would give your permissions to everyone. Use it without a certificate, user or token";
     throw new ConcordError("CONCORD_USAGE", message);
   }
   const [{ routeTo }, { serveConsole }] = await Promise.all([

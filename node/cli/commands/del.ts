@@ -45,7 +45,7 @@ async function del(key: string, options: DeleteFlags, io: CommandIo): Promise<vo
   const isOneKey = "key" in selection;
   if (!isOneKey && hasCondition(options)) {
     const flag = options.prefix === true ? "--prefix" : "--to";
-    throw new ConcordError("CONCORD_USAGE", `${flag} takes neither --if-revision nor --if-absent`);
+    throw new ConcordError("CONCORD_USAGE", `${flag} cannot be combined with --if-revision or --if-absent`);
   }
   let plan: DeletePlan | undefined;
   const flags = isOneKey ? { ...options, yes: true } : options;

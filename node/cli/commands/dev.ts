@@ -26,7 +26,7 @@ export function registerDev(program: Command, io: CommandIo, setStatus: (status:
     .option("--directory <path>", "directory for data and logs of the members", ".concord")
     .option("--members <number>", "number of members", "3")
     .option("--port <port>", "client port of the first member; its peer port is one higher", "2379")
-    .option("--port-step <number>", "distance between the client ports of two members", String(PORT_STEP))
+    .option("--port-step <number>", "difference between the client ports of consecutive members", String(PORT_STEP))
     .action(async (options: DevOptions) => {
       setStatus(await runDev(options, io));
     });
@@ -63,7 +63,7 @@ async function runDev(options: DevOptions, io: CommandIo): Promise<number> {
   await supervisor.ended;
   const { failed } = supervisor;
   if (failed === undefined) return 0;
-  process.stderr.write(`Member ${failed.name} ended; its log is ${failed.logFile}\n`);
+  process.stderr.write(`Member ${failed.name} exited. See its log: ${failed.logFile}\n`);
   return 1;
 }
 
@@ -75,7 +75,7 @@ async function ready(members: readonly LocalMember[], ended: AbortSignal): Promi
     while (!(await isReady(connection))) {
       if (ended.aborted) return false;
       if (Date.now() > deadline)
-        throw new ConcordError("CONCORD_TIMEOUT", `Member ${name} is not ready; its log is ${logFile}`);
+        throw new ConcordError("CONCORD_TIMEOUT", `Member ${name} did not become ready. See its log: ${logFile}`);
       await new Promise((resolve) => setTimeout(resolve, LOOK_PERIOD_MS));
     }
     await connection.close();
@@ -107,7 +107,7 @@ function announce(members: readonly LocalMember[], directory: string): void {
       `  etcdctl --endpoints ${endpoints} get greeting`,
       `  curl ${first}/api/v1/kv/greeting`,
       "",
-      "Ctrl-C stops it.",
+      "Press Ctrl-C to stop it.",
       "",
     ].join("\n"),
   );

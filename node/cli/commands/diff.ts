@@ -48,7 +48,7 @@ async function diff(prefix: string, from: string, options: DiffFlags, io: Comman
   });
   print(io, options.output, { items, fromRevision, toRevision, ...reportSkipped(io, options, unread) }, () => {
     const { length } = items;
-    const total = byField ? `${counted(length, "key")} ${length === 1 ? "differs" : "differ"}` : `${length} different`;
+    const total = `${counted(length, "key")} ${length === 1 ? "differs" : "differ"}`;
     return `${items.map(differenceLines).join("")}${total} between revisions ${fromRevision} and ${toRevision}\n`;
   });
 }

@@ -11,7 +11,7 @@ export function registerElect(program: Command, io: CommandIo, setStatus: (statu
     .description(
       "lead an election while a command runs (after --), or until Ctrl-C; etcdctl elect uses the same elections",
     )
-    .option("--listen", "print the current leader and every new one, instead of taking part")
+    .option("--listen", "print the current leader and every new one, instead of campaigning")
     .action(
       async (
         name: string,
@@ -20,7 +20,7 @@ export function registerElect(program: Command, io: CommandIo, setStatus: (statu
         options: HoldFlags & { readonly listen?: boolean },
       ) => {
         if ((options.listen === true) === (value !== undefined))
-          throw new ConcordError("CONCORD_USAGE", "Expected a value to lead with, or --listen");
+          throw new ConcordError("CONCORD_USAGE", "Give either a value to campaign with or --listen");
         if (options.listen === true && options.wait !== undefined)
           io.stderr("Warning: --wait is ignored with --listen\n");
         await withSession(options, async (store) => {

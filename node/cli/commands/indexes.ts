@@ -13,7 +13,7 @@ export function registerIndexes(program: Command, io: CommandIo): void {
   const index = program.command("index").description("create, list and delete the indexes that make --where fast");
 
   addClientOptions(index.command("create <name> <prefix> <path>"), io)
-    .description("index one place in the JSON of the rows under a prefix; each member builds it in the background")
+    .description("index a JSON field of the keys under a prefix; each member builds it in the background")
     .addHelpText(
       "after",
       examples("index create by-env services/ /env", `list services/ --where '{"/env": "prod"}' --explain`),
@@ -26,7 +26,7 @@ export function registerIndexes(program: Command, io: CommandIo): void {
     });
 
   addClientOptions(index.command("list"), io)
-    .description("list the indexes, with their state at the member that answers")
+    .description("list the indexes, with their state on the responding member")
     .action(async (options: ClientOptions) => {
       const indexes = await withStore(options, (store) => store.indexes());
       print(io, options.output, { indexes }, () => indexTable(indexes));
@@ -52,7 +52,7 @@ async function deletionPlan(name: string, options: ClientOptions, io: CommandIo)
 }
 
 function noSuchIndex(name: string): ConcordError {
-  return new ConcordError("CONCORD_KEY_NOT_FOUND", `There is no index "${name}"; see "concord index list"`);
+  return new ConcordError("CONCORD_KEY_NOT_FOUND", `The index "${name}" does not exist. See concord index list`);
 }
 
 function indexTable(indexes: readonly IndexStatus[]): string {

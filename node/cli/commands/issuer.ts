@@ -24,23 +24,23 @@ interface SetOptions extends KeyOptions {
   readonly refreshEvery?: string;
 }
 
-const KEYS_FILE = ["--keys-file <path>", "its JSON Web Key Set; -: standard input; default: ask the provider"] as const;
+const KEYS_FILE = ["--keys-file <path>", "its JSON Web Key Set; - is standard input; default: download it"] as const;
 
 /** `concord issuer`. */
 export function registerIssuer(program: Command, io: CommandIo): void {
-  const issuer = program.command("issuer").description("manage the providers whose JWTs prove users");
+  const issuer = program.command("issuer").description("manage the identity providers whose JWTs authenticate users");
 
   addClientOptions(issuer.command("set <name>"), io)
-    .description("add or replace an issuer, with the keys that it has now")
-    .requiredOption("--url <url>", "what its tokens have in iss")
-    .requiredOption("--audiences <audience,...>", "a token needs one of these in aud")
+    .description("add or replace an issuer, and store its current signing keys")
+    .requiredOption("--url <url>", "the iss claim of its tokens")
+    .requiredOption("--audiences <audience,...>", "a token's aud claim must contain one of these")
     .option("--other-urls <url,...>", "other values of iss to accept")
     .option("--subject-claim <claim>", "the claim with the subject or a list, such as realm_access.roles", "sub")
     .option("--audience-claim <claim>", "the claim with the audience, such as client_id; default: aud")
-    .option("--refresh-every <duration>", "members download its keys this often, like 1h, and for an unknown key")
+    .option("--refresh-every <duration>", "download its keys at this interval, such as 1h, and when a key is unknown")
     .option("--keys-url <url>", "the address of its key set; default: found by OpenID discovery")
     .option("--allow-bound-tokens", "accept tokens with cnf unchecked, because a gateway checks the binding")
-    .option("--algorithms <algorithm,...>", "accept only these, such as RS256; default: all that fit its keys")
+    .option("--algorithms <algorithm,...>", "accept only these, such as RS256; default: all that match its keys")
     .option(...KEYS_FILE)
     .action((name: string, options: SetOptions) => set(io, options, name));
 
@@ -57,7 +57,7 @@ export function registerIssuer(program: Command, io: CommandIo): void {
     });
 
   addClientOptions(issuer.command("delete <name>"), io)
-    .description("delete an issuer, which ends all of its tokens")
+    .description("delete an issuer, which invalidates all of its tokens")
     .action((name: string, options: ClientOptions) =>
       changeAccess(io, options, async (access) => {
         print(io, options.output, await access.deleteIssuer(name), () => `OK, deleted the issuer ${name}\n`);
@@ -95,7 +95,10 @@ async function set(io: CommandIo, options: SetOptions, name: string): Promise<vo
 function refreshSecondsOf(text: string): number {
   const seconds = secondsOf("--refresh-every", text, 1);
   if (seconds <= REFRESH_SECONDS_MAX) return seconds;
-  throw new ConcordError("CONCORD_USAGE", `--refresh-every is "${text}", expected a duration from 1s to 24h, like 15m`);
+  throw new ConcordError(
+    "CONCORD_USAGE",
+    `--refresh-every is "${text}", expected a duration from 1s to 24h, such as 15m`,
+  );
 }
 
 function refresh(io: CommandIo, options: KeyOptions, requested: string): Promise<void> {
@@ -105,7 +108,7 @@ function refresh(io: CommandIo, options: KeyOptions, requested: string): Promise
     const keys = keysToStore(await currentKeys(io, options, rules), rules.algorithms);
     const isSame = areSameKeys(keys, rules.keys);
     const stored = isSame ? old : await access.putIssuer(name, { ...rules, keys }, { ifEpoch: epoch });
-    print(io, options.output, stored, () => `OK, the keys of ${name} ${isSame ? "are the same" : "were replaced"}\n`);
+    print(io, options.output, stored, () => `OK, the keys of ${name} ${isSame ? "are unchanged" : "were replaced"}\n`);
   });
 }
 

@@ -37,7 +37,7 @@ const IF_MATCHES = "write only if the key exists and matches this filter";
 /** `concord put`, `merge`, `add`, `touch`, `txn`. */
 export function registerKv(program: Command, io: CommandIo): void {
   addWriteOptions(addClientOptions(program.command("put <key> [value]"), io))
-    .description("write a value; without one, read it from standard input, including the line end that echo adds")
+    .description("write a value; without one, read it from standard input, including the newline that echo adds")
     .option("--file <path>", "read the value from a file")
     .option("--json", "reject a value that is not JSON, and set the content type to application/json")
     .option("--content-type <type>", "store this media type with the value")
@@ -71,7 +71,7 @@ export function registerKv(program: Command, io: CommandIo): void {
     .action((key: string, patch: string | undefined, options: PutFlags) => merge(key, patch, options, io));
 
   addWriteOptions(addClientOptions(program.command("add <key> <amount>"), io))
-    .description("add to a value that is a whole number, and print the sum; a missing key counts as 0")
+    .description("add to an integer value, and print the sum; a missing key counts as 0")
     .addHelpText("after", examples("add visits 1", "add stock/apples -5"))
     .action((key: string, amount: string, options: WriteFlags) => add(key, amount, options, io));
 
@@ -92,7 +92,7 @@ export function registerKv(program: Command, io: CommandIo): void {
 
 async function put(key: string, value: string | undefined, options: PutFlags, io: CommandIo): Promise<void> {
   if (value !== undefined && options.file !== undefined)
-    throw new ConcordError("CONCORD_USAGE", "A value and --file exclude each other");
+    throw new ConcordError("CONCORD_USAGE", "Give either a value or --file, not both");
   const lease = options.lease === undefined ? {} : { lease: leaseId("--lease", options.lease) };
   const { json = false, contentType = json ? "application/json" : undefined } = options;
   const settings = { ...ttlOf(options), ...lease, ...(contentType === undefined ? {} : { contentType }) };
@@ -116,7 +116,7 @@ function jsonText(value: string | Uint8Array): string {
 async function merge(key: string, given: string | undefined, options: PutFlags, io: CommandIo): Promise<void> {
   const { where, idempotencyKey, file } = options;
   if (given !== undefined && file !== undefined)
-    throw new ConcordError("CONCORD_USAGE", "A patch and --file exclude each other");
+    throw new ConcordError("CONCORD_USAGE", "Give either a patch or --file, not both");
   const settings = { ...ttlOf(options), where, idempotencyKey };
   const patch = given ?? decodeText(await readInput(io, file), "The patch", "CONCORD_USAGE");
   // Only to name the place of a mistake. The member gets the text, in which big numbers have all their digits.
@@ -132,10 +132,7 @@ function ttlOf({ ttl }: PutFlags): { readonly ttlMs?: number } {
 async function add(key: string, amount: string, options: WriteFlags, io: CommandIo): Promise<void> {
   const delta = /^[+-]?\d+$/.test(amount) ? BigInt(amount) : undefined;
   if (delta === undefined || BigInt.asIntN(64, delta) !== delta)
-    throw new ConcordError(
-      "CONCORD_USAGE",
-      `<amount> is "${amount}", expected a whole number of 64 bits, like 5 or -1`,
-    );
+    throw new ConcordError("CONCORD_USAGE", `<amount> is "${amount}", expected a 64-bit integer, such as 5 or -1`);
   const { revision, reply } = await write(key, op.add(key, delta), options);
   const sum = reply?.type === "add" ? String(reply.sum) : "";
   print(io, options.output, { revision, sum }, () => `OK, sum ${sum}, revision ${revision}\n`);
@@ -145,7 +142,7 @@ async function add(key: string, amount: string, options: WriteFlags, io: Command
 async function readValue(io: CommandIo, file: string | undefined): Promise<Uint8Array> {
   const value = await readInput(io, file);
   if (value.length > 0 || (file !== undefined && file !== "-")) return value;
-  throw new ConcordError("CONCORD_USAGE", 'Standard input is empty; give an empty value as ""');
+  throw new ConcordError("CONCORD_USAGE", 'Standard input is empty. To write an empty value, pass ""');
 }
 
 async function txn(file: string | undefined, options: WriteFlags, io: CommandIo): Promise<void> {
@@ -161,7 +158,7 @@ async function txn(file: string | undefined, options: WriteFlags, io: CommandIo)
   });
   print(io, options.output, response, () => {
     const branch = response.succeeded ? "success" : "failure";
-    return `OK, carried out "${branch}", revision ${response.revision}\n${resultLines(response.results, "")}`;
+    return `OK, ran "${branch}", revision ${response.revision}\n${resultLines(response.results, "")}`;
   });
 }
 

@@ -47,7 +47,7 @@ export function registerLease(program: Command, io: CommandIo): void {
     );
 
   addClientOptions(lease.command("ttl <id>"), io)
-    .description("show how long a lease still lives")
+    .description("show the remaining time to live of a lease")
     .option("--keys", "also list its keys")
     .action(async (text: string, options: ClientOptions & { readonly keys?: boolean }) => {
       const id = leaseId("<id>", text);

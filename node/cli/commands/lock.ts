@@ -8,7 +8,10 @@ import { addHoldOptions, hold, type HoldFlags } from "../hold.ts";
 export function registerLock(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   addHoldOptions(addClientOptions(program.command("lock <name> [command...]"), io), "lock")
     .description("hold a lock while a command runs (after --), or until Ctrl-C; etcdctl lock uses the same locks")
-    .option("--holder <label>", "how others see the holder; default: the command's name, the pid and the host")
+    .option(
+      "--holder <label>",
+      "label that identifies the holder to others; default: the command's name, the pid and the host",
+    )
     .action(async (name: string, command: readonly string[], options: HoldFlags & { readonly holder?: string }) => {
       if (["list", "ls"].includes(name) && command.length === 0)
         io.stderr(`Note: this takes a lock named "${name}". To list locks, press Ctrl-C and run: concord locks\n`);

@@ -27,7 +27,7 @@ export function registerLogin(program: Command, io: CommandIo): void {
     .action((options: ClientOptions & CredentialFlags) => logIn(options, io));
 
   addEndpointOptions(program.command("logout"), io)
-    .description("delete the token that login has stored for these endpoints; the token itself stays valid")
+    .description("delete the token that login stored for these endpoints; the token itself stays valid")
     .action((options: ClientOptions) => {
       const named = endpointsOf(options);
       const endpoints = StoredLogins.of(io.env)?.remove(named) ?? [];
@@ -56,7 +56,10 @@ async function logIn(options: ClientOptions & CredentialFlags, io: CommandIo): P
   const endpoints = endpointsOf(options);
   const logins = StoredLogins.of(io.env);
   if (logins === undefined)
-    throw new ConcordError("CONCORD_USAGE", "There is no place for the token: set HOME or XDG_CONFIG_HOME");
+    throw new ConcordError(
+      "CONCORD_USAGE",
+      "Cannot store the token without a home directory. Set HOME or XDG_CONFIG_HOME",
+    );
   const ofVariable = variable(io.env, "CONCORD_TOKEN");
   const credentials =
     (await credentialsOf(options, io.env, (prompt) => readPassword(io, prompt))) ??
@@ -90,5 +93,8 @@ async function verified(
   const { user } = await restCall<Caller>(member, "GET", "/api/v1/me", { headers: bearerHeader(token) });
   if (user !== undefined) return { token, user };
   // While auth is not on, a member ignores a wrong token.
-  throw new ConcordError("CONCORD_TOKEN_INVALID", `The token proves no user at ${member.url}`);
+  throw new ConcordError(
+    "CONCORD_TOKEN_INVALID",
+    `The token is not valid at ${member.url}. Check the token and --endpoints`,
+  );
 }

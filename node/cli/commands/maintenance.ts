@@ -40,7 +40,7 @@ export function registerMaintenance(program: Command, io: CommandIo, setStatus: 
   registerAlarm(program, io, setStatus);
 
   addClientOptions(program.command("hash"), io)
-    .description("compare the data of all members at one revision; fails if they differ or one does not answer")
+    .description("compare the data of all members at one revision; fails if they differ or one does not respond")
     .action(async (options: ClientOptions) => {
       const compared = await compare(options);
       print(io, options.output, compared, () => comparedText(compared));
@@ -90,9 +90,11 @@ async function upgradePlan(options: ClientOptions): Promise<Plan> {
 }
 
 function registerAlarm(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
-  const alarm = program.command("alarm").description("list and clear alarms; while one is active, writes are refused");
+  const alarm = program.command("alarm").description("list and clear alarms; while one is active, writes are rejected");
   const format = ({ alarms }: AlarmsAnswer): string =>
-    alarms.length === 0 ? "No alarm is set\n" : alarms.map(({ memberName }) => `NOSPACE at ${memberName}\n`).join("");
+    alarms.length === 0
+      ? "No alarms are active\n"
+      : alarms.map(({ memberName }) => `NOSPACE at ${memberName}\n`).join("");
 
   addClientOptions(alarm.command("list", { isDefault: true }), io)
     .description("list the active alarms")
@@ -103,7 +105,7 @@ function registerAlarm(program: Command, io: CommandIo, setStatus: (status: numb
 
   addClientOptions(alarm.command("disarm [member]"), io)
     .description(
-      "clear the alarm of a member (its id or name), or all; needed only for a member that is gone, others clear their own",
+      "clear the alarm of a member (by id or name), or all alarms; needed only for a lost member, because running members clear their own",
     )
     .action(async (member: string | undefined, options: ClientOptions) => {
       const left = await atAnyEndpoint(options, load, async (admin) =>
@@ -159,7 +161,8 @@ async function request<T>(
 ): Promise<{ readonly name: string; readonly endpoint: string; readonly answer?: T; readonly error?: string }> {
   const Client = await load();
   try {
-    if (member.endpoint === "") throw new ConcordError("CONCORD_UNREACHABLE", "It has not told its client URL yet");
+    if (member.endpoint === "")
+      throw new ConcordError("CONCORD_UNREACHABLE", "It has not published its client URL yet");
     await using admin = new Client(member.endpoint, connectionOptions(options, [member.endpoint]));
     return { ...member, answer: await use(admin) };
   } catch (error) {
@@ -171,7 +174,7 @@ async function request<T>(
 function comparedText({ equal, revision, members }: Compared): string {
   const rows = members.map(({ name, endpoint, answer, error }) => [name, endpoint, answer?.hash ?? "-", error ?? ""]);
   const differ = members.some(({ answer }) => answer === undefined)
-    ? "Not every member answered"
+    ? "Not every member responded"
     : new Set(members.map(({ answer }) => answer && hashedFrom(answer))).size > 1
       ? "Members of different versions cannot be compared"
       : "The members differ";

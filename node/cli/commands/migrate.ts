@@ -38,8 +38,8 @@ export function registerMigrate(program: Command, io: CommandIo, setStatus: (sta
     .description("move data from etcd, with all revisions, versions and leases");
 
   addEtcdOptions(migrate.command("save <file>"), io)
-    .description("save the data of a running etcd (3.4 or later) as a backup of Concord; etcd does not change")
-    .option("--follow", "also save what is written meanwhile, until Ctrl-C; stop all writers before you press it")
+    .description("save the data of a running etcd (3.4 or later) as a Concord backup, without modifying etcd")
+    .option("--follow", "also save ongoing writes until Ctrl-C; stop all writers before you press it")
     .option(...ENCRYPTION_OPTION)
     .option(...OVERWRITE_OPTION)
     .action(async (file: string, options: EtcdFlags & { readonly follow?: true }) => {
@@ -62,7 +62,7 @@ export function registerMigrate(program: Command, io: CommandIo, setStatus: (sta
 /** Those of etcdctl. */
 function addEtcdOptions(command: Command, io: CommandIo): Command {
   return addEndpointOptions(command, io)
-    .option("--user <name[:password]>", "user of etcd, if it has users (ETCDCTL_USER)")
+    .option("--user <name[:password]>", "etcd user, if auth is enabled (ETCDCTL_USER)")
     .option("--password <password>", "password of that user (ETCDCTL_PASSWORD)");
 }
 
@@ -77,7 +77,7 @@ async function save(file: string, options: EtcdFlags & { readonly follow?: true 
   const until = follow ? interrupted : AbortSignal.abort();
   const signal = follow ? nextInterruption(interrupted, io) : interrupted;
   const following = (): void => {
-    if (follow) io.stderr("All keys are here. Stop the writes, then end this with Ctrl-C\n");
+    if (follow) io.stderr("All keys are copied. Stop all writers, then press Ctrl-C to finish\n");
   };
   return withSource(options, io, signal, async (source) =>
     migrate(source, location, {
@@ -139,14 +139,17 @@ function userOf(
   if (password !== undefined) return { name: user, password };
   const [, name, own] = /^([^:]+):(.*)$/s.exec(user) ?? [];
   if (name !== undefined && own !== undefined) return { name, password: own };
-  throw new ConcordError("CONCORD_USAGE", `--user is "${user}": its password is missing`);
+  throw new ConcordError(
+    "CONCORD_USAGE",
+    `The user "${user}" has no password. Pass --password, or set ETCDCTL_PASSWORD`,
+  );
 }
 
 function migratedText({ file, revision, keys, leases, users, roles, leftOut, longestBytes }: Migrated): string {
   const lines = [`Saved ${keys} keys and ${leases} leases at revision ${revision} to "${file}"`];
   if (users + roles > 0)
     lines.push(`Saved ${users} users and ${roles} roles, without passwords: etcd does not reveal them`);
-  for (const each of leftOut) lines.push(`Left out ${each}`);
+  for (const each of leftOut) lines.push(`Skipped ${each}`);
   if (users + roles + leftOut.length > 0)
     lines.push(`Auth is off after the restore. Set the passwords, then run "concord auth enable"`);
   if (longestBytes > REQUEST_BYTES_DEFAULT)
@@ -157,7 +160,7 @@ function migratedText({ file, revision, keys, leases, users, roles, leftOut, lon
 }
 
 function comparisonText({ revision, keys, differences, named }: Comparison): string {
-  if (differences === 0) return `The same: ${keys} keys at revision ${revision}\n`;
+  if (differences === 0) return `No differences: ${keys} keys at revision ${revision}\n`;
   const rest = differences > named.length ? [`and ${differences - named.length} more`] : [];
   return [`${differences} differences at revision ${revision}`, ...named, ...rest].map((line) => `${line}\n`).join("");
 }

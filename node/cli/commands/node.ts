@@ -46,13 +46,13 @@ const TERMINATION_MESSAGE_BYTES = 2_000;
 /** `concord node`: one member of a cluster, until SIGTERM, or SIGINT, which does not wait for clients to go elsewhere. */
 export function registerNode(make: MakeNode): Registration {
   return (program, { env }, setStatus) => {
-    const command = program.command("node").description("run one member of a cluster; the flags are etcd's");
+    const command = program.command("node").description("run one member of a cluster; accepts etcd's flags");
     // Behind `node` it is the question that scripts ask etcd.
     program.enablePositionalOptions();
     command.version(
       versions(program.version()),
       "--version",
-      "print the versions of etcd's API and of Concord, and exit",
+      "print the etcd API version and the Concord version, and exit",
     );
     command.option("--check-config", "check the configuration and exit; print nothing if it is valid");
     addConfigurationOptions(command).action(async (flags: Record<string, unknown>) => {
@@ -76,7 +76,7 @@ function versions(own = ""): string {
 async function runNode(source: ConfigurationSource, make: MakeNode, env: CommandIo["env"]): Promise<number> {
   const { configuration } = source;
   const logger = jsonLogger({ level: configuration.logLevel, fields: { member: configuration.name } });
-  for (const warning of configuration.warnings) logger.warn("A setting needs attention", { reason: warning });
+  for (const warning of configuration.warnings) logger.warn("Configuration warning", { reason: warning });
   source.on("changed", () => logger.setLevel(configuration.logLevel));
   using manager = new ServiceManager(env, logger);
   const making = make(source, logger);
@@ -117,7 +117,7 @@ async function runUntilSignal(
   }
   logger.info("Stopping", { signal: ended });
   if (ended === "SIGTERM") await Promise.race([node.drain(), interrupted, node.failed]);
-  if (!(await within(STOP_CUT_MS, node.stop()))) logger.warn("The stop was cut short", {});
+  if (!(await within(STOP_CUT_MS, node.stop()))) logger.warn("Shutdown timed out; exiting anyway", {});
   return 0;
 }
 
@@ -139,7 +139,7 @@ function end(configuration: Configuration, logger: Logger, error: unknown): numb
     try {
       writeFileSync(configuration.terminationMessagePath, `${text}\n`);
     } catch (cause) {
-      logger.warn("The termination message cannot be written", { reason: String(cause) });
+      logger.warn("Cannot write the termination message", { reason: String(cause) });
     }
   }
   return known === undefined ? EXIT_INTERNAL : exitStatus(known.code);

@@ -63,7 +63,7 @@ export function registerRead(program: Command, io: CommandIo): void {
     .description("print a value, or all keys and values under a prefix")
     .option("--prefix", "print all keys that begin with <key>")
     .option("--keys-only", "print keys without values")
-    .option("--raw", "print the value byte for byte, without a line end, for a file or a pipe")
+    .option("--raw", "print the value byte for byte, without a newline, for a file or a pipe")
     .addHelpText(
       "after",
       examples(
@@ -76,7 +76,7 @@ export function registerRead(program: Command, io: CommandIo): void {
       if (options.raw === true && (options.count ?? options.prefix ?? options.to ?? options.keysOnly) !== undefined)
         throw new ConcordError(
           "CONCORD_USAGE",
-          "--raw prints one value: it takes neither --prefix, --to, --keys-only nor --count",
+          "--raw prints one value and cannot be combined with --prefix, --to, --keys-only or --count",
         );
       const selection = selectionOf(key, "key", options);
       warnOfIgnored(io, options, "key" in selection);
@@ -133,16 +133,16 @@ function addReadOptions(command: Command): Command {
   return command
     .addOption(toOption())
     .addOption(whereOption("only keys that match this filter"))
-    .option("--sort <path>", `order by a place in the JSON, such as /port, or by one of ${SORT_FIELDS.join(", ")}`)
-    .option("--descending", "print the greatest first")
+    .option("--sort <path>", `sort by a JSON field, such as /port, or by one of ${SORT_FIELDS.join(", ")}`)
+    .option("--descending", "sort in descending order")
     .option("--limit <number>", "print at most this many keys")
     .option("--count", "print only the number of keys")
-    .option("--explain", "also say how the rows were found: by which index, or by a scan")
+    .option("--explain", "also show the query plan: the index that was used, or a scan")
     .option("--revision <number>", "read the state at this revision")
     .addOption(
       new Option(
         "--consistency <level>",
-        "strong and leader are linearizable; eventual is the state of the member that answers",
+        "strong and leader are linearizable; eventual reads the local state of the responding member",
       )
         .choices(["strong", "leader", "eventual"])
         .default("strong"),
@@ -234,7 +234,7 @@ export async function listing(
     const { more } = page;
     if (!more || items.length >= requested) return { items, revision, notes, more };
     if (page.cursor === undefined) {
-      io.stderr(`Warning: --sort prints only the first ${items.length} of ${page.count} rows\n`);
+      io.stderr(`Warning: --sort prints only the first ${items.length} of ${page.count} keys\n`);
       return { items, revision, notes, more };
     }
     rest = restAfter(page, selection, read);
@@ -282,8 +282,8 @@ function report(io: CommandIo, options: ReadFlags, pages: readonly Notes[]): Par
 
 function explanationLine({ index, entries, looked, matched, unread, micros }: Explanation): string {
   const way = index === undefined ? "Scan" : `Index ${formatText(index)}`;
-  const interval = entries === undefined ? "" : `${entries} in its interval, `;
-  return `${way}: ${interval}${looked} looked at, ${matched} matched, ${unread} unread, ${(micros / 1000).toFixed(1)} ms\n`;
+  const interval = entries === undefined ? "" : `${entries} in range, `;
+  return `${way}: ${interval}${looked} examined, ${matched} matched, ${unread} skipped, ${(micros / 1000).toFixed(1)} ms\n`;
 }
 
 function keyLines(rows: readonly Row[]): string {

@@ -20,7 +20,7 @@ export function registerRole(program: Command, io: CommandIo): void {
   const role = program.command("role").description("manage roles: permissions on keys, and capabilities");
 
   addClientOptions(role.command("add <name>"), io)
-    .description("add a role that allows nothing yet")
+    .description("add a role without any permissions")
     .action((name: string, options: ClientOptions) =>
       changeAccess(io, options, async (access) => {
         const added = await creating(access.putRole(name, {}, { ifEpoch: 0 }), "CONCORD_ROLE_EXISTS");
@@ -36,7 +36,7 @@ export function registerRole(program: Command, io: CommandIo): void {
     });
 
   addClientOptions(role.command("list"), io)
-    .description("list the roles that were added; the role root needs no adding")
+    .description("list all roles except the built-in root role")
     .action(async (options: ClientOptions) => {
       const roles = await withAdmin(options, ({ access }) => access.roles());
       const rows = roles.map((each) => [each.name, String(each.permissions.length), listCell(each.capabilities)]);
@@ -44,7 +44,7 @@ export function registerRole(program: Command, io: CommandIo): void {
     });
 
   addConfirmOptions(addClientOptions(role.command("delete <name>"), io))
-    .description("delete a role, and take it from its users")
+    .description("delete a role, and remove it from its users")
     .action(async (name: string, options: ClientOptions & ConfirmFlags) => {
       if (!(await confirm(io, options, () => deletionPlan(name, options)))) return;
       await changeAccess(io, options, async (access) => {
@@ -72,7 +72,7 @@ function deletionPlan(name: string, options: ClientOptions): Promise<Plan> {
 function registerPermissions(role: Command, io: CommandIo): void {
   addKeyFlags(addClientOptions(role.command("grant-permission <name> <verbs> <key> [end]"), io))
     .description(
-      "allow some of read,write,delete on keys (readwrite: all three); replaces a permission on the same keys",
+      "grant any of read,write,delete on keys (readwrite means all three); replaces a permission on the same keys",
     )
     .action((...[name, verbs, key, end, options]: [string, string, string, string | undefined, KeyOptions]) => {
       const granted = { verbs: verbsOf(verbs), ...permittedKeys(rangeOfArguments(key, end, options)) };
@@ -100,14 +100,14 @@ function registerCapabilities(role: Command, io: CommandIo): void {
     commaList(text).map((each) => oneOf("capability", each, CAPABILITIES));
 
   addClientOptions(role.command("grant-capability <name> <capabilities>"), io)
-    .description(`allow some of ${CAPABILITIES.join(",")}`)
+    .description(`grant any of these capabilities: ${CAPABILITIES.join(",")}`)
     .action((name: string, text: string, options: ClientOptions) => {
       const granted = capabilitiesOf(text);
       return update(io, options, name, ({ capabilities }) => ({ capabilities: [...capabilities, ...granted] }));
     });
 
   addClientOptions(role.command("revoke-capability <name> <capabilities>"), io)
-    .description("take capabilities from a role")
+    .description("remove capabilities from a role")
     .action((name: string, text: string, options: ClientOptions) => {
       const revoked = capabilitiesOf(text);
       return update(io, options, name, ({ capabilities }) => {
@@ -124,7 +124,11 @@ function update(
   name: string,
   edit: (role: RoleInfo) => RoleRequest,
 ): Promise<void> {
-  if (name === ROOT) throw new ConcordError("CONCORD_USAGE", "The role root always has all rights; use another role");
+  if (name === ROOT)
+    throw new ConcordError(
+      "CONCORD_USAGE",
+      "The root role always has all permissions and cannot be changed. Use another role",
+    );
   return changeAccess(io, options, async (access) => {
     const updated = await updating(async () => {
       const old = await access.role(name);

@@ -22,12 +22,12 @@ const LOOK_TIMEOUT_MS = "1000";
 export function registerShip(snapshot: Command, io: CommandIo): void {
   addClientOptions(snapshot.command("ship <prefix>"), io)
     .description(
-      "keep a continuous backup, at most 5 seconds old, until Ctrl-C: a complete backup and the log after it",
+      "keep a continuous backup, at most 5 seconds old, until Ctrl-C: full backups plus the log, for point-in-time recovery",
     )
-    .option("--whole-every <duration>", "time between two complete backups", "6h")
+    .option("--whole-every <duration>", "interval between full backups", "6h")
     .option(
       "--keep <duration>",
-      "delete what is only needed to restore states older than this; default: delete nothing",
+      "retention period; files needed only to restore older states are deleted; default: keep everything",
     )
     .option("--metrics-address <host:port>", "address for /metrics, /status and /livez")
     .option(...ENCRYPTION_OPTION)

@@ -82,7 +82,7 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
 
   addTargetOptions(addOutputOption(snapshot.command("verify <file>")))
     .description(
-      "read a complete backup, check all checksums, and show its content; of a continuous backup, what can be restored",
+      "read an entire backup, verify its checksums and summarize it; for a continuous backup, show the restorable range",
     )
     .option(...REPORT_OPTION)
     .action(
@@ -100,10 +100,10 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .option("--initial-cluster <name=url,...>", "all members; default: this one alone (CONCORD_INITIAL_CLUSTER)")
     .option(
       "--initial-cluster-token <token>",
-      "distinguishes clusters from the same backup and list (CONCORD_INITIAL_CLUSTER_TOKEN)",
+      "distinguishes clusters restored from the same backup and member list (CONCORD_INITIAL_CLUSTER_TOKEN)",
     )
     .option("--initial-advertise-peer-urls <url,...>", "peer URLs of this member (CONCORD_INITIAL_ADVERTISE_PEER_URLS)")
-    .option("--cluster-uid <uid>", "unique id of the new cluster, as its members get it (CONCORD_CLUSTER_UID)")
+    .option("--cluster-uid <uid>", "unique id of the new cluster, as passed to its members (CONCORD_CLUSTER_UID)")
     .option("--revision-bump <number>", REVISION_BUMP_MEANING, String(REVISION_BUMP_DEFAULT))
     .option(...NEW_CREDENTIALS_OPTION)
     .action(async (file: string, options: RestoreFlags) => {
@@ -113,16 +113,16 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
 
   addTargetOptions(addClientOptions(snapshot.command("found <file>"), io))
     .description(
-      "bootstrap a new cluster at a waiting member (--start-mode=wait), from a backup or from the URL of a member whose cluster is lost",
+      "bootstrap a new cluster on a waiting member (--start-mode=wait), from a backup or from the URL of a member whose cluster is lost",
     )
-    .option("--member-id <id>", "only at the member with this id; default: the first that answers")
-    .option("--member-name <name>", "only at the member with this name; default: the first that answers")
+    .option("--member-id <id>", "bootstrap only on the member with this id; default: the first that responds")
+    .option("--member-name <name>", "bootstrap only on the member with this name; default: the first that responds")
     .option(
       "--cluster-id <id>",
       "id of the new cluster, 16 hex digits that no other cluster has; default: a random one",
     )
-    .option("--cluster-uid <uid>", "unique id of the new cluster, as its members get it", "")
-    .option("--size <number>", "number of members that must have a vote before the first write", "1")
+    .option("--cluster-uid <uid>", "unique id of the new cluster, as passed to its members", "")
+    .option("--size <number>", "number of voters required before the first write", "1")
     .option("--revision-bump <number>", REVISION_BUMP_MEANING, String(REVISION_BUMP_DEFAULT))
     .option(...NEW_CREDENTIALS_OPTION)
     .action(async (file: string, options: ClientOptions & TargetFlags & BootstrapFlags) => {
@@ -143,22 +143,22 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
       const location = await placeOf(file, io, await encryptionOf(options));
       if (clusterId === undefined) await location.remove();
       else if (!(await (await import("../../backup/owner.ts")).removeOf(location, clusterId)))
-        io.stderr(`"${file}" is a backup of another cluster and stays\n`);
+        io.stderr(`"${file}" was not deleted, because it is a backup of another cluster\n`);
     });
 }
 
 const REPORT_OPTION = [
   "--report <path>",
-  "also write the result to this file, as JSON: for the termination message of a pod",
+  "also write the result to this file as JSON, such as a pod's termination message",
 ] as const;
 
 const NEW_CREDENTIALS_OPTION = [
   "--new-credentials",
-  "drop all API tokens and passwords, so that none comes back that was revoked after the backup",
+  "drop all API tokens and passwords, so that those revoked since the backup are not restored",
 ] as const;
 
 const REVISION_BUMP_MEANING =
-  "added to every revision; history is dropped, and clients of the old cluster list again; 0: keep revisions and history";
+  "amount to add to every revision; drops history and makes existing clients list their keys again; 0 keeps revisions and history";
 
 interface BootstrapFlags {
   readonly memberId?: string;
@@ -182,7 +182,7 @@ function addTargetOptions(command: Command): Command {
     )
     .option(
       "--shipped-by <uid>",
-      "of a continuous backup: use only what clusters with this --cluster-uid saved (CONCORD_SHIPPED_BY)",
+      "for a continuous backup, use only files saved by clusters with this --cluster-uid (CONCORD_SHIPPED_BY)",
     )
     .option(...OPEN_OPTION)
     .option(...UNENCRYPTED_OPTION);
@@ -191,7 +191,7 @@ function addTargetOptions(command: Command): Command {
 /** Undefined when none is asked for. */
 function targetOf({ toRevision, toTime }: TargetFlags): Target | undefined {
   if (toRevision !== undefined && toTime !== undefined)
-    throw new ConcordError("CONCORD_USAGE", "--to-revision and --to-time are not given together");
+    throw new ConcordError("CONCORD_USAGE", "Give either --to-revision or --to-time, not both");
   if (toRevision !== undefined) return { revision: parseInteger("--to-revision", toRevision, 1) };
   return toTime === undefined ? undefined : { timeMs: pastTimeMs("--to-time", toTime) };
 }
@@ -358,11 +358,11 @@ async function restore(file: string, flags: RestoreFlags, io: CommandIo): Promis
   if (revisionBump > REVISION_BUMP_MAX)
     throw new ConcordError(
       "CONCORD_USAGE",
-      `--revision-bump is ${revisionBump}, at most ${REVISION_BUMP_MAX} is allowed`,
+      `--revision-bump is ${revisionBump}, but the maximum is ${REVISION_BUMP_MAX}`,
     );
   const { name, dataDir, initialMembers, initialClusterToken, clusterUid } = configurationFrom(flags, io.env);
   if (initialMembers.length === 0)
-    throw new ConcordError("CONCORD_USAGE", "A member that is restored does not wait: --start-mode is static for it");
+    throw new ConcordError("CONCORD_USAGE", "A restored member cannot use --start-mode=wait. Set it to static");
   const { toTime = "" } = flags;
   if (initialMembers.length > 1 && durationMs(toTime) !== undefined) {
     const time = new Date(pastTimeMs("--to-time", toTime)).toISOString();
@@ -373,7 +373,7 @@ async function restore(file: string, flags: RestoreFlags, io: CommandIo): Promis
   if ("chain" in from && initialMembers.length > 1 && targetOf(flags) === undefined)
     throw new ConcordError(
       "CONCORD_USAGE",
-      `What is newest in "${file}" may change from member to member: say --to-revision, ${from.chain.end.revision} is the last`,
+      `The newest state in "${file}" may change between the members' restores. Give all of them the same --to-revision; the latest is ${from.chain.end.revision}`,
     );
   return restoreMember({
     from,
@@ -393,13 +393,16 @@ function infoTable(info: BackupInfo): string {
     ["File", info.file],
     ["Size", `${info.bytes} bytes`],
     ["SHA-256", info.sha256],
-    ...(info.sealKeyId === undefined ? [] : [["Sealed", `with the key ${info.sealKeyId}`]]),
+    ...(info.sealKeyId === undefined ? [] : [["Encrypted", `with the key ${info.sealKeyId}`]]),
     ["Format", `version ${format.version}, saved by ${format.savedBy}; state machine version ${info.machineVersion}`],
     ["Cluster", info.clusterId],
     ["Last entry", `${info.lastEntry.index} in term ${info.lastEntry.term}`],
     ["Members", members.map(({ name }) => name).join(", ")],
     ["Last write", wallTimeMs === 0 ? "-" : new Date(wallTimeMs).toISOString()],
-    ["Revision", `${info.revision}, compacted ${info.compactRevision < 0 ? "never" : `at ${info.compactRevision}`}`],
+    [
+      "Revision",
+      `${info.revision}, ${info.compactRevision < 0 ? "never compacted" : `compacted at ${info.compactRevision}`}`,
+    ],
     ["Keys", String(info.keys)],
     ["Leases", String(info.leases)],
     ...(info.access.users === 0 ? [] : [["Access", accessText(info.access)]]),
@@ -416,7 +419,7 @@ function accessText({ auth, users, passwords, tokens }: AccessSummary): string {
 function accessLines(access: AccessSummary | undefined, newCredentials: boolean): string[] {
   if (access === undefined || access.users === 0) return [];
   const lines = [
-    `Access is restored (${accessText(access)}). All logins have ended`,
+    `Restored access control (${accessText(access)}). All users must log in again`,
     "Users, roles and issuers are as in the backup: repeat any revocations made since",
   ];
   if (newCredentials) lines.push("All passwords and API tokens were dropped");
@@ -428,7 +431,7 @@ function accessLines(access: AccessSummary | undefined, newCredentials: boolean)
 function bootstrappedText({ name, clusterId, revision, access }: RestoreAnswer, newCredentials = false): string {
   const lines = [`Cluster ${clusterId} at revision ${revision}`, ...accessLines(access, newCredentials)];
   if (newCredentials && access?.auth === "on")
-    lines.push(`For a new token of root, run "concord auth recover --data-dir <path>" at "${name}", and restart it`);
+    lines.push(`For a new root token, run "concord auth recover --data-dir <path>" on "${name}", and restart it`);
   return `${lines.join("\n")}\n`;
 }
 
@@ -438,16 +441,16 @@ function restoredText(restored: Restored, { newCredentials, revisionBump }: Rest
   lines.push(`Cluster ${clusterId}, this member is ${memberId}`, ...accessLines(access, newCredentials ?? false));
   if (rootToken !== undefined) {
     const { member, file = `the file root-token in the data directory of "${member}"` } = rootToken;
-    lines.push(`Once the cluster runs, a new token of root is in ${file}`);
+    lines.push(`Once the cluster is running, a new root token is written to ${file}`);
   }
   if (members.length > 1)
     lines.push(
-      `Restore the other ${members.length - 1} members from the same file with the same options, then start all`,
+      `Restore the other ${members.length - 1} members from the same file with the same options, then start all members`,
     );
   lines.push(
     Number(revisionBump) === 0
-      ? "Revisions were not raised, so restart all programs that used the old cluster"
-      : "Running clients of the old cluster continue at the same addresses. Their watches end as compacted, and they lose their locks",
+      ? "Revisions were not bumped, so restart all programs that used the old cluster"
+      : "Running clients of the old cluster can continue at the same addresses. Their watches fail with a compaction error, and they lose their locks",
   );
   return `${lines.join("\n")}\n`;
 }

@@ -23,7 +23,7 @@ const STATUS_OF = { healthy: 0, degraded: 1, unavailable: exitStatus("CONCORD_UN
 /** `concord status`: first the state of the cluster in one sentence, then what to do, then a table of all members. */
 export function registerStatus(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   addClientOptions(program.command("status"), io)
-    .description("show the state of the cluster, what to do, and all members; exit status 0 means healthy")
+    .description("show cluster health, recommended actions and all members; exit status 0 means healthy")
     .option("--cluster", "with --output=json: print an entry for every member, not only for those in --endpoints")
     .action(async (options: ClientOptions & { readonly cluster?: boolean }) => {
       const { asked, named, health } = await clusterHealth(options);
@@ -82,7 +82,7 @@ async function queryOther(
 ): Promise<Requested> {
   let last: Requested = {
     endpoint: clientUrls[0] ?? "",
-    error: { code: "CONCORD_UNREACHABLE", message: "It has told no client URL" },
+    error: { code: "CONCORD_UNREACHABLE", message: "It has not published its client URL yet" },
   };
   for (const url of clientUrls.filter((each) => !tried.has(each))) {
     last = await request(url, options);
@@ -164,7 +164,7 @@ function compactionText(members: readonly MemberHealth[]): string {
   if (names.length === 0) return "";
   const next =
     "Unless a client compacts it, start the members with --auto-compaction-retention=1h (CONCORD_AUTO_COMPACTION_RETENTION)";
-  return `\nHistory grows until the quota is full: automatic compaction is off at ${listText(names)}\n  Next: ${next}\n`;
+  return `\nHistory grows until the quota is full: automatic compaction is off on ${listText(names)}\n  Next: ${next}\n`;
 }
 
 function nextText({ next, command }: Finding): string {
@@ -186,6 +186,6 @@ function memberTable(members: readonly MemberHealth[]): string {
 }
 
 function roleText({ answers, role, state }: MemberHealth): string {
-  if (!answers) return "does not answer";
+  if (!answers) return "not responding";
   return state === undefined || state === "running" || state === "founding" ? role : state;
 }

@@ -14,10 +14,10 @@ type LimitOptions = ClientOptions & Partial<Record<keyof Limits, string>>;
 
 /** `concord tenant`. */
 export function registerTenant(program: Command, io: CommandIo): void {
-  const tenant = program.command("tenant").description("manage tenants: a prefix with limits, and users of its own");
+  const tenant = program.command("tenant").description("manage tenants: key prefixes with their own limits and users");
 
   addLimitFlags(addClientOptions(tenant.command("add <name> <prefix>"), io))
-    .description("add a tenant, and a role of its name that allows everything on the prefix")
+    .description("add a tenant, and a role with the same name that has full access to the prefix")
     .action((name: string, prefix: string, options: LimitOptions) => {
       const request = { prefix, limits: limitsOf(options) };
       return changeAccess(io, options, async (access) => {
@@ -33,7 +33,7 @@ export function registerTenant(program: Command, io: CommandIo): void {
     });
 
   addClientOptions(tenant.command("get <name>"), io)
-    .description("show a tenant's limits, and what it uses")
+    .description("show a tenant's limits and usage")
     .action(async (name: string, options: ClientOptions) => {
       const found = await withAdmin(options, ({ access }) => access.tenant(name));
       print(io, options.output, found, () => tenantsText([found]));
@@ -47,15 +47,15 @@ export function registerTenant(program: Command, io: CommandIo): void {
     });
 
   addLimitFlags(addClientOptions(tenant.command("limit <name>"), io))
-    .description("change some limits of a tenant; the others stay")
+    .description("change the given limits of a tenant")
     .action((name: string, options: LimitOptions) => limit(io, options, name));
 
   addConfirmOptions(addClientOptions(tenant.command("delete <name>"), io))
-    .description("delete a tenant with its users, roles and tokens; its keys stay")
+    .description("delete a tenant with its users, roles and tokens; its keys are kept")
     .action((name: string, options: ClientOptions & ConfirmFlags) =>
       changeAccess(io, options, async (access) => {
         if (!(await confirm(io, options, () => deletionPlan(access, name)))) return;
-        const text = `OK, deleted the tenant ${name} with its users and roles. Its keys stay\n`;
+        const text = `OK, deleted the tenant ${name} with its users and roles. Its keys were kept\n`;
         print(io, options.output, await access.deleteTenant(name), () => text);
       }),
     );
@@ -83,7 +83,7 @@ async function deletionPlan(access: AccessClient, name: string): Promise<Plan> {
       ...roles.map((role) => `role ${role}`),
       ...tokens.map(({ id, user }) => `token ${id} of ${user}`),
     ],
-    undo: `This cannot be undone. Its keys stay (${usage.keys} under "${formatText(prefix)}"), without limits and without its indexes.`,
+    undo: `This cannot be undone. Its keys are kept (${usage.keys} under "${formatText(prefix)}"), without limits and without its indexes.`,
     json: { name, users, roles, tokens: tokens.map(({ id }) => id) },
   };
 }
@@ -99,14 +99,19 @@ async function putTenant(
   } catch (error) {
     // A member of an older release rejects the field as unknown.
     if (!ConcordError.is(error) || !error.message.includes("there is no /limits/historyBytes")) throw error;
-    throw new ConcordError("CONCORD_MEMBERS_TOO_OLD", "The member is too old for --history-bytes", { cause: error });
+    throw new ConcordError("CONCORD_MEMBERS_TOO_OLD", "The member is too old for --history-bytes. Upgrade it", {
+      cause: error,
+    });
   }
 }
 
 function limit(io: CommandIo, options: LimitOptions, name: string): Promise<void> {
   const given = limitsOf(options);
   if (Object.keys(given).length === 0)
-    throw new ConcordError("CONCORD_USAGE", "Expected --keys, --bytes, --history-bytes or --requests-per-second");
+    throw new ConcordError(
+      "CONCORD_USAGE",
+      "Give at least one of --keys, --bytes, --history-bytes and --requests-per-second",
+    );
   return changeAccess(io, options, async (access) => {
     const updated = await updating(async () => {
       const { prefix, limits, epoch } = await access.tenant(name);
@@ -118,10 +123,10 @@ function limit(io: CommandIo, options: LimitOptions, name: string): Promise<void
 
 function addLimitFlags(command: Command): Command {
   return command
-    .option("--keys <number>", "most keys under the prefix; 0: no limit")
-    .option("--bytes <size>", "most bytes of these keys and their values, such as 1GiB; 0: no limit")
-    .option("--history-bytes <size>", "most bytes of their old versions, which compaction frees; 0: no limit")
-    .option("--requests-per-second <number>", "of all its users together, at each member; 0: no limit");
+    .option("--keys <number>", "maximum number of keys under the prefix; 0: no limit")
+    .option("--bytes <size>", "maximum size of these keys and their values, such as 1GiB; 0: no limit")
+    .option("--history-bytes <size>", "maximum size of their old versions, which compaction frees; 0: no limit")
+    .option("--requests-per-second <number>", "combined rate limit for its users, per member; 0: no limit");
 }
 
 function limitsOf({ keys, bytes, historyBytes, requestsPerSecond: rate }: LimitOptions): Partial<Limits> {

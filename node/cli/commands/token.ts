@@ -18,13 +18,15 @@ interface CreateOptions extends ExpiryOptions, PrefixFlags {
 
 /** `concord token`. */
 export function registerToken(program: Command, io: CommandIo): void {
-  const token = program.command("token").description("manage API tokens; without the capability access, your own");
+  const token = program
+    .command("token")
+    .description("manage API tokens; only your own, unless you have the access capability");
 
   addClientOptions(token.command("create [user]"), io)
     .description("create a token for a user, or for yourself, and print it once")
-    .option("--expires <duration>", "how long it is valid, like 90d or 12h; default: for ever")
-    .option("--roles <role,...>", "only these of the user's roles count; default: all")
-    .option("--description <text>", "what it is for")
+    .option("--expires <duration>", "how long it is valid, such as 90d or 12h; default: it never expires")
+    .option("--roles <role,...>", "limit the token to these of the user's roles; default: all")
+    .option("--description <text>", "purpose of the token")
     .addOption(prefixOption("--read <prefix>", "read"))
     .addOption(prefixOption("--write <prefix>", "read, write and delete"))
     .addHelpText("after", examples("token create web --expires 90d", "token create ci --read flags/ --expires 90d"))
@@ -50,7 +52,7 @@ export function registerToken(program: Command, io: CommandIo): void {
     });
 
   addClientOptions(token.command("revoke <id>"), io)
-    .description("end a token now")
+    .description("revoke a token immediately")
     .action((id: string, options: ClientOptions) =>
       changeAccess(io, options, async (access) => {
         const revoked = await (await tokensOf(access)).revoke(id);
@@ -60,7 +62,7 @@ export function registerToken(program: Command, io: CommandIo): void {
 
   addClientOptions(token.command("rotate <id>"), io)
     .usage("--overlap <duration> [options] <id>")
-    .description("create a successor of a token, print it once, and end the old token after the overlap")
+    .description("create a replacement token, print it once, and expire the old token after the overlap")
     .requiredOption("--overlap <duration>", "how long the old token stays valid at most, such as 1d; 0 revokes it now")
     .option("--expires <duration>", "how long the new token is valid; default: as long as the old one was")
     .action(async (id: string, options: ExpiryOptions & { readonly overlap: string }) => {
@@ -72,7 +74,10 @@ export function registerToken(program: Command, io: CommandIo): void {
 }
 
 function prefixOption(flags: string, verbs: string): Option {
-  return new Option(flags, `add the user, with a role of its name that may ${verbs} keys under this prefix; repeatable`)
+  return new Option(
+    flags,
+    `add the user, with a role of the same name that may ${verbs} keys under this prefix; repeatable`,
+  )
     .argParser((prefix, earlier: readonly string[] | undefined) => [...(earlier ?? []), prefix])
     .conflicts("roles");
 }

@@ -26,10 +26,10 @@ export function registerUser(program: Command, io: CommandIo): void {
   const user = program.command("user").description("manage users");
 
   addClientOptions(user.command("add <name>"), io)
-    .description("add a user; its password is asked for, or read from standard input")
+    .description("add a user; prompts for its password, or reads it from standard input")
     .option("--no-password", "for a user that has only tokens or a certificate")
-    .option("--roles <role,...>", "its roles; the user root gets the role root by default")
-    .option("--requests-per-second <number>", "its limit at each member; 0: none", "0")
+    .option("--roles <role,...>", "its roles; the root user gets the root role by default")
+    .option("--requests-per-second <number>", "its rate limit per member; 0: no limit", "0")
     .action((name: string, options: AddOptions) => add(io, options, name));
 
   addClientOptions(user.command("get <name>"), io)
@@ -56,10 +56,10 @@ export function registerUser(program: Command, io: CommandIo): void {
     });
 
   addClientOptions(user.command("logout <name>"), io)
-    .description("end all logins of a user; its API tokens stay valid")
+    .description("revoke all logins of a user; its API tokens stay valid")
     .action((name: string, options: ClientOptions) =>
       changeAccess(io, options, async (access) => {
-        print(io, options.output, await access.logOutUser(name), () => `OK, all logins of ${name} have ended\n`);
+        print(io, options.output, await access.logOutUser(name), () => `OK, revoked all logins of ${name}\n`);
       }),
     );
 
@@ -84,7 +84,7 @@ function deletionPlan(name: string, options: ClientOptions): Promise<Plan> {
 
 function registerSubjects(user: Command, io: CommandIo): void {
   addClientOptions(user.command("add-subject <name> <issuer:subject>"), io)
-    .description("let the JWTs of an issuer that have this subject prove a user")
+    .description("let an issuer's JWTs with this subject authenticate as a user")
     .action(async (name: string, subject: string, options: ClientOptions) => {
       // The API takes a subject before its issuer exists. From a person that is more likely a typing error.
       if (subject.indexOf(":") > 0) await withAdmin(options, ({ access }) => access.issuer(issuerOf(subject)));
@@ -92,11 +92,14 @@ function registerSubjects(user: Command, io: CommandIo): void {
     });
 
   addClientOptions(user.command("remove-subject <name> <issuer:subject>"), io)
-    .description("take a subject from a user, which ends its JWTs")
+    .description("remove a subject from a user, which invalidates its JWTs")
     .action((name: string, subject: string, options: ClientOptions) =>
       update(io, options, name, ({ subjects }) => {
         if (subjects.includes(subject)) return { subjects: subjects.filter((each) => each !== subject) };
-        throw new ConcordError("CONCORD_INVALID_ARGUMENT", `The user has no such subject, only: ${listCell(subjects)}`);
+        throw new ConcordError(
+          "CONCORD_INVALID_ARGUMENT",
+          `The user does not have this subject. Its subjects are: ${listCell(subjects)}`,
+        );
       }),
     );
 }
@@ -104,19 +107,19 @@ function registerSubjects(user: Command, io: CommandIo): void {
 function registerUpdates(user: Command, io: CommandIo): void {
   addClientOptions(user.command("passwd <name>"), io)
     .description(
-      "set a password, and end the user's logins; without the capability access: your own, after the current one",
+      "set a password and revoke the user's logins; without the access capability, changes your own and requires the current one",
     )
     .option("--no-password", "remove the password")
     .action((name: string, options: PasswordOptions) => setPassword(io, options, name));
 
   addClientOptions(user.command("grant-role <name> <role>"), io)
-    .description("give a role to a user")
+    .description("grant a role to a user")
     .action((name: string, role: string, options: ClientOptions) =>
       update(io, options, name, ({ roles }) => ({ roles: [...roles, role] })),
     );
 
   addClientOptions(user.command("revoke-role <name> <role>"), io)
-    .description("take a role from a user")
+    .description("revoke a role from a user")
     .action((name: string, role: string, options: ClientOptions) =>
       update(io, options, name, ({ roles }) => {
         if (!roles.includes(role)) throw new ConcordError("CONCORD_ROLE_NOT_GRANTED");
@@ -125,7 +128,7 @@ function registerUpdates(user: Command, io: CommandIo): void {
     );
 
   addClientOptions(user.command("disable <name>"), io)
-    .description("refuse all credentials of a user, and end its logins")
+    .description("reject all credentials of a user, and revoke its logins")
     .action((name: string, options: ClientOptions) => update(io, options, name, () => ({ disabled: true })));
 
   addClientOptions(user.command("enable <name>"), io)
@@ -133,7 +136,7 @@ function registerUpdates(user: Command, io: CommandIo): void {
     .action((name: string, options: ClientOptions) => update(io, options, name, () => ({ disabled: false })));
 
   addClientOptions(user.command("limit <name> <requests-per-second>"), io)
-    .description("limit the requests of a user at each member; 0: no limit")
+    .description("set the rate limit of a user, per member; 0: no limit")
     .action((name: string, text: string, options: ClientOptions) => {
       const requestsPerSecond = parseInteger("<requests-per-second>", text, 0);
       return update(io, options, name, () => ({ requestsPerSecond }));
@@ -163,7 +166,7 @@ async function setPassword(io: CommandIo, options: PasswordOptions, name: string
   if (!options.password) return update(io, options, name, () => ({ password: null }));
   const caller = await withAdmin(options, ({ access }) => access.me());
   const isOwn = caller.user === name && isOrdinaryUser(caller);
-  const currentPassword = isOwn ? await readPassword(io, `Current password of ${name}: `) : undefined;
+  const currentPassword = isOwn ? await readPassword(io, `Current password for ${name}: `) : undefined;
   const password = await newPassword(io, name);
   if (currentPassword === undefined) return update(io, options, name, () => ({ password }));
   return changeAccess(io, options, async (access) => {
@@ -174,9 +177,9 @@ async function setPassword(io: CommandIo, options: PasswordOptions, name: string
 
 /** A person cannot see what they type, so they type it twice. */
 async function newPassword(io: CommandIo, name: string): Promise<string> {
-  const password = await readPassword(io, `New password of ${name}: `);
+  const password = await readPassword(io, `New password for ${name}: `);
   if (io.terminal?.() !== undefined && (await readPassword(io, "Type it again: ")) !== password)
-    throw new ConcordError("CONCORD_USAGE", "The two passwords differ; nothing was changed");
+    throw new ConcordError("CONCORD_USAGE", "The passwords do not match, so nothing was changed");
   if (password.length < ADVISED_PASSWORD_LENGTH)
     io.stderr(`Warning: This password is easy to guess. Use at least ${ADVISED_PASSWORD_LENGTH} characters\n`);
   return password;

@@ -17,7 +17,7 @@ export function registerWatch(program: Command, io: CommandIo): void {
     .description("print changes of all keys under a prefix as they happen; resumes after a lost connection")
     .option("--from-revision <number>", "start with the changes of this revision")
     .option("--previous", "also print the value before each change")
-    .option("--limit <number>", "end after this many changes")
+    .option("--limit <number>", "exit after this many changes")
     .addOption(toOption())
     .addOption(whereOption("only keys that match this filter before or after a change: they enter, change or leave"))
     .addHelpText("after", examples("watch config/ --from-revision 800", `watch services/ --where '{"/env": "prod"}'`))

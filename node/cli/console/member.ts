@@ -66,7 +66,7 @@ export class Member {
       return await responseTo(body.pipe(request({ ...this.#optionsOf(head), createConnection: () => socket })));
     } catch (cause) {
       socket.destroy();
-      const message = `No answer from ${this.name}; the request may have been carried out`;
+      const message = `No response from ${this.name}; the request may have been applied`;
       throw new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause });
     }
   }
@@ -110,7 +110,7 @@ export class Member {
     try {
       return await work(AbortSignal.any([late.signal, this.#closed]));
     } catch (error) {
-      throw this.#unreachable(late.signal.aborted ? `nothing came within ${this.#timeoutMs} ms` : error);
+      throw this.#unreachable(late.signal.aborted ? `timed out after ${this.#timeoutMs} ms` : error);
     } finally {
       timeout.clear();
     }
@@ -118,7 +118,7 @@ export class Member {
 
   #unreachable(cause: unknown): ConcordError {
     if (ConcordError.is(cause)) return cause;
-    const message = `${this.name} does not answer: ${connectionFailure(cause)}`;
+    const message = `${this.name} is not responding: ${connectionFailure(cause)}`;
     return new ConcordError("CONCORD_UNREACHABLE", message, { cause });
   }
 }

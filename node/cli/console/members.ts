@@ -132,7 +132,10 @@ async function stateOf(member: Member): Promise<State> {
     const { status } = await member.ask("/readyz");
     if (status === 200) return "ready";
     if (status === 503) return "answers";
-    return new ConcordError("CONCORD_UNREACHABLE", `${member.name} answers with status ${status}, and is no member`);
+    return new ConcordError(
+      "CONCORD_UNREACHABLE",
+      `${member.name} is not a Concord member: /readyz returned status ${status}`,
+    );
   } catch (error) {
     if (!ConcordError.is(error)) throw error;
     return error;

@@ -19,20 +19,23 @@ export function addConsoleOptions(command: Command): Command {
   return command
     .description("open the web console for the members at --endpoints, or for a ConcordCluster on Kubernetes")
     .argument("[cluster]", "name of the ConcordCluster")
-    .option("--listen <host:port>", "where to serve it (default: a free port of 127.0.0.1)", (text) =>
+    .option("--listen <host:port>", "address to listen on (default: a free port on 127.0.0.1)", (text) =>
       read(() => listenAddress(url(`http://${text}`, "an address like 127.0.0.1:8080"))),
     )
     .option("--no-open", "print the address and open no browser")
     .option("--console-origins <origin,...>", "addresses of proxies in front of it, as browsers see them", (text) =>
       read(() => parseSetting("consoleOrigins", text)),
     )
-    .option("-n, --namespace <name>", "namespace of the ConcordCluster (default: that of the kubeconfig's context)")
+    .option(
+      "-n, --namespace <name>",
+      "namespace of the ConcordCluster (default: the namespace of the kubeconfig context)",
+    )
     .option(
       "--secret <name>",
       "Secret with the client certificate (default: <cluster>-admin-tls if you may read it, else <cluster>-client-tls)",
     )
-    .option("--kubeconfig <file>", "kubeconfig to use (default: as kubectl)")
-    .option("--context <name>", "context of the kubeconfig to use");
+    .option("--kubeconfig <file>", "kubeconfig to use (default: the same as kubectl)")
+    .option("--context <name>", "kubeconfig context to use");
 }
 
 function read<T>(parse: () => T): T {

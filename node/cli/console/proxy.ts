@@ -97,7 +97,7 @@ export class Proxy {
     if (!this.#options.needsAuth) return;
     const status = await member.ask("/admin/v1/auth").catch(unless("CONCORD_NOT_FOUND"));
     if (status !== undefined && (JSON.parse(status.text) as AuthStatus).mode === "on") return;
-    const message = `Auth is not on at ${member.name}: with --no-path-secret the cluster would be open to everybody`;
+    const message = `Auth is not enabled on ${member.name}, so --no-path-secret would open the cluster to everyone. Enable auth first`;
     throw new ConcordError("CONCORD_PERMISSION_DENIED", message);
   }
 

@@ -18,9 +18,9 @@ export async function serveConsole(
     const url = await server.open();
     const interrupted = io.interrupted();
     if (listen !== undefined && !isOfThisMachine(listen))
-      io.stderr("Other machines can reach this console, and it has no TLS: put a proxy with TLS in front of it\n");
-    const warning = cluster.pathSecret === false ? "" : "Whoever knows this address has your rights. ";
-    print(io, output, { url }, () => `The console is at ${url}\n${warning}Ctrl-C stops it.\n`);
+      io.stderr("Other machines can reach this console, and it has no TLS. Put a TLS proxy in front of it\n");
+    const warning = cluster.pathSecret === false ? "" : "Anyone with this URL has your permissions. ";
+    print(io, output, { url }, () => `The console is at ${url}\n${warning}Press Ctrl-C to stop it.\n`);
     if (open) removeFile = openBrowser(url, io);
     void server.visited.then(removeFile);
     if (!interrupted.aborted) await once(interrupted, "abort");

@@ -169,8 +169,5 @@ function digest(text: string): Buffer {
 }
 
 function notFound(): ConcordError {
-  return new ConcordError(
-    "CONCORD_NOT_FOUND",
-    "There is nothing here. Use the address that concord console has printed",
-  );
+  return new ConcordError("CONCORD_NOT_FOUND", "Not found. Use the URL that concord console printed");
 }
