@@ -18,7 +18,7 @@ const check = (copy: string | Buffer): Promise<Verification> =>
   verify(new CopyReader(() => undefined).read("f", textLines([Buffer.from(copy)])));
 const times = (length: number, event: AuditEvent): AuditEvent[] => Array.from({ length }, () => event);
 
-describe("the audit log in files", () => {
+describe("the file-based audit log", () => {
   let directory: string;
   beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), "concord-audit-"))));
   afterEach(() => rmSync(directory, { recursive: true, force: true }));
@@ -35,7 +35,7 @@ describe("the audit log in files", () => {
     return log;
   }
 
-  it("[C97] stays within its size, private, and one chain across files and restarts", async () => {
+  it("[C97] stays within its size limit, is private, and keeps one chain across files and restarts", async () => {
     for (let life = 0; life < 12; life += 1) await run(times(8, PUT), { ...ROOMY, bytesMax: 16_000 });
     expect((await text()).length).toBeLessThanOrEqual(16_000);
     expect((await text()).length).toBeGreaterThan(12_000);
@@ -43,7 +43,7 @@ describe("the audit log in files", () => {
     expect(await check(await text())).toMatchObject({ flaw: undefined, chains: [{ lastSeq: 120 }] });
   });
 
-  it.each(["0000000001.jsonl", "0000000002.jsonl"])("goes on behind a torn line in %s", async (name) => {
+  it.each(["0000000001.jsonl", "0000000002.jsonl"])("continues after a torn line in %s", async (name) => {
     await run([PUT]);
     appendFileSync(join(directory, name), (await text()).slice(0, 90));
     expect(await check(await text())).toMatchObject({ flaw: undefined, torn: ["f:4"] });
@@ -51,7 +51,7 @@ describe("the audit log in files", () => {
     expect(await check(await text())).toMatchObject({ flaw: undefined, torn: [], chains: [{ lastSeq: 6 }] });
   });
 
-  it("drops and counts a flood of writes, keeps a login behind it, and is read in pages", async () => {
+  it("drops and counts a flood of writes, still records a later login, and can be read in pages", async () => {
     const flood = times(1_000, { ...PUT, keys: ["k".repeat(10_000)] });
     const log = await run([...flood, { event: "login", operation: "login" }]);
     const all = await lines();
@@ -69,7 +69,7 @@ describe("the audit log in files", () => {
     await expect(log.read({ cursor: "../x" })).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
   });
 
-  it("is read backward: across files, over lines longer than a page, and without a torn end", async () => {
+  it("can be read backward across files and lines longer than a page, skipping a torn last line", async () => {
     const sizes = { ...ROOMY, bytesMax: 16 << 20 };
     await run([...times(150, { ...PUT, keys: ["k".repeat(10_000)] }), { ...PUT, keys: ["k".repeat(1 << 20)] }], sizes);
     const log = await run([PUT], sizes);
@@ -84,7 +84,7 @@ describe("the audit log in files", () => {
     expect(await log.read({ backward: true, sinceMs: Date.now() + 60_000 })).toMatchObject({ lines: [], more: false });
   });
 
-  it("[C97] leaves the last space to the store, and writes its lines when there is room again", async () => {
+  it("[C97] reserves the remaining disk space for the store, and resumes writing when space is freed", async () => {
     const sizes = { ...ROOMY, reserveBytes: Infinity };
     const errors: string[] = [];
     const logger = { ...SILENT_LOGGER, error: (message: string) => void errors.push(message) };
@@ -97,13 +97,13 @@ describe("the audit log in files", () => {
     await log.close(GRACE_PERIOD_MS);
   });
 
-  it("closes although its directory cannot be used", async () => {
+  it("closes even if its directory is unusable", async () => {
     rmSync(directory, { recursive: true });
     writeFileSync(directory, "");
     expect((await run([PUT])).counts.written).toBe(0);
   });
 
-  it("[C96] folds refusals, also those that all differ, and loses none", async () => {
+  it("[C96] aggregates rejected requests without losing any, even if they all differ", async () => {
     const different = times(3_000, REJECTION).map((each, at) => ({ ...each, keys: [String(at)] }));
     await run([...times(500, { ...REJECTION, user: "web" }), ...different]);
     const rejections = (await lines()).filter(({ event }) => event === "refusal");
@@ -112,7 +112,7 @@ describe("the audit log in files", () => {
     expect(rejections.reduce((sum, { count = 1 }) => sum + count, 0)).toBe(3_500);
   });
 
-  it("[C96] writes any name as printable ASCII, and no token", async () => {
+  it("[C96] writes any name as printable ASCII, and never writes a token", async () => {
     const user = 'é\r\n\u001b[2J\u009b{"audit":1,';
     await run([{ ...PUT, user, keys: [`cnc_0123456789ab_${"5".repeat(64)}`] }]);
     expect(await text()).toMatch(/^([ -~]+\n){3}$/);
@@ -140,7 +140,7 @@ describe("[C106] verifying a copy", () => {
     expect((await check(copyOf(lines))).flaw).toMatchObject({ kind, place });
   });
 
-  it("points out a start that follows no stop, also in a new chain", async () => {
+  it("reports a start without a preceding stop, even in a new chain", async () => {
     let last: Link = newChain();
     const lines = ["a start", "b start", "a stop", "a start", "a start", "new chain", "b start"].flatMap((step) => {
       const [member, operation] = step.split(" ");
@@ -155,7 +155,7 @@ describe("[C106] verifying a copy", () => {
     expect(await check(copyOf(lines))).toMatchObject({ flaw: undefined, crashes: ["f:5", "f:6"] });
   });
 
-  it("names the line of any changed byte", async () => {
+  it("reports the line of any changed byte", async () => {
     const copy = copyOf([a, b, c]);
     for (let at = 0; at < copy.length; at += 1) {
       const changed = Buffer.from(copy);
@@ -165,10 +165,13 @@ describe("[C106] verifying a copy", () => {
     }
   });
 
-  it.each(["utf8", "utf16le"] as const)("reads %s with a mark, CRLF, other lines and a restart", async (encoding) => {
-    const restart = d.text.slice(0, 50) + next(newChain()).text;
-    const lines = [a.text, "", '{"level":"info"}', `2026-12-20T12:00:00Z stdout F ${b.text}`, c.text, restart, ""];
-    const found = await check(Buffer.from(`\ufeff${lines.join("\r\n")}`, encoding));
-    expect(found).toMatchObject({ flaw: undefined, torn: ["f:6"], chains: [{ lastSeq: 3 }, { lastSeq: 1 }] });
-  });
+  it.each(["utf8", "utf16le"] as const)(
+    "reads %s with a byte order mark, CRLF, unrelated lines and a restart",
+    async (encoding) => {
+      const restart = d.text.slice(0, 50) + next(newChain()).text;
+      const lines = [a.text, "", '{"level":"info"}', `2026-12-20T12:00:00Z stdout F ${b.text}`, c.text, restart, ""];
+      const found = await check(Buffer.from(`\ufeff${lines.join("\r\n")}`, encoding));
+      expect(found).toMatchObject({ flaw: undefined, torn: ["f:6"], chains: [{ lastSeq: 3 }, { lastSeq: 1 }] });
+    },
+  );
 });

@@ -30,7 +30,7 @@ test.each([
   expect(parse).toThrow(message);
 });
 
-test("the settings of a member take the same units", () => {
+test("member settings accept the same units", () => {
   const flags = ["--quota-backend-bytes=1GiB", "--election-timeout=2s", "--idempotency-ttl=2d"];
   expect(loadConfiguration(flags, { CONCORD_MAX_REQUEST_BYTES: "2MiB" })).toMatchObject({
     quotaBackendBytes: 2 ** 30,

@@ -14,7 +14,7 @@ test("the top-level help lists the commands by topic", async () => {
   expect(help.match(/(?<=^ {2})[a-z][a-z-]+/gm)).toEqual([...topics.flatMap(([, commands]) => commands), "help"]);
 });
 
-test("a command lists its own options before those of the connection", async () => {
+test("a command lists its own options before the connection options", async () => {
   const help = await helpOf("put");
   expect(headingsOf(help).slice(0, 2)).toEqual(["Options:", "Connection options:"]);
   expect(help.indexOf("--if-absent")).toBeLessThan(help.indexOf("--endpoints"));

@@ -18,7 +18,7 @@ afterEach(() => {
 const added = (name: NodeJS.Signals): NodeJS.SignalsListener[] =>
   process.listeners(name).filter((listener) => !listeners.has(listener));
 
-test("one Ctrl-C that arrives twice is not taken for a second one", () => {
+test("a Ctrl-C that is delivered twice counts once", () => {
   const now = vi.spyOn(performance, "now");
   const interruptAt = (ms: number): void => {
     now.mockReturnValue(ms);

@@ -7,7 +7,7 @@ import { buildProgram, processIo } from "./program.ts";
 
 const helpOf = (command: Command): string => [command.helpInformation(), ...command.commands.map(helpOf)].join("\n");
 
-test("a member starts, and is restored, in a shell that has the variables of all other commands", async () => {
+test("starting and restoring a member accept the variables of all other commands", async () => {
   const program = await buildProgram({ version: "", io: processIo({}), groups: PROCESS_COMMANDS }, () => undefined);
   const own = new Set(["CONCORD_CONFIG_FILE", ...SETTING_NAMES.map(variableName)]);
   const others = [...new Set(helpOf(program).match(/\bCONCORD_[A-Z_]+/g))].filter((name) => !own.has(name));

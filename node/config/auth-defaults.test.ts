@@ -45,7 +45,7 @@ describe("a new cluster", () => {
     [`${EVERY} --logger=zap`, {}],
     [`${EVERY} --start-mode=wait`, {}],
     [EVERY, { ETCD_NAME: "n1" }],
-  ])("is not opened to the network by accident with %s %j", (line, env) => {
+  ])("is not accidentally exposed to the network with %s %j", (line, env) => {
     expect(() => load(line, env)).toThrow("or set --auth=on or --auth=off");
   });
 
@@ -55,7 +55,7 @@ describe("a new cluster", () => {
   });
 });
 
-test("a member on all addresses is known by the name of its machine, and reached there over loopback", () => {
+test("a member that listens on all addresses advertises its host name, and is reached locally over loopback", () => {
   const configuration = load(`${EVERY},http://[::]:2379`);
   expect(configuration.advertiseClientUrls).toEqual([`http://${hostname()}:2379`]);
   expect(localEndpoint(configuration)).toBe("http://127.0.0.1:2379");
@@ -75,6 +75,6 @@ test.each([
   ["--listen-peer-urls=http://10.0.0.1:2380", "on", ["can act as a member"]],
   ["--auth=on", "off", ["concord auth enable"]],
   ["--auth=off", "on", ["concord auth disable"]],
-] as const)("%s in a cluster with auth %s warns of %j", (line, mode, parts) => {
+] as const)("%s in a cluster with auth %s warns about %j", (line, mode, parts) => {
   expect(authWarnings(load(line), mode)).toEqual(parts.map((part) => expect.stringContaining(part) as string));
 });

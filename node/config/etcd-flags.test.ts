@@ -239,7 +239,7 @@ test.each(SPECIAL.map(([flag, values, others = {}]) => ({ flag, values, others }
   for (const value of values) fromVariables({ ...others, [variableOf(flag)]: value });
 });
 
-test("flags with one dash or two, with their values behind them or after =", () => {
+test("accepts flags with one or two dashes, and values after a space or =", () => {
   const expected = load([
     "--name=a",
     "--client-cert-auth=false",
@@ -286,7 +286,7 @@ warning-unary-request-duration: 500000000
 socket-options: {reuse-port: true}
 `;
 
-test("a configuration file of etcd, as it is and as Windows saves it", () => {
+test("reads an etcd configuration file, including as saved on Windows", () => {
   const read = (bytes: Buffer, path = "etcd.yml") =>
     loadConfiguration([`--config-file=${path}`], {}, { ...MACHINE, readFile: () => bytes });
   const configuration = read(Buffer.from(ETCD_FILE));
@@ -315,7 +315,7 @@ test("a configuration file of etcd, as it is and as Windows saves it", () => {
   expect(read(Buffer.from("# name: n1\n")).name).toBe("default");
 });
 
-test("a setting is known by the name that it had before etcd 3.6", () => {
+test("accepts the name that a setting had before etcd 3.6", () => {
   const before = "experimental-watch-progress-notify-interval";
   const file: LoadOptions = { ...MACHINE, readFile: () => Buffer.from(`${before}: 5000000000`) };
   expect([
@@ -325,7 +325,7 @@ test("a setting is known by the name that it had before etcd 3.6", () => {
   ]).toEqual(Array(3).fill(expect.objectContaining({ watchProgressNotifyIntervalMs: 5000, warnings: [] })));
 });
 
-test("what has no effect here is accepted with a warning, once", () => {
+test("accepts flags that have no effect, and warns once about each", () => {
   const argv = ["--memory-mlock", "--max-wals=7", "--unsafe-no-fsync", "--discovery=", "--auto-tls=false"];
   const env = { ETCD_LOGGER: "zap", ETCD_MAX_WALS: "5", ETCD_CORS: "", ETCD_NONSENSE: "1", ETCD_PORT_2379_TCP: "x" };
   expect(load(argv, env).warnings).toEqual([
@@ -340,7 +340,7 @@ test("what has no effect here is accepted with a warning, once", () => {
 test.each([
   ["--force-new-cluster", "true", "a flag cannot turn existing data into a new cluster. Use concord snapshot restore"],
   ["--host-whitelist", "a.example", "ignoring it would admit clients that it is meant to block"],
-])("%s=%s cannot be passed over", (flag, value, because) => {
+])("rejects %s=%s instead of ignoring it", (flag, value, because) => {
   const sentence = `is "${value}", which is not supported: ${because}`;
   expect(rejection(() => load([`${flag}=${value}`]))).toBe(`CONCORD_USAGE: ${flag} ${sentence}`);
   const variable = `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`;
@@ -349,7 +349,7 @@ test.each([
   );
 });
 
-test("no flag of the list is a setting, and none stands in it twice", () => {
+test("the list of etcd-only flags contains no settings and no duplicates", () => {
   const flags = [...OTHER_ETCD_FLAGS, ...SETTING_NAMES.map((name) => flagName(name))];
   expect(new Set(flags).size).toBe(flags.length);
 });

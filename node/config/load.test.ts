@@ -23,7 +23,7 @@ function rejection(argv: readonly string[], env: Record<string, string> = {}, op
 describe("precedence", () => {
   const file = fileOf("name: from-file\nheartbeat-interval: 20\nlog-level: debug\n");
 
-  test("flag over variable over file over default", () => {
+  test("flags override variables, which override the file, which overrides defaults", () => {
     const configuration = load(
       ["--config-file", "c.yaml", "--name", "from-flag"],
       { CONCORD_NAME: "from-variable", CONCORD_HEARTBEAT_INTERVAL: "30" },
@@ -37,7 +37,7 @@ describe("precedence", () => {
     });
   });
 
-  test("an empty variable is an unset one", () => {
+  test("an empty variable counts as unset", () => {
     const env = {
       CONCORD_NAME: "",
       CONCORD_NMAE: "",
@@ -51,7 +51,7 @@ describe("precedence", () => {
     });
   });
 
-  test("of a flag that is given twice the last one counts", () => {
+  test("the last value of a repeated flag wins", () => {
     const twice = [
       "--name=a",
       "-name",
@@ -72,7 +72,7 @@ describe("precedence", () => {
 });
 
 describe("derived values", () => {
-  test("a stop: the delay, and what is left of the whole time for requests under way", () => {
+  test("splits the shutdown timeout into the delay and a grace period for in-flight requests", () => {
     expect(load([]).shutdown).toEqual({ delayMs: 0, graceMs: 15_000 });
     expect(load(["--shutdown-delay-duration=5s"]).shutdown).toEqual({ delayMs: 5_000, graceMs: 10_000 });
     expect(load(["--shutdown-timeout=5s"]).shutdown).toEqual({ delayMs: 0, graceMs: 0 });
@@ -84,7 +84,7 @@ describe("derived values", () => {
     );
   });
 
-  test("quota: 60 % of the memory, 30 % of the disk beyond 32 MiB, at most 8 GiB, or what was asked for", () => {
+  test("the quota is 60 % of memory or 30 % of the disk beyond 32 MiB, capped at 8 GiB, unless it is set", () => {
     expect(load([], {}, { memoryBytes: 10 * GIB }).quotaBackendBytes).toBe(6 * GIB);
     expect(load([], {}, { memoryBytes: 100 * GIB }).quotaBackendBytes).toBe(8 * GIB);
     const diskBytes = (path: string) => (path === "/data" ? 10 * GIB : Infinity);
@@ -94,7 +94,7 @@ describe("derived values", () => {
     expect(load(["--quota-backend-bytes", "12345"]).quotaBackendBytes).toBe(12345);
   });
 
-  test("automatic compaction: on by default, off when etcd's founding flags start the node", () => {
+  test("automatic compaction is on by default, and off with etcd's bootstrap flags", () => {
     expect(load([]).autoCompaction).toEqual({ mode: "periodic", retentionMs: 3_600_000 });
     const list = ["--initial-cluster", "default=http://localhost:2380"];
     expect(load(list).autoCompaction).toEqual({ mode: "off" });
@@ -112,7 +112,7 @@ describe("derived values", () => {
     });
   });
 
-  test("the founding list keeps several URLs of one name together", () => {
+  test("the initial cluster groups several URLs under one name", () => {
     const { initialMembers } = load([
       "--name=a",
       "--listen-peer-urls=http://0.0.0.0:2380",
@@ -125,13 +125,13 @@ describe("derived values", () => {
     ]);
   });
 
-  test("certificates of a CA are asked for as soon as the CA is given", () => {
+  test("setting a CA requires client certificates", () => {
     const tls = ["--listen-client-urls=https://[::1]:0", "--cert-file=c", "--key-file=k"];
     expect(load(tls).clientTls).toMatchObject({ certFile: "c", keyFile: "k", caFile: undefined });
     expect(load([...tls, "--trusted-ca-file=ca"]).clientCertAuth).toBe(true);
   });
 
-  test("a key may be as long as a request, up to what a member ever applies", () => {
+  test("a key may be as long as a request, up to the hard limit", () => {
     const maxKeyBytes = (...flags: string[]): unknown => load(flags).maxKeyBytes;
     expect(maxKeyBytes()).toBe(1_572_864);
     expect(maxKeyBytes("--max-request-bytes=67108864")).toBe(16_777_216);
@@ -139,7 +139,7 @@ describe("derived values", () => {
   });
 });
 
-describe("refusals are one sentence that names the value and what was expected", () => {
+describe("errors name the invalid value and the expected one", () => {
   test.each([
     [["--nmae", "x"], "CONCORD_USAGE: unknown option '--nmae' (Did you mean --name?)"],
     [["--nmae=x"], "CONCORD_USAGE: unknown option '--nmae' (Did you mean --name?)"],
@@ -168,7 +168,7 @@ describe("refusals are one sentence that names the value and what was expected",
     expect(rejection(argv)).toContain(sentence);
   });
 
-  test("a misspelt variable is named; those Kubernetes makes for a Service are left alone", () => {
+  test("reports a misspelled variable, and ignores the variables of Kubernetes Services", () => {
     expect(rejection([], { CONCORD_NMAE: "x" })).toBe(
       "CONCORD_CONFIGURATION_INVALID: The variable CONCORD_NMAE is not a setting; did you mean CONCORD_NAME?",
     );
@@ -197,7 +197,7 @@ describe("refusals are one sentence that names the value and what was expected",
     expect(message).toContain(sentence);
   });
 
-  test("a file with a type that is code, or with aliases that multiply [C105]", () => {
+  test("rejects a file with a code tag or exponentially expanding aliases [C105]", () => {
     const doubling = Array.from({ length: 40 }, (_, at) => `&a${at + 1} [*a${at}, *a${at}]`);
     for (const [value, sentence] of [
       ["!!js/function 'function () {}'", "js/function"],
@@ -206,13 +206,13 @@ describe("refusals are one sentence that names the value and what was expected",
       expect(rejection(["--config-file=c.yaml"], {}, fileOf(`name: ${value}`))).toContain(sentence);
   });
 
-  test("a variable from an env file in a code page of Windows", () => {
+  test("rejects a variable from an env file in a Windows code page", () => {
     expect(rejection([], { ETCD_NAME: "gr\uFFFDn" })).toBe(
       "CONCORD_CONFIGURATION_INVALID: ETCD_NAME is not UTF-8; save the file that sets it as UTF-8",
     );
   });
 
-  test("a file that cannot be read", () => {
+  test("reports a file that cannot be read", () => {
     expect(rejection(["--config-file=/does/not/exist"])).toContain(
       'Cannot read the configuration file "/does/not/exist"',
     );
@@ -220,7 +220,7 @@ describe("refusals are one sentence that names the value and what was expected",
 });
 
 describe("etcd's own flags and variables", () => {
-  test("the command line that kubeadm writes for etcd is a configuration", () => {
+  test("accepts the command line that kubeadm generates for etcd", () => {
     const configuration = load([
       "--advertise-client-urls=https://192.0.2.1:2379",
       "--cert-file=/etc/kubernetes/pki/etcd/server.crt",
@@ -250,7 +250,7 @@ describe("etcd's own flags and variables", () => {
     });
   });
 
-  test("a variable of etcd's is another name of ours, which wins", () => {
+  test("accepts etcd's variables as aliases, and prefers Concord's", () => {
     expect(load([], { ETCD_NAME: "a", ETCD_HEARTBEAT_INTERVAL: "20", CONCORD_NAME: "b" })).toMatchObject({
       name: "b",
       heartbeatInterval: 20,
@@ -261,13 +261,13 @@ describe("etcd's own flags and variables", () => {
     );
   });
 
-  test("a list of members may have empty entries, as templates leave them", () => {
+  test("a member list may have empty entries, which templates often leave", () => {
     const { initialMembers } = load(["--name=a", "--initial-cluster=,a=http://localhost:2380, "]);
     expect(initialMembers).toEqual([{ name: "a", peerUrls: ["http://localhost:2380"] }]);
     expect(rejection(["--name=a", "--initial-cluster=,"])).toContain("does not contain this member's name");
   });
 
-  test("its flags of tracing are settings, where they fit; OpenTelemetry's variables say the same", () => {
+  test("maps etcd's tracing flags and OpenTelemetry's variables to settings", () => {
     const argv = ["--distributed-tracing-sampling-rate=500", "--enable-distributed-tracing=true", "--name=m"];
     const env = { OTEL_EXPORTER_OTLP_ENDPOINT: "https://collector:4318/", OTEL_SERVICE_NAME: "store" };
     expect(load([...argv, "--warning-unary-request-duration=0"], env)).toMatchObject({
@@ -289,7 +289,7 @@ describe("etcd's own flags and variables", () => {
     );
   });
 
-  test("origins of web pages, in the form that browsers send", () => {
+  test("normalizes origins to the form that browsers send", () => {
     const origins = ["https://ops.example.org", "http://desk:8080"];
     expect(load(["--console-origins=HTTPS://Ops.example.org.:443/, http://desk:8080"]).consoleOrigins).toEqual(origins);
     expect(load([], { CONCORD_CONSOLE_ORIGINS: origins.join(",") }).consoleOrigins).toEqual(origins);
@@ -303,7 +303,7 @@ describe("etcd's own flags and variables", () => {
   });
 });
 
-test("links of the console lead to web pages, and hold no password", () => {
+test("console links must be web URLs without a password", () => {
   const links = ["Grafana=https://grafana.example.org/d?a=b", "Run book=http://wiki/concord"];
   expect(load([`--console-links=${links.join(", ")}`]).consoleLinks).toEqual(links);
   for (const wrong of ["a=javascript:alert(1)", "https://wiki", "=https://wiki", "a=https://ann:pw@wiki", "a=http://["])

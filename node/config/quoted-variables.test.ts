@@ -38,6 +38,6 @@ test("a data directory that exists with quotation marks in its path stays in use
   expect(loadConfiguration([], { ETCD_DATA_DIR: '"/data"' }).dataDir).toContain('"/data"');
 });
 
-test("a value that is also wrong without them is rejected", () => {
+test("a value that is invalid even without quotation marks is rejected", () => {
   expect(() => loadConfiguration([], { ETCD_ELECTION_TIMEOUT: '"soon"' })).toThrow('ETCD_ELECTION_TIMEOUT is "soon"');
 });

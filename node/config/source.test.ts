@@ -39,7 +39,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true });
 });
 
-test("a file that changes is taken over by itself, in the same object, with its hash", async () => {
+test("reloads a changed file automatically, updating the configuration and its hash in place", async () => {
   start("log-level: info\n");
   const { configuration } = source;
   const changed = once(source, "changed");
@@ -54,7 +54,7 @@ test("a file that changes is taken over by itself, in the same object, with its 
   expect(log).toEqual(["The configuration was reloaded"]);
 });
 
-test("a file that cannot be taken changes nothing, is reported once, and is forgotten with the next good one", () => {
+test("an invalid file changes nothing and is reported once, and the next valid file clears the error", () => {
   start("log-level: info\n");
   const before = structuredClone(source.configuration);
   change("log-level: loud\nmax-txn-ops: 7\n");
@@ -75,7 +75,7 @@ test("a file that cannot be taken changes nothing, is reported once, and is forg
   expect([source.configuration.maxTxnOps, source.rejection]).toEqual([7, undefined]);
 });
 
-test("flags win over the file, also over one that changes", () => {
+test("flags override the file, even after it changes", () => {
   start("max-txn-ops: 7\n", "--max-txn-ops=9", "--heartbeat-interval=30");
   change("max-txn-ops: 8\nheartbeat-interval: 20\n");
   expect(rejected).toEqual([]);

@@ -17,7 +17,7 @@ const rejection = (...argv: string[]): string => {
 const CLIENT = ["--listen-client-urls=https://localhost:2379", "--cert-file=a.crt", "--key-file=a.key"];
 const TRUSTED = [...CLIENT, "--trusted-ca-file=ca.crt"];
 
-test("suites by their IANA names; those of TLS 1.3 are always there", () => {
+test("accepts cipher suites by IANA name, and always enables the TLS 1.3 suites", () => {
   const suites = (names: string) => load(...CLIENT, `--cipher-suites=${names}`).clientTls;
   expect(
     suites(
@@ -37,7 +37,7 @@ test("suites by their IANA names; those of TLS 1.3 are always there", () => {
   );
 });
 
-test("versions of TLS", () => {
+test("validates the minimum and maximum TLS versions", () => {
   expect(load(...CLIENT, "--tls-min-version=TLS1.3").clientTls).toMatchObject({ minVersion: "TLSv1.3" });
   expect(load(...CLIENT, "--tls-max-version=TLS1.2").clientTls).toMatchObject({ maxVersion: "TLSv1.2" });
   expect(rejection(...CLIENT, "--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2")).toBe(
@@ -46,7 +46,7 @@ test("versions of TLS", () => {
   expect(rejection("--tls-min-version=TLS1.1")).toBe('--tls-min-version is "TLS1.1", expected TLS1.2 or TLS1.3');
 });
 
-test("a member makes its own certificate where none is given", () => {
+test("auto TLS generates a certificate unless one is given", () => {
   const url = "--listen-peer-urls=https://10.0.0.1:2380";
   expect(load("--peer-auto-tls", url, "--data-dir=/d", "--self-signed-cert-validity=3").peerTls).toMatchObject({
     certFile: "/d/fixtures/peer/cert.pem",
@@ -60,7 +60,7 @@ test("a member makes its own certificate where none is given", () => {
   );
 });
 
-test("what keeps somebody out is never passed over", () => {
+test("access restrictions are never silently ignored", () => {
   expect(
     load(...TRUSTED, "--client-crl-file=ca.crl", "--client-cert-allowed-hostname=a.b,c.d").clientTls,
   ).toMatchObject({

@@ -52,7 +52,7 @@ test.each(Object.entries(KEYS))("every key is read once and in order: %s", (_nam
   expect(walk(keys).read).toEqual(keys);
 });
 
-test("the keys of all ranges are few more than those that are read, however many there are", () => {
+test("the keys that etcd must count stay proportional to the keys that are read", () => {
   const keys = sorted(numbered(50_000, (at) => `/registry/pods/${at}`));
   // If every range went to the end, it would be 250 times as many.
   expect(walk(keys).counted).toBeLessThan(20 * keys.length);

@@ -12,11 +12,11 @@ test.each([
   ["UTF-16 of big endian", Buffer.concat([Buffer.from([0xfe, 0xff]), utf16be])],
   ["UTF-16 without a mark", utf16le],
   ["UTF-16 of big endian without a mark", utf16be],
-])("%s is read", (_, bytes) => {
+])("decodes %s", (_, bytes) => {
   expect(decodeText(bytes, "It")).toBe(TEXT);
 });
 
-test("nothing is an empty text", () => {
+test("decodes empty input as an empty string", () => {
   expect(decodeText(new Uint8Array(), "It")).toBe("");
 });
 
@@ -27,13 +27,13 @@ test.each([
   ["UTF-32 without a mark", Buffer.from([0x61, 0, 0, 0]), "is UTF-32"],
   ["half of UTF-16", utf16le.subarray(0, 5), "is UTF-16 with a truncated last character"],
   ["half a pair in UTF-16", Buffer.from("a\ud800b", "utf16le"), "is UTF-16 with invalid characters"],
-])("%s is refused", (_, bytes, reason) => {
+])("rejects %s", (_, bytes, reason) => {
   expect(() => decodeText(bytes, 'The file "a.json"', "CONCORD_USAGE")).toThrow(
     expect.objectContaining({ code: "CONCORD_USAGE", message: `The file "a.json" ${reason}; save it as UTF-8` }),
   );
 });
 
-test("variables lose the line end that an env file of Windows or a Secret leaves", () => {
+test("strips the trailing newline that a Windows env file or a Secret leaves in a variable", () => {
   const env = { A: "data\r", B: "key\n", C: " a\nb ", D: "", E: undefined };
   cleanEnvironment(env);
   expect(env).toEqual({ A: "data", B: "key", C: " a\nb ", D: "", E: undefined });

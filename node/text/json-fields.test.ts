@@ -107,7 +107,7 @@ function read(text: string): Model {
   return JSON.parse(text, reviver) as Model;
 }
 
-test("a merge keeps every change outside of conflicts, and never undoes a field that I did not touch", () => {
+test("a merge keeps every change outside of conflicts, and never undoes a field that was not edited locally", () => {
   const prng = new Prng("merge by field");
   let conflictCount = 0;
   for (let round = 0; round < 400; round += 1) {

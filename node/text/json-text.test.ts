@@ -26,11 +26,11 @@ test.each([
   ['{"a": True}', 'It is not JSON in line 1, column 7: "True}" was not expected'],
   ['{"a": "b\nc"}', "It is not JSON in line 1, column 9: a string cannot contain a line break"],
   ["{}\n{}", 'It is not JSON in line 2, column 1: "{}" was not expected'],
-])("%j", (text, expected) => {
+])("reports the position and cause of the error in %j", (text, expected) => {
   expect(reported(text)).toBe(expected);
 });
 
-test("a character that cannot stand anywhere is found where it was put", () => {
+test("reports the position of an illegal character wherever it is inserted", () => {
   const prng = new Prng("wrong character");
   const text = JSON.stringify(
     { compare: [{ key: "a", version: -1.5e3 }], success: [null, true, [], {}], n: 12 },
@@ -46,7 +46,7 @@ test("a character that cannot stand anywhere is found where it was put", () => {
   }
 });
 
-test("every beginning of JSON is only too short", () => {
+test("reports every prefix of valid JSON as an unexpected end of input", () => {
   const text = String.raw`{"a\u00e4\n": [-0.5e+3, 10E2, true, false, null, {}, [[]]], "": "\\"}`;
   for (let length = 1; length < text.length; length += 1)
     expect(reported(text.slice(0, length))).toContain(`column ${length + 1}: unexpected end of input`);

@@ -2,13 +2,13 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { truncateText } from "./truncate.ts";
 
-test("what fits stays as it is, and what does not ends in an ellipsis", () => {
+test("keeps short text unchanged, and ends truncated text with an ellipsis", () => {
   expect(truncateText("ümlaut", 7)).toBe("ümlaut");
   expect(truncateText("ümlaut", 6)).toBe("üm…");
   expect(truncateText("a😀b", 5)).toBe("a…");
 });
 
-test("whatever the text, whole characters and never a byte too many", () => {
+test("never splits a character or exceeds the byte limit", () => {
   const text = fc.string({ unit: "grapheme", maxLength: 40 });
   fc.assert(
     fc.property(text, fc.integer({ min: 3, max: 60 }), (given, bytesMax) => {

@@ -35,25 +35,22 @@ const anyEntries = fc.uniqueArray(
   { selector: ({ key }) => key.toString("hex") },
 );
 
-test.each(Object.keys(WRITERS) as FileFormat[])(
-  "%s is recognized and returns any keys and values exactly",
-  (format) => {
-    const property = fc.property(anyEntries, (entries) => {
-      entries.sort((a, b) => Buffer.compare(a.key, b.key));
-      const input = readFile(bytes(write(format, entries, "p/")), undefined);
-      const returned = checkInput(input, { valueBytesMax: Infinity }).entries;
-      expect(
-        returned.map(({ key, value, contentType }) => ({ key: bytes(key), value: bytes(value), contentType })),
-      ).toEqual(entries);
-    });
-    fc.assert(property, { seed: 41, numRuns: 100 });
-  },
-);
+test.each(Object.keys(WRITERS) as FileFormat[])("%s is detected and round-trips any keys and values", (format) => {
+  const property = fc.property(anyEntries, (entries) => {
+    entries.sort((a, b) => Buffer.compare(a.key, b.key));
+    const input = readFile(bytes(write(format, entries, "p/")), undefined);
+    const returned = checkInput(input, { valueBytesMax: Infinity }).entries;
+    expect(
+      returned.map(({ key, value, contentType }) => ({ key: bytes(key), value: bytes(value), contentType })),
+    ).toEqual(entries);
+  });
+  fc.assert(property, { seed: 41, numRuns: 100 });
+});
 
 describe("an export", () => {
   const values = { a: '{"id":12345678901234567890,"v":1.10}', b: '{"on": true}\n', c: "x\ny\n", d: "007", e: "{ }" };
 
-  test("in JSON has inline JSON and lines, where that is exact", () => {
+  test("in JSON uses inline JSON and lines where that is lossless", () => {
     expect(write("json", entriesOf(values))).toBe(`{
   "concordExport": 1,
   "prefix": "",
@@ -85,7 +82,7 @@ describe("an export", () => {
 `);
   });
 
-  test("in YAML and .env means the same to other programs", () => {
+  test("in YAML and .env is read the same way by other parsers", () => {
     expect(load(write("yaml", entriesOf(values)))).toEqual({ concordExport: 1, prefix: "", keys: values });
     expect(parseEnv(write("env", entriesOf(values)))).toEqual(values);
   });
@@ -116,14 +113,17 @@ describe("plain files", () => {
     "a.env": `# app\ndb/pin=007 # x\nexport db/tls = no\n\n  big=${expected.big}\nn="1e3"\nv='1.10'\né=a b  \n`,
   };
 
-  test.each(Object.entries(SAMPLES))("%s is not retyped, in any encoding and with any line end", (path, text) => {
-    const crlf = text.replaceAll("\n", "\r\n");
-    const utf16 = Buffer.from(`\ufeff${crlf}`, "utf16le");
-    for (const file of [text, text.trimEnd(), crlf, `\ufeff${text}`, utf16, bytes(utf16).swap16()]) {
-      expect(read(file, path)).toEqual(expected);
-      expect(read(file)).toEqual(expected);
-    }
-  });
+  test.each(Object.entries(SAMPLES))(
+    "%s keeps values as written, in any encoding and with any line ending",
+    (path, text) => {
+      const crlf = text.replaceAll("\n", "\r\n");
+      const utf16 = Buffer.from(`\ufeff${crlf}`, "utf16le");
+      for (const file of [text, text.trimEnd(), crlf, `\ufeff${text}`, utf16, bytes(utf16).swap16()]) {
+        expect(read(file, path)).toEqual(expected);
+        expect(read(file)).toEqual(expected);
+      }
+    },
+  );
 
   test("lists, and levels below the depth, become JSON", () => {
     const text = "base: &b {on: true, pin: 007, v: 1.10, none: ~}\nflag:\n  <<: *b\n  on: no\nlist: [1, '2']\nempty:\n";
@@ -135,12 +135,12 @@ describe("plain files", () => {
     });
   });
 
-  test("quotes in .env hold line ends and special characters", () => {
+  test("quoted values in .env can contain newlines and special characters", () => {
     const text = `A="x\\ny"\nB='\${x} # "\n\\n'\nC= # none\nD=\nE=a=b$c\n`;
     expect(read(text, ".env")).toEqual({ A: "x\ny", B: '${x} # "\n\\n', C: "", D: "", E: "a=b$c" });
   });
 
-  test("the format config overrides the detection", () => {
+  test("the config format overrides detection", () => {
     expect(read('{"items": [1], "revision": 2}', "a.json", { format: "config" })).toEqual({
       items: "[1]",
       revision: "2",
@@ -148,7 +148,7 @@ describe("plain files", () => {
   });
 });
 
-test("dumps report what Concord does not keep", () => {
+test("importing a dump warns about data that Concord does not keep", () => {
   const consul = '[{"key": "a/", "flags": 18446744073709551615, "value": "", "namespace": "team"}]';
   expect(read(consul)).toEqual({ "a/": "" });
   expect(checked(consul).warnings).toEqual([expect.stringContaining("flags"), expect.stringContaining("namespace")]);

@@ -24,7 +24,7 @@ async function concord(...argv: string[]): Promise<{ status: number; out: string
 }
 const read = (name: string): X509Certificate => new X509Certificate(readFileSync(join(dir, `${name}.crt`)));
 
-test("from nothing to the certificates of a cluster, with flags that its members take as they are", async () => {
+test("creates all certificates for a cluster, and prints flags that members accept unchanged", async () => {
   expect((await concord("ca", "--cluster-uid", "prod")).status).toBe(0);
   const { out } = await concord("member", "n1", "--hosts", "n1.example.org,10.0.0.1", "-o", "json");
   const { flags } = JSON.parse(out) as { readonly flags: readonly string[] };
@@ -48,7 +48,7 @@ test("from nothing to the certificates of a cluster, with flags that its members
   expect(read("n1").checkIP("127.0.0.1")).toBeDefined();
 });
 
-test("nothing is replaced [C103]", async () => {
+test("never overwrites existing files [C103]", async () => {
   const before = readFileSync(join(dir, "alice.key"));
   expect(await concord("admin", "alice")).toMatchObject({
     status: 74,
@@ -59,14 +59,14 @@ test("nothing is replaced [C103]", async () => {
   expect(readFileSync(join(dir, "alice.key"))).toEqual(before);
 });
 
-test("the list of revoked certificates grows", async () => {
+test("adds revoked certificates to the revocation list", async () => {
   for (const name of ["app", "alice"]) expect((await concord("revoke", join(dir, `${name}.crt`))).status).toBe(0);
   const list = readRevocations({ content: readFileSync(join(dir, "ca.crl")), name: "list" });
   expect(["n1", "app", "alice"].map((name) => list.has(read(name)))).toEqual([false, true, true]);
   expect(list.nextUpdate).toEqual(read("ca").validToDate);
 });
 
-test("a name or an authority that cannot be used is named [C103]", async () => {
+test("reports an invalid name or an unusable CA [C103]", async () => {
   expect((await concord("client", "../x")).error).toContain('"../x" is not a valid certificate name');
   expect((await concord("client", "x", "--days", "0")).error).toContain('--days is "0"');
   expect((await concord("client", "x", "--ca", join(dir, "n1.crt"), "--ca-key", join(dir, "n1.key"))).error).toContain(
