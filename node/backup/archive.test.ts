@@ -15,22 +15,22 @@ const archive = (...stored: Stored[]) => new Archive(CLUSTER, stored);
 
 const NAMES = (all: readonly Stored[]) => all.map(({ type, after, index }) => `${type} ${after} ${index}`);
 
-describe("names", () => {
-  test("say what is in it, and sort by it", () => {
+describe("file names", () => {
+  test("describe the contents and sort by them", () => {
     for (const { name, ...contents } of [snapshot(7), log(8, 70_000), log(8, 7)] as (Stored & Contents)[])
       expect(contentsOf(`some/where/${name}`)).toEqual(contents);
     expect(log(8, 12).name).toBe(`${CLUSTER}/log-0000000000000008-0000000000000012-r12-20261217T011200.000Z.zst`);
     expect([log(100, 200).name, log(20, 99).name].sort()[0]).toContain("-0000000000000099-");
   });
 
-  test("of other files mean nothing", () => {
+  test("of other files are ignored", () => {
     const { name } = snapshot(7);
     for (const other of [`x${name}`, `${name}.partial`, "README", `${CLUSTER}/snapshot-7.zst`])
       expect(contentsOf(other)).toBeUndefined();
   });
 });
 
-describe("what can be restored", () => {
+describe("the restorable range", () => {
   const whole = archive(log(5, 9), log(10, 20), snapshot(7), log(10, 15), log(16, 30), snapshot(18), log(41, 50));
 
   test("comes with a warning if the newest state lies after a gap", async () => {
@@ -45,7 +45,7 @@ describe("what can be restored", () => {
     expect(await warningOf([...all, log(31, 40)])).toBeUndefined();
   });
 
-  test("is a whole backup and all behind it without a gap, however segments overlap", () => {
+  test("is a full backup and the gapless log after it, even if segments overlap", () => {
     expect(whole.ranges()).toEqual([{ clusterId: CLUSTER, from: snapshot(7), to: log(16, 30) }]);
     expect(whole.gaps()).toEqual([{ clusterId: CLUSTER, first: 31, last: 40 }]);
     expect(archive(snapshot(7), log(8, 9), snapshot(12)).gaps()).toEqual([{ clusterId: CLUSTER, first: 10, last: 12 }]);
@@ -57,16 +57,16 @@ describe("what can be restored", () => {
     expect(whole.segmentAfter(30)).toBeUndefined();
   });
 
-  test("begins with the last whole backup before it; for a revision, with the first state that has it", () => {
+  test("starts from the last full backup before the target, and a revision means its first state", () => {
     const begin = (target: { revision?: number; timeMs?: number }) => chainTo(target, [whole], "f/").snapshot.index;
     expect([7, 8, 17, 18, 19, 30].map((revision) => begin({ revision }))).toEqual([7, 7, 7, 7, 18, 18]);
     expect([7, 17.9, 18, 30].map((at) => begin({ timeMs: T0 + (at * HOUR) / 10 }))).toEqual([7, 7, 18, 18]);
     expect(begin({})).toBe(18);
     for (const revision of [6, 31, 45])
-      expect(() => begin({ revision })).toThrow(/it has revision 7 .* to revision 30 /);
+      expect(() => begin({ revision })).toThrow(/it covers revision 7 .* to revision 30 /);
   });
 
-  test("is looked for in the newest cluster first", () => {
+  test("is searched in the newest cluster first", () => {
     const later = "00000000000000cd";
     const newer = new Archive(later, [named({ ...snapshot(100), clusterId: later })]);
     const clusterOf = (revision: number) => chainTo({ revision }, [newer, whole], "f/").snapshot.clusterId;
@@ -74,22 +74,22 @@ describe("what can be restored", () => {
   });
 });
 
-describe("what is too old", () => {
+describe("retention", () => {
   const all = archive(snapshot(10), log(1, 19), log(20, 29), snapshot(20), log(30, 39), snapshot(30));
 
-  test("is what leads to no state that is still wanted", () => {
+  test("removes files that no retained state needs", () => {
     const since = (index: number) => NAMES(outdated(all, T0 + (index * HOUR) / 10));
     expect(since(9)).toEqual([]);
     expect(since(19)).toEqual([]);
     expect(since(25)).toEqual(["snapshot 10 10", "log 0 19"]);
   });
 
-  test("is never the last whole backup, nor the log behind it", () => {
+  test("keeps the last full backup and the log after it", () => {
     expect(NAMES(outdated(all, Infinity))).toEqual(["snapshot 10 10", "snapshot 20 20", "log 0 19", "log 19 29"]);
     expect(outdated(archive(log(1, 50)), Infinity)).toEqual([]);
   });
 
-  test("are parts of files that nobody writes any more", () => {
+  test("removes abandoned partial files", () => {
     const part = `${snapshot(10).name}.partial`;
     expect(leftovers([part, "other.partial", snapshot(10).name], T0 + 24 * HOUR)).toEqual([]);
     expect(leftovers([part, "other.partial", snapshot(10).name], T0 + 26 * HOUR)).toEqual([part]);

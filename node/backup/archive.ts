@@ -187,7 +187,7 @@ export function chainTo(target: Target, archives: readonly Archive[], folder: st
   }
   const ranges = archives.flatMap((archive) => archive.ranges());
   const what = target.revision === undefined ? timeText(target.timeMs) : `revision ${target.revision}`;
-  const has = ranges.length === 0 ? "there is no whole backup" : `it has ${ranges.map(rangeText).join(", and ")}`;
+  const has = ranges.length === 0 ? "it contains no full backup" : `it covers ${ranges.map(rangeText).join(", and ")}`;
   throw new ConcordError("CONCORD_FILE_FAILED", `"${folder}" cannot be restored to ${what}: ${has}`);
 }
 
@@ -211,7 +211,7 @@ export function rangeText({ from, to }: Range): string {
 }
 
 const timeText = (timeMs: number | undefined): string =>
-  timeMs === undefined ? "anything" : new Date(timeMs).toISOString();
+  timeMs === undefined ? "any state" : new Date(timeMs).toISOString();
 
 const byIndex = (a: Point, b: Point): number => a.index - b.index || a.timeMs - b.timeMs;
 

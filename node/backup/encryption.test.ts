@@ -38,7 +38,7 @@ function flipped(bytes: Uint8Array, at: number): Uint8Array {
 }
 
 test.each(Array.from({ length: sized(30, 1_000) }, (_, seed) => seed))(
-  "seed %i: what is sealed opens however it is cut into pieces, and after no change",
+  "seed %i: decrypts input that is split at any points, and rejects any tampering",
   (seed) => {
     const random = new Prng(seed);
     const length = Math.max(0, (seed % 4) * CHUNK_BYTES + random.pick([-1, 0, 1, random.below(CHUNK_BYTES)]));
@@ -67,7 +67,7 @@ test.each(Array.from({ length: sized(30, 1_000) }, (_, seed) => seed))(
   },
 );
 
-test("every byte counts, those of the header too", () => {
+test("detects a change to any byte, including the header", () => {
   const whole = Buffer.concat(encrypted([TEXT]));
   for (let at = 0; at < whole.length; at += 1) {
     expect(() => opened([flipped(whole, at)], ENCRYPTION)).toThrow(REJECTION);
@@ -75,18 +75,18 @@ test("every byte counts, those of the header too", () => {
   }
 });
 
-test("every key of a file opens, and one that is missing is named", () => {
+test("decrypts with any key in the file, and names a missing key", () => {
   const parts = encrypted([TEXT]);
   expect(opened(parts, encryptWith(OTHER, SECRET))).toEqual(TEXT);
-  expect(() => opened(parts, encryptWith(OTHER))).toThrow(`sealed with the key ${KEY.id}: add it`);
-  expect(() => opened(parts, undefined)).toThrow(`sealed with the key ${KEY.id}: give it with --seal-key-file`);
+  expect(() => opened(parts, encryptWith(OTHER))).toThrow(`encrypted with the key ${KEY.id}: add it`);
+  expect(() => opened(parts, undefined)).toThrow(`encrypted with the key ${KEY.id}: pass it with --seal-key-file`);
 });
 
 test("each object has its own data key", () => {
   expect(encrypted([TEXT])[1]).not.toEqual(encrypted([TEXT])[1]);
 });
 
-test("each side holds back one chunk at most", () => {
+test("buffers at most one chunk when encrypting or decrypting", () => {
   const [sealer, opener] = [new Encryptor(KEY), new Opener("it", ENCRYPTION)];
   let count = [...opener.push(sealer.header)].length;
   for (let pushed = 1; pushed < 20; pushed += 1) {
@@ -95,7 +95,7 @@ test("each side holds back one chunk at most", () => {
   }
 });
 
-test("the format is that of the manual", () => {
+test("uses the format that the manual describes", () => {
   const whole = Buffer.concat(encrypted([new Uint8Array(65_536), TEXT]));
   const derived = (info: string, bytes: number) =>
     Buffer.from(hkdfSync("sha256", Buffer.from(SECRET, "hex"), "", info, bytes));

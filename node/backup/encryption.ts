@@ -94,17 +94,17 @@ export class Opener {
       this.#keyId = UNENCRYPTED;
       return head;
     }
-    if (head.length < HEADER_BYTES) throw this.#damaged("it ends within its header");
+    if (head.length < HEADER_BYTES) throw this.#damaged("its header is truncated");
     const version = head.readUInt8(MAGIC.length);
     if (version !== VERSION)
       throw new ConcordError(
         "CONCORD_FILE_FAILED",
-        `"${this.#name}" is sealed in format ${version}, expected ${VERSION}: it is damaged, or of a newer Concord`,
+        `"${this.#name}" is encrypted in format ${version}, expected ${VERSION}: it is damaged, or was written by a newer version of Concord`,
       );
     const { id, wrapping } = this.#keyWith(head.toString("hex", KEY_ID_AT, NONCE_AT));
     const [label, nonce] = [head.subarray(0, NONCE_AT), head.subarray(NONCE_AT, DATA_KEY_AT)];
     this.#dataKey = decrypt(wrapping, nonce, head.subarray(DATA_KEY_AT, HEADER_BYTES), label);
-    if (this.#dataKey === undefined) throw this.#damaged("its header was changed");
+    if (this.#dataKey === undefined) throw this.#damaged("its header was modified");
     this.#keyId = id;
     return head.subarray(HEADER_BYTES);
   }
@@ -115,29 +115,31 @@ export class Opener {
     if (key !== undefined) return key;
     const advice =
       keys === undefined
-        ? "give it with --seal-key-file (sealKeySecretRef on Kubernetes)"
-        : `add it to the seal key file, which has only ${keys.map(({ id }) => id).join(", ")}`;
-    const message = `"${this.#name}" is sealed with the key ${sealKeyId}: ${advice}`;
+        ? "pass it with --seal-key-file (sealKeySecretRef on Kubernetes)"
+        : `add it to the encryption key file, which has only ${keys.map(({ id }) => id).join(", ")}`;
+    const message = `"${this.#name}" is encrypted with the key ${sealKeyId}: ${advice}`;
     throw new ConcordError("CONCORD_FILE_FAILED", message, { details: { sealKeyId } });
   }
 
   #open(dataKey: Uint8Array, chunk: Uint8Array, isLast: boolean): Uint8Array {
     const opened = decrypt(dataKey, nonceOf(this.#count, isLast), chunk);
     if (opened === undefined)
-      throw this.#damaged(`chunk ${this.#count} was changed or moved${isLast ? ", or the end is cut off" : ""}`);
+      throw this.#damaged(
+        `chunk ${this.#count} was modified or reordered${isLast ? ", or the file is truncated" : ""}`,
+      );
     this.#count += 1;
     return opened;
   }
 
   #damaged(reason: string): ConcordError {
-    return new ConcordError("CONCORD_FILE_FAILED", `"${this.#name}" is sealed and damaged: ${reason}`);
+    return new ConcordError("CONCORD_FILE_FAILED", `"${this.#name}" is encrypted and damaged: ${reason}`);
   }
 }
 
 export const notEncrypted = (name: string): ConcordError =>
   new ConcordError(
     "CONCORD_FILE_FAILED",
-    `"${name}" is not sealed, so anybody may have written it. If you trust it, give --allow-unsealed (allowUnsealed on Kubernetes)`,
+    `"${name}" is not encrypted, so its origin cannot be verified. If you trust it, pass --allow-unsealed (allowUnsealed on Kubernetes)`,
     { details: { sealKeyId: UNENCRYPTED } },
   );
 

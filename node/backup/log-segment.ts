@@ -20,7 +20,7 @@ export async function* segmentEntries(folder: Folder, segment: Stored): AsyncGen
       // Before the first entry: a reader that has come to its target does not read to the end.
       const { clusterId, after } = decoder.header ?? segment;
       if (clusterId !== segment.clusterId || after !== segment.after)
-        throw new CodecError(`It begins behind entry ${after} of cluster ${clusterId}`);
+        throw new CodecError(`It starts after entry ${after} of cluster ${clusterId}`);
       for (const record of records) if (record.type === "entries") yield record.entries;
     }
     const { index, revision } = decoder.finish();

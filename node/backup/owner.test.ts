@@ -135,7 +135,7 @@ describe("an object that cannot be read", () => {
     bucket.objects.set(`f/${EAST}/snapshot-0000000000000001-r1-20261221T094031.423Z.zst`, backupOf(EAST));
     fail(/^GET f/, failure(404, "NoSuchKey"));
     const folder = shippedBy(await folderOf("s3://bucket/f/", bucket.env), "uid");
-    await expect(folder.list()).rejects.toThrow(`Cannot tell who shipped cluster ${EAST}`);
+    await expect(folder.list()).rejects.toThrow(`Cannot determine who owns the backup of cluster ${EAST}`);
   });
 });
 
@@ -147,7 +147,7 @@ test.skipIf(process.getuid?.() === 0)("a file that cannot be read is kept", asyn
   expect(await ownerOf(file)).toBe(EAST);
 });
 
-describe("of two clusters that save to one name", () => {
+describe("when two clusters save to the same name", () => {
   test.each(["honored", "ignored", "rejected", "unquoted"] as const)(
     "the first to finish keeps it, and can replace and delete it, where conditions are %s",
     async (conditions) => {
@@ -254,7 +254,7 @@ describe("a restored cluster", () => {
     copyFileSync(RELEASED, file);
     await saveFrom(child);
     for (const other of [sibling, fileLocation(RELEASED)])
-      await expect(saveFrom(other)).rejects.toThrow("stays as it is");
+      await expect(saveFrom(other)).rejects.toThrow("Cannot overwrite");
     await saveFrom(grandchild);
     copyFileSync(RELEASED, file);
     await saveFrom(grandchild);

@@ -64,7 +64,7 @@ export function replacementGuard(
       });
       if (existing === undefined) return;
       if (typeof saved === "string" ? existing.clusterId === saved : continues(saved, existing)) return;
-      const message = `"${name}" stays as it is: it is a backup of cluster ${existing.clusterId}, not ${clusterId}. ${ADVICE}`;
+      const message = `Cannot overwrite "${name}": it is a backup of cluster ${existing.clusterId}, not ${clusterId}. ${ADVICE}`;
       throw new ConcordError("CONCORD_FILE_FAILED", message);
     },
     skipped: () =>
@@ -110,7 +110,7 @@ export function shippedBy(folder: Folder, clusterUid: string): Folder {
             // The newest come first. To pass over one that may be the newest of its own would restore an old state unnoticed.
             if (rejectedKeyId(error) !== undefined && names.length > 0) return false;
             throw locationError(
-              `Cannot tell who shipped cluster ${clusterId}; if others did, name the folder of yours`,
+              `Cannot determine who owns the backup of cluster ${clusterId}; if it is not yours, specify your cluster's subfolder`,
               error,
             );
           });

@@ -68,7 +68,7 @@ class LogReader {
   async segmentAfter(index: Index): Promise<Stored> {
     const segment = (this.#archive ?? (await this.#look())).segmentAfter(index);
     if (segment !== undefined) return segment;
-    throw new ConcordError("CONCORD_FILE_FAILED", `"${this.#folder.name}" lacks the log behind entry ${index}`);
+    throw new ConcordError("CONCORD_FILE_FAILED", `"${this.#folder.name}" is missing the log after entry ${index}`);
   }
 
   /** Lists the folder again. */
@@ -78,7 +78,8 @@ class LogReader {
 
   async #look(): Promise<Archive> {
     const found = (await archivesIn(this.#folder)).find(({ clusterId }) => clusterId === this.#clusterId);
-    if (found === undefined) throw locationError(`"${this.#folder.name}" cannot be read`, "it is empty now");
+    if (found === undefined)
+      throw locationError(`"${this.#folder.name}" cannot be read`, "its files were removed during the restore");
     this.#archive = found;
     return found;
   }

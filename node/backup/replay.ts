@@ -36,7 +36,10 @@ export class Replay {
     const { header, machine } = await loadSnapshotFile(location);
     const { clusterId, snapshot } = header;
     if (expected !== undefined && (clusterId !== expected.clusterId || snapshot.index !== expected.index))
-      throw unreadable(location.name, new CodecError(`It is of entry ${snapshot.index} of cluster ${clusterId}`));
+      throw unreadable(
+        location.name,
+        new CodecError(`It was taken at entry ${snapshot.index} of cluster ${clusterId}`),
+      );
     return new Replay(machine, snapshot.term, target);
   }
 

@@ -55,7 +55,10 @@ const FIRST_TERM = 1;
 export async function restoreMember(options: RestoreOptions): Promise<Restored> {
   const { from, name, revisionBump, clusterUid, newCredentials } = options;
   if (options.initialCluster.every((member) => member.name !== name))
-    throw new ConcordError("CONCORD_USAGE", `"${name}" is not in the list of the new cluster`);
+    throw new ConcordError(
+      "CONCORD_USAGE",
+      `"${name}" is not a member of the new cluster; add it to --initial-cluster`,
+    );
   const machine = await readMachine(from, (header) => ({
     revisionBump,
     clusterUid,

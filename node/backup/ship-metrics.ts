@@ -7,10 +7,10 @@ const GAUGES: readonly (readonly [name: string, help: string, value: (shipped: S
   ["concord_ship_revision", "Last revision that can be restored", ({ revision }) => revision],
   [
     "concord_ship_behind_seconds",
-    "What the cluster did in this time would be lost with it; infinite while nothing can be restored",
+    "Seconds of writes that would be lost if the cluster failed now; infinite while nothing can be restored",
     ({ secondsBehind }) => secondsBehind,
   ],
-  ["concord_ship_whole_backup_age_seconds", "Since the last whole backup", (shipped) => shipped.wholeBackupSeconds],
+  ["concord_ship_whole_backup_age_seconds", "Age of the last full backup", (shipped) => shipped.wholeBackupSeconds],
 ];
 
 /** Some time for a whole backup on its way to a slow place. */

@@ -117,9 +117,11 @@ export class Shipper {
   async run(signal: AbortSignal): Promise<void> {
     await Promise.all([
       this.#repeat(UNREADABLE, AGAIN_MS, signal, () => this.#follow(signal)),
-      this.#repeat("The log cannot be saved", SAVE_MS, signal, async () => this.#tail?.save()),
-      this.#repeat("No whole backup can be taken", LOOK_MS, signal, () => this.#maybeTakeFull(signal)),
-      this.#repeat("The seal key stays as it was", SAVE_MS, signal, async () => this.#options.keyFile?.reload()),
+      this.#repeat("Cannot save the log", SAVE_MS, signal, async () => this.#tail?.save()),
+      this.#repeat("Cannot take a full backup", LOOK_MS, signal, () => this.#maybeTakeFull(signal)),
+      this.#repeat("Cannot reload the encryption keys; keeping the current ones", SAVE_MS, signal, async () =>
+        this.#options.keyFile?.reload(),
+      ),
     ]);
     await this.#tail?.save();
   }
@@ -193,7 +195,7 @@ export class Shipper {
     if (clusterId === "") throw new ConcordError("CONCORD_WAITING");
     const tail = await this.#tailOf(clusterId, appliedIndex, signal);
     const stream = await admin.log(tail.index);
-    const silence = setTimeout(() => stream.destroy(new Error("nothing came any more")), SILENCE_MS);
+    const silence = setTimeout(() => stream.destroy(new Error("the member stopped sending")), SILENCE_MS);
     const decoder = new LogStreamDecoder();
     try {
       for await (const chunk of stream as AsyncIterable<Buffer>) {
@@ -205,7 +207,7 @@ export class Shipper {
     } catch (error) {
       if (signal.aborted) return;
       // The member is chosen again: another one may be the best source by now.
-      logger.info("The log broke off", { member: admin.url, reason: String(error) });
+      logger.info("The log stream was interrupted", { member: admin.url, reason: String(error) });
     } finally {
       clearTimeout(silence);
     }
@@ -235,7 +237,8 @@ export class Shipper {
     let [after, gapless] = [now, now];
     if (run !== undefined && run.end.index > cutAt) [after, gapless] = [run.end.index, run.after];
     else if (whole !== undefined && whole.index > cutAt) [after, gapless] = [whole.index, whole.index];
-    if (this.#isTruncated) logger.warn("The log has a gap: no member has what is in it", { from: cutAt, to: after });
+    if (this.#isTruncated)
+      logger.warn("The log has a gap: no member still has the missing entries", { from: cutAt, to: after });
     this.#isTruncated = false;
     this.#setRange(archive);
     this.#gapless = gapless;
@@ -252,7 +255,7 @@ export class Shipper {
     const sealKeyId = keyFile?.keys[0].id ?? UNENCRYPTED;
     if (this.#neededKeys.some((id) => id !== sealKeyId)) {
       [this.#whole, this.#gapless] = [undefined, tail.index];
-      logger.info("Sealing with a new key", { sealKeyId });
+      logger.info("Encrypting with a new key", { sealKeyId });
     }
     this.#neededKeys = [sealKeyId];
   }
@@ -279,7 +282,7 @@ export class Shipper {
     // The name contains the cluster's id, so no other cluster's backup can have it.
     const { bytes } = await saveSnapshot(admin, locationFor, { overwrite: true });
     [this.#whole, this.#fullAt] = [stored, now];
-    logger.info("Whole backup taken", { name: stored?.name, revision: stored?.revision, bytes });
+    logger.info("Full backup taken", { name: stored?.name, revision: stored?.revision, bytes });
   }
 
   #setRange(archive: Archive | undefined): void {
@@ -295,19 +298,19 @@ export class Shipper {
     this.#setRange(archive?.without(old));
     const names = [...old, ...leftovers(await folder.list(), now)];
     for (const name of names) await folder.place(name).remove();
-    if (names.length > 0) logger.info("Removed what is too old", { count: names.length });
+    if (names.length > 0) logger.info("Removed expired backup files", { count: names.length });
   }
 }
 
 /** A flag that was forgotten must not put all data in the clear where it was meant to be sealed. */
 function keyMissing({ name }: Folder): ConcordError {
-  const message = `The backup in "${name}" is sealed, so nothing is added to it without a key. Give one with --seal-key-file (on Kubernetes: sealKeySecretRef), or ship to another place`;
+  const message = `The backup in "${name}" is encrypted, so nothing can be added to it without a key. Pass one with --seal-key-file (on Kubernetes: sealKeySecretRef), or ship to another location`;
   return new ConcordError("CONCORD_FILE_FAILED", message);
 }
 
 /** Another one for every attempt. */
 const STORED_NAME = /(log|snapshot)-\d[\w.-]*/g;
-const UNREADABLE = "The log cannot be read";
+const UNREADABLE = "Cannot read the log";
 
 /** A function of its own: the compiler would take what it saw before an `await` for what is there behind it. */
 const isAborted = (signal: AbortSignal): boolean => signal.aborted;

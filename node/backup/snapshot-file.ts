@@ -210,7 +210,7 @@ export function stateOf({ clusterId, snapshot, machine }: SnapshotHeader): Snaps
 /** Says why a backup cannot be used; a bug stays what it is. */
 export function unreadable(file: string, error: unknown): unknown {
   if (error instanceof CodecError || error instanceof CorruptPageError)
-    return new ConcordError("CONCORD_FILE_FAILED", `"${file}" is no whole backup of Concord: ${error.message}`, {
+    return new ConcordError("CONCORD_FILE_FAILED", `"${file}" is not a complete Concord backup: ${error.message}`, {
       cause: error,
     });
   const { code } = error as { readonly code?: unknown };
@@ -226,7 +226,7 @@ function rejectEtcds(file: string, first: Uint8Array): void {
   if (view.length < BOLT_MAGIC_AT + 4 || view.readUInt32LE(BOLT_MAGIC_AT) !== BOLT_MAGIC) return;
   throw new ConcordError(
     "CONCORD_FILE_FAILED",
-    `"${file}" is a database of etcd, not a backup of Concord: take the data from a running etcd with concord migrate save`,
+    `"${file}" is an etcd database, not a Concord backup: copy the data from a running etcd with concord migrate save`,
   );
 }
 
@@ -236,5 +236,5 @@ function saverOf(rest: Uint8Array, before: Buffer): ReadFile["savedBy"] {
   const padding = rest.subarray(0, Math.max(0, rest.length - SHA256_BYTES));
   const sum = rest.subarray(padding.length);
   if (padding.every((byte) => byte === 0) && before.equals(sum)) return "etcdctl";
-  throw new CodecError(`${rest.length} bytes behind the end of the snapshot are not the checksum that etcdctl wants`);
+  throw new CodecError(`${rest.length} bytes after the end of the snapshot are not a valid etcdctl checksum`);
 }

@@ -45,7 +45,7 @@ async function* fullState(path: string): AsyncGenerator<Uint8Array> {
 
 function readLog(path: string): RecoveredLog {
   const found = recoverLog(new NodeDisk(), join(path, LOG), GROUP_ID);
-  if (found.type === "damaged") throw damaged(path, `its log is wrong: ${found.damage.reason}`);
+  if (found.type === "damaged") throw damaged(path, `its log is invalid: ${found.damage.reason}`);
   if (found.type === "recovered" && found.log.checkpoint.meta.index > 0) return found.log;
   throw new ConcordError("CONCORD_FILE_FAILED", `The data directory "${path}" is empty: its member never had any data`);
 }

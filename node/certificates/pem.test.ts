@@ -11,40 +11,40 @@ const [ca, second] = [authority.certificate, other.certificate];
 
 const count = (content: string | Uint8Array): number => readCertificates({ content, name: '"ca.crt"' }).length;
 
-describe("a bundle of two certificates is read whole", () => {
+describe("reads both certificates of a bundle", () => {
   const utf16 = Buffer.from(`\ufeff${ca}${second}`, "utf16le");
   it.each([
-    ["as it is", `${ca}${second}`],
-    ["joined without a line end", `${ca.trimEnd()}${second}`],
-    ["with the line ends of Windows and a mark", `\ufeff${ca}${second}`.replaceAll("\n", "\r\n")],
+    ["in plain PEM", `${ca}${second}`],
+    ["joined without a line break", `${ca.trimEnd()}${second}`],
+    ["with CRLF and a BOM", `\ufeff${ca}${second}`.replaceAll("\n", "\r\n")],
     ["in UTF-16", utf16],
     ["with notes in Latin-1", Buffer.from(`Certificate:\n  Issuer: O=Müller\n${ca}and\n${second}end`, "latin1")],
     ["with spaces before each line", `${ca}${second}`.replaceAll(/^/gm, "    ")],
-    ["with line ends as two characters", `${ca}${second}`.replaceAll("\n", "\\n")],
+    ["with escaped line breaks", `${ca}${second}`.replaceAll("\n", "\\n")],
     ["with a key and a certificate twice", `${ca}${authority.privateKey}${ca}${second}`],
   ])("%s", (_, content) => expect(count(content)).toBe(2));
 });
 
-describe("half a bundle is refused with the line of the fault", () => {
+describe("rejects a damaged bundle and names the line", () => {
   const line = ca.split("\n").length;
   it.each([
     ["", '"ca.crt" is empty'],
-    [leaf.privateKey, '"ca.crt" holds no PEM certificate, but PRIVATE KEY'],
-    [`${ca}${second.slice(0, -30)}`, `"ca.crt" is damaged: the CERTIFICATE of line ${line} has no end`],
-    [`${ca}${second.slice(0, 200)}\n${ca}`, `"ca.crt" is damaged: the CERTIFICATE of line ${line} has no end`],
-    [`${ca}${second.slice(30)}`, "has no beginning"],
-    [`${ca}${second.replace(/\n.{10}/, "\n")}`, `"ca.crt" is damaged: the CERTIFICATE of line ${line} is not whole`],
-    [`${ca}${second.replace(/\n.{64}\n/, "\n")}`, `"ca.crt" holds a certificate in line ${line} that cannot be read`],
+    [leaf.privateKey, '"ca.crt" contains no PEM certificate, only PRIVATE KEY'],
+    [`${ca}${second.slice(0, -30)}`, `"ca.crt" is damaged: the CERTIFICATE at line ${line} has no END line`],
+    [`${ca}${second.slice(0, 200)}\n${ca}`, `"ca.crt" is damaged: the CERTIFICATE at line ${line} has no END line`],
+    [`${ca}${second.slice(30)}`, "has no BEGIN line"],
+    [`${ca}${second.replace(/\n.{10}/, "\n")}`, `"ca.crt" is damaged: the CERTIFICATE at line ${line} is incomplete`],
+    [`${ca}${second.replace(/\n.{64}\n/, "\n")}`, `"ca.crt" contains an invalid certificate at line ${line}`],
   ])("%#", (content, message) => expect(() => count(Buffer.from(content))).toThrow(message));
 
-  it("and so is what is not PEM", () => {
+  it("rejects input that is not PEM", () => {
     const { raw } = readCertificates({ content: ca, name: "" })[0]!;
     expect(() => count(raw)).toThrow('"ca.crt" is DER, expected PEM');
     const read = (content: string) => readCertificates({ content, name: "tls.ca" });
     expect(() => read("/etc/ca.crt")).toThrow(
-      'tls.ca is "/etc/ca.crt", expected the text of a PEM file and not its path',
+      'tls.ca is "/etc/ca.crt", expected the contents of a PEM file, not its path',
     );
-    expect(() => read(Buffer.from(ca).toString("base64"))).toThrow("tls.ca is PEM in base64");
+    expect(() => read(Buffer.from(ca).toString("base64"))).toThrow("tls.ca is base64-encoded PEM");
   });
 });
 
@@ -53,7 +53,7 @@ describe("private keys", () => {
   const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey;
   const read = (content: string) => readPrivateKeys({ content, name: '"tls.key"' })[0];
 
-  it("are read in each of their forms", () => {
+  it("are read in every supported format", () => {
     for (const [key, type] of [
       [ec, "sec1"],
       [ec, "pkcs8"],
@@ -63,20 +63,20 @@ describe("private keys", () => {
       expect(read(`${ca}${key.export({ type, format: "pem" }).toString()}`)?.equals(key)).toBe(true);
   });
 
-  it("are refused when a passphrase protects them", () => {
+  it("are rejected if they are encrypted", () => {
     const cipher = { cipher: "aes-256-cbc", passphrase: "secret" };
     for (const type of ["pkcs1", "pkcs8"] as const)
       expect(() => read(rsa.export({ type, format: "pem", ...cipher }).toString())).toThrow(
-        '"tls.key" holds a private key that is encrypted',
+        '"tls.key" contains an encrypted private key',
       );
   });
 
-  it("find their certificate, and the others follow it in the order of TLS", () => {
+  it("are matched to their certificate, and the chain is put in TLS order", () => {
     const chain = `${second}${ca}${leaf.certificate}`;
     const pair = readPair({ content: chain, name: "a" }, { content: leaf.privateKey, name: "b" });
     expect(pair.chain.map(({ subject }) => subject)).toEqual(["CN=m1", "CN=ca", "CN=other"]);
     expect(() => readPair({ content: ca, name: '"a"' }, { content: leaf.privateKey, name: '"b"' })).toThrow(
-      '"b" does not hold the private key of the certificate in "a"',
+      '"b" does not contain the private key for the certificate in "a"',
     );
   });
 });

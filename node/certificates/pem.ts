@@ -50,10 +50,10 @@ export function readCertificates(source: PemSource): readonly X509Certificate[] 
       try {
         return new X509Certificate(der);
       } catch (cause) {
-        throw rejection(source, `holds a certificate in line ${line} that cannot be read`, cause);
+        throw rejection(source, `contains an invalid certificate at line ${line}`, cause);
       }
     });
-  if (certificates.length === 0) throw rejection(source, `holds no PEM certificate${instead(blocks)}`);
+  if (certificates.length === 0) throw rejection(source, `contains no PEM certificate${instead(blocks)}`);
   return [...new Map(certificates.map((each) => [each.fingerprint256, each])).values()];
 }
 
@@ -70,18 +70,18 @@ export function readPrivateKeys(source: PemSource): readonly KeyObject[] {
       if (isEncrypted)
         throw rejection(
           source,
-          "holds a private key that is encrypted; `openssl pkey -in FILE -out NEW` writes it without a passphrase",
+          "contains an encrypted private key; remove the passphrase with `openssl pkey -in FILE -out NEW`",
         );
       const type = KEY_TYPES[label];
       if (type === undefined)
-        throw rejection(source, `holds a key of the kind "${label}", expected one of TLS: "PRIVATE KEY"`);
+        throw rejection(source, `contains a key of type "${label}", expected a TLS key ("PRIVATE KEY")`);
       try {
         return crypto().createPrivateKey({ key: der, format: "der", type });
       } catch (cause) {
-        throw rejection(source, `holds a private key in line ${line} that cannot be read`, cause);
+        throw rejection(source, `contains an invalid private key at line ${line}`, cause);
       }
     });
-  if (keys.length === 0) throw rejection(source, `holds no PEM private key${instead(blocks)}`);
+  if (keys.length === 0) throw rejection(source, `contains no PEM private key${instead(blocks)}`);
   return keys;
 }
 
@@ -94,7 +94,7 @@ export function readRevocationLists(source: PemSource): readonly Buffer[] {
   if (isDer(source.content)) return [Buffer.from(source.content as Uint8Array)];
   const blocks = blocksOf(source);
   const lists = blocks.filter(({ label }) => LIST.test(label)).map(({ der }) => der);
-  if (lists.length === 0) throw rejection(source, `holds no list of revoked certificates${instead(blocks)}`);
+  if (lists.length === 0) throw rejection(source, `contains no certificate revocation list${instead(blocks)}`);
   return lists;
 }
 
@@ -129,11 +129,12 @@ function blocksOf(source: PemSource): readonly Block[] {
       blocks.push(blockOf(source, begin, text.slice(begin.at, mark.index)));
       begin = undefined;
     } else {
-      const lost = begin === undefined ? "beginning" : "end";
-      throw rejection(source, `is damaged: the ${begin?.label ?? label} of line ${begin?.line ?? line} has no ${lost}`);
+      const lost = begin === undefined ? "BEGIN line" : "END line";
+      throw rejection(source, `is damaged: the ${begin?.label ?? label} at line ${begin?.line ?? line} has no ${lost}`);
     }
   }
-  if (begin !== undefined) throw rejection(source, `is damaged: the ${begin.label} of line ${begin.line} has no end`);
+  if (begin !== undefined)
+    throw rejection(source, `is damaged: the ${begin.label} at line ${begin.line} has no END line`);
   return blocks;
 }
 
@@ -145,7 +146,7 @@ function blockOf(
   const headers = HEADERS.exec(body)?.[0] ?? "";
   const base64 = body.slice(headers.length).replace(/\s+/g, "");
   if (!/^[A-Za-z0-9+/]+={0,2}$/.test(base64) || base64.length % 4 !== 0)
-    throw rejection(source, `is damaged: the ${label} of line ${line} is not whole`);
+    throw rejection(source, `is damaged: the ${label} at line ${line} is incomplete or not valid base64`);
   const isEncrypted = label === "ENCRYPTED PRIVATE KEY" || /^DEK-Info:|ENCRYPTED/m.test(headers);
   return { label, line, der: Buffer.from(base64, "base64"), isEncrypted };
 }
@@ -155,15 +156,15 @@ function textOf(source: PemSource): string {
   if (isDer(content))
     throw rejection(
       source,
-      "is DER, expected PEM; `openssl x509 -inform der -in FILE -out NEW` converts a certificate",
+      "is DER, expected PEM; convert a certificate with `openssl x509 -inform der -in FILE -out NEW`",
     );
   const text = typeof content === "string" ? content : (asciiOf(content) ?? decodeText(content, name, code));
   if (text.trim() === "") throw rejection(source, "is empty");
   if (typeof content === "string" && !looksLikePem(text) && !text.trim().includes("\n")) {
-    if (/^LS0tLS1CRUdJTi/.test(text)) throw rejection(source, "is PEM in base64, expected the PEM text itself");
+    if (/^LS0tLS1CRUdJTi/.test(text)) throw rejection(source, "is base64-encoded PEM, expected the PEM text itself");
     // Text without a dot may be a key, which must not appear in an error message.
-    const found = text.includes(".") ? `is "${text.slice(0, 200)}", ` : "is no PEM, ";
-    throw rejection(source, `${found}expected the text of a PEM file and not its path`);
+    const found = text.includes(".") ? `is "${text.slice(0, 200)}", ` : "is not PEM, ";
+    throw rejection(source, `${found}expected the contents of a PEM file, not its path`);
   }
   // Environment variables and JSON often carry line breaks as two-character escapes.
   return text.replace(/\\r|\\n/g, "\n").replace(/\r\n?/g, "\n");
@@ -183,7 +184,7 @@ function isDer(content: string | Uint8Array): boolean {
 /** Names the blocks that a file holds instead, which usually reveals two swapped paths. */
 function instead(blocks: readonly Block[]): string {
   const found = [...new Set(blocks.map(({ label }) => label))];
-  return found.length === 0 ? "" : `, but ${found.join(", ")}`;
+  return found.length === 0 ? "" : `, only ${found.join(", ")}`;
 }
 
 function rejection({ name, code = "CONCORD_INVALID_ARGUMENT" }: PemSource, reason: string, cause?: unknown) {

@@ -23,7 +23,7 @@ const leaf = await issueCertificate(ca, {
 });
 
 describe("certificates", () => {
-  it("an authority may sign and nothing in its name is syntax", () => {
+  it("a CA can sign, and special characters in its name are literal", () => {
     const info = parseCertificate(ca.certificate);
     expect(info.isAuthority).toBe(true);
     expect(info.usages).toEqual([]);
@@ -33,7 +33,7 @@ describe("certificates", () => {
     expect(isSignedBy(ca.certificate, ca.certificate)).toBe(true);
   });
 
-  it("a leaf carries its names and usages and does not outlive its authority", () => {
+  it("a leaf has its names and usages, and does not outlive its CA", () => {
     const info = parseCertificate(leaf.certificate);
     expect(info).toMatchObject({
       isAuthority: false,
@@ -55,7 +55,7 @@ describe("certificates", () => {
     expect(one.uris).toEqual([]);
   });
 
-  it("tells signer and key apart from those of the same name", () => {
+  it("distinguishes signers and keys that have the same name", () => {
     expect(isSignedBy(leaf.certificate, ca.certificate)).toBe(true);
     expect(isSignedBy(leaf.certificate, stranger.certificate)).toBe(false);
     expect(isSignedBy(leaf.certificate, stranger.certificate + ca.certificate)).toBe(true);
@@ -68,23 +68,23 @@ describe("certificates", () => {
 
   const good = { commonName: "m", days: 1, usages: ["clientAuth"] as const };
   it.each([
-    [{ ...good, commonName: "" }, 'The common name "" has 0 characters, wanted 1 to 64'],
-    [{ ...good, days: 0 }, "A validity of 0 days, wanted more than 0 and at most 36500"],
+    [{ ...good, commonName: "" }, 'The common name "" has 0 characters, expected 1 to 64'],
+    [{ ...good, days: 0 }, "The validity is 0 days, expected more than 0 and at most 36500"],
     [{ ...good, usages: [] }, "A certificate needs at least one usage"],
     [{ ...good, dnsNames: ["a b"] }, '"a b" is not a DNS name'],
     [{ ...good, ipAddresses: ["1.2.3"] }, '"1.2.3" is not an IP address'],
     [{ ...good, uris: ["concord://u/member/a\0b"] }, '"concord://u/member/a\0b" is not an absolute URI in ASCII'],
-    [{ ...good, now: new Date("2027-01-01") }, "The certificate authority ended at 2026-01-11T00:00:00.000Z"],
-  ])("refuses %j", async (options, message) => {
+    [{ ...good, now: new Date("2027-01-01") }, "The certificate authority expired at 2026-01-11T00:00:00.000Z"],
+  ])("rejects %j", async (options, message) => {
     await expect(issueCertificate(ca, options)).rejects.toThrow(message);
   });
 
-  it("leaves the globals of the process as they were", () => {
+  it("leaves the process's globals unchanged", () => {
     expect("getMetadata" in Reflect).toBe(false);
   });
 
-  it("refuses a PEM text without a certificate", () => {
-    expect(() => parseCertificate("hello\nworld")).toThrow("The PEM text holds no PEM certificate");
+  it("rejects PEM text without a certificate", () => {
+    expect(() => parseCertificate("hello\nworld")).toThrow("The PEM text contains no PEM certificate");
   });
 });
 

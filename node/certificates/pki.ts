@@ -100,7 +100,7 @@ export async function issueCertificate(ca: KeyPair, options: CertificateOptions)
   const issuer = new library.X509Certificate(signing.raw);
   const dates = validity(options);
   if (issuer.notAfter.getTime() <= dates.notBefore.getTime())
-    throw invalidArgument(`The certificate authority ended at ${issuer.notAfter.toISOString()}`);
+    throw invalidArgument(`The certificate authority expired at ${issuer.notAfter.toISOString()}`);
   const keys = await generateKeys();
   const issuerKeyId = options.withoutIssuerKeyId === true ? undefined : keyIdOf(issuer);
   const certificate = await library.X509CertificateGenerator.create(
@@ -121,7 +121,9 @@ export async function issueCertificate(ca: KeyPair, options: CertificateOptions)
     provider(),
   );
   if (!issued(signing, new X509Certificate(Buffer.from(certificate.rawData))))
-    throw invalidArgument("The certificate authority signs nothing that OpenSSL would accept as its own");
+    throw invalidArgument(
+      "The issued certificate does not verify against the CA; check that the CA certificate allows certificate signing",
+    );
   return { certificate: pem(certificate.toString("pem")), privateKey: await exportKey(keys.privateKey) };
 }
 
@@ -165,13 +167,15 @@ function readCa({ certificate, privateKey }: KeyPair): {
   readonly privateKey: string;
 } {
   const [first, key] = [
-    { content: certificate, name: "The certificate of the authority" },
-    { content: privateKey, name: "The key of the authority" },
+    { content: certificate, name: "The CA certificate" },
+    { content: privateKey, name: "The CA key" },
   ];
   const pair = readPair(first, key);
   const signing = pair.chain[0] as X509Certificate;
   if (!signing.ca)
-    throw invalidArgument(`The certificate of "${signing.subject}" is not that of an authority that may sign`);
+    throw invalidArgument(
+      `The certificate of "${signing.subject}" is not a CA certificate, so it cannot sign certificates`,
+    );
   return { certificate: signing, privateKey: pair.privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
 }
 
@@ -188,10 +192,10 @@ function checkOptions(options: CaOptions): void {
   const { commonName, days } = options;
   if (commonName === "" || commonName.length > COMMON_NAME_MAX)
     throw invalidArgument(
-      `The common name "${commonName}" has ${commonName.length} characters, wanted 1 to ${COMMON_NAME_MAX}`,
+      `The common name "${commonName}" has ${commonName.length} characters, expected 1 to ${COMMON_NAME_MAX}`,
     );
   if (!(days > 0 && days <= 36_500))
-    throw invalidArgument(`A validity of ${days} days, wanted more than 0 and at most 36500`);
+    throw invalidArgument(`The validity is ${days} days, expected more than 0 and at most 36500`);
 }
 
 function alternativeNames(options: Partial<CertificateOptions>): x509.JsonGeneralName[] {
@@ -272,7 +276,7 @@ function signatureOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }:
   if (type === "rsa") return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
   if (type === "ed25519") return { name: "Ed25519" };
   throw invalidArgument(
-    "The key of the certificate authority is neither RSA nor Ed25519 nor on one of the curves P-256, P-384 and P-521",
+    "The CA key has an unsupported type, expected RSA, Ed25519, or ECDSA with P-256, P-384 or P-521",
   );
 }
 

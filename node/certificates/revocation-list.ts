@@ -15,8 +15,8 @@ export async function revocationList(
   serialNumbers: readonly string[],
 ): Promise<{ readonly pem: string; readonly size: number }> {
   const library = x509Library();
-  const [certificate] = readCertificates({ content: ca.certificate, name: "The certificate of the authority" });
-  const [key] = readPrivateKeys({ content: ca.privateKey, name: "The key of the authority" });
+  const [certificate] = readCertificates({ content: ca.certificate, name: "The CA certificate" });
+  const [key] = readPrivateKeys({ content: ca.privateKey, name: "The CA key" });
   const issuer = new library.X509Certificate(certificate?.raw ?? Buffer.alloc(0));
   const now = roundedToSecond(Date.now());
   const entries = new Map(serialNumbers.map((serialNumber) => [serialNumber.toLowerCase(), now]));

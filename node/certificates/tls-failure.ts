@@ -1,28 +1,25 @@
 /** Readable messages for the certificate errors of OpenSSL and node:tls. `%` stands for the certificate. */
 const CERTIFICATE_FAULTS: Readonly<Record<string, string>> = {
-  CERT_HAS_EXPIRED: "% has expired, or one above it",
-  CERT_NOT_YET_VALID: "% is not valid yet, or one above it; compare the clocks",
+  CERT_HAS_EXPIRED: "% or one of its issuers has expired",
+  CERT_NOT_YET_VALID: "% or one of its issuers is not valid yet; check the clocks",
   CERT_REVOKED: "% has been revoked",
-  DEPTH_ZERO_SELF_SIGNED_CERT: "% is signed by none of the trusted authorities, but by itself",
-  SELF_SIGNED_CERT_IN_CHAIN: "% is signed by none of the trusted authorities",
-  UNABLE_TO_GET_ISSUER_CERT: "% is signed by none of the trusted authorities",
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "% is signed by none of the trusted authorities",
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: "% is signed by none of the trusted authorities",
-  INVALID_PURPOSE: "% is not made for this use: its extended key usage lacks clientAuth or serverAuth",
+  DEPTH_ZERO_SELF_SIGNED_CERT: "% is self-signed, not signed by a trusted CA",
+  SELF_SIGNED_CERT_IN_CHAIN: "% is not signed by a trusted CA",
+  UNABLE_TO_GET_ISSUER_CERT: "% is not signed by a trusted CA",
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "% is not signed by a trusted CA",
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: "% is not signed by a trusted CA",
+  INVALID_PURPOSE: "% is not valid for this purpose: its extended key usage lacks clientAuth or serverAuth",
 };
 
 /** Readable messages for the TLS alerts and errors that end a handshake. */
 const ALERTS: readonly (readonly [RegExp, string])[] = [
-  [/NO_APPLICATION_PROTOCOL/, "it is no address for clients, perhaps that of a member for other members"],
+  [/NO_APPLICATION_PROTOCOL/, "it is not a client address; it may be a member's peer address"],
   [/CERTIFICATE_REQUIRED/, "it requires a client certificate"],
-  [/ALERT_UNKNOWN_CA/, "it does not trust the authority of the certificate that it was shown"],
-  [/ALERT_CERTIFICATE_EXPIRED/, "the certificate that it was shown has expired"],
-  [/ALERT_CERTIFICATE_REVOKED/, "the certificate that it was shown has been revoked"],
-  [
-    /ALERT_(BAD|UNSUPPORTED)_CERTIFICATE|ALERT_CERTIFICATE_UNKNOWN/,
-    "it does not accept the certificate that it was shown",
-  ],
-  [/ALERT_PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL/, "the two sides have no version of TLS in common"],
+  [/ALERT_UNKNOWN_CA/, "it does not trust the CA of the presented certificate"],
+  [/ALERT_CERTIFICATE_EXPIRED/, "the presented certificate has expired"],
+  [/ALERT_CERTIFICATE_REVOKED/, "the presented certificate has been revoked"],
+  [/ALERT_(BAD|UNSUPPORTED)_CERTIFICATE|ALERT_CERTIFICATE_UNKNOWN/, "it rejected the presented certificate"],
+  [/ALERT_PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL/, "the two sides have no TLS version in common"],
   [/ALERT_HANDSHAKE_FAILURE|NO_SHARED_CIPHER/, "the two sides have no cipher suite in common"],
   [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|HTTP_REQUEST|UNEXPECTED_MESSAGE/, "the other side does not speak TLS"],
 ];
@@ -54,8 +51,8 @@ export function tlsFailure(error: unknown, whose: string): string | undefined {
   const { code, host, cert } = error as NodeError;
   if (typeof code !== "string") return undefined;
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
-    const names = typeof cert?.subjectaltname === "string" ? cert.subjectaltname : "no host at all";
-    return `${whose} is not for "${String(host)}", but for ${names}`;
+    const names = typeof cert?.subjectaltname === "string" ? cert.subjectaltname : "no hosts";
+    return `${whose} is not valid for "${String(host)}"; it covers ${names}`;
   }
   // The reason is in the code or, where many failures share one, in the message.
   const reported = `${code} ${error.message}`.toUpperCase().replaceAll(" ", "_");

@@ -209,7 +209,7 @@ export class TokenClient {
   /** A whole token that is given by mistake must get neither into a URL nor into the message. */
   #pathOf(id: string): string {
     if (/^[0-9a-f]{12}$/.test(id)) return named(this.#path, id);
-    throw new ConcordError("CONCORD_INVALID_ARGUMENT", "Expected the id of a token: the 12 hex digits behind cnc_");
+    throw new ConcordError("CONCORD_INVALID_ARGUMENT", "Expected a token id: the 12 hex digits after cnc_");
   }
 }
 

@@ -21,7 +21,7 @@ export function jsonCaller(connection: HttpConnection): JsonCaller {
     if (Value.Check(schema, response)) return response;
     throw new ConcordError(
       "CONCORD_INTERNAL",
-      `${connection.url}${call.path} did not answer in the form of the admin door`,
+      `${connection.url}${call.path} did not return a valid admin API response; check that the URL is a Concord member's`,
     );
   };
 }

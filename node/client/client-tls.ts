@@ -58,7 +58,7 @@ export function clientTlsFromFiles(files: {
 export function readPemFile(path: string | undefined): PemSource | undefined {
   if (path === undefined) return undefined;
   if (looksLikePem(path))
-    throw new ConcordError("CONCORD_USAGE", "A flag holds the text of a PEM file, expected its path");
+    throw new ConcordError("CONCORD_USAGE", "A flag contains the contents of a PEM file, expected its path");
   try {
     return { content: readFileSync(path), name: `The file "${path}"`, code: "CONCORD_USAGE" };
   } catch (cause) {
@@ -107,6 +107,6 @@ function faultOf(pem: string): string | undefined {
   if (notAfter <= now) return `the client certificate expired at ${notAfter.toISOString()}`;
   if (notBefore > now) return `the client certificate is not valid before ${notBefore.toISOString()}`;
   if (usages.length > 0 && !usages.includes(CERTIFICATE_USAGES.clientAuth) && !usages.includes(ANY_USAGE))
-    return "the client certificate is not made for clients: its extended key usage lacks clientAuth";
+    return "the client certificate is not valid for client authentication: its extended key usage lacks clientAuth";
   return undefined;
 }

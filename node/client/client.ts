@@ -54,7 +54,7 @@ export class Client extends KeyValueStore {
       lenientOptions("status", options, REQUEST_OPTIONS),
     );
     if (reply.type === "status") return { ...reply.status, revision };
-    throw new ConcordError("CONCORD_INTERNAL", `The answer to a status is a ${reply.type}`);
+    throw new ConcordError("CONCORD_INTERNAL", `Unexpected ${reply.type} response to a status request`);
   }
 }
 

@@ -62,7 +62,7 @@ export function tokenSourceOf(credentials: Credentials | undefined): TokenSource
     const fixed = Promise.resolve(tokenIn(token, "credentials.token", "CONCORD_INVALID_ARGUMENT"));
     return { token: () => fixed, refused: () => undefined };
   }
-  const expected = "{ token }, { tokenFile } or { user, password }, with strings that are not empty";
+  const expected = "{ token }, { tokenFile } or { user, password }, with non-empty strings";
   throw new ConcordError("CONCORD_INVALID_ARGUMENT", `credentials must be one of ${expected}`);
 }
 
@@ -90,7 +90,7 @@ function tokenIn(text: string, name: string, code: ErrorCode): string {
   const token = text.trim();
   if (/^[!-~]+$/.test(token)) return token;
   const found = token === "" ? "is empty" : "has spaces, several lines or characters outside ASCII";
-  throw new ConcordError(code, `${name} ${found}, expected one token and nothing else`);
+  throw new ConcordError(code, `${name} ${found}, expected a single token`);
 }
 
 function isText(value: unknown): value is string {

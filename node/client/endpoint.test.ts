@@ -25,10 +25,10 @@ test.each([
   "unix://run/c.sock",
   "host:2379,host:2380",
   "::1",
-])("%j is no address", (address) => {
+])("rejects %j as an address", (address) => {
   expect(() => baseUrl(address)).toThrow(`"${address}" is not an address like https://host:2379`);
 });
 
-test("an address of IPv6 needs its brackets, and is told so", () => {
+test("suggests brackets for an IPv6 address without them", () => {
   expect(() => baseUrl("::1:2379")).toThrow(/, or like \[::1\]:2379$/);
 });

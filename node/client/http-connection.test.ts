@@ -43,32 +43,32 @@ const respond = (status: string, body: string) => (socket: Socket) =>
 
 test.each<[string, (socket: Socket) => void, ErrorCode, ErrorCode]>([
   [
-    "the connection ends before an answer",
+    "the connection closes before a response",
     (socket) => socket.destroy(),
     "CONCORD_UNREACHABLE",
     "CONCORD_OUTCOME_UNKNOWN",
   ],
   [
-    "the answer is cut off",
+    "the response is truncated",
     (socket) => socket.end("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf"),
     "CONCORD_UNREACHABLE",
     "CONCORD_OUTCOME_UNKNOWN",
   ],
   [
-    "the member says why",
+    "the member returns an error",
     respond("503 X", '{"code":"CONCORD_NO_LEADER","detail":"no leader"}'),
     "CONCORD_NO_LEADER",
     "CONCORD_NO_LEADER",
   ],
-  ["a proxy answers", respond("502 X", "<html>"), "CONCORD_UNREACHABLE", "CONCORD_OUTCOME_UNKNOWN"],
-  ["something else listens there", respond("404 X", "null"), "CONCORD_INVALID_ARGUMENT", "CONCORD_INVALID_ARGUMENT"],
+  ["a proxy responds", respond("502 X", "<html>"), "CONCORD_UNREACHABLE", "CONCORD_OUTCOME_UNKNOWN"],
+  ["another service listens there", respond("404 X", "null"), "CONCORD_INVALID_ARGUMENT", "CONCORD_INVALID_ARGUMENT"],
 ])("%s: a read fails, a write may have happened", async (_what, behaviour, read, write) => {
   onRequest = behaviour;
   expect((await failure({ method: "GET" })).code).toBe(read);
   expect((await failure({ method: "POST" })).code).toBe(write);
 });
 
-test("no answer comes in time: a read fails, a write may have happened", async () => {
+test("on a timeout, a read fails and a write has an unknown outcome", async () => {
   await connection.close();
   connect(200);
   onRequest = () => undefined;
@@ -76,14 +76,14 @@ test("no answer comes in time: a read fails, a write may have happened", async (
   expect((await failure({ method: "POST" })).code).toBe("CONCORD_OUTCOME_UNKNOWN");
 });
 
-test("nobody listens: nothing was sent, so nothing can have happened", async () => {
+test("on a refused connection, a write fails because nothing was sent", async () => {
   await new Promise((resolve) => server.close(resolve));
   const error = await failure({ method: "POST" });
   expect(error).toMatchObject({ code: "CONCORD_UNREACHABLE", outcome: "failed", retryable: true });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
 });
 
-test("the caller's signal ends the wait", async () => {
+test("the caller's signal cancels the request", async () => {
   const controller = new AbortController();
   onRequest = () => controller.abort();
   expect((await failure({ method: "GET" }, controller.signal)).code).toBe("CONCORD_CANCELLED");
@@ -93,13 +93,13 @@ test("the caller's signal ends the wait", async () => {
 });
 
 test.each(["", "host name:2379", "ftp://host:1", "http://host:1/path", "http://host:1?x"])(
-  "%j is no URL of a member",
+  "rejects %j as a member URL",
   (url) => {
     expect(() => new HttpConnection(url)).toThrow(ConcordError);
   },
 );
 
-test("every code has an HTTP status and an exit status; only a write of unknown fate has 76", () => {
+test("every code has an HTTP status and an exit status, and only an unknown outcome exits with 76", () => {
   for (const code of Object.keys(ERROR_TABLE).filter(isErrorCode)) {
     expect(ERROR_TABLE[code].http, code).toBeGreaterThanOrEqual(400);
     expect(ERROR_TABLE[code].http, code).toBeLessThan(600);
@@ -112,7 +112,7 @@ test("every code has an HTTP status and an exit status; only a write of unknown 
   expect(exitStatus("CONCORD_MEMBER_REMOVED")).toBe(0);
 });
 
-test("instanceof across copies of the package goes by brand", () => {
+test("recognizes errors from another copy of the package by their brand", () => {
   const foreign = Object.assign(new Error("x"), { [Symbol.for("concord.error")]: true, code: "CONCORD_TIMEOUT" });
   expect(ConcordError.is(foreign)).toBe(true);
   expect(ConcordError.is(new Error("x"))).toBe(false);

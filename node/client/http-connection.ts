@@ -223,7 +223,7 @@ export class HttpConnection {
     } catch (cause) {
       const isLate = signal?.reason instanceof DOMException && signal.reason.name === "TimeoutError";
       if (ConcordError.is(cause) && cause.outcome === "failed" && !isLate) throw cause;
-      throw new ConcordError("CONCORD_UNREACHABLE", `${this.url} does not answer the login`, { cause });
+      throw new ConcordError("CONCORD_UNREACHABLE", `${this.url} did not respond to the login request`, { cause });
     }
   }
 
@@ -265,7 +265,7 @@ export class HttpConnection {
     if (neverSent(cause)) {
       return new ConcordError(
         "CONCORD_UNREACHABLE",
-        `${this.url} does not answer: ${connectionFailure(cause, this.#certificate)}`,
+        `${this.url} is not responding: ${connectionFailure(cause, this.#certificate)}`,
         {
           cause,
           details,
@@ -273,14 +273,14 @@ export class HttpConnection {
       );
     }
     if (call.method !== "GET") {
-      return new ConcordError("CONCORD_OUTCOME_UNKNOWN", `No answer to ${at}; it may have been carried out`, {
+      return new ConcordError("CONCORD_OUTCOME_UNKNOWN", `No response to ${at}; it may have been applied`, {
         cause,
         details,
       });
     }
     if (signal?.aborted === true) return new ConcordError("CONCORD_CANCELLED", undefined, { cause, details });
     const code: ErrorCode = cause.name === "TimeoutError" ? "CONCORD_TIMEOUT" : "CONCORD_UNREACHABLE";
-    return new ConcordError(code, `No answer to ${at}: ${connectionFailure(cause, this.#certificate)}`, {
+    return new ConcordError(code, `No response to ${at}: ${connectionFailure(cause, this.#certificate)}`, {
       cause,
       details,
     });
@@ -318,7 +318,7 @@ function reasonOf(error: unknown, deadline: AbortSignal): unknown {
 function limitConnecting(socket: Socket): void {
   if (!socket.connecting) return;
   const timeout = new StallTolerantTimeout(() => {
-    socket.destroy(Object.assign(new Error("no connection in time"), { code: "ETIMEDOUT", syscall: "connect" }));
+    socket.destroy(Object.assign(new Error("the connection timed out"), { code: "ETIMEDOUT", syscall: "connect" }));
   }, CONNECT_TIMEOUT_MS);
   const stop = (): void => timeout.clear();
   socket.once("encrypted" in socket ? "secureConnect" : "connect", stop).once("close", stop);
@@ -349,7 +349,7 @@ export async function collect(body: Readable, bytesMax = RESPONSE_BYTES_MAX): Pr
   for await (const chunk of body as AsyncIterable<Buffer>) {
     length += chunk.length;
     if (length > bytesMax) {
-      throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", `The answer is larger than ${bytesMax} bytes`);
+      throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", `The response is larger than ${bytesMax} bytes`);
     }
     chunks.push(chunk);
   }
@@ -363,7 +363,9 @@ function errorOf(status: number, body: Buffer, call: Call, url: string): Concord
   // A gateway that gave up says nothing about what stands behind it.
   const lost = call.method === "GET" ? "CONCORD_UNREACHABLE" : "CONCORD_OUTCOME_UNKNOWN";
   const code = status >= 500 ? lost : "CONCORD_INVALID_ARGUMENT";
-  return new ConcordError(code, `HTTP status ${status} from something that is not Concord`, { details: { status } });
+  return new ConcordError(code, `HTTP status ${status} from a proxy or server that is not Concord`, {
+    details: { status },
+  });
 }
 
 const CONNECT_ERRORS =

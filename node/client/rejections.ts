@@ -39,6 +39,6 @@ export function problemError(status: number, body: string, url: string): Concord
   if (code === undefined) return undefined;
   const details = { status, ...(compactRevision === undefined ? {} : { compactRevision }) };
   const sentence = typeof detail === "string" ? detail : undefined;
-  const message = title === REJECTED_CONNECTION ? `${url} refused the connection: ${sentence ?? code}` : sentence;
+  const message = title === REJECTED_CONNECTION ? `${url} rejected the connection: ${sentence ?? code}` : sentence;
   return new ConcordError(code, message, { details });
 }

@@ -9,7 +9,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test("a deadline is over when its time is", () => {
+test("fires when its time has elapsed", () => {
   const onOver = vi.fn();
   new StallTolerantTimeout(onOver, 5_000);
   vi.advanceTimersByTime(4_999);
@@ -18,7 +18,7 @@ test("a deadline is over when its time is", () => {
   expect(onOver).toHaveBeenCalledOnce();
 });
 
-test("a process that stood still waits once more", () => {
+test("waits once more if the process stalled", () => {
   const onOver = vi.fn();
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
   new StallTolerantTimeout(onOver, 5_000);
@@ -31,7 +31,7 @@ test("a process that stood still waits once more", () => {
   now.mockRestore();
 });
 
-test("an answer ends the wait, the second one too", () => {
+test("can be cleared during the first or the second wait", () => {
   const onOver = vi.fn();
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
   const timeout = new StallTolerantTimeout(onOver, 5_000);

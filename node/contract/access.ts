@@ -21,10 +21,15 @@ export type AuthMode = Static<typeof AuthMode>;
 /** Unlike a row, a permission has either text or base64, so it can be sent back unchanged. */
 export const Permission = request({
   verbs: Type.Array(Verb, { minItems: 1 }),
-  key: Type.Optional(Type.String({ contentEncoding: "base64", description: "The key as base64; this or keyText" })),
-  keyText: Type.Optional(Type.String({ description: "The key as text; this or key" })),
+  key: Type.Optional(
+    Type.String({ contentEncoding: "base64", description: "The key as base64; set either this or keyText" }),
+  ),
+  keyText: Type.Optional(Type.String({ description: "The key as text; set either this or key" })),
   rangeEnd: Type.Optional(
-    Type.String({ contentEncoding: "base64", description: "End of the range, exclusive; a single zero byte: no end" }),
+    Type.String({
+      contentEncoding: "base64",
+      description: "End of the range, exclusive; a single zero byte means unbounded",
+    }),
   ),
   rangeEndText: Type.Optional(Type.String({ description: "rangeEnd as text" })),
   prefix: Type.Optional(Type.Boolean({ description: "Treats the key as a prefix; an empty one means all keys" })),
@@ -42,15 +47,18 @@ export type PasswordRequest = Static<typeof PasswordRequest>;
 /** The permissions are those that the credential grants while auth is on. */
 export const Caller = Type.Object({
   auth: AuthMode,
-  user: Type.Optional(Type.String({ description: "Absent if the request proves no stored user" })),
+  user: Type.Optional(Type.String({ description: "Absent if the request is not authenticated as a stored user" })),
   tokenId: Type.Optional(Type.String({ description: "Id of the API token that was sent" })),
   roles: Names,
   permissions: Type.Array(Permission),
   capabilities: Type.Array(Capability),
   withoutAuth: Type.Optional(
     Type.Object(
-      { keys: Type.Boolean({ description: "Whether it may use all keys" }), capabilities: Type.Array(Capability) },
-      { description: "While auth is not on: what the caller may do instead" },
+      {
+        keys: Type.Boolean({ description: "Whether the caller may access all keys" }),
+        capabilities: Type.Array(Capability),
+      },
+      { description: "The permissions that apply instead while auth is not on" },
     ),
   ),
 });
@@ -59,12 +67,16 @@ export type Caller = Static<typeof Caller>;
 export const UserRequest = request({
   roles: Names,
   subjects: Type.Optional(
-    Type.Array(Type.String(), { description: "`<issuer>:<subject>`: JWTs with one of these prove this user" }),
+    Type.Array(Type.String(), {
+      description: "Entries of the form `<issuer>:<subject>`; a matching JWT authenticates as this user",
+    }),
   ),
-  password: Type.Optional(Type.Union([Password, Type.Null()], { description: "Absent: unchanged; null: none" })),
+  password: Type.Optional(
+    Type.Union([Password, Type.Null()], { description: "Omit to keep the current password; null removes it" }),
+  ),
   disabled: Type.Optional(Type.Boolean({ default: false })),
   requestsPerSecond: Type.Optional(
-    Type.Integer({ minimum: 0, default: 0, description: "At each member; 0: no limit" }),
+    Type.Integer({ minimum: 0, default: 0, description: "Rate limit at each member; 0 means no limit" }),
   ),
 });
 export type UserRequest = Static<typeof UserRequest>;
@@ -94,18 +106,21 @@ export const RoleInfo = Type.Object({
 export type RoleInfo = Static<typeof RoleInfo>;
 export const RolePage = Type.Object({ items: Type.Array(RoleInfo), cursor: Cursor });
 
-const limit = (what: string) => Type.Integer({ minimum: 0, description: `${what}; 0: no limit` });
+const limit = (what: string) => Type.Integer({ minimum: 0, description: `${what}; 0 means no limit` });
 const TenantLimits = Type.Object({
-  keys: limit("Keys under the prefix"),
-  bytes: limit("Of these keys, their uncompressed values and their content types, without history"),
-  requestsPerSecond: limit("Of all users of the tenant together, at each member"),
+  keys: limit("Number of keys under the prefix"),
+  bytes: limit("Total size of the keys, uncompressed values and content types, excluding history"),
+  requestsPerSecond: limit("Combined request rate of the tenant's users, at each member"),
   historyBytes: Type.Optional(
-    limit("Bytes of old versions and deletes, as stored. A request that omits it keeps the current limit"),
+    limit("Stored size of old versions and deletes. A request that omits it keeps the current limit"),
   ),
 });
 
 export const TenantRequest = request({
-  prefix: Type.String({ minLength: 1, description: "As text. It cannot change, nor overlap that of another tenant" }),
+  prefix: Type.String({
+    minLength: 1,
+    description: "The key prefix as text. It cannot be changed, and must not overlap another tenant's prefix",
+  }),
   limits: Type.Optional(request(Type.Partial(TenantLimits).properties)),
 });
 export type TenantRequest = Static<typeof TenantRequest>;
@@ -116,7 +131,9 @@ export const TenantInfo = Type.Object({
   usage: Type.Object({
     keys: Type.Integer(),
     bytes: Type.Integer(),
-    historyBytes: Type.Optional(Type.Integer({ description: "At this member; older releases do not report it" })),
+    historyBytes: Type.Optional(
+      Type.Integer({ description: "Measured at this member; older releases do not report it" }),
+    ),
   }),
   epoch: Epoch,
 });
@@ -126,43 +143,49 @@ export const TenantPage = Type.Object({ items: Type.Array(TenantInfo), cursor: C
 const seconds = (minimum: number, description: string) =>
   Type.Integer({ minimum, maximum: TTL_SECONDS_MAX, description });
 const TokenRoles = Type.Optional(
-  Type.Array(Type.String(), { description: "Only these of the user's roles count; absent: all of them" }),
+  Type.Array(Type.String(), {
+    description: "Restricts the token to these roles of the user. Default: all of the user's roles",
+  }),
 );
 
 export const TokenRequest = request({
-  user: Type.Optional(Type.String({ description: "Default: the caller" })),
+  user: Type.Optional(Type.String({ description: "The owner of the token. Default: the caller" })),
   roles: TokenRoles,
   description: Type.Optional(Type.String()),
-  ttlSeconds: Type.Optional(seconds(1, "Default: it never expires")),
+  ttlSeconds: Type.Optional(seconds(1, "Lifetime of the token. Default: it never expires")),
   token: Type.Optional(
     Type.String({
       writeOnly: true,
       description:
-        "An earlier token to make valid again, as after a restore; needs the capability `access`. Default: a new one",
+        "An earlier token to reinstate, for example after a restore; requires the `access` capability. Default: a new token",
     }),
   ),
 });
 export type TokenRequest = Static<typeof TokenRequest>;
 export const RotateRequest = request({
-  overlapSeconds: seconds(0, "How long the old token stays valid at most; 0 revokes it now"),
-  ttlSeconds: Type.Optional(seconds(1, "Of the new token; default: the lifetime of the old one")),
+  overlapSeconds: seconds(0, "Maximum time for which the old token stays valid; 0 revokes it immediately"),
+  ttlSeconds: Type.Optional(seconds(1, "Lifetime of the new token. Default: the same as the old token's")),
 });
 export type RotateRequest = Static<typeof RotateRequest>;
 export const TokenInfo = Type.Object({
-  id: Type.String({ description: "The part of the token behind cnc_; it is no secret" }),
+  id: Type.String({ description: "The part of the token after cnc_; it is not secret" }),
   user: Type.String(),
   roles: TokenRoles,
   description: Type.String(),
-  initial: Type.Boolean({ description: "Root's first token, which ends when root gets another credential" }),
-  createdAt: time("When it was created"),
+  initial: Type.Boolean({
+    description: "Whether this is root's initial token, which is revoked when root gets another credential",
+  }),
+  createdAt: time("Creation time"),
   expiresAt: ExpiresAt,
-  lastUsedOn: Type.Optional(Type.String({ description: "The day in UTC, YYYY-MM-DD; absent if it was never used" })),
+  lastUsedOn: Type.Optional(
+    Type.String({ description: "Date of the last use in UTC, YYYY-MM-DD; absent if it was never used" }),
+  ),
   epoch: Epoch,
 });
 export type TokenInfo = Static<typeof TokenInfo>;
 export const TokenPage = Type.Object({ items: Type.Array(TokenInfo), cursor: Cursor });
 export const CreatedToken = Type.Object({
-  token: Type.String({ description: "The secret. It is shown only this once" }),
+  token: Type.String({ description: "The secret. It is shown only once" }),
   ...TokenInfo.properties,
 });
 export type CreatedToken = Static<typeof CreatedToken>;
@@ -172,7 +195,7 @@ export const CertificateRules = Type.Object({
     Type.String({
       pattern: "^[\\w.@:-]{1,256}$",
       description:
-        "The user of client certificates that have none of their own. If it is missing, it is created with all keys and `compact`; a missing root is created too. Absent: unchanged",
+        "The default user for client certificates that match no user. If it does not exist, it is created with access to all keys and `compact`; a missing root is created too. Omit to keep the current value",
     }),
   ),
   optional: Type.Boolean({
@@ -184,7 +207,7 @@ export type CertificateRules = Static<typeof CertificateRules>;
 export const AuthRequest = request({
   mode: AuthMode,
   certificates: Type.Optional(request(CertificateRules.properties)),
-  force: Type.Optional(Type.Boolean({ description: "Turns auth on although root has neither a password nor a token" })),
+  force: Type.Optional(Type.Boolean({ description: "Enables auth even if root has neither a password nor a token" })),
 });
 export type AuthRequest = Static<typeof AuthRequest>;
 export const AuthStatus = Type.Object({ mode: AuthMode });
@@ -199,7 +222,9 @@ export const Observation = Type.Object({
   ),
   operation: Type.String(),
   administrative: Type.Optional(
-    Type.Boolean({ description: "Concord's own command line or console showed the status, or managed access" }),
+    Type.Boolean({
+      description: "Whether the requests came from Concord's own CLI or console, to show the status or manage access",
+    }),
   ),
   permissions: Type.Optional(
     Type.Array(Permission, {
@@ -208,15 +233,15 @@ export const Observation = Type.Object({
   ),
   morePermissions: Type.Optional(Type.Boolean({ description: "The requests needed more permissions than are listed" })),
   count: Type.Integer(),
-  lastAt: time("When the last one came"),
+  lastAt: time("Time of the last request"),
 });
 export type Observation = Static<typeof Observation>;
 export const ObservationsAnswer = Type.Object({ observations: Type.Array(Observation) });
 
 export const CanAnswer = Type.Object({
   allowed: Type.Boolean(),
-  roles: Type.Array(Type.String(), { description: "The roles that allow it, alone or together; empty if refused" }),
-  disabled: Type.Boolean({ description: "The user is disabled, and may do nothing" }),
+  roles: Type.Array(Type.String(), { description: "The roles that allow it, alone or together; empty if denied" }),
+  disabled: Type.Boolean({ description: "Whether the user is disabled, which denies everything" }),
 });
 export type CanAnswer = Static<typeof CanAnswer>;
 

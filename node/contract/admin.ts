@@ -89,7 +89,9 @@ export const MemberStatus = Type.Object({
   ),
   quotaBytes: Type.Optional(Type.Integer({ description: "Size in bytes above which writes are rejected" })),
   health: Type.Optional(Health),
-  machineVersionMax: Type.Optional(Type.Integer({ description: "The newest machine version that this member runs" })),
+  machineVersionMax: Type.Optional(
+    Type.Integer({ description: "The newest machine version that this member supports" }),
+  ),
   auth: Type.Optional(Type.Object({ mode: AuthMode, certificates: CertificateRules })),
 });
 export type MemberStatus = Static<typeof MemberStatus>;
@@ -126,7 +128,7 @@ export interface RestoreRequest extends Omit<GrantRequest, "auth"> {
 
 export const AccessSummary = Type.Object(
   { auth: AuthMode, users: Type.Integer(), passwords: Type.Integer(), tokens: Type.Integer() },
-  { description: "Whether auth is on, and how many users, passwords and API tokens there are" },
+  { description: "Whether auth is on, and the number of users, passwords and API tokens" },
 );
 export type AccessSummary = Static<typeof AccessSummary>;
 
@@ -180,7 +182,9 @@ export type TransferAnswer = Static<typeof TransferAnswer>;
  */
 export const HashAnswer = Type.Object({
   revision: Type.Integer(),
-  compactRevision: Type.Integer({ description: "The revision at which the member's history is compacted; -1: never" }),
+  compactRevision: Type.Integer({
+    description: "The revision at which the member's history is compacted; -1 if it was never compacted",
+  }),
   hashedFrom: Type.Optional(
     Type.Integer({
       description:

@@ -15,8 +15,8 @@ export const AuditPage = Type.Object({
   lines: Type.Array(Type.String(), { description: "Oldest first, exactly as written, so that they can be verified" }),
   next: Type.String({
     description:
-      "The cursor for the lines behind these, also for those that are written later; backward, for those before",
+      "Cursor for the following lines, including those written later; when reading backward, for the preceding lines",
   }),
-  more: Type.Boolean({ description: "Whether another page is there already" }),
+  more: Type.Boolean({ description: "Whether another page is already available" }),
 });
 export type AuditPage = Static<typeof AuditPage>;

@@ -6,11 +6,13 @@ export type ConsoleFeature = (typeof CONSOLE_FEATURES)[number];
 
 /** `console/about.json`, which the page loads before sign-in. */
 export const About = Type.Object({
-  name: Type.String({ description: "Of the cluster" }),
-  label: Type.String({ description: "--console-label; empty without one" }),
-  version: Type.String({ description: "Of the member that answers" }),
+  name: Type.String({ description: "Name of the cluster" }),
+  label: Type.String({ description: "Value of --console-label; empty if it is not set" }),
+  version: Type.String({ description: "Version of the responding member" }),
   features: Type.Array(Type.String(), { description: CONSOLE_FEATURES.join(", ") }),
-  links: Type.Array(Type.Object({ name: Type.String(), url: Type.String() }), { description: "--console-links" }),
+  links: Type.Array(Type.Object({ name: Type.String(), url: Type.String() }), {
+    description: "Value of --console-links",
+  }),
   kubernetes: Type.Optional(
     Type.Object(
       { name: Type.String(), namespace: Type.String() },

@@ -10,6 +10,6 @@ export function folderCursorText(cursor: Uint8Array): string {
 /** Returns empty bytes if there is no cursor. @throws ConcordError `CONCORD_INVALID_ARGUMENT` */
 export function folderCursorBytes(text: string | undefined): Uint8Array {
   if (text !== undefined && (text.length % 2 !== 0 || !/^[0-9a-f]+$/.test(text)))
-    throw new ConcordError("CONCORD_INVALID_ARGUMENT", "The cursor is not that of a folder's page");
+    throw new ConcordError("CONCORD_INVALID_ARGUMENT", "Invalid folder cursor; pass the cursor of the previous page");
   return Uint8Array.from(text?.match(/../g) ?? [], (digits) => Number.parseInt(digits, 16));
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { InFlight } from "./in-flight.ts";
 
-test("it has the entries and the order of a Map while entries come and go", () => {
+test("keeps the same entries and order as a Map across inserts and deletes", () => {
   const [inFlight, map] = [new InFlight<number, string>(), new Map<number, string>()];
   for (let id = 0; id < 3_000; id += 1) {
     for (const each of [inFlight, map]) each.set(id, `request ${id}`);

@@ -45,11 +45,13 @@ const CLAIM = "A name, a path with dots, or a JSON Pointer";
 
 export const IssuerRequest = Type.Object(
   {
-    url: text("What its tokens have in `iss`"),
+    url: text("The value of `iss` in its tokens"),
     otherUrls: Type.Optional(Type.Array(text("Another value of `iss` that is accepted"), { maxItems: 8 })),
-    audiences: Type.Array(text("A token needs one of these in `aud`"), { minItems: 1, maxItems: 16 }),
+    audiences: Type.Array(text("A token must have one of these in `aud`"), { minItems: 1, maxItems: 16 }),
     audienceClaim: Type.Optional(text(`The claim with the audience. ${CLAIM}; default: aud`)),
-    algorithms: Type.Optional(Type.Array(JwtAlgorithm, { minItems: 1, description: "Default: all that fit a key" })),
+    algorithms: Type.Optional(
+      Type.Array(JwtAlgorithm, { minItems: 1, description: "Default: all that are compatible with a key" }),
+    ),
     subjectClaim: Type.Optional(text(`The claim with the subject, or with a list of subjects. ${CLAIM}; default: sub`)),
     allowBoundTokens: Type.Optional(
       Type.Boolean({ description: "Accept tokens with `cnf` without checking the binding, because a gateway does" }),
@@ -59,7 +61,7 @@ export const IssuerRequest = Type.Object(
       maxItems: 64,
       description: "Entries that cannot verify a token are skipped",
     }),
-    keysUrl: Type.Optional(text("The address of its key set; default: found by OpenID discovery at `url`")),
+    keysUrl: Type.Optional(text("The URL of its key set; default: from OpenID Connect discovery at `url`")),
     refreshSeconds: Type.Optional(
       Type.Integer({
         minimum: 1,

@@ -5,17 +5,21 @@ import { BULK_ITEMS_MAX } from "./rest-limits.ts";
 
 const Count = Type.Integer({ minimum: 0 });
 const Cursor = Type.Optional(Type.String({ description: "Cursor for the next page; absent on the last page" }));
-const Time = Type.Optional(Type.Integer({ description: "By the leader's clock, unix ms, rounded down to a second" }));
+const Time = Type.Optional(
+  Type.Integer({ description: "Unix time in ms by the leader's clock, rounded down to a second" }),
+);
 
 /** When and by whom a revision was written. Fields that the member does not know are absent. */
 export const Origin = Type.Object({
   timeMs: Time,
   user: Type.Optional(Type.String()),
   administrator: Type.Optional(
-    Type.Boolean({ description: "True instead of a user: an administrator's certificate, or the embedding program" }),
+    Type.Boolean({ description: "Set instead of `user` for an administrator's certificate or the embedding program" }),
   ),
   cause: Type.Optional(
-    Type.Enum(["leaseExpired", "leaseRevoked", "ttlExpired"], { description: "Of a delete that no request named" }),
+    Type.Enum(["leaseExpired", "leaseRevoked", "ttlExpired"], {
+      description: "The reason for a delete that was not requested explicitly",
+    }),
   ),
 });
 export type Origin = Static<typeof Origin>;
@@ -31,7 +35,10 @@ export type ChangeLookup = Static<typeof ChangeLookup>;
 export const ChangeOrigins = Type.Object({
   items: Type.Array(Origin, { description: "In the order of the request; empty where nothing is known" }),
   oldest: Type.Optional(
-    Type.Object({ revision: Revision, timeMs: Time }, { description: "This member knows the revisions from here on" }),
+    Type.Object(
+      { revision: Revision, timeMs: Time },
+      { description: "The oldest revision whose origin this member knows" },
+    ),
   ),
   revision: Revision,
 });
@@ -48,19 +55,20 @@ export type RevisionsAtTime = Static<typeof RevisionsAtTime>;
 export const LeaseState = Type.Object({
   id: LeaseId,
   grantedTtlSeconds: Type.Integer(),
-  ttlSeconds: Type.Number({ minimum: 0, description: "Remaining TTL; it stands still while there is no leader" }),
+  ttlSeconds: Type.Number({ minimum: 0, description: "Remaining TTL; it is paused while there is no leader" }),
   renewedMs: Type.Integer({
-    description: "The last renewal or the grant, unix ms; too late by any time without a leader since then",
+    description:
+      "Unix time in ms of the last renewal or the grant, shifted forward by any time without a leader since then",
   }),
   renewer: Type.Optional(
     Type.Object(
       {
         user: Type.Optional(Type.String()),
-        address: Type.Optional(Type.String({ description: "While auth is on, only with the capability monitor" })),
-        member: Type.String({ description: "Name of the member that took the request" }),
-        timeMs: Type.Integer({ description: "When it did so, unix ms" }),
+        address: Type.Optional(Type.String({ description: "While auth is on, requires the `monitor` capability" })),
+        member: Type.String({ description: "Name of the member that received the request" }),
+        timeMs: Type.Integer({ description: "Unix time of the request in ms" }),
       },
-      { description: "Who last had it granted or renewed, as far as the members that answer know" },
+      { description: "The client that last granted or renewed the lease, as known to the responding members" },
     ),
   ),
 });
@@ -71,8 +79,10 @@ export const Contender = Type.Object({
   fencingToken: Revision,
   value: Type.String({ contentEncoding: "base64", description: "At most the first 256 bytes; empty with `keysOnly`" }),
   valueText: Row.properties.valueText,
-  valueBytes: Type.Integer({ minimum: 0, description: "Length of the whole value" }),
-  holder: Type.Optional(Type.String({ description: "The label given with a lock request; also with `keysOnly`" })),
+  valueBytes: Type.Integer({ minimum: 0, description: "Full length of the value" }),
+  holder: Type.Optional(
+    Type.String({ description: "The label given with a lock request; also returned with `keysOnly`" }),
+  ),
   joined: Origin,
   lease: LeaseState,
 });
@@ -83,8 +93,8 @@ export const QueuePage = Type.Object({
     Type.Object({
       name: Type.String({ contentEncoding: "base64" }),
       nameText: Row.properties.keyText,
-      waiting: Type.Integer({ minimum: 0, description: "Number of contenders behind the holder" }),
-      contenders: Type.Array(Contender, { description: "The holder, then those who wait; at most 20" }),
+      waiting: Type.Integer({ minimum: 0, description: "Number of clients waiting after the holder" }),
+      contenders: Type.Array(Contender, { description: "The holder, then the waiters; at most 20" }),
     }),
   ),
   revision: Revision,
@@ -97,7 +107,7 @@ export const LeasePage = Type.Object({
     Type.Object({
       ...LeaseState.properties,
       keyCount: Count,
-      keys: Type.Array(KeyName, { description: "At most 5 of its keys; 100 if it was asked for by `id`" }),
+      keys: Type.Array(KeyName, { description: "At most 5 of its keys; 100 if the lease was requested by `id`" }),
     }),
   ),
   count: Type.Integer({ minimum: 0, description: "Number of leases on all pages" }),

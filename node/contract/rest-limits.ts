@@ -38,6 +38,6 @@ export function jsonBytesMax(valueBytesMax: number): number {
 export function requestTooLarge(what: string, bytesMax: number): ConcordError {
   return new ConcordError(
     "CONCORD_REQUEST_TOO_LARGE",
-    `${what} is larger than ${bytesMax} bytes: see --max-request-bytes of the members, in process maxRequestBytes`,
+    `${what} is larger than ${bytesMax} bytes; the limit is the members' --max-request-bytes (maxRequestBytes if embedded)`,
   );
 }

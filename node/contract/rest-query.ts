@@ -4,14 +4,14 @@ import { Deleted, Revision, Row, RowPage, Written } from "./rest.ts";
 import { INDEX_STATES } from "./wire/query-types.ts";
 
 const count = (description: string) => Type.Integer({ minimum: 0, description });
-const unread = count("Rows that the `where` could not judge; they are neither returned nor changed");
+const unread = count("Keys skipped because `where` could not evaluate them; they are neither returned nor changed");
 const { cursor } = RowPage.properties;
 
 export const QueryExplanation = Type.Object({
   index: Type.Optional(Type.String({ description: "The index that was used; absent if the member scanned" })),
-  entries: Type.Optional(count("Entries in the interval of the index, for users who may read its whole prefix")),
-  looked: count("Rows that were looked at"),
-  matched: count("Rows that fit"),
+  entries: Type.Optional(count("Entries in the scanned index range, for users who may read the index's entire prefix")),
+  looked: count("Keys examined"),
+  matched: count("Keys that matched"),
   unread,
   micros: Type.Number({ minimum: 0, description: "Time taken, in microseconds" }),
 });
@@ -19,10 +19,10 @@ export const QueryExplanation = Type.Object({
 export const QueryPage = Type.Object({
   ...RowPage.properties,
   count: count(
-    "Plain list: the keys on this page and all later pages. Query: the rows that fit on this page, or in the whole " +
+    "Plain list: the keys on this page and all later pages. Query: the matching keys on this page, or in the entire " +
       "range if it is counted or sorted by something other than the key",
   ),
-  looked: Type.Optional(count("Query: the rows that were looked at for this page, whether they fit or not")),
+  looked: Type.Optional(count("Query: the keys examined for this page, whether or not they matched")),
   unread: Type.Optional(unread),
   explanation: Type.Optional(QueryExplanation),
 });
@@ -30,11 +30,11 @@ export type QueryPage = Static<typeof QueryPage>;
 
 const FolderSize = {
   keys: count("Keys below the prefix, at any depth, that the caller may read"),
-  bytes: count("Their keys, content types and uncompressed values; without history"),
+  bytes: count("Total size of their keys, content types and uncompressed values, excluding history"),
 };
 export const SubFolder = Type.Object({
   type: Type.Literal("folder"),
-  prefix: Type.String({ contentEncoding: "base64", description: "The whole prefix, which ends with the separator" }),
+  prefix: Type.String({ contentEncoding: "base64", description: "The full prefix, which ends with the separator" }),
   prefixText: Row.properties.keyText,
   ...FolderSize,
 });
@@ -56,7 +56,7 @@ export type DeletedPage = Static<typeof DeletedPage>;
 
 export const Difference = Type.Object(
   { before: Type.Optional(Row), after: Type.Optional(Row) },
-  { description: "A key at two revisions; a side is absent if the key had no row then" },
+  { description: "A key at two revisions; a side is absent if the key did not exist at that revision" },
 );
 export type Difference = Static<typeof Difference>;
 export const DiffPage = Type.Object({
@@ -72,9 +72,9 @@ export const RevertedPage = Type.Object({
   revision: Revision,
   until: Revision,
   revisions: Type.Array(Revision, { description: "The revisions that were written" }),
-  reverted: count("Rows that were put back or deleted"),
-  skippedChanged: count("Rows that changed after `until`"),
-  skippedAlive: count("Rows that have a TTL, or have or had a lease"),
+  reverted: count("Keys that were restored or deleted"),
+  skippedChanged: count("Keys skipped because they changed after `until`"),
+  skippedAlive: count("Keys skipped because they have a TTL, or have or had a lease"),
   unread,
   cursor,
 });
@@ -86,8 +86,8 @@ export const IndexInfo = Type.Object({
   path: Type.String(),
   state: Type.Enum([...INDEX_STATES]),
   reason: Type.String({ description: "Why it is `invalid` or has `noSpace`; otherwise empty" }),
-  entries: Type.Optional(count("Number of entries, for users who may read its whole prefix")),
-  bytes: Type.Optional(count("Memory in use, for users who may read its whole prefix")),
+  entries: Type.Optional(count("Number of entries, for users who may read its entire prefix")),
+  bytes: Type.Optional(count("Memory in use, for users who may read its entire prefix")),
 });
 export type IndexInfo = Static<typeof IndexInfo>;
 export const IndexList = Type.Object({

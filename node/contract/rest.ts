@@ -63,13 +63,16 @@ export const Row = Type.Object({
   value: Type.Optional(Base64),
   valueText: Type.Optional(Text),
   valueBytes: Type.Optional(
-    Type.Integer({ minimum: 1, description: "Length of the whole value; present only if `value` is cut or left out" }),
+    Type.Integer({
+      minimum: 1,
+      description: "Full length of the value; present only if `value` is truncated or omitted",
+    }),
   ),
   createRevision: Revision,
   modRevision: Revision,
-  version: Type.Integer({ minimum: 0, description: "Puts since the row was created" }),
+  version: Type.Integer({ minimum: 0, description: "Number of puts since the key was created" }),
   lease: Type.Optional(LeaseId),
-  ttlSeconds: Type.Optional(Type.Number({ minimum: 0, description: "Remaining TTL; absent if the row has no TTL" })),
+  ttlSeconds: Type.Optional(Type.Number({ minimum: 0, description: "Remaining TTL; absent if the key has no TTL" })),
   contentType: Type.Optional(Type.String({ description: "Content type given in the put, if any" })),
 });
 export type Row = Static<typeof Row>;
@@ -108,14 +111,14 @@ export type Deleted = Static<typeof Deleted>;
 
 export const Touched = Type.Object({
   revision: Revision,
-  touched: Type.Integer({ minimum: 0, description: "Number of rows that existed" }),
+  touched: Type.Integer({ minimum: 0, description: "Number of keys that existed" }),
 });
 export type Touched = Static<typeof Touched>;
 
 const RowTtl = Type.Number({
   minimum: 0.001,
   maximum: SECONDS_MAX,
-  description: `The row is deleted this long after the write; millisecond precision, at most ${TTL_SECONDS_MAX}`,
+  description: `The key is deleted this many seconds after the write; millisecond precision, at most ${TTL_SECONDS_MAX}`,
 });
 
 const LeaseTtl = Type.Integer({
@@ -201,7 +204,7 @@ export const TxnGet = request({
       minimum: 0,
       maximum: Number.MAX_SAFE_INTEGER,
       default: LIST_LIMIT_DEFAULT,
-      description: "Maximum number of rows; 0: no limit",
+      description: "Maximum number of keys; 0 means no limit",
     }),
   ),
   keysOnly: Type.Optional(Type.Boolean()),
@@ -209,7 +212,7 @@ export const TxnGet = request({
   sortBy: Type.Optional(
     Type.Enum(["key", "version", "createRevision", "modRevision", "value"], {
       default: "key",
-      description: "Rows are sorted before the limit is applied",
+      description: "Keys are sorted before the limit is applied",
     }),
   ),
   sortOrder: Type.Optional(Type.Enum(["ascend", "descend"])),
@@ -222,7 +225,11 @@ export const TxnDelete = request({ ...RangeFields, previous: Type.Optional(Type.
 /** Sets a row's TTL from now, and changes nothing else; 0 removes the TTL. */
 export const TouchItem = request({
   ...KeyFields,
-  ttlSeconds: Type.Number({ minimum: 0, maximum: SECONDS_MAX, description: `At most ${TTL_SECONDS_MAX}` }),
+  ttlSeconds: Type.Number({
+    minimum: 0,
+    maximum: SECONDS_MAX,
+    description: `The new TTL, at most ${TTL_SECONDS_MAX}; 0 removes the TTL`,
+  }),
 });
 export type TouchItem = Static<typeof TouchItem>;
 const oneProperty = { minProperties: 1, maxProperties: 1, additionalProperties: false };
@@ -318,7 +325,9 @@ export const BulkRows = Type.Object({ revision: Revision, items: Type.Array(Type
 export type BulkRows = Static<typeof BulkRows>;
 
 const match = Type.Optional(
-  Type.Enum([...MATCHES], { description: "With `where`: whether the row begins, continues or ceases to fit" }),
+  Type.Enum([...MATCHES], {
+    description: "With `where`: whether the key starts matching, still matches, or stops matching",
+  }),
 );
 /** A change to one key. A delete has only the key; `previous` is present if it was requested. */
 export const WatchChange = Type.Union([

@@ -4,7 +4,7 @@ import { Value } from "typebox/value";
 /** The result of `concord snapshot save`, which `--report` writes as JSON. */
 export const SavedBackup = Type.Object({
   file: Type.String(),
-  bytes: Type.Integer({ description: "As it lies there" }),
+  bytes: Type.Integer({ description: "Size as stored, after compression and encryption" }),
   sha256: Type.String(),
   clusterId: Type.String(),
   revision: Type.Integer(),

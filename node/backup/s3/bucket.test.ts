@@ -38,11 +38,11 @@ async function* bytes(length: number): AsyncGenerator<Uint8Array> {
   }
 }
 
-describe("time", () => {
+describe("timeouts", () => {
   const object = Buffer.from("0123456789".repeat(100));
   const impatient = { silenceMs: 1_000, retryMs: 10_000 };
 
-  test("is not limited for an object that comes, only for silence", async () => {
+  test("limit idle time, not the duration of a download", async () => {
     bucket.objects.set("slow", object);
     bucket.sends = (response, body) => {
       void (async () => {
@@ -57,7 +57,7 @@ describe("time", () => {
     expect(await buffer(await download(source, "slow"))).toEqual(object);
   });
 
-  test("of silence, or a cut connection, ends in asking for the rest", async () => {
+  test("resume a download after a stall or a dropped connection", async () => {
     bucket.objects.set("cut", object);
     let began = 0;
     bucket.sends = (response, body) => {
@@ -70,7 +70,7 @@ describe("time", () => {
     expect(began).toBeGreaterThanOrEqual(3);
   });
 
-  test("is left to a service that puts the parts of an object together", async () => {
+  test("allow a service time to complete a multipart upload", async () => {
     const send = vi.spyOn(Bucket.prototype, "send");
     await (await s3Folder("s3://bucket/f/", bucket.env)).place("large").write(bytes(17 * MIB));
     const gracePeriod = send.mock.calls.find(([command]) => command instanceof CompleteMultipartUploadCommand)?.[1];
@@ -79,7 +79,7 @@ describe("time", () => {
     send.mockRestore();
   });
 
-  test("does not join the beginning of one object and the end of another", async () => {
+  test("never resume a download from a different object", async () => {
     bucket.objects.set("replaced", object);
     bucket.sends = (response, body) => {
       bucket.objects.set("replaced", Buffer.alloc(1000));
@@ -94,7 +94,7 @@ describe("time", () => {
   });
 });
 
-describe("a request is tried again", () => {
+describe("a request is retried", () => {
   test.each([408, 429, 500, 502, 503, 504, "SlowDown", "cut"] as const)("after %s", async (failure) => {
     const failed = new Set<string>();
     const failsFirst = (request: string): boolean => {
@@ -116,7 +116,7 @@ describe("a request is tried again", () => {
     expect([...failed]).toEqual(isMultipart ? ["UPLOADS ", "BEGIN b", "PUT b", "COMPLETE b"] : ["PUT b"]);
   });
 
-  test("for some time, and for a short one when nothing ever answered", async () => {
+  test("for a limited time, which is shorter if the service has never responded", async () => {
     let now = 0;
     const failure = { errorType: "TRANSIENT" } as const;
     const attempts = async (hasSentResponse: boolean): Promise<{ readonly count: number; readonly ms: number }> => {
@@ -140,13 +140,13 @@ describe("a request is tried again", () => {
     expect(unknown.count).toBeGreaterThan(2);
   });
 
-  test("with the service's time when the clock of this machine is wrong", async () => {
+  test("with the service's time if the local clock is wrong", async () => {
     bucket.aheadMs = -3_600_000;
     await (await s3Location("s3://bucket/a", bucket.env)).write(bytes(3));
     expect(bucket.objects.get("a")).toHaveLength(3);
   });
 
-  test("in the region where the bucket is", async () => {
+  test("in the bucket's region", async () => {
     bucket.region = "eu-central-1";
     const folder = await s3Folder("s3://bucket/f/", { ...bucket.env, AWS_REGION: "eu-west-1" });
     await folder.place("a").write(bytes(3));
@@ -155,7 +155,7 @@ describe("a request is tried again", () => {
   });
 });
 
-describe("a failure says what it was, where, with which credentials, and what helps", () => {
+describe("an error names the cause, the endpoint, the credentials and the fix", () => {
   const failureOf = async (env: Record<string, string>): Promise<string> => {
     const location = await s3Location("s3://bucket/a", { ...bucket.env, ...env });
     return location.write(bytes(3)).then(
@@ -165,38 +165,42 @@ describe("a failure says what it was, where, with which credentials, and what he
   };
   const place = (): string => `(bucket "bucket", ${bucket.url}, region us-east-1, credentials: AWS_ACCESS_KEY_ID)`;
 
-  test("of keys", async () => {
+  test("for wrong keys", async () => {
     expect(await failureOf({ AWS_SECRET_ACCESS_KEY: "x" })).toBe(
-      `Cannot write "s3://bucket/a": SignatureDoesNotMatch (403): of the test ${place()}; the secret access key does not belong to the access key of AWS_ACCESS_KEY_ID`,
+      `Cannot write "s3://bucket/a": SignatureDoesNotMatch (403): of the test ${place()}; the secret access key does not match the access key of AWS_ACCESS_KEY_ID`,
     );
-    expect(await failureOf({ AWS_ACCESS_KEY_ID: "x" })).toContain("does not know the access key of AWS_ACCESS_KEY_ID");
+    expect(await failureOf({ AWS_ACCESS_KEY_ID: "x" })).toContain(
+      "does not recognize the access key of AWS_ACCESS_KEY_ID",
+    );
     await expect(s3Location("s3://bucket/a", { AWS_ACCESS_KEY_ID: "x" })).rejects.toMatchObject({
       code: "CONCORD_USAGE",
       message: "AWS_ACCESS_KEY_ID is set and AWS_SECRET_ACCESS_KEY is not: a bucket needs both",
     });
   });
 
-  test("of the bucket and of rights", async () => {
+  test("for a missing bucket or permission", async () => {
     bucket.answers = () => [404, "<Error><Code>NoSuchBucket</Code></Error>"];
     expect(await failureOf({})).toContain(`NoSuchBucket (404) ${place()}; create the bucket "bucket" at ${bucket.url}`);
     bucket.answers = () => [403, ""];
-    expect(await failureOf({})).toContain(`status 403 ${place()}; the credentials (AWS_ACCESS_KEY_ID) may not do that`);
+    expect(await failureOf({})).toContain(
+      `status 403 ${place()}; the credentials (AWS_ACCESS_KEY_ID) are not permitted to do this`,
+    );
   });
 
-  test("of the address", async () => {
+  test("for a wrong endpoint", async () => {
     expect(await failureOf({ AWS_ENDPOINT_URL: `http://127.0.0.1:${await freePort()}` })).toMatch(
-      /ECONNREFUSED.*; nothing listens there: correct AWS_ENDPOINT_URL, or start the service$/,
+      /ECONNREFUSED.*; nothing is listening at that address: check AWS_ENDPOINT_URL, or start the service$/,
     );
     expect(await failureOf({ AWS_ENDPOINT_URL: bucket.url.replace("http", "https") })).toMatch(
-      /; the service speaks no TLS there: an endpoint with http:\/\/ may be right$/,
+      /; the endpoint does not use TLS: try http:\/\/ instead$/,
     );
     bucket.answers = () => [200, "Welcome"];
     const folder = await s3Folder("s3://bucket/f/", bucket.env);
-    await expect(folder.list()).rejects.toThrow(/does not speak S3's protocol: the endpoint \(AWS_ENDPOINT_URL\)/);
+    await expect(folder.list()).rejects.toThrow(/is not from an S3 API: set AWS_ENDPOINT_URL/);
   });
 });
 
-test("an endpoint with a certificate of a private authority is trusted with AWS_CA_BUNDLE or ca_bundle", async () => {
+test("an endpoint with a private CA is trusted through AWS_CA_BUNDLE or ca_bundle", async () => {
   const ca = await createCa({ commonName: "storage", days: 1 });
   const ipAddresses = ["127.0.0.1"];
   const leaf = await issueCertificate(ca, { commonName: "s3", days: 1, ipAddresses, usages: ["serverAuth"] });
@@ -208,7 +212,7 @@ test("an endpoint with a certificate of a private authority is trusted with AWS_
     await (await s3Location("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: path })).write(bytes(3));
     expect(secure.objects.get("a")).toHaveLength(3);
     const untrusted = await s3Location("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: "" });
-    await expect(untrusted.write(bytes(3))).rejects.toThrow("not trusted: name it in AWS_CA_BUNDLE");
+    await expect(untrusted.write(bytes(3))).rejects.toThrow("not trusted: add it to AWS_CA_BUNDLE");
     const config = join(directory, "config");
     writeFileSync(config, `[profile private]\nca_bundle = ${path}\n`);
     const profile = { AWS_CONFIG_FILE: config, AWS_PROFILE: "private" };
@@ -217,10 +221,10 @@ test("an endpoint with a certificate of a private authority is trusted with AWS_
     writeFileSync(path, "nothing");
     const warning = vi.spyOn(process, "emitWarning").mockReturnValue();
     await (await s3Location("s3://bucket/c", { ...bucket.env, ...profile })).write(bytes(3));
-    expect(warning).toHaveBeenCalledWith(expect.stringContaining("(ca_bundle in the AWS profile) holds no PEM"));
+    expect(warning).toHaveBeenCalledWith(expect.stringContaining("(ca_bundle in the AWS profile) contains no PEM"));
     warning.mockRestore();
     await expect(s3Location("s3://bucket/a", { ...secure.env, AWS_CA_BUNDLE: path })).rejects.toThrow(
-      `The file "${path}" (AWS_CA_BUNDLE) holds no PEM certificate`,
+      `The file "${path}" (AWS_CA_BUNDLE) contains no PEM certificate`,
     );
   } finally {
     await secure.close();
@@ -228,7 +232,7 @@ test("an endpoint with a certificate of a private authority is trusted with AWS_
   }
 });
 
-test("an endpoint with https is reached through the proxy that HTTPS_PROXY names", async () => {
+test("an https endpoint is reached through the proxy in HTTPS_PROXY", async () => {
   const requested: string[] = [];
   const proxy = createServer().listen(0, "127.0.0.1");
   proxy.on("connect", ({ url = "" }, socket) => {

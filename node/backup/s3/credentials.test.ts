@@ -51,11 +51,11 @@ const save = async (env: Record<string, string>): Promise<void> => {
 
 /** By source: the variables, and what the identity service is asked. */
 const SOURCES: Readonly<Record<string, () => readonly [env: Record<string, string>, requests: readonly string[]]>> = {
-  "temporary keys in the variables": () => {
+  "temporary keys in environment variables": () => {
     const { id, secret, token } = allowed("temporary");
     return [{ AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: token }, []];
   },
-  "keys in the variables before any profile": () => {
+  "environment variables, in preference to a profile": () => {
     bucket.keys.set("id", { secret: "secret" });
     return [{ AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret", AWS_PROFILE: "nobody" }, []];
   },
@@ -64,13 +64,13 @@ const SOURCES: Readonly<Record<string, () => readonly [env: Record<string, strin
     const path = file("credentials", "[own]\naws_access_key_id = id\naws_secret_access_key = secret\n");
     return [{ AWS_SHARED_CREDENTIALS_FILE: path, AWS_PROFILE: "own" }, []];
   },
-  "a program that a profile names": () => {
+  "the credential process of a profile": () => {
     const { id, secret, token } = allowed("made");
     const given = { Version: 1, AccessKeyId: id, SecretAccessKey: secret, SessionToken: token };
     const path = file("config", `[default]\ncredential_process = cat ${file("keys", JSON.stringify(given))}\n`);
     return [{ AWS_CONFIG_FILE: path }, []];
   },
-  "IRSA, a role for a token of Kubernetes": () => {
+  "IRSA (a role for a Kubernetes token)": () => {
     identities.keys.push(allowed("role"));
     const env = {
       AWS_ROLE_ARN: "arn:aws:iam::123456789012:role/backups",
@@ -95,7 +95,7 @@ const SOURCES: Readonly<Record<string, () => readonly [env: Record<string, strin
   },
 };
 
-test("a role is assumed at a service with a private authority, and without AWS_CA_BUNDLE the error names it", async () => {
+test("assumes a role at a service with a private CA, and suggests AWS_CA_BUNDLE if the CA is not trusted", async () => {
   const ca = await createCa({ commonName: "storage", days: 1 });
   const options = { commonName: "sts", days: 1, ipAddresses: ["127.0.0.1"], usages: ["serverAuth"] } as const;
   const sts = await IdentityService.open(await issueCertificate(ca, options));
@@ -107,7 +107,7 @@ test("a role is assumed at a service with a private authority, and without AWS_C
     AWS_ENDPOINT_URL_STS: sts.url,
     NO_PROXY: "127.0.0.1",
   };
-  await expect(save(env)).rejects.toThrow(/gives no credentials: [^;]*; .* not trusted: name it in AWS_CA_BUNDLE/);
+  await expect(save(env)).rejects.toThrow(/provided no credentials: [^;]*; .* not trusted: add it to AWS_CA_BUNDLE/);
   await save({ ...env, AWS_CA_BUNDLE: file("ca.crt", ca.certificate) });
   expect(bucket.objects.get("a")).toHaveLength(3);
 });
@@ -121,13 +121,13 @@ describe("credentials come from", () => {
   });
 });
 
-describe("a backup that runs for months", () => {
+describe("a long-running backup", () => {
   const pod = (): Record<string, string> => ({
     AWS_ENDPOINT_URL_S3: bucket.url,
     AWS_CONTAINER_CREDENTIALS_FULL_URI: `${identities.url}/v1/credentials`,
   });
 
-  test("has new credentials before the old ones end", async () => {
+  test("renews its credentials before they expire", async () => {
     identities.keys.push(allowed("first", Date.now() + 60_000), allowed("second"));
     const folder = await s3Folder("s3://bucket/", pod());
     await folder.list();
@@ -137,7 +137,7 @@ describe("a backup that runs for months", () => {
     expect(await folder.list()).toEqual([]);
   });
 
-  test("asks for others when the bucket refuses those it has", async () => {
+  test("fetches new credentials if the bucket rejects the current ones", async () => {
     identities.keys.push(allowed("first"), allowed("second"));
     const folder = await s3Folder("s3://bucket/", pod());
     await folder.list();
@@ -150,24 +150,26 @@ describe("a backup that runs for months", () => {
   });
 });
 
-describe("without credentials it says", () => {
-  test("what may give some", async () => {
+describe("without credentials, the error", () => {
+  test("lists the possible sources", async () => {
     await expect(save({})).rejects.toMatchObject({
       code: "CONCORD_FILE_FAILED",
-      message: expect.stringMatching(/there are no credentials .*: set AWS_ACCESS_KEY_ID .*, or AWS_PROFILE/) as string,
+      message: expect.stringMatching(
+        /no credentials were found .*: set AWS_ACCESS_KEY_ID .*, or AWS_PROFILE/,
+      ) as string,
     });
   });
 
-  test("which source gives none, and why", async () => {
-    await expect(save({ AWS_PROFILE: "nobody" })).rejects.toThrow(/the profile "nobody" gives no credentials: /);
+  test("names the source that failed, and the reason", async () => {
+    await expect(save({ AWS_PROFILE: "nobody" })).rejects.toThrow(/the profile "nobody" provided no credentials: /);
     const role = { AWS_ROLE_ARN: "arn:aws:iam::1:role/r", AWS_WEB_IDENTITY_TOKEN_FILE: file("token", "t") };
     await expect(save({ ...role, AWS_PROFILE: "", AWS_ENDPOINT_URL_STS: identities.url })).rejects.toThrow(
-      /the role arn:aws:iam::1:role\/r gives no credentials: /,
+      /the role arn:aws:iam::1:role\/r provided no credentials: /,
     );
   });
 });
 
-test("a login with SSO is used", async () => {
+test("uses an SSO login", async () => {
   const { HOME } = process.env;
   identities.keys.push(allowed("person"));
   const start = "https://own.awsapps.example/start";

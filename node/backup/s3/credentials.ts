@@ -42,7 +42,7 @@ export function credentialsOf(env: Environment): Credentials {
       }
     },
   });
-  return { provider, source: named ?? "the default profile or the instance" };
+  return { provider, source: named ?? "the default profile or the instance role" };
 }
 
 /** What the variables lead to; without any, whatever this machine has. */
@@ -51,15 +51,15 @@ function sourceIn(env: Environment): string | undefined {
   if (set("AWS_PROFILE")) return `the profile "${env["AWS_PROFILE"]}"`;
   if (set("AWS_WEB_IDENTITY_TOKEN_FILE") && set("AWS_ROLE_ARN")) return `the role ${env["AWS_ROLE_ARN"]}`;
   if (set("AWS_CONTAINER_CREDENTIALS_FULL_URI") || set("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"))
-    return "the identity of the container";
+    return "the container's identity";
   return undefined;
 }
 
 function reasonOf(source: string | undefined, cause: unknown): string {
   const reason = cause instanceof Error ? cause.message.trim().split("\n")[0] : String(cause);
-  if (source !== undefined) return `${source} gives no credentials: ${reason}`;
+  if (source !== undefined) return `${source} provided no credentials: ${reason}`;
   return (
-    `there are no credentials (${reason}): set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or run where ` +
-    "an identity of AWS is given (a role of the ServiceAccount, container or instance)"
+    `no credentials were found (${reason}): set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or run with ` +
+    "an AWS identity (a role for the ServiceAccount, container or instance)"
   );
 }

@@ -60,7 +60,9 @@ async function* resumed(bucket: Bucket, Key: string, first: GetObjectCommandOutp
     const rest = { Range: `bytes=${at}-`, ...(ETag === undefined ? {} : { IfMatch: ETag }) };
     const next = await bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key, ...rest }));
     if (next.ContentRange?.startsWith(`bytes ${at}-`) !== true)
-      throw new Error(`the connection broke after ${at} bytes, and the service does not give the rest alone`);
+      throw new Error(
+        `the connection broke after ${at} bytes, and the service does not support resuming with a range request`,
+      );
     body = next.Body;
   }
 }

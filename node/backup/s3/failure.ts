@@ -39,25 +39,25 @@ interface FailureInfo {
 
 /** By the code of S3's error, or of the failure of the connection. */
 const ADVICE: Readonly<Record<string, (info: FailureInfo) => string>> = {
-  AccessDenied: ({ source }) => `the credentials (${source}) may not do that: allow it in their policy`,
+  AccessDenied: ({ source }) => `the credentials (${source}) are not permitted to do this: allow it in their policy`,
   InvalidObjectState: () => "the object is archived: restore it from its storage class first",
   NoSuchBucket: ({ bucket, address }) =>
     `create the bucket "${bucket}" at ${address}, or correct its name, region or endpoint`,
-  InvalidAccessKeyId: ({ source, address }) => `${address} does not know the access key of ${source}`,
-  SignatureDoesNotMatch: ({ source }) => `the secret access key does not belong to the access key of ${source}`,
+  InvalidAccessKeyId: ({ source, address }) => `${address} does not recognize the access key of ${source}`,
+  SignatureDoesNotMatch: ({ source }) => `the secret access key does not match the access key of ${source}`,
   ExpiredToken: ({ source }) =>
-    `the temporary credentials of ${source} have expired: give new ones, or a role that is renewed`,
-  InvalidToken: ({ source }) => `the session token (AWS_SESSION_TOKEN) does not belong to the access key of ${source}`,
+    `the temporary credentials of ${source} have expired: provide new ones, or use a role that is renewed automatically`,
+  InvalidToken: ({ source }) => `the session token (AWS_SESSION_TOKEN) does not match the access key of ${source}`,
   RequestTimeTooSkewed: () => `the clock of this machine is wrong: it shows ${new Date().toISOString()}`,
-  NotImplemented: ({ address }) => `${address} does not know this request`,
-  ENOTFOUND: () => "there is no such host: correct AWS_ENDPOINT_URL or AWS_REGION, or the name service",
-  ECONNREFUSED: () => "nothing listens there: correct AWS_ENDPOINT_URL, or start the service",
-  EPROTO: () => "the service speaks no TLS there: an endpoint with http:// may be right",
-  HPE_INVALID_CONSTANT: () => "the service speaks no HTTP there: an endpoint with https:// may be right",
+  NotImplemented: ({ address }) => `${address} does not support this request`,
+  ENOTFOUND: () => "the host was not found: check AWS_ENDPOINT_URL, AWS_REGION and DNS",
+  ECONNREFUSED: () => "nothing is listening at that address: check AWS_ENDPOINT_URL, or start the service",
+  EPROTO: () => "the endpoint does not use TLS: try http:// instead",
+  HPE_INVALID_CONSTANT: () => "the endpoint does not use plain HTTP: try https:// instead",
 };
-const NO_S3 = "what answers does not speak S3's protocol: the endpoint (AWS_ENDPOINT_URL) has to be that of the API";
+const NO_S3 = "the response is not from an S3 API: set AWS_ENDPOINT_URL to the service's API endpoint";
 const UNTRUSTED =
-  "its certificate authority is not trusted: name it in AWS_CA_BUNDLE, or on Kubernetes in s3.caSecretRef";
+  "its certificate authority is not trusted: add it to AWS_CA_BUNDLE, or on Kubernetes to s3.caSecretRef";
 
 /** @param source - of the credentials */
 export function explained(error: unknown, bucket: string, settings: Settings, source: string): BucketFailure {
@@ -95,7 +95,7 @@ const connectionText = (message: string): string =>
 
 function responseText(name: string, message: string, status: number): string {
   if (/^(Unknown|Error|NotFound|NoSuchKey)$/.test(name))
-    return status === 404 ? "there is no such object" : `status ${status}`;
+    return status === 404 ? "the object does not exist" : `status ${status}`;
   return message === "UnknownError" || message === "" ? `${name} (${status})` : `${name} (${status}): ${message}`;
 }
 

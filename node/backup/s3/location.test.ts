@@ -24,8 +24,8 @@ async function* bytes(length: number): AsyncGenerator<Uint8Array> {
 
 const whole = async (length: number): Promise<Buffer> => buffer(bytes(length));
 
-describe("an object of a bucket", () => {
-  test("is put in one request when it is small, in parts when it is not, and read back", async () => {
+describe("an S3 object", () => {
+  test("is uploaded in one request if small and in parts if large, and can be read back", async () => {
     // As buckets with Object Lock do.
     bucket.isLocked = true;
     for (const [length, requests] of [
@@ -44,7 +44,7 @@ describe("an object of a bucket", () => {
     }
   });
 
-  test("is there when the answer to the last request of its upload was lost", async () => {
+  test("exists even if the response to the last upload request was lost", async () => {
     let lost = 0;
     bucket.breaks = (request, isDone) => isDone && request.startsWith("COMPLETE") && (lost += 1) === 1;
     const location = await s3Location("s3://bucket/large", bucket.env);
@@ -53,7 +53,7 @@ describe("an object of a bucket", () => {
     expect((await buffer(await location.read())).equals(await whole(17 * MIB))).toBe(true);
   });
 
-  test("is there when its parts were put together only after an error behind the status of a success", async () => {
+  test("exists if completion succeeds after an error inside a 200 response", async () => {
     const error = "<Error><Code>InternalError</Code><Message>We had a bad day</Message></Error>";
     let failures = 0;
     bucket.answers = (request) =>
@@ -64,7 +64,7 @@ describe("an object of a bucket", () => {
     expect(bucket.objects.get("large")).toHaveLength(17 * MIB);
   });
 
-  test("is not there when its upload was ended by somebody else, whatever was under its name before", async () => {
+  test("is reported as failed if another client aborted the upload, even if an older object has its name", async () => {
     bucket.objects.set("large", Buffer.alloc(17 * MIB));
     bucket.breaks = (request, isDone) => {
       if (request.startsWith("COMPLETE") && !isDone) bucket.endUploads();
@@ -74,7 +74,7 @@ describe("an object of a bucket", () => {
     await expect(location.write(bytes(17 * MIB))).rejects.toMatchObject({ code: "CONCORD_FILE_FAILED" });
   });
 
-  test("leaves nothing when its bytes break off", async () => {
+  test("leaves nothing behind if its source stream fails", async () => {
     async function* broken(): AsyncGenerator<Uint8Array> {
       yield* bytes(17 * MIB);
       throw new Error("no more");
@@ -84,7 +84,7 @@ describe("an object of a bucket", () => {
     expect(bucket.uploads.size).toBe(0);
   });
 
-  test("takes away what killed processes left of uploads in the folder of its cluster, and nothing else", async () => {
+  test("aborts only the abandoned uploads in its cluster's folder", async () => {
     const day = 86_400_000;
     const left = (id: string, key: string, ageMs: number) =>
       bucket.uploads.set(id, { key, startedMs: Date.now() - ageMs, parts: new Map() });
@@ -96,7 +96,7 @@ describe("an object of a bucket", () => {
   });
 });
 
-test("what an endpoint that names the bucket too once led to is found and removed", async () => {
+test("finds and removes objects that an earlier release wrote through an endpoint that includes the bucket", async () => {
   const endpoint = "https://bucket.s3.eu-west-1.amazonaws.com";
   expect((await Bucket.open("bucket", { ...bucket.env, AWS_ENDPOINT_URL: endpoint })).formerKey("a")).toBe("bucket/a");
   const former = vi.spyOn(Bucket.prototype, "formerKey").mockImplementation((key) => `former/${key}`);
@@ -113,7 +113,7 @@ test("what an endpoint that names the bucket too once led to is found and remove
   }
 });
 
-test("a folder lists what is under its name, however much, and nothing else", async () => {
+test("a folder lists exactly the objects under its prefix, across pages", async () => {
   const folder = await s3Folder("s3://bucket/pre/fix/", bucket.env);
   expect(await folder.list()).toEqual([]);
   for (let at = 0; at < 1001; at += 1) bucket.objects.set(`pre/fix/${at}/x`, Buffer.alloc(0));
@@ -125,14 +125,16 @@ test("a folder lists what is under its name, however much, and nothing else", as
   expect(bucket.objects.get("pre/fix/7/x")).toHaveLength(3);
 });
 
-test("a bucket as a whole is a folder, and no object", async () => {
+test("a bucket without a key is a folder, not an object", async () => {
   const folder = await s3Folder("s3://bucket/", bucket.env);
   await folder.place("a/b").write(bytes(3));
   expect(await folder.list()).toEqual(["a/b"]);
-  await expect(s3Location("s3://bucket/", bucket.env)).rejects.toThrow("names no object, expected s3://<bucket>/<key>");
+  await expect(s3Location("s3://bucket/", bucket.env)).rejects.toThrow(
+    "has no object key, expected s3://<bucket>/<key>",
+  );
 });
 
-test("names may have every character that people use", async () => {
+test("names may contain special characters", async () => {
   const name = "backups (prod)/it's + 100% grün! *~/a&b=c, d;e:f@g$h";
   const folder = await s3Folder(`s3://bucket/${name}/`, bucket.env);
   await folder.place("x y/ü+1.zst").write(bytes(3));

@@ -22,7 +22,7 @@ const LOCATION = /^s3:\/\/([A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9])(?:\/+(.*
  */
 export async function s3Location(name: string, env: Environment): Promise<BackupLocation> {
   const { bucket, key } = await bucketOf(name, env);
-  if (key === "") throw new ConcordError("CONCORD_USAGE", `"${name}" names no object, expected s3://<bucket>/<key>`);
+  if (key === "") throw new ConcordError("CONCORD_USAGE", `"${name}" has no object key, expected s3://<bucket>/<key>`);
   return objectLocation(bucket, name, key);
 }
 
@@ -41,7 +41,7 @@ export async function s3Folder(name: string, env: Environment): Promise<Folder> 
 async function bucketOf(name: string, env: Environment): Promise<{ readonly bucket: Bucket; readonly key: string }> {
   const [, bucket, key = ""] = LOCATION.exec(name) ?? [];
   if (bucket === undefined)
-    throw new ConcordError("CONCORD_USAGE", `"${name}" names no bucket, expected s3://<bucket>/<key>`);
+    throw new ConcordError("CONCORD_USAGE", `"${name}" has no valid bucket name, expected s3://<bucket>/<key>`);
   return { bucket: await Bucket.open(bucket, env), key };
 }
 

@@ -51,7 +51,7 @@ export class Retries implements Strategy {
     const delayMs = Math.max(pauseMs, Math.min(requestedForMs, PAUSE_MAX_MS));
     const limitMs = this.#contact.hasSentResponse ? this.#limitMs : Math.min(this.#limitMs, FIRST_RESPONSE_MS);
     if (!isPassing(failure, status) || this.#now() + delayMs > startedMs + limitMs)
-      return Promise.reject(new Error("The failure is final"));
+      return Promise.reject(new Error("The request will not be retried"));
     return Promise.resolve(attempt(count + 1, delayMs, startedMs));
   }
 

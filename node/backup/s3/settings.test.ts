@@ -29,7 +29,7 @@ async function addressOf(env: Environment, change = (settings: Settings) => sett
   return requests.join();
 }
 
-test("requests go to the host of their region, or to the endpoint that is given", async () => {
+test("sends requests to the region's host or to the configured endpoint", async () => {
   const addresses: readonly (readonly [Environment, string])[] = [
     [{}, "https://backups.s3.us-east-1.amazonaws.com/key"],
     [{ AWS_REGION: "", AWS_DEFAULT_REGION: "eu-west-1" }, "https://backups.s3.eu-west-1.amazonaws.com/key"],
@@ -49,7 +49,7 @@ test("requests go to the host of their region, or to the endpoint that is given"
   for (const [env, address] of addresses) expect(await addressOf(env)).toBe(address);
 });
 
-test("a service that wants the bucket in the host gets it there", async () => {
+test("switches to virtual-hosted addressing if the service requires it", async () => {
   const env = { AWS_ENDPOINT_URL: "https://oss-cn-hangzhou.aliyuncs.example" };
   const rejection = { name: "SecondLevelDomainForbidden", $metadata: { httpStatusCode: 403 } };
   const change = (settings: Settings): Settings => corrected(settings, rejection) ?? settings;
@@ -57,7 +57,7 @@ test("a service that wants the bucket in the host gets it there", async () => {
   expect(corrected(change(await settingsOf("backups", env)), rejection)).toBeUndefined();
 });
 
-test("region and endpoint may stand in the profile", async () => {
+test("reads the region and the endpoint from the profile", async () => {
   const directory = mkdtempSync(join(tmpdir(), "concord-aws-"));
   const file = join(directory, "config");
   writeFileSync(
@@ -78,12 +78,9 @@ test("region and endpoint may stand in the profile", async () => {
   }
 });
 
-test.each(["minio:9000", "//minio", "s3.example.com", "ftp://minio"])(
-  "the endpoint %s is refused",
-  async (endpoint) => {
-    await expect(settingsOf("backups", { AWS_ENDPOINT_URL: endpoint })).rejects.toMatchObject({
-      code: "CONCORD_USAGE",
-      message: expect.stringContaining(`(AWS_ENDPOINT_URL) is "${endpoint}", expected a URL like`) as string,
-    });
-  },
-);
+test.each(["minio:9000", "//minio", "s3.example.com", "ftp://minio"])("rejects the endpoint %s", async (endpoint) => {
+  await expect(settingsOf("backups", { AWS_ENDPOINT_URL: endpoint })).rejects.toMatchObject({
+    code: "CONCORD_USAGE",
+    message: expect.stringContaining(`(AWS_ENDPOINT_URL) is "${endpoint}", expected a URL like`) as string,
+  });
+});

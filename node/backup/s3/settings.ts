@@ -87,6 +87,6 @@ function urlOf(endpoint: string): URL {
   if (url !== null && /^https?:$/.test(url.protocol) && url.hostname !== "") return url;
   throw new ConcordError(
     "CONCORD_USAGE",
-    `The endpoint of the bucket (AWS_ENDPOINT_URL) is "${endpoint}", expected a URL like https://s3.example.com:9000`,
+    `The S3 endpoint (AWS_ENDPOINT_URL) is "${endpoint}", expected a URL like https://s3.example.com:9000`,
   );
 }

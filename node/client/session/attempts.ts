@@ -111,7 +111,7 @@ export class Attempts implements Disposable {
     if (!ConcordError.is(error) || isRead(this.#request)) return error;
     // One attempt may have been carried out, whatever the last one says; or the last one was sent, and has no answer.
     if (error.outcome === "unknown" || (this.#uncertain === undefined && !this.#open)) return error;
-    const unknown = `No answer to a ${this.#request.type}; it may have been done`;
+    const unknown = `No response to the ${this.#request.type} request; it may have been applied`;
     const message =
       error.code === "CONCORD_NO_LEADER" || isRejection(error.code) ? `${error.message}. ${unknown}` : unknown;
     return new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause: error });

@@ -28,7 +28,7 @@ test.each([
   ["an unrelated cluster", member("x"), "CONCORD_CLUSTER_MISMATCH", "Check the endpoints"],
   ["a restore of an unrelated cluster", member("y", ["x"]), "CONCORD_CLUSTER_MISMATCH", "Check the endpoints"],
   ["a restore that reuses revisions", member("b", ["a"], 51), "CONCORD_CLUSTER_MISMATCH", "--revision-bump"],
-  ["a member without a cluster", member(""), "CONCORD_WAITING", "no cluster yet"],
+  ["a member without a cluster", member(""), "CONCORD_WAITING", "has not joined a cluster yet"],
 ])("rejects %s", (_, other, code, advice) => {
   const identity = clientOf("a", 50);
   expect(identity.admit(other)).toMatchObject({ code, message: expect.stringContaining(advice) });

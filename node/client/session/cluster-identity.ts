@@ -31,7 +31,7 @@ export class ClusterIdentity {
     const current = this.#used.at(-1) ?? "";
     if (clusterId === current) return undefined;
     // Any cluster could be bootstrapped at this member while the connection is open.
-    if (clusterId === "") return new ConcordError("CONCORD_WAITING", `${url} belongs to no cluster yet`);
+    if (clusterId === "") return new ConcordError("CONCORD_WAITING", `${url} has not joined a cluster yet`);
     const mismatch = `${url} belongs to the cluster ${clusterId}, expected ${current}`;
     // This error is retryable, because the members of the restored cluster may only be down for a moment.
     if (this.#used.includes(clusterId))

@@ -60,7 +60,7 @@ export class SessionConnection implements MemberConnection {
     this.#welcome = welcome;
     this.#socket = socket;
     this.#silence = setInterval(() => {
-      if (!this.#heard) this.#end(unreachable(url, new Error("it has been silent for too long")));
+      if (!this.#heard) this.#end(unreachable(url, new Error("the connection has been idle for too long")));
       this.#heard = false;
     }, silenceMs);
     inBackground(this.#silence);
@@ -82,7 +82,7 @@ export class SessionConnection implements MemberConnection {
         else connection.#end(reason);
         reject(reason);
       };
-      const ungreeted = (): void => end(unreachable(url, new Error("it does not greet")));
+      const ungreeted = (): void => end(unreachable(url, new Error("it did not complete the session handshake")));
       const take = (message: ServerMessage): void => {
         if (connection !== undefined) connection.#dispatch(message);
         else if (message.type === "error") end(errorOf(message));
@@ -261,7 +261,7 @@ export class SessionConnection implements MemberConnection {
   }
 
   #endIfLeft(): void {
-    if (this.#leaving && this.#requests.size === 0) this.#end(unreachable(this.url, new Error("it stops")));
+    if (this.#leaving && this.#requests.size === 0) this.#end(unreachable(this.url, new Error("it is shutting down")));
   }
 
   #end(reason: ConcordError): void {

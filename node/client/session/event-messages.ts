@@ -28,7 +28,7 @@ export async function* eventMessages(body: AsyncIterable<Uint8Array>): AsyncGene
     if (length > MESSAGE_LENGTH_MAX)
       throw new ConcordError(
         "CONCORD_REQUEST_TOO_LARGE",
-        `A message of the watch is longer than ${MESSAGE_LENGTH_MAX}`,
+        `A watch message is longer than ${MESSAGE_LENGTH_MAX} characters`,
       );
     // Joined only when something can end in it: a large message comes in many pieces.
     if (!text.includes("\n")) continue;
@@ -58,7 +58,7 @@ function messageOf(event: string, data: unknown): EventMessage {
     case "compacted":
       return { type: "compacted", compactRevision: (data as WatchCompacted).compactRevision };
     default:
-      throw new ConcordError("CONCORD_INTERNAL", `A watch sent a message of the kind "${event}"`);
+      throw new ConcordError("CONCORD_INTERNAL", `The watch received an unknown event of type "${event}"`);
   }
 }
 

@@ -26,7 +26,7 @@ const leaderless: MemberConnection = {
   close: () => undefined,
 };
 
-test("a write without a leader has certainly failed, wherever its deadline falls", async ({ onTestFinished }) => {
+test("a write without a leader is reported as failed, whenever its deadline expires", async ({ onTestFinished }) => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const link = new SessionLink({

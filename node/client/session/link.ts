@@ -145,7 +145,10 @@ export class SessionLink {
     this.#stuckSince ??= Math.max(sentAt, this.#doneAt);
     if (performance.now() - this.#stuckSince < this.#options.gracePeriodMs) return;
     this.#stuckSince = undefined;
-    this.leave(connection, new ConcordError("CONCORD_UNREACHABLE", `${connection.url} does nothing for too long`));
+    this.leave(
+      connection,
+      new ConcordError("CONCORD_UNREACHABLE", `${connection.url} has made no progress for too long`),
+    );
   }
 
   close(): void {

@@ -60,5 +60,5 @@ export function errorOf({ code, message, revision, compactRevision }: ErrorMessa
 /** @param reason - in place of the message of the cause */
 export function unreachable(url: string, cause: unknown, reason?: string): ConcordError {
   const text = reason ?? (cause instanceof Error ? cause.message : String(cause));
-  return new ConcordError("CONCORD_UNREACHABLE", `${url} does not answer: ${text}`, { cause });
+  return new ConcordError("CONCORD_UNREACHABLE", `${url} is not responding: ${text}`, { cause });
 }

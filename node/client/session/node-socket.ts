@@ -78,7 +78,7 @@ async function rejectionOf(
 /** Something answered that knows no WebSockets; REST may reach the member behind it. */
 class NoSession extends ConcordError {
   constructor(url: string, status: number) {
-    super("CONCORD_UNREACHABLE", `${url} does not answer: HTTP status ${status} instead of a session`);
+    super("CONCORD_UNREACHABLE", `${url} did not open a session: HTTP status ${status} instead of a WebSocket upgrade`);
   }
 }
 

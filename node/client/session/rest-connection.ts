@@ -72,7 +72,10 @@ export class RestConnection implements MemberConnection {
       const body = (await collect(response.body)).toString("utf8");
       const status = response.statusCode;
       if (status >= 400)
-        throw problemError(status, body, url) ?? new Error(`HTTP status ${status} instead of a member's`);
+        throw (
+          problemError(status, body, url) ??
+          new Error(`HTTP status ${status} from a proxy or server that is not Concord`)
+        );
       return new RestConnection(url, JSON.parse(body) as StoreStatus, http, settings);
     } catch (error) {
       await http.close();
@@ -199,7 +202,7 @@ export class RestConnection implements MemberConnection {
 
   /** An answer of something between here and the member. */
   #strange(id: number, status: number): RequestOutcome {
-    const message = `HTTP status ${status} from something that is not Concord`;
+    const message = `HTTP status ${status} from a proxy or server that is not Concord`;
     if (status === 429) return rejection(id, new ConcordError("CONCORD_TOO_MANY_REQUESTS", message));
     if (status < 500) return rejection(id, new ConcordError("CONCORD_INVALID_ARGUMENT", message));
     // It says nothing about what became of the request behind it.
@@ -210,7 +213,7 @@ export class RestConnection implements MemberConnection {
   async #follow(id: number, watch: WatchRequest, signal: AbortSignal, onBegun: () => void): Promise<void> {
     const report: WatchListener = (message) => this.#listeners.get(id)?.(message);
     const silence = setTimeout(
-      () => this.#end(unreachable(this.url, new Error("a watch has been silent for too long"))),
+      () => this.#end(unreachable(this.url, new Error("a watch stream has been idle for too long"))),
       this.#silenceMs,
     ).unref();
     try {
@@ -218,7 +221,7 @@ export class RestConnection implements MemberConnection {
       if (response.statusCode >= 400) {
         const body = (await collect(response.body)).toString("utf8");
         const error = problemError(response.statusCode, body, this.url);
-        if (error === undefined) throw new Error(`HTTP status ${response.statusCode} instead of a watch`);
+        if (error === undefined) throw new Error(`HTTP status ${response.statusCode} instead of a watch stream`);
         if (error.code === "CONCORD_CLUSTER_MISMATCH") throw error;
         this.#reportEnd(id, rejection(id, blameOlderMember(error, this.url)));
         return;

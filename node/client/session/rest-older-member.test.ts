@@ -12,11 +12,11 @@ test.each<[ErrorCode, string]>([
   ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /success/0/add schema is false"],
   ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /success/0/put/keepTtl schema is false"],
   ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /success/0/txn/compare/0/count schema is false"],
-])("release 0.1.0 is too old when it says %s: %s", (code, message) => {
+])("reports a 0.1.0 member as too old if it responds with %s: %s", (code, message) => {
   expect(codeOf(code, message)).toBe("CONCORD_UNIMPLEMENTED");
 });
 
 test.each<[ErrorCode, string]>([
   ["CONCORD_URI_TOO_LONG", "The address has 30000 bytes, at most 24576 are allowed"],
   ["CONCORD_INVALID_ARGUMENT", "The body is not as expected: /compare/0/count is -1, which must be >= 0"],
-])("a wrong request keeps %s", (code, message) => expect(codeOf(code, message)).toBe(code));
+])("an invalid request keeps the code %s", (code, message) => expect(codeOf(code, message)).toBe(code));

@@ -13,6 +13,6 @@ export function blameOlderMember(error: ConcordError, url: string): ConcordError
   if (UNKNOWN[error.code]?.test(error.message) !== true) return error;
   return new ConcordError(
     "CONCORD_UNIMPLEMENTED",
-    `The member at ${url} is too old for this request, and did nothing: upgrade it. It said: ${error.message}`,
+    `The member at ${url} is too old for this request and did not apply it; upgrade it (${error.message})`,
   );
 }

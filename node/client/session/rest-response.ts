@@ -164,7 +164,7 @@ function folderReply({ entries, keys, bytes, cursor }: FolderPage): SessionReply
 function onlyReply({ results }: TxnAnswer): OperationReply {
   const [result] = results;
   if (result !== undefined) return operationReply(result);
-  throw new ConcordError("CONCORD_INTERNAL", "An operation was answered without a result");
+  throw new ConcordError("CONCORD_INTERNAL", "The response to an operation has no result");
 }
 
 function operationReply({ put, get, delete: remove, touch, add, txn }: TxnResult): OperationReply {

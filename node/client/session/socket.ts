@@ -20,5 +20,5 @@ export interface SocketListener {
 export type Dial = (listener: SocketListener) => Socket;
 
 export function closedError(code: number, reason: string): Error {
-  return new Error(reason === "" ? `the connection ended (${code})` : `${reason} (${code})`);
+  return new Error(reason === "" ? `the connection was closed (${code})` : `${reason} (${code})`);
 }

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { SESSION_WINDOW } from "../../contract/wire/types.ts";
 import { WriteSession } from "./write-session.ts";
 
-test("a session acknowledges what is over, up to the oldest write that is not", () => {
+test("a session acknowledges finished writes, up to the oldest pending one", () => {
   const session = new WriteSession();
   const [first, second, third] = [session.begin(), session.begin(), session.begin()];
   session.end(second);
@@ -13,7 +13,7 @@ test("a session acknowledges what is over, up to the oldest write that is not", 
   expect(session.attempt(session.begin())).toMatchObject({ sequence: 4, acknowledgedBelow: 4 });
 });
 
-test("a session is full when its next write would be too far ahead of the oldest", () => {
+test("a session is full when its next write would be too far ahead of the oldest pending one", () => {
   const session = new WriteSession();
   const first = session.begin();
   while (!session.isFull) session.end(session.begin());

@@ -200,7 +200,7 @@ export async function contend(
   const { lease: given, ttlSeconds = TTL_SECONDS, waitMs, signal } = options;
   textOf("name", name);
   if (!(typeof waitMs === "number" && waitMs >= 0)) throw unexpected("waitMs", waitMs, "0 or more");
-  if (given !== undefined) leaseIdOf("The id of the lease", objectOf("lease", given, "a Lease").id);
+  if (given !== undefined) leaseIdOf("lease.id", objectOf("lease", given, "a Lease").id);
   const endsAt = performance.now() + waitMs;
   // Granted without the signal: if the caller aborts meanwhile, the lease is revoked below.
   const lease = given ?? (await grantLease(backend, ttlSeconds));

@@ -111,7 +111,7 @@ export async function send<T extends SessionReply["type"]>(
 ): Promise<ResponseOf<T>> {
   const response = await backend.carryOut(request, options);
   if (hasType(response, type)) return response;
-  throw new ConcordError("CONCORD_INTERNAL", `The answer to a ${request.type} is a ${response.reply.type}`);
+  throw new ConcordError("CONCORD_INTERNAL", `Unexpected ${response.reply.type} response to a ${request.type} request`);
 }
 
 type ResponseOf<T> = BackendResponse & { readonly reply: Extract<SessionReply, { readonly type: T }> };

@@ -103,7 +103,7 @@ export function bytesOf(value: Bytes, name = "key"): Uint8Array {
   if (isBytes(value)) return value;
   const bytes = otherBytes(value);
   if (bytes !== undefined) return convertedTo("a string or a Uint8Array", name, bytes);
-  throw unexpected(name, value, "text or bytes (Uint8Array)");
+  throw unexpected(name, value, "a string or a Uint8Array");
 }
 
 /** Version 0.1.0 also took these containers. Arrays of wider elements are excluded because their bytes are ambiguous. */
@@ -117,12 +117,16 @@ function otherBytes(value: unknown): Uint8Array | undefined {
 
 export function checkedInteger(name: string, value: number, minimum = 0): number {
   if (Number.isSafeInteger(value) && value >= minimum) return value;
-  throw unexpected(name, value, `a whole number from ${minimum}`);
+  throw unexpected(name, value, integerText(minimum));
 }
+
+/** Describes the integers from `minimum` on, for a message. */
+export const integerText = (minimum: number): string =>
+  minimum === 1 ? "a positive integer" : `an integer of at least ${minimum}`;
 
 export function textOf(name: string, value: string): string {
   if (typeof value === "string") return value;
-  throw unexpected(name, value, "text");
+  throw unexpected(name, value, "a string");
 }
 
 /** Half of a surrogate pair would reach a member elsewhere as another character. */
@@ -144,7 +148,7 @@ export function leaseIdOf(name: string, id: bigint): bigint {
   const given: unknown = id;
   if (given === false || (typeof given === "string" && /^(-?\d{1,20}|0x[\da-f]{1,16}|)$/i.test(given)))
     return convertedTo("a bigint", name, leaseIdOf(name, BigInt(given)));
-  throw unexpected(name, id, "the id of a lease as a bigint, such as 0x694d7f3c00000001n");
+  throw unexpected(name, id, "a lease id as a bigint, such as 0x694d7f3c00000001n");
 }
 
 export function deltaOf(delta: number | bigint): bigint {
@@ -253,7 +257,7 @@ export function checkedCompare(compare: Compare): Compare {
 
 function checkedTxn(txn: TxnOperation, budget: Budget, depth: number): TxnOperation {
   if (depth >= TXN_DEPTH_MAX)
-    throw new ConcordError("CONCORD_TOO_MANY_OPERATIONS", `Txns are nested deeper than ${TXN_DEPTH_MAX}`);
+    throw new ConcordError("CONCORD_TOO_MANY_OPERATIONS", `Txns are nested more than ${TXN_DEPTH_MAX} levels deep`);
   const operations = (name: string, list: readonly Operation[]): readonly Operation[] =>
     listOf(name, list, budget, (each) => checkedOperation(each, budget, depth + 1));
   return {
@@ -283,7 +287,11 @@ function checkedOperation(operation: Operation, budget: Budget, depth: number): 
     case "txn":
       return checkedTxn(operation, budget, depth);
     default:
-      throw unexpected("The type of an operation", (operation as { readonly type: unknown }).type, "one that op makes");
+      throw unexpected(
+        "The type of an operation",
+        (operation as { readonly type: unknown }).type,
+        "an operation built with op",
+      );
   }
 }
 

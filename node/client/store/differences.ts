@@ -88,7 +88,7 @@ function differenceOf(rows: RowDifference): Difference {
   const after = rows.after && new Row(rows.after);
   const row = after ?? before;
   if (row === undefined)
-    throw new ConcordError("CONCORD_INTERNAL", "The answer to a diff has a difference without a row");
+    throw new ConcordError("CONCORD_INTERNAL", "The diff response has a difference with neither side");
   return { key: row.key, keyBytes: row.keyBytes, before, after };
 }
 

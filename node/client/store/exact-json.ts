@@ -26,7 +26,8 @@ export function exactJson(name: string, whole: unknown, { safeNumbersOnly = fals
     if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value))
       return JSON.stringify(value);
     if (typeof value !== "object") throw unexpected(location, value, EXPECTED);
-    if (depth >= DEPTH_MAX) throw invalidArgument(`${name} contains itself, or is nested deeper than ${DEPTH_MAX}`);
+    if (depth >= DEPTH_MAX)
+      throw invalidArgument(`${name} contains itself, or is nested more than ${DEPTH_MAX} levels deep`);
     // Unlike `map`, `from` visits the holes of an array.
     if (Array.isArray(value))
       return `[${Array.from(value, (each, at) => write(each, `${location}[${at}]`, depth + 1)).join(",")}]`;
@@ -47,14 +48,12 @@ function hasToJson(value: unknown): value is { toJSON(): unknown } {
 function membersOf(value: object, location: string): readonly (readonly [string, unknown])[] {
   if (!isPlain(value)) {
     const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
-    const what = type === "Object" ? "an object with a prototype of its own" : `an instance of ${type}`;
+    const what = type === "Object" ? "an object with a custom prototype" : `an instance of ${type}`;
     throw invalidArgument(`${location} is ${what}, expected ${EXPECTED}`);
   }
   const members = Object.entries(value);
   if (members.length === Reflect.ownKeys(value).length) return members;
-  throw invalidArgument(
-    `${location} has a member that is a symbol or not enumerable, expected only members that JSON can hold`,
-  );
+  throw invalidArgument(`${location} has a symbol or non-enumerable property, which JSON cannot represent`);
 }
 
 /** Those of another realm too, which has its own `Object.prototype`. */

@@ -3,7 +3,7 @@
  * arguments, with a warning. Whatever is not converted here goes on unchanged to the strict checks in `checks.ts`.
  */
 import { READ_LEVELS, SORT_ORDERS, SORT_TARGETS } from "../../contract/wire/types.ts";
-import { isBytes, type Names, unknownName } from "./checks.ts";
+import { integerText, isBytes, type Names, unknownName } from "./checks.ts";
 import { alternatives } from "./option-names.ts";
 import { convertedTo, warnOnce } from "./warnings.ts";
 
@@ -37,7 +37,7 @@ export function numberOrNothing(name: string, value: unknown): number | undefine
 export function integerFrom(minimum: number, name: string, value: unknown): unknown {
   if (typeof value !== "number" || Number.isNaN(value)) return value;
   const integer = Math.min(Math.max(Math.floor(value), minimum), Number.MAX_SAFE_INTEGER);
-  return integer === value ? value : convertedTo(`an integer from ${minimum}`, name, integer);
+  return integer === value ? value : convertedTo(integerText(minimum), name, integer);
 }
 
 /** Converts what has a meaningful text form: a number, UTF-8 bytes, or an object with its own `toString`. */

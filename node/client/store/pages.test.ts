@@ -27,7 +27,7 @@ function responding(...replies: readonly SessionReply[]): StoreBackend & { reado
   };
 }
 
-test("list goes past an empty page, stays at the first revision, and asks for what its limit leaves", async () => {
+test("list continues past an empty page, keeps the first revision, and requests only the rest of its limit", async () => {
   const page = {
     type: "query",
     rows: [row],
@@ -47,7 +47,7 @@ test("list goes past an empty page, stays at the first revision, and asks for wh
   ]);
 });
 
-test("a sort or count whose client gives up before the member does still says what helps", async () => {
+test("a sort or count that times out in the client still gives advice", async () => {
   const silent = { ...responding(), carryOut: () => Promise.reject(new ConcordError("CONCORD_TIMEOUT")) };
   for (const options of [{ where, countOnly: true }, { sortBy: "/n" }] as const) {
     const page = readPage(silent, ALL, options);
@@ -70,13 +70,13 @@ test("all pages of a diff end at the revision of the first", async () => {
   expect(backend.asked).toMatchObject([{ toRevision: 0 }, { toRevision: 7, cursor }]);
 });
 
-test("a delete or revert that is refused at its first page has failed", async () => {
+test("a delete or revert that is rejected on its first page has the outcome failed", async () => {
   await expect(deleteRows(responding(), ALL, { where })).rejects.toMatchObject({ outcome: "failed" });
   await expect(revert(responding(), ALL, 2, { until: 5 })).rejects.toMatchObject({ outcome: "failed" });
 });
 
 // A page whose answer was lost is sent again, and then does not count the rows that it changed the first time.
-test.each([0, 3])("one that is refused after a page that counted %i rows is unknown", async (rows) => {
+test.each([0, 3])("a rejection after a page that counted %i keys has an unknown outcome", async (rows) => {
   const page = { cursor, unread: 0 };
   const deleting = responding({ type: "deleteWhere", deleted: rows, ...page });
   await expect(deleteRows(deleting, ALL, { where })).rejects.toMatchObject({ outcome: "unknown" });
@@ -85,7 +85,7 @@ test.each([0, 3])("one that is refused after a page that counted %i rows is unkn
   await expect(revert(reverting, ALL, 2, { until: 5 })).rejects.toMatchObject({ outcome: "unknown" });
 });
 
-test("a revert that is interrupted says with which until to repeat it", async () => {
+test("an interrupted revert reports the until with which to repeat it", async () => {
   const counts = { reverted: 3, skippedChanged: 0, skippedAlive: 0, unread: 0 };
   const backend = responding(
     { type: "range", rows: [], count: 0, more: false },

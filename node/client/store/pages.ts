@@ -26,6 +26,6 @@ export async function* pages<T extends { readonly reply: PagedReply }>(
  */
 export function interrupted(error: unknown, changed: number | undefined, advice: string): unknown {
   if (!ConcordError.is(error) || (changed === undefined && error.outcome !== "unknown")) return error;
-  const message = `${error.message}. Rows known to be changed so far: ${changed ?? 0}. ${advice}`;
+  const message = `${error.message}. Keys known to be changed so far: ${changed ?? 0}. ${advice}`;
   return new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause: error });
 }

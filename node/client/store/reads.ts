@@ -84,7 +84,7 @@ export async function readAll(backend: StoreBackend, selection: Selection, optio
   while (page.more && (limit === 0 || rows.length < limit)) {
     const { cursor, count } = page;
     if (cursor === undefined) {
-      const message = `${count} rows fit, and only the first ${rows.length} can be returned in this order; set a limit, or sort by key`;
+      const message = `${count} keys match, but only the first ${rows.length} can be returned in this order; set a limit, or sort by key`;
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
     }
     page = await query(backend, selection, { ...options, cursor, limit: limit === 0 ? 0 : limit - rows.length });
@@ -165,7 +165,7 @@ async function query(backend: StoreBackend, selection: Selection, options: PageO
 function withAdvice(error: unknown): unknown {
   if (!ConcordError.is(error) || error.code !== "CONCORD_TIMEOUT") return error;
   if (error.message !== ERROR_TABLE.CONCORD_TIMEOUT.message) return error;
-  const advice = "If the sort or count has many rows, add an index, narrow the range or allow a longer timeout";
+  const advice = "If the sort or count covers many keys, add an index, narrow the range or allow a longer timeout";
   return new ConcordError("CONCORD_TIMEOUT", `${error.message}. ${advice}`, { cause: error });
 }
 
@@ -189,8 +189,8 @@ function startOf(options: QueryOptions): Pick<QueryRequest, "revision" | "cursor
   const [, digits = "", key = ""] = /^([1-9]\d*)\.([\w-]+)$/.exec(textOf("cursor", text)) ?? [];
   const [revision, cursor] = [Number(digits), fromBase64(key) ?? FIRST_PAGE];
   if (cursor.length === 0 || cursorText(revision, cursor) !== text)
-    throw unexpected("cursor", text, "the cursor of a page");
+    throw unexpected("cursor", text, "a cursor returned by page");
   if (requested !== 0 && requested !== revision)
-    throw unexpected("revision", requested, `none, or that of the cursor: ${revision}`);
+    throw unexpected("revision", requested, `none, or the cursor's revision, ${revision}`);
   return { revision, cursor };
 }

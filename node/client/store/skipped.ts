@@ -6,8 +6,8 @@ import { warn } from "./warnings.ts";
 export function warnOfSkipped(method: "list" | "count" | "watch", unread: number): void {
   if (unread === 0) return;
   const message =
-    `${method} skipped ${unread === 1 ? "1 unread row" : `${unread} unread rows`}: a value or a string is too large for ` +
-    "the filter, so the result may be incomplete. Read such rows without where";
+    `${method} skipped ${unread === 1 ? "1 key" : `${unread} keys`}: a value or a string is too large for ` +
+    "the filter, so the result may be incomplete. Read such keys without where";
   warn("CONCORD_ROWS_UNREAD", message);
 }
 

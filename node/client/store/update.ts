@@ -44,7 +44,7 @@ export async function update(
     const written = await replace(backend, { row, readAt }, putOf(key, value, given), given);
     if (written.updated) return written;
   }
-  const message = `The row was changed by another write in each of ${ATTEMPTS_MAX} attempts; try again, or use add, merge or a lock`;
+  const message = `The key was changed by another write in each of ${ATTEMPTS_MAX} attempts; try again, or use add, merge or a lock`;
   throw new ConcordError("CONCORD_CONDITION_FAILED", message);
 }
 

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, expectTypeOf, test } from "vitest";
 import { type Where, whereText } from "./where.ts";
 
-test("JSON is written as JSON.stringify writes it (200 runs)", () => {
+test("serializes JSON like JSON.stringify (200 runs)", () => {
   fc.assert(
     fc.property(fc.dictionary(fc.string(), fc.jsonValue()), (where) => {
       fc.pre(!/\d{16}|e\+/.test(JSON.stringify(where)));
@@ -13,7 +13,7 @@ test("JSON is written as JSON.stringify writes it (200 runs)", () => {
   );
 });
 
-test("text stays as it is, and objects of another realm are plain", () => {
+test("passes text through, and treats objects from another realm as plain", () => {
   expect(whereText('{"/n": 1e400}')).toBe('{"/n": 1e400}');
   expect(whereText(runInNewContext('({ "/n": { in: [1] } })'))).toBe('{"/n":{"in":[1]}}');
 });
@@ -36,9 +36,9 @@ test.each<[string, unknown]>([
   ['where["toJSON"] is a function', { toJSON: () => ({}) }],
   ["where is an instance of Map", new Map([["/n", 1]])],
   ["where is an instance of Promise", Promise.resolve({ "/n": 1 })],
-  ["where is an object with a prototype", Object.create({ "/n": 1 })],
-  ["a member that is a symbol", { [Symbol("or")]: [] }],
-  ["not enumerable", Object.defineProperty({}, "/n", { value: 1 })],
+  ["where is an object with a custom prototype", Object.create({ "/n": 1 })],
+  ["where has a symbol", { [Symbol("or")]: [] }],
+  ["non-enumerable property", Object.defineProperty({}, "/n", { value: 1 })],
   ["where contains itself", circle],
   ["where is a function", () => true],
   ["where is null", null],
@@ -46,11 +46,11 @@ test.each<[string, unknown]>([
   ['where is ""', ""],
   ["where is an array", []],
   ["well-formed Unicode", '{"key":"\ud800"}'],
-])("refused: %s", (message, where) => {
+])("rejects a filter: %s", (message, where) => {
   expect(() => whereText(where)).toThrow(message);
 });
 
-test("the type knows what each member can be compared with", () => {
+test("the Where type restricts the operands of each field", () => {
   expectTypeOf({ "/port": { gte: 1 }, not: { key: { startsWith: "a" } } }).toExtend<Where>();
   expectTypeOf({ version: "1" }).not.toExtend<Where>();
   expectTypeOf({ "/on": { gt: true } }).not.toExtend<Where>();

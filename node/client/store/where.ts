@@ -65,6 +65,6 @@ export function whereText(where: unknown): string {
 /** For writes of many rows. Elsewhere undefined means "not given"; here a filter that is missing by mistake would change them all. */
 export function whereOfMany(options: WhereOption): string {
   if ("where" in options && options.where === undefined)
-    throw unexpected("where", undefined, "a filter; for all rows, leave it out");
+    throw unexpected("where", undefined, "a filter; omit it to select all keys");
   return whereText(options.where);
 }

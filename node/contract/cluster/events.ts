@@ -28,15 +28,19 @@ export const EVENTS_MAX = 200;
 export const ClusterEvent = Type.Object({
   type: Type.Enum([...EVENT_TYPES]),
   atMs: Type.Integer({ description: "Unix time by the clock of `seenBy`" }),
-  seenBy: Type.String({ description: "Name of a member that saw it" }),
+  seenBy: Type.String({ description: "Name of a member that observed the event" }),
   member: Type.Optional(
-    Type.String({ description: "Name of the member that it is about; missing for `compacted` and `leaderLost`" }),
+    Type.String({ description: "Name of the affected member; absent for `compacted` and `leaderLost`" }),
   ),
-  term: Type.Optional(Type.Integer({ description: "Of `leaderChanged`" })),
-  revision: Type.Optional(Type.Integer({ description: "Of `compacted`: history before it is gone" })),
-  by: Type.Optional(Type.String({ description: "Of `backupRead`: user, certificate or address of the reader" })),
-  bytes: Type.Optional(Type.Integer({ description: "Of `backupRead`" })),
-  durationMs: Type.Optional(Type.Integer({ description: "Of `backupRead`, `diskRecovered` and `overloadEnded`" })),
-  reason: Type.Optional(Type.String({ description: "Of `configurationRejected`" })),
+  term: Type.Optional(Type.Integer({ description: "The new term, for `leaderChanged`" })),
+  revision: Type.Optional(
+    Type.Integer({ description: "For `compacted`: the history before this revision was discarded" }),
+  ),
+  by: Type.Optional(Type.String({ description: "For `backupRead`: the user, certificate or address of the reader" })),
+  bytes: Type.Optional(Type.Integer({ description: "Bytes read, for `backupRead`" })),
+  durationMs: Type.Optional(
+    Type.Integer({ description: "Duration, for `backupRead`, `diskRecovered` and `overloadEnded`" }),
+  ),
+  reason: Type.Optional(Type.String({ description: "The error, for `configurationRejected`" })),
 });
 export type ClusterEvent = Readonly<Static<typeof ClusterEvent>>;

@@ -10,16 +10,16 @@ export const STEPS_MAX = 360;
 
 const time = (description: string) => Type.Optional(Type.Integer({ description }));
 const p99 = (what: string) =>
-  Type.Optional(Type.Number({ description: `${what}, 99th percentile; missing if there was none` }));
+  Type.Optional(Type.Number({ description: `${what}, 99th percentile; absent if there were none` }));
 
 /** A member's load over a short interval. */
 export const Load = Type.Object({
-  writesPerSecond: Type.Number({ description: "Writes that clients sent to this member, renewals of leases too" }),
-  readsPerSecond: Type.Number({ description: "Reads of keys, those inside of txns too" }),
-  writeP99Ms: p99("Duration of writes"),
-  readP99Ms: p99("Duration of reads"),
-  syncP99Ms: p99("Duration of writes to its log"),
-  loopDelayP99Ms: Type.Number({ description: "Delay of its event loop, 99th percentile" }),
+  writesPerSecond: Type.Number({ description: "Writes that clients sent to this member, including lease renewals" }),
+  readsPerSecond: Type.Number({ description: "Key reads, including those in transactions" }),
+  writeP99Ms: p99("Write latency"),
+  readP99Ms: p99("Read latency"),
+  syncP99Ms: p99("Log sync latency"),
+  loopDelayP99Ms: Type.Number({ description: "Event loop delay, 99th percentile" }),
 });
 export type Load = Readonly<Static<typeof Load>>;
 
@@ -39,26 +39,30 @@ const backupRead = {
 export const BackupReads = Type.Object(
   {
     full: Type.Optional(
-      Type.Object({ ...backupRead, atMs: Type.Integer({ description: "Its end" }), durationMs: Type.Integer() }),
+      Type.Object({
+        ...backupRead,
+        atMs: Type.Integer({ description: "When the backup finished" }),
+        durationMs: Type.Integer(),
+      }),
     ),
     log: Type.Optional(
       Type.Object({
         ...backupRead,
-        atMs: Type.Integer({ description: "When the reader last took something" }),
+        atMs: Type.Integer({ description: "When the reader last received data" }),
         isReading: Type.Boolean(),
-        caughtUpAtMs: time("When the reader last had the whole log; it is behind by the time since"),
+        caughtUpAtMs: time("When the reader was last caught up with the log; the time since then is its lag"),
       }),
     ),
   },
-  { description: "The last backups that were read from this member since its start" },
+  { description: "The most recent backups read from this member since it started" },
 );
 export type BackupReads = Readonly<Static<typeof BackupReads>>;
 
 export const MemberDetails = Type.Object({
-  atMs: Type.Integer({ description: "When the member said this; long ago if it does not answer" }),
+  atMs: Type.Integer({ description: "When the member reported these details; stale if it is not responding" }),
   version: Type.String(),
   startedAtMs: Type.Integer(),
-  load: Type.Object(Load.properties, { description: "In the last 10 to 20 seconds" }),
+  load: Type.Object(Load.properties, { description: "Load in the last 10 to 20 seconds" }),
   sessions: Type.Integer(),
   watches: Type.Integer(),
   keys: Type.Integer(),
@@ -67,7 +71,9 @@ export const MemberDetails = Type.Object({
   quotaBytes: Type.Integer(),
   disk: Type.Optional(Type.Object({ freeBytes: Type.Number(), totalBytes: Type.Number() })),
   memoryBytes: Type.Integer({ description: "Resident memory of its process" }),
-  compactRevision: Type.Integer({ description: "History before it is gone; -1 before the first compaction" }),
+  compactRevision: Type.Integer({
+    description: "The history before this revision was discarded; -1 before the first compaction",
+  }),
   autoCompaction: Type.Optional(
     Type.Object({
       mode: Type.Enum(["off", "periodic", "revision"]),
@@ -77,8 +83,8 @@ export const MemberDetails = Type.Object({
   ),
   certificates: Type.Array(CertificateInUse),
   backups: BackupReads,
-  settingsHash: Type.String({ description: "Equal at members that were given the same shared settings" }),
-  configurationRejection: Type.Optional(Type.String({ description: "Why its newest configuration file is not used" })),
+  settingsHash: Type.String({ description: "Hash of the shared settings; equal on members that are configured alike" }),
+  configurationRejection: Type.Optional(Type.String({ description: "Why its latest configuration file was rejected" })),
   lastError: Type.Optional(Type.Object({ atMs: Type.Integer(), message: Type.String() })),
 });
 export type MemberDetails = Readonly<Static<typeof MemberDetails>>;
@@ -86,20 +92,24 @@ export type MemberDetails = Readonly<Static<typeof MemberDetails>>;
 export const ClusterMember = Type.Object({
   id: Type.String(),
   name: Type.String(),
-  silentSinceMs: time("Since when it does not answer; missing while it does"),
-  stateSinceMs: time("Since when it has its `state`"),
-  isOlderRelease: Type.Optional(Type.Boolean({ description: "It runs, but its release cannot tell its details" })),
-  roundTripMs: Type.Optional(Type.Number({ description: "From the member that serves this. Needs `monitor`" })),
-  details: Type.Optional(Type.Object(MemberDetails.properties, { description: "Needs `monitor`" })),
+  silentSinceMs: time("When the member stopped responding; absent while it responds"),
+  stateSinceMs: time("When the member entered its current `state`"),
+  isOlderRelease: Type.Optional(
+    Type.Boolean({ description: "Whether the member runs a release that is too old to report details" }),
+  ),
+  roundTripMs: Type.Optional(
+    Type.Number({ description: "Round-trip time from the responding member. Requires `monitor`" }),
+  ),
+  details: Type.Optional(Type.Object(MemberDetails.properties, { description: "Requires `monitor`" })),
 });
 export type ClusterMember = Readonly<Static<typeof ClusterMember>>;
 
 export const ClusterStep = Type.Object({
-  atMs: Type.Integer({ description: "Start of these 10 seconds" }),
-  writesPerSecond: Type.Number({ description: "Of all members together" }),
-  readsPerSecond: Type.Number({ description: "Of all members together" }),
-  writeP99Ms: p99("Duration of writes at the slowest member"),
-  databaseBytes: Type.Integer({ description: "At the member that has most" }),
+  atMs: Type.Integer({ description: "Start of this 10-second interval" }),
+  writesPerSecond: Type.Number({ description: "Total across all members" }),
+  readsPerSecond: Type.Number({ description: "Total across all members" }),
+  writeP99Ms: p99("Write latency at the slowest member"),
+  databaseBytes: Type.Integer({ description: "Maximum across all members" }),
   members: Type.Array(
     Type.Object({
       name: Type.String(),
@@ -113,27 +123,31 @@ export type ClusterStep = Readonly<Static<typeof ClusterStep>>;
 export const ClusterHistory = Type.Object(
   {
     cursor: Type.String({ description: "Send it as `since` to get only what is new" }),
-    isComplete: Type.Boolean({ description: "True: this is everything, and replaces what you have" }),
-    events: Type.Array(ClusterEvent, { description: "Oldest first. New ones may be older than some that you have" }),
+    isComplete: Type.Boolean({ description: "If true, this is the full history and replaces earlier responses" }),
+    events: Type.Array(ClusterEvent, {
+      description: "Oldest first. New events may predate events in earlier responses",
+    }),
     steps: Type.Array(ClusterStep, { description: "Oldest first. A step replaces the one with the same `atMs`" }),
   },
-  { description: "The last 200 events and the last hour. Needs `monitor`" },
+  { description: "The last 200 events and the last hour of load. Requires `monitor`" },
 );
 export type ClusterHistory = Readonly<Static<typeof ClusterHistory>>;
 
 export const ClusterStatus = Type.Object({
-  memberId: Type.String({ description: "Of the member that serves this" }),
+  memberId: Type.String({ description: "Id of the responding member" }),
   memberName: Type.String(),
-  clusterId: Type.String({ description: "Empty while the member waits for its cluster" }),
+  clusterId: Type.String({ description: "Empty while the member is waiting to join a cluster" }),
   clusterUid: Type.String({ description: "Set by the Kubernetes operator; otherwise usually empty" }),
   atMs: Type.Integer({
-    description: "When this was gathered, by the clock of that member; about a second ago at most",
+    description: "When the status was collected, by the responding member's clock; at most about a second ago",
   }),
-  awaited: Type.Array(Type.String(), { description: "Names of the members without which the cluster cannot begin" }),
-  noLeaderSinceMs: time("Missing while a member leads"),
-  noMajoritySinceMs: time("Missing while a majority of the voters answers"),
+  awaited: Type.Array(Type.String(), {
+    description: "Names of the members that the cluster needs to finish bootstrapping",
+  }),
+  noLeaderSinceMs: time("When the cluster lost its leader; absent while it has one"),
+  noMajoritySinceMs: time("When the cluster lost its majority; absent while a majority of the voters responds"),
   health: Health,
-  members: Type.Array(ClusterMember, { description: "More about `health.members`, in the same order" }),
+  members: Type.Array(ClusterMember, { description: "Details for `health.members`, in the same order" }),
   history: Type.Optional(ClusterHistory),
 });
 export type ClusterStatus = Readonly<Static<typeof ClusterStatus>>;

@@ -32,30 +32,30 @@ const infoOf = (members: readonly MemberHealth[], more: Partial<ClusterInfo> = {
 const assessed = (second: Partial<MemberHealth>, more: Partial<ClusterInfo> = {}) =>
   assess(infoOf([member("n1"), member("n2", second), member("n3")], more));
 
-test("a healthy cluster has nothing but its state", () => {
+test("a healthy cluster has no findings", () => {
   expect(assessed({})).toMatchObject({ state: "healthy", summary: "3 of 3 members are healthy", findings: [] });
 });
 
-describe("one thing is wrong", () => {
+describe("a single problem produces one warning", () => {
   test.each([
     [
       { answers: false },
       "memberMissing",
-      "2 of 3 members answer; n2 (http://n2:2379) does not; the cluster stops when one more fails",
+      "2 of 3 members are responding; n2 (http://n2:2379) is not; the cluster stops if one more fails",
     ],
-    [{ state: "recovering" }, "recovering", "n2 is getting its data from the leader"],
+    [{ state: "recovering" }, "recovering", "n2 is recovering its data from the leader"],
     [{ lag: 60_000 }, "lag", "n2 is 60000 entries behind the others"],
     [
       { databaseBytes: 461 * MIB },
       "fillsUp",
-      "n2 uses 461 of 512 MiB of its quota, 90 %; beyond it writes are refused",
+      "n2 uses 461 of 512 MiB of its quota, 90 %; writes are rejected once the quota is reached",
     ],
     [{ slowestSyncMs: 812 }, "slowDisk", "The disk of n2 is slow: a write to its log took 0.8 s"],
-    [{ longestPauseMs: 3_000 }, "pauses", "n2 stood still for 3 s: its machine has too little processor or memory"],
+    [{ longestPauseMs: 3_000 }, "pauses", "n2 stalled for 3 s: its machine is short of CPU or memory"],
     [
       { certificateNotAfter: "2026-01-03T00:00:00Z" },
       "certificate",
-      "The certificate of n2 ends at 2026-01-03T00:00:00Z",
+      "The certificate of n2 expires at 2026-01-03T00:00:00Z",
     ],
     [{ clockAheadMs: -75_000 }, "clock", "The clock of n2 is 75 s behind the others"],
   ] as const)("%o", (fact, code, message) => {
@@ -64,7 +64,7 @@ describe("one thing is wrong", () => {
     expect([state, summary]).toEqual(["degraded", message]);
   });
 
-  test("what is no trouble is told, and the cluster is healthy", () => {
+  test("informational findings leave the cluster healthy", () => {
     const { state, findings } = assessed({ role: "learner", caughtUp: true, version: "1.1.0" });
     expect([state, findings.map(({ code }) => code)]).toEqual(["healthy", ["learner", "fewVoters", "versions"]]);
     expect(findings[0]?.command).toBe("concord members promote n2 --endpoints=http://n1:2379");
@@ -79,11 +79,11 @@ test.each([
   [{ certificateNotAfter: "2026-01-13T00:00:00Z" }, "certificate"],
   [{ configurationRejected: true }, "configurationRejected"],
   [{ lastBackupAt: "2025-12-30T00:00:00Z" }, "backupOld"],
-] as const)("%o is told, and leaves the cluster healthy", (fact, code) => {
+] as const)("reports %o and leaves the cluster healthy", (fact, code) => {
   expect(assessed(fact)).toMatchObject({ state: "healthy", findings: [{ severity: "info", code }] });
 });
 
-test("the most urgent comes first, whatever member it is of", () => {
+test("sorts findings by urgency across members", () => {
   const full = {
     alarms: ["noSpace" as const],
     databaseBytes: 512 * MIB,
@@ -96,12 +96,12 @@ test("the most urgent comes first, whatever member it is of", () => {
   expect(findings.map(({ code }) => code)).toEqual(["noSpace", "memberMissing", "slowDisk"]);
   expect([state, summary]).toEqual([
     "degraded",
-    "Writes are refused (NOSPACE): n3 uses 512 of 512 MiB of its quota, 480 MiB of it old revisions; automatic compaction is off",
+    "Writes are rejected (NOSPACE): n3 uses 512 of 512 MiB of its quota, 480 MiB of it old revisions; automatic compaction is off",
   ]);
   expect(findings[0]?.command).toBe("concord compact 7 --endpoints=http://n1:2379");
 });
 
-describe("a cluster that takes no requests", () => {
+describe("an unavailable cluster", () => {
   const gone = { answers: false, role: "follower" as const };
   test.each([
     ["noLeader", [member("n1", { role: "follower" }), member("n2", gone), member("n3", gone)], {}],
@@ -110,21 +110,21 @@ describe("a cluster that takes no requests", () => {
     ["noLeader", [member("n1", { role: "follower" }), member("n2"), member("n3")], {}],
     ["waiting", [member("n1", { state: "waiting" })], {}],
     ["founding", [member("n1"), member("n2", { role: "learner" })], { awaited: ["n2", "n3"] }],
-    ["unreachable", [], { unreachable: [{ url: "http://n1:2379", reason: "http://n1:2379 does not answer" }] }],
+    ["unreachable", [], { unreachable: [{ url: "http://n1:2379", reason: "http://n1:2379 is not responding" }] }],
   ] as const)("%s", (code, members, more) => {
     const { state, findings } = assess(infoOf(members, more));
     expect([state, findings.map((finding) => finding.code)]).toEqual(["unavailable", [code]]);
   });
 
-  test("names who is missing", () => {
+  test("names the missing members", () => {
     const { summary } = assess(infoOf([member("n1", { role: "follower" }), member("n2", gone), member("n3", gone)]));
     expect(summary).toBe(
-      "No leader: 1 of 3 voters answers, 2 are needed; missing n2 (http://n2:2379), n3 (http://n3:2379)",
+      "No leader: 1 of 3 voters is responding, 2 are needed; missing n2 (http://n2:2379), n3 (http://n3:2379)",
     );
   });
 });
 
-describe("what several members say", () => {
+describe("merging the views of several members", () => {
   const viewOf = (name: string, members: readonly MemberHealth[], clockMs = 0): View => ({
     memberId: member(name).id,
     clusterId: "c1",
@@ -137,7 +137,7 @@ describe("what several members say", () => {
     return { id, name, role, answers: true, peerUrls, clientUrls, alarms: [], ...more };
   };
 
-  test("each is believed of itself, and the leader of how far the others are", () => {
+  test("trusts each member about itself, and the leader about the others' progress", () => {
     const leader = viewOf("n1", [member("n1", { lag: 0 }), heard("n2", { lag: 3 })]);
     const follower = viewOf("n2", [heard("n1"), member("n2", { lag: 0, version: "1.1.0" })], 20_000);
     const { members } = mergeViews([follower, leader]);
@@ -148,7 +148,7 @@ describe("what several members say", () => {
     expect(Math.abs((members[0]?.clockAheadMs ?? 0) - (members[1]?.clockAheadMs ?? 0))).toBe(20_000);
   });
 
-  test("a member that only the others reach answers", () => {
+  test("counts a member as responding if only the other members reach it", () => {
     const { members } = mergeViews([viewOf("n1", [member("n1"), member("n2"), member("n3", { answers: false })])]);
     expect(members.map(({ answers }) => answers)).toEqual([true, true, false]);
   });

@@ -48,8 +48,8 @@ function clusterFindings(info: ClusterInfo): readonly Finding[] {
       {
         severity: "critical",
         code: "unreachable",
-        message: `No member answers: ${unreachable.map(({ reason }) => reason).join("; ")}`,
-        next: "Start the members, or name other addresses with --endpoints",
+        message: `No member is responding: ${unreachable.map(({ reason }) => reason).join("; ")}`,
+        next: "Start the members, or specify other addresses with --endpoints",
         members: namesOf(missing),
       },
     ];
@@ -57,8 +57,8 @@ function clusterFindings(info: ClusterInfo): readonly Finding[] {
   const endpoints = unreachable.map(({ url, reason }): Finding => ({
     severity: "warning",
     code: "endpointMissing",
-    message: `One of --endpoints is of no use: ${reason}`,
-    next: `Leave ${url} out of --endpoints, or start the member there`,
+    message: `An address in --endpoints is unusable: ${reason}`,
+    next: `Remove ${url} from --endpoints, or start the member at that address`,
     members: [],
   }));
   return [...leadership(members, here, missing, awaited), ...endpoints];
@@ -72,13 +72,13 @@ function leadership(
 ): readonly Finding[] {
   const waiting = here.filter(({ state }) => state === "waiting");
   if (waiting.length === here.length) {
-    const which = waiting.length === 1 ? "belongs" : "belong";
+    const which = waiting.length === 1 ? "has" : "have";
     return [
       {
         severity: "critical",
         code: "waiting",
-        message: `${labels(waiting)} ${which} to no cluster yet: it begins when all members of --initial-cluster run`,
-        next: "Start the missing ones, which the log names; a member for a cluster that runs is added there with concord members add",
+        message: `${labels(waiting)} ${which} not joined a cluster yet: bootstrap completes when all members in --initial-cluster are running`,
+        next: "Start the missing members, which the log lists. To join a running cluster instead, run concord members add against it",
         members: namesOf(waiting),
       },
     ];
@@ -92,8 +92,8 @@ function leadership(
         code: "noLeader",
         message: noLeaderSentence(voters.map((voter) => ({ name: labelOf(voter), answers: voter.answers }))),
         next: isLost
-          ? `Start the missing members again with their data. If it is lost, see ${MAJORITY_LOST_URL}`
-          : "Wait for the election; when it does not end, the members do not reach each other's peer URLs",
+          ? `Restart the missing members with their data. If the data is lost, see ${MAJORITY_LOST_URL}`
+          : "Wait for the election. If it does not finish, check that the members can reach each other's peer URLs",
         members: namesOf(isLost ? missing : voters),
       },
     ];
@@ -103,8 +103,8 @@ function leadership(
       {
         severity: "critical",
         code: "founding",
-        message: `The cluster is being founded and takes no writes yet: it waits for ${listText(awaited)}`,
-        next: "Start them where they do not run; everything else happens by itself",
+        message: `The cluster is bootstrapping and does not accept writes yet: it is waiting for ${listText(awaited)}`,
+        next: "Start any of them that are not running; bootstrap then completes automatically",
         members: [...awaited],
       },
     ];
@@ -119,14 +119,14 @@ function missingFinding(
   voters: readonly MemberHealth[],
 ): Finding {
   const spare = voters.filter(({ answers }) => answers).length - majorityOf(voters.length);
-  const margin = spare > 0 ? "" : "; the cluster stops when one more fails";
-  const count = `${here.length} of ${members.length} members ${here.length === 1 ? "answers" : "answer"}`;
+  const margin = spare > 0 ? "" : "; the cluster stops if one more fails";
+  const count = `${here.length} of ${members.length} members ${here.length === 1 ? "is" : "are"} responding`;
   const gone = missing[0]?.name ?? "";
   return {
     severity: "warning",
     code: "memberMissing",
-    message: `${count}; ${labels(missing)} ${missing.length === 1 ? "does" : "do"} not${margin}`,
-    next: `Start ${listText(namesOf(missing))} again; a member whose data is lost is removed, and added again with an empty data directory`,
+    message: `${count}; ${labels(missing)} ${missing.length === 1 ? "is" : "are"} not${margin}`,
+    next: `Restart ${listText(namesOf(missing))}. If a member has lost its data, remove it and add it again with an empty data directory`,
     command: `concord members remove ${gone}`,
     members: namesOf(missing),
   };

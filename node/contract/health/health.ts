@@ -8,7 +8,7 @@ import { type Static, Type } from "typebox";
 const Names = Type.Array(Type.String());
 
 export const MemberHealth = Type.Object({
-  id: Type.String({ description: "16 hex digits; empty when it is not known" }),
+  id: Type.String({ description: "16 hex digits; empty if unknown" }),
   name: Type.String(),
   role: Type.Enum(["leader", "follower", "learner"]),
   answers: Type.Boolean({ description: "Whether the member is reachable" }),
@@ -16,7 +16,9 @@ export const MemberHealth = Type.Object({
   clientUrls: Names,
   alarms: Type.Array(Type.Enum(["noSpace"])),
   lag: Type.Optional(Type.Integer({ description: "Committed entries that the member does not have yet" })),
-  lagMs: Type.Optional(Type.Integer({ description: "For how long the oldest of them has been committed, at least" })),
+  lagMs: Type.Optional(
+    Type.Integer({ description: "Lower bound on the age of the oldest committed entry that the member lacks" }),
+  ),
   caughtUp: Type.Optional(Type.Boolean({ description: "For a learner: whether it can be promoted" })),
   /** The remaining fields are known only to the member itself, and to `concord status`, which queries it. */
   state: Type.Optional(Type.String({ description: "The `state` in the member's own status" })),
@@ -31,17 +33,23 @@ export const MemberHealth = Type.Object({
   slowestSyncMs: Type.Optional(Type.Number({ description: "Longest write to its log in the last minute" })),
   longestPauseMs: Type.Optional(Type.Number({ description: "Longest stall of its process in the last minute" })),
   slowDiskSince: Type.Optional(
-    Type.String({ description: "Since when writes to its log take over 25 ms (p99), after 5 minutes; RFC 3339" }),
+    Type.String({
+      description: "When its log sync latency rose above 25 ms (p99); reported after 5 minutes; RFC 3339",
+    }),
   ),
   overloadedSince: Type.Optional(
-    Type.String({ description: "Since when its event loop is over 100 ms late (p99), after 5 minutes; RFC 3339" }),
+    Type.String({
+      description: "When its event loop delay rose above 100 ms (p99); reported after 5 minutes; RFC 3339",
+    }),
   ),
   fullInMs: Type.Optional(
-    Type.Integer({ description: "Time until its data reaches the quota, at the growth of the last hour" }),
+    Type.Integer({ description: "Time until its data reaches the quota, at the growth rate of the last hour" }),
   ),
-  configurationRejected: Type.Optional(Type.Boolean({ description: "Its newest configuration file is not used" })),
+  configurationRejected: Type.Optional(
+    Type.Boolean({ description: "Whether its latest configuration file was rejected" }),
+  ),
   lastBackupAt: Type.Optional(
-    Type.String({ description: "When a backup last had all its data, since its start; RFC 3339" }),
+    Type.String({ description: "When its data was last fully backed up, since it started; RFC 3339" }),
   ),
   clockAheadMs: Type.Optional(
     Type.Integer({ description: "How far its clock is ahead of the others'; negative if it is behind" }),
@@ -80,7 +88,7 @@ export const Finding = Type.Object({
   }),
   code: Type.Enum([...FINDING_CODES]),
   message: Type.String({ description: "One sentence: what is wrong, and with which members" }),
-  next: Type.String({ description: "What to do" }),
+  next: Type.String({ description: "The recommended action" }),
   command: Type.Optional(Type.String({ description: "The concord command to run, ready to copy" })),
   members: Type.Array(Type.String(), { description: "Names of the affected members" }),
 });
@@ -95,7 +103,7 @@ export const Health = Type.Object({
   members: Type.Array(MemberHealth),
   time: Type.String({ description: "Time of the report by the reporter's clock, RFC 3339" }),
   revision: Type.Integer({ description: "Revision of the store" }),
-  awaited: Type.Array(Type.String(), { description: "Members of the founding list that do not vote yet" }),
+  awaited: Type.Array(Type.String(), { description: "Initial members that are not voters yet" }),
 });
 export type Health = Readonly<Static<typeof Health>>;
 

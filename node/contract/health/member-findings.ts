@@ -21,8 +21,8 @@ const noSpace: Rule = ({ alarms, ...member }, { revision }) => {
   return {
     severity: "critical",
     code: "noSpace",
-    message: `Writes are refused (NOSPACE): ${member.name} had no room, and does not answer`,
-    next: `Start ${member.name} again, or take writes without it`,
+    message: `Writes are rejected (NOSPACE): ${member.name} ran out of space and is not responding`,
+    next: `Restart ${member.name}, or clear the alarm to accept writes without it`,
     command: "concord alarm disarm",
   };
 };
@@ -34,8 +34,8 @@ const certificate: Rule = ({ name, certificateNotAfter = "" }, { now }) => {
   return {
     severity: leftMs < 0 ? "critical" : "warning",
     code: "certificate",
-    message: `The certificate of ${name} ${leftMs < 0 ? "ended" : "ends"} at ${certificateNotAfter}`,
-    next: "Put new files in the place of the old ones: they are read without a restart",
+    message: `The certificate of ${name} ${leftMs < 0 ? "expired" : "expires"} at ${certificateNotAfter}`,
+    next: "Replace the certificate files; they are reloaded without a restart",
   };
 };
 
@@ -47,9 +47,12 @@ const recovering: Rule = ({ name, state }) =>
         code: "recovering",
         message:
           state === "recovering"
-            ? `${name} is getting its data from the leader`
+            ? `${name} is recovering its data from the leader`
             : `${name} has ${state === "failed" ? "failed" : "been removed"}`,
-        next: state === "recovering" ? "Wait until it has caught up, and restart no other member" : "Its log says why",
+        next:
+          state === "recovering"
+            ? "Wait until it has caught up, and do not restart other members"
+            : "Check its log for the cause",
       };
 
 const lag: Rule = ({ name, answers, role, lag: entries = 0 }) =>
@@ -59,7 +62,7 @@ const lag: Rule = ({ name, answers, role, lag: entries = 0 }) =>
         severity: "warning",
         code: "lag",
         message: `${name} is ${entries} entries behind the others`,
-        next: "Wait until it has caught up, and restart no other member; when it does not, its disk or its network is too slow",
+        next: "Wait until it has caught up, and do not restart other members. If it stays behind, its disk or network is too slow",
       };
 
 const fillsUp: Rule = ({ alarms, ...member }, { revision }) => {
@@ -70,7 +73,7 @@ const fillsUp: Rule = ({ alarms, ...member }, { revision }) => {
   return {
     severity: "warning",
     code: "fillsUp",
-    message: `${name} uses ${use}; beyond it writes are refused`,
+    message: `${name} uses ${use}; writes are rejected once the quota is reached`,
     next,
     command,
   };
@@ -83,7 +86,7 @@ const slowDisk: Rule = ({ name, slowestSyncMs = 0 }) =>
         severity: "warning",
         code: "slowDisk",
         message: `The disk of ${name} is slow: a write to its log took ${seconds(slowestSyncMs)}`,
-        next: "Give its data directory a faster disk, or one that it shares with nobody (concord_log_sync_seconds tells more)",
+        next: "Move its data directory to a faster or dedicated disk (see concord_log_sync_seconds)",
       };
 
 const pauses: Rule = ({ name, longestPauseMs = 0 }) =>
@@ -92,8 +95,8 @@ const pauses: Rule = ({ name, longestPauseMs = 0 }) =>
     : {
         severity: "warning",
         code: "pauses",
-        message: `${name} stood still for ${seconds(longestPauseMs)}: its machine has too little processor or memory`,
-        next: "Give the machine or the container more, or move other work away",
+        message: `${name} stalled for ${seconds(longestPauseMs)}: its machine is short of CPU or memory`,
+        next: "Give the machine or container more resources, or move other workloads off it",
       };
 
 const clock: Rule = ({ name, clockAheadMs = 0 }) =>
@@ -103,7 +106,7 @@ const clock: Rule = ({ name, clockAheadMs = 0 }) =>
         severity: "warning",
         code: "clock",
         message: `The clock of ${name} is ${seconds(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? "ahead of" : "behind"} the others`,
-        next: "Have its machine set its clock by NTP; certificates and the times in logs are judged by it",
+        next: "Synchronize its clock with NTP; certificate validation and log timestamps depend on it",
       };
 
 const learner: Rule = ({ name, role, answers, caughtUp, state }, { awaited }) =>
@@ -113,8 +116,10 @@ const learner: Rule = ({ name, role, answers, caughtUp, state }, { awaited }) =>
         severity: "info",
         code: "learner",
         message:
-          caughtUp === true ? `${name} has caught up and has no vote` : `${name} is catching up and has no vote yet`,
-        next: "Give it a vote when it has caught up",
+          caughtUp === true
+            ? `${name} has caught up but is not a voter`
+            : `${name} is catching up and is not a voter yet`,
+        next: "Promote it once it has caught up",
         command: `concord members promote ${name}`,
       };
 
@@ -136,13 +141,13 @@ function versions(members: readonly MemberHealth[]): readonly Finding[] {
   for (const { name, version } of members)
     if (version !== undefined) byVersion.set(version, [...(byVersion.get(version) ?? []), name]);
   if (byVersion.size < 2) return [];
-  const parts = [...byVersion].map(([version, names]) => `${version} at ${names.join(", ")}`);
+  const parts = [...byVersion].map(([version, names]) => `${version} on ${names.join(", ")}`);
   return [
     {
       severity: "info",
       code: "versions",
       message: `The members run different versions: ${parts.join("; ")}`,
-      next: "Bring all of them to the newest one, one after the other",
+      next: "Upgrade all members to the newest version, one at a time",
       members: [],
     },
   ];

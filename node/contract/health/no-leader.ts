@@ -13,8 +13,8 @@ export const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1
 export function noLeaderSentence(voters: readonly Voter[]): string {
   const missing = voters.filter(({ answers }) => !answers).map(({ name }) => name);
   const here = voters.length - missing.length;
-  const count = `No leader: ${here} of ${voters.length} voters ${here === 1 ? "answers" : "answer"}`;
+  const count = `No leader: ${here} of ${voters.length} voters ${here === 1 ? "is" : "are"} responding`;
   const needed = majorityOf(voters.length);
-  if (here >= needed) return `${count}, and none is elected yet`;
+  if (here >= needed) return `${count}, but none has been elected yet`;
   return `${count}, ${needed} ${needed === 1 ? "is" : "are"} needed; missing ${missing.join(", ")}`;
 }

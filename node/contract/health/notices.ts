@@ -22,14 +22,14 @@ const lag: Rule = ({ name, answers, role, lagMs = 0 }) =>
     : {
         code: "lag",
         message: `${name} is ${Math.round(lagMs / 1000)} s behind the others`,
-        next: "Wait until it has caught up; when it does not, its disk or its network is too slow",
+        next: "Wait until it has caught up. If it stays behind, its disk or network is too slow",
       };
 
 const fillsUp: Rule = (member, { revision }) => {
   const { name, fullInMs = Infinity, quotaBytes = 0, alarms } = member;
   if (fullInMs > FULL_MS || alarms.length > 0) return undefined;
   const { next, command } = spaceAdvice({ ...member, databaseBytes: quotaBytes }, revision);
-  const message = `${name} reaches its quota in about ${roughly(fullInMs)} if its data grows as in the last hour`;
+  const message = `${name} will reach its quota in about ${roughly(fullInMs)} at the growth rate of the last hour`;
   return { code: "fillsUp", message, next, command };
 };
 
@@ -39,7 +39,7 @@ const slowDisk: Rule = ({ name, slowDiskSince }) =>
     : {
         code: "slowDisk",
         message: `The disk of ${name} is slow: writes to its log have taken over 25 ms since ${slowDiskSince}`,
-        next: "Check what else uses its disk; if it leads, transfer the leadership",
+        next: "Check what else uses its disk; if it is the leader, transfer leadership",
       };
 
 const overloaded: Rule = ({ name, overloadedSince }) =>
@@ -47,16 +47,16 @@ const overloaded: Rule = ({ name, overloadedSince }) =>
     ? undefined
     : {
         code: "overloaded",
-        message: `${name} is overloaded: its work has waited over 100 ms since ${overloadedSince}`,
-        next: "Check what else uses its machine; if it leads, transfer the leadership",
+        message: `${name} is overloaded: its event loop delay has been over 100 ms since ${overloadedSince}`,
+        next: "Check what else uses its machine; if it is the leader, transfer leadership",
       };
 
 const certificate: Rule = ({ name, certificateNotAfter = "" }, { now }) =>
   Date.parse(certificateNotAfter) - now < CERTIFICATE_MS
     ? {
         code: "certificate",
-        message: `The certificate of ${name} ends at ${certificateNotAfter}`,
-        next: "Put new files in the place of the old ones: they are read without a restart",
+        message: `The certificate of ${name} expires at ${certificateNotAfter}`,
+        next: "Replace the certificate files; they are reloaded without a restart",
       }
     : undefined;
 
@@ -65,7 +65,7 @@ const configuration: Rule = ({ name, configurationRejected }) =>
     ? {
         code: "configurationRejected",
         message: `${name} has rejected its configuration file, and still runs with the old settings`,
-        next: "Its log says why; correct the file, and try it with concord config check",
+        next: "Check its log for the cause, fix the file, and validate it with concord config check",
       }
     : undefined;
 
@@ -93,7 +93,7 @@ function fewVoters({ members, awaited }: ClusterInfo): Notice | undefined {
   return {
     code: "fewVoters",
     message: `A single failure stops writes: the cluster has ${voters.length === 1 ? "one voter" : "two voters"}`,
-    next: "For production, add members until three of them vote",
+    next: "For production, add members until there are three voters",
   };
 }
 
@@ -105,7 +105,7 @@ function backupOld({ members, now }: ClusterInfo): Notice | undefined {
   if (agoMs < BACKUP_MS) return undefined;
   return {
     code: "backupOld",
-    message: `The last backup that the members know of was ${roughly(agoMs)} ago`,
+    message: `The last known backup was ${roughly(agoMs)} ago`,
     next: "Check the ConcordBackupSchedule, or the job that runs concord snapshot",
   };
 }

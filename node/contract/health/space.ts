@@ -31,19 +31,19 @@ export function spaceAdvice(
   const command = `concord compact ${revision}`;
   const use = `${shareText(databaseBytes, quotaBytes)} of its quota`;
   if (quotaBytes === 0 || databaseBytes < NEARLY * quotaBytes) {
-    const message = `Writes are refused (NOSPACE): the volume of ${name} has no room for its data, ${use}, or a client raised the alarm`;
+    const message = `Writes are rejected (NOSPACE): the volume of ${name} is full (it uses ${use}), or a client raised the alarm`;
     const next =
-      "If a client raised it, run concord alarm disarm. Otherwise make the volume larger, or delete keys and then drop their history";
+      "If a client raised it, run concord alarm disarm. Otherwise expand the volume, or delete keys and then compact their history";
     return { message, next, command };
   }
   const isHistory = historyBytes > 0.2 * databaseBytes;
-  const filledBy = isHistory ? `${sizeText(historyBytes)} of it old revisions` : "nearly all of it keys that are there";
+  const filledBy = isHistory ? `${sizeText(historyBytes)} of it old revisions` : "nearly all of it live keys";
   const compaction = autoCompaction ? "" : "; automatic compaction is off";
   return {
-    message: `Writes are refused (NOSPACE): ${name} uses ${use}, ${filledBy}${compaction}`,
+    message: `Writes are rejected (NOSPACE): ${name} uses ${use}, ${filledBy}${compaction}`,
     next: isHistory
-      ? "Writes are taken again as soon as a tenth of the quota is free; drop the old revisions"
-      : "Give it a larger --quota-backend-bytes, or delete keys (concord del) and then drop their history",
+      ? "Writes resume as soon as 10% of the quota is free; compact the old revisions"
+      : "Increase --quota-backend-bytes, or delete keys (concord del) and then compact their history",
     command,
   };
 }

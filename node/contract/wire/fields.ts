@@ -89,7 +89,7 @@ export class WireWriter {
   /** Writes the value's index in `codes`, and omits index 0. */
   code<T>(tag: number, value: T, codes: readonly T[]): this {
     const code = codes.indexOf(value);
-    if (code < 0) throw new WireError(`${String(value)} is none of ${codes.join(", ")}`);
+    if (code < 0) throw new WireError(`${String(value)} is not one of ${codes.join(", ")}`);
     return this.number(tag, code);
   }
 
@@ -241,13 +241,13 @@ export class WireReader {
       const byte = this.u8();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
-        if (byte === 0 && read > 0) throw new WireError(`A number at byte ${this.#offset} is longer than it need be`);
+        if (byte === 0 && read > 0) throw new WireError(`A number at byte ${this.#offset} is not minimally encoded`);
         if (value > Number.MAX_SAFE_INTEGER) break;
         return value;
       }
       scale *= 0x80;
     }
-    throw new WireError(`A number at byte ${this.#offset} is beyond 2^53`);
+    throw new WireError(`A number at byte ${this.#offset} exceeds 2^53 - 1`);
   }
 
   /** Returns a reader for the next length-prefixed part. */
@@ -277,7 +277,7 @@ export class WireReader {
   /** Handles an unknown field: skips it if that is allowed, and throws otherwise. */
   unknown(): void {
     if (this.#tolerant || this.#tag >= IGNORABLE_TAG) return;
-    throw new WireError(`Field ${this.#tag} is not known here`, { unknown: true });
+    throw new WireError(`Field ${this.#tag} is not supported`, { unknown: true });
   }
 
   number(): number {
@@ -287,18 +287,18 @@ export class WireReader {
 
   eachNumber(): number {
     const size = this.#fieldEnd - this.#offset;
-    if (size > NUMBER_BYTES_MAX) throw new WireError(`The number in field ${this.#tag} is beyond 2^53`);
+    if (size > NUMBER_BYTES_MAX) throw new WireError(`The number in field ${this.#tag} exceeds 2^53 - 1`);
     if (size > 0 && this.#bytes[this.#offset] === 0)
-      throw new WireError(`The number in field ${this.#tag} is longer than it need be`);
+      throw new WireError(`The number in field ${this.#tag} is not minimally encoded`);
     let value = 0;
     for (let at = this.#offset; at < this.#fieldEnd; at += 1) value = value * 0x100 + (this.#bytes[at] as number);
-    if (value > Number.MAX_SAFE_INTEGER) throw new WireError(`The number in field ${this.#tag} is beyond 2^53`);
+    if (value > Number.MAX_SAFE_INTEGER) throw new WireError(`The number in field ${this.#tag} exceeds 2^53 - 1`);
     return value;
   }
 
   flag(): true {
     this.#once();
-    if (this.#fieldEnd > this.#offset) throw new WireError(`Field ${this.#tag} is a flag, and has content`);
+    if (this.#fieldEnd > this.#offset) throw new WireError(`Field ${this.#tag} is a flag and must be empty`);
     return true;
   }
 
@@ -338,7 +338,7 @@ export class WireReader {
       return decoder.decode(this.bytes());
     } catch (error) {
       if (error instanceof WireError) throw error;
-      throw new WireError(`Field ${this.#tag} is text, and no UTF-8`);
+      throw new WireError(`Field ${this.#tag} is not valid UTF-8`);
     }
   }
 
@@ -353,7 +353,7 @@ export class WireReader {
   }
 
   #once(): void {
-    if (this.#again) throw new WireError(`Field ${this.#tag} is given twice`);
+    if (this.#again) throw new WireError(`Field ${this.#tag} occurs twice`);
   }
 
   #short(): WireError {
@@ -363,5 +363,5 @@ export class WireReader {
 
 function checkNumber(value: number): number {
   if (Number.isSafeInteger(value) && value >= 0) return value;
-  throw new WireError(`${value} is not a whole number from 0 to 2^53 - 1`);
+  throw new WireError(`${value} is not an integer from 0 to 2^53 - 1`);
 }

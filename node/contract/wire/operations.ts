@@ -184,7 +184,7 @@ function readAdd(reader: WireReader, other: OtherField): Operation {
 }
 
 function readTxn(reader: WireReader, budget: Budget, other: OtherField, depth: number): Operation {
-  if (depth >= TXN_DEPTH_MAX) throw new WireError(`Txns are nested deeper than ${TXN_DEPTH_MAX}`);
+  if (depth >= TXN_DEPTH_MAX) throw new WireError(`Txns are nested more than ${TXN_DEPTH_MAX} levels deep`);
   const compares: Compare[] = [];
   const success: Operation[] = [];
   const failure: Operation[] = [];
@@ -227,7 +227,7 @@ function readTagged(reader: WireReader, budget: Budget, depth: number): Operatio
   const kind = reader.u8();
   const operation = readOperation(reader, kind, budget, noOther, depth + 1);
   if (operation !== undefined) return operation;
-  throw new WireError(`Operation of kind ${kind} is not known here`, { unknown: true });
+  throw new WireError(`Operation of kind ${kind} is not supported`, { unknown: true });
 }
 
 function readCompare(reader: WireReader): Compare {
@@ -294,7 +294,7 @@ export function readChange(reader: WireReader): Change {
     else if (reader.tag === 4) match = reader.code(MATCHES);
     else reader.unknown();
   }
-  if (row === undefined) throw new WireError("A change has no row");
+  if (row === undefined) throw new WireError("A change has no key");
   return match === undefined ? { type, row, previous } : { type, row, previous, match };
 }
 
@@ -390,7 +390,7 @@ function readTxnReply(reader: WireReader, other: OtherField): OperationReply {
       const inner = reader.each();
       const kind = inner.u8();
       const reply = readOperationReply(inner, kind);
-      if (reply === undefined) throw new WireError(`Reply of kind ${kind} is not known here`, { unknown: true });
+      if (reply === undefined) throw new WireError(`Reply of kind ${kind} is not supported`, { unknown: true });
       replies.push(reply);
     } else other(reader);
   }

@@ -253,7 +253,7 @@ function readRequest(fields: WireReader, kind: number, other: OtherField): Sessi
       while (fields.next()) other(fields);
       return { type: kind === REQUEST_KIND.leases ? "leases" : "status" };
     default:
-      throw new WireError(`Request of kind ${kind} is not known here`, { unknown: true });
+      throw new WireError(`Request of kind ${kind} is not supported`, { unknown: true });
   }
 }
 

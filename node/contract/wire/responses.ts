@@ -388,6 +388,6 @@ function idText(id: bigint): string {
 }
 
 function idOf(text: string): bigint {
-  if (!/^([0-9a-f]{16})?$/.test(text)) throw new WireError(`"${text}" is no id of 16 hex digits`);
+  if (!/^([0-9a-f]{16})?$/.test(text)) throw new WireError(`"${text}" is not an id of 16 hex digits`);
   return text === "" ? 0n : BigInt.asIntN(64, BigInt(`0x${text}`));
 }

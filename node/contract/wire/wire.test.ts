@@ -295,8 +295,8 @@ const serverMessage = fc.oneof(
 
 const frameOf = <T>(message: fc.Arbitrary<T>) => fc.array(message, { minLength: 1, maxLength: 5 });
 
-describe("what was written is read again", () => {
-  test("messages of a client", () => {
+describe("round trips", () => {
+  test("client messages", () => {
     fc.assert(
       fc.property(frameOf(clientMessage), (messages) => {
         expect(decodeClientMessages(encodeClientMessages(messages))).toEqual(messages);
@@ -305,7 +305,7 @@ describe("what was written is read again", () => {
     );
   });
 
-  test("messages of a server", () => {
+  test("server messages", () => {
     fc.assert(
       fc.property(frameOf(serverMessage), (messages) => {
         expect(decodeServerMessages(encodeServerMessages(messages))).toEqual(messages);
@@ -315,7 +315,7 @@ describe("what was written is read again", () => {
   });
 });
 
-describe("bytes of anybody", () => {
+describe("arbitrary bytes", () => {
   /** The encoding is canonical, so anything that decodes must survive a round trip. */
   const oneForm = (frame: Uint8Array): void => {
     let messages: readonly ClientMessage[];
@@ -328,11 +328,11 @@ describe("bytes of anybody", () => {
     expect(decodeClientMessages(encodeClientMessages(messages))).toEqual(messages);
   };
 
-  test("are read, or refused by one sentence, whatever they are", () => {
+  test("either decode or are rejected with a WireError", () => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), oneForm), { numRuns: 3000 });
   });
 
-  test("that were right before some of them changed", () => {
+  test("either decode or are rejected when they are a mutated valid frame", () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 });
     const messages = fc.tuple(frameOf(clientMessage), frameOf(serverMessage), damage, fc.nat());
     fc.assert(
@@ -355,33 +355,33 @@ describe("bytes of anybody", () => {
 
 const hex = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text.replaceAll(" ", ""), "hex"));
 
-describe("a frame that is not right", () => {
+describe("rejects a frame", () => {
   test.each<[string, string, string]>([
-    ["empty", "", "The frame is empty"],
+    ["that is empty", "", "The frame is empty"],
     ["with half a record", "01", "The frame ends"],
-    ["longer than it says", "03 01 05 0101 61", "The frame ends"],
-    ["with a field cut off", "03 01 03 010261", "The frame ends"],
-    ["with a kind that nobody has", "3f 01 00", "Request of kind 63 is not known here"],
-    ["with a field that nobody has", "03 01 02 3000", "Field 48 is not known here"],
+    ["that is shorter than its declared length", "03 01 05 0101 61", "The frame ends"],
+    ["with a truncated field", "03 01 03 010261", "The frame ends"],
+    ["with a kind that is unknown", "3f 01 00", "Request of kind 63 is not supported"],
+    ["with a field that is unknown", "03 01 02 3000", "Field 48 is not supported"],
     ["with fields out of order", "02 01 06 030161 010162", "Field 1 comes after field 3"],
-    ["with a field twice", "03 01 06 010161 010162", "Field 1 is given twice"],
+    ["with a field twice", "03 01 06 010161 010162", "Field 1 occurs twice"],
     ["with the field 0", "03 01 02 0000", "Field 0 comes after field 0"],
-    ["with a flag that has content", "03 01 06 010161 030101", "Field 3 is a flag, and has content"],
-    ["with a number that is too long", "06 01 04 01020001", "The number in field 1 is longer than it need be"],
-    ["with a number beyond 2^53", "06 01 09 010720000000000000", "The number in field 1 is beyond 2^53"],
-    ["with a number of eight bytes", "06 01 0a 01080000000000000001", "The number in field 1 is beyond 2^53"],
+    ["with a flag that has content", "03 01 06 010161 030101", "Field 3 is a flag and must be empty"],
+    ["with a number that is too long", "06 01 04 01020001", "The number in field 1 is not minimally encoded"],
+    ["with a number beyond 2^53", "06 01 09 010720000000000000", "The number in field 1 exceeds 2^53 - 1"],
+    ["with a number of eight bytes", "06 01 0a 01080000000000000001", "The number in field 1 exceeds 2^53 - 1"],
     ["with an id of two bytes", "11 01 04 01020001", "Field 1 is an id, expected 8 bytes"],
-    ["with a code that nobody has", "01 01 06 010161 050109", "Field 5 is 9, expected 0 to 4"],
-    ["with text that is no UTF-8", "16 01 04 0102c328", "Field 1 is text, and no UTF-8"],
-    ["with a request id that is too long", "08 8000 00", "A number at byte 3 is longer than it need be"],
-    ["with a request id beyond 2^53", "08 ffffffffffffffff7f 00", "beyond 2^53"],
-    ["with an operation that nobody has", "05 01 03 020109", "Operation of kind 9 is not known here"],
+    ["with a code that is unknown", "01 01 06 010161 050109", "Field 5 is 9, expected 0 to 4"],
+    ["with invalid UTF-8", "16 01 04 0102c328", "Field 1 is not valid UTF-8"],
+    ["with a request id that is too long", "08 8000 00", "A number at byte 3 is not minimally encoded"],
+    ["with a request id beyond 2^53", "08 ffffffffffffffff7f 00", "exceeds 2^53 - 1"],
+    ["with an operation that is unknown", "05 01 03 020109", "Operation of kind 9 is not supported"],
   ])("%s", (_what, frame, sentence) => {
     expect(() => decodeClientMessages(hex(frame))).toThrow(WireError);
     expect(() => decodeClientMessages(hex(frame))).toThrow(sentence);
   });
 
-  test("nested deeper than any store takes it", () => {
+  test("with txns nested too deeply", () => {
     const nested = (depth: number): Operation =>
       depth === 0
         ? { type: "txn", compares: [], success: [], failure: [] }
@@ -389,10 +389,10 @@ describe("a frame that is not right", () => {
     const frame = (depth: number): Uint8Array =>
       encodeClientMessages([{ type: "request", id: 1, request: nested(depth), settings: {} }]);
     expect(decodeClientMessages(frame(TXN_DEPTH_MAX - 1))).toHaveLength(1);
-    expect(() => decodeClientMessages(frame(TXN_DEPTH_MAX))).toThrow("Txns are nested deeper than 64");
+    expect(() => decodeClientMessages(frame(TXN_DEPTH_MAX))).toThrow("Txns are nested more than 64 levels deep");
   });
 
-  test("that would unfold to more than a request may have", () => {
+  test("that would expand to more operations than a request may have", () => {
     const parts = Array.from({ length: 8193 }, () => ({ type: "touch" as const, key: new Uint8Array(0), ttlMs: 0 }));
     const txn = { type: "txn", compares: [], success: parts, failure: [] } as const;
     const frame = encodeClientMessages([{ type: "request", id: 1, request: txn, settings: {} }]);
@@ -400,33 +400,33 @@ describe("a frame that is not right", () => {
   });
 });
 
-describe("what a newer side may say", () => {
-  test("a request with a field from 128 on is read without it", () => {
+describe("forward compatibility", () => {
+  test("ignores request fields numbered 128 and above", () => {
     expect(decodeClientMessages(hex("03 01 06 010161 800162"))).toEqual(decodeClientMessages(hex("03 01 03 010161")));
   });
 
-  test("an answer is read without the fields and the kinds that are not known", () => {
+  test("ignores unknown fields and kinds in a response", () => {
     const known = decodeServerMessages(hex("83 01 06 010105 020101"));
     expect(known).toMatchObject([{ type: "answer", revision: 5, reply: { type: "delete", deleted: 1 } }]);
     expect(decodeServerMessages(hex("83 01 08 010105 020101 7000"))).toEqual(known);
     expect(decodeServerMessages(hex("f0 01 02 0100 83 01 06 010105 020101"))).toEqual(known);
   });
 
-  test("an error with a code that is not known keeps what it says of the outcome", () => {
+  test("preserves the outcome of an error with an unknown code", () => {
     const writer = new WireWriter().u8(0xff).varint(1);
     writer.sized((fields) => fields.text(1, "CONCORD_NEW").text(2, "new").flag(6, true));
     expect(decodeServerMessages(writer.finish())).toMatchObject([{ code: "CONCORD_OUTCOME_UNKNOWN", message: "new" }]);
   });
 });
 
-test("numbers that have no form on the wire are refused by the writer", () => {
+test("the writer rejects numbers that the format cannot represent", () => {
   for (const value of [-1, 1.5, NaN, Infinity, 2 ** 53]) {
     expect(() => new WireWriter().present(1, value)).toThrow(WireError);
     expect(() => new WireWriter().varint(value)).toThrow(WireError);
   }
 });
 
-test("a long content moves behind its length, whatever the lengths before it were", () => {
+test("shifts long content to fit its length prefix, whatever the preceding lengths", () => {
   for (const size of [0, 127, 128, 16_383, 16_384, 70_000]) {
     const value = new Uint8Array(size).fill(7);
     const writer = new WireWriter(1).u8(9);
