@@ -59,27 +59,27 @@ const ACTIONS_MAX = 16;
 const CONTESTED = outcome(
   "unseen",
   "Retrying",
-  "Somebody else has made a change at the same time. The operator tries again",
+  "The update conflicted with a concurrent change. The operator will retry",
 );
 const FAILED = outcome(
   "unseen",
   "Retrying",
-  "A request has failed, and the log of the operator says why. It tries again",
+  "A request failed, and the operator will retry. See the operator's log for the cause",
 );
 const TENANTS_UNLISTED = outcome(
   "waiting",
   "TenantsUnavailable",
-  "The operator cannot list ConcordTenants. Install the CRDs and the role of its release",
+  "The operator cannot list ConcordTenants. Install the CRDs and RBAC rules of its release",
 );
 const TENANT_NOT_READY = outcome(
   "waiting",
   "TenantNotReady",
-  "The ConcordTenant is not ready. Its conditions tell the owner of the cluster why",
+  "The ConcordTenant is not ready. The cluster's owner can find the cause in its conditions",
 );
 const SERVICE_ACCOUNT_TAKEN = outcome(
   "stalled",
   "ServiceAccountTaken",
-  "Another user of the cluster has one of these ServiceAccounts. Remove it from spec.serviceAccounts here or there",
+  "One of these ServiceAccounts belongs to another user of the cluster. Remove it from spec.serviceAccounts of either user",
 );
 
 /**
@@ -99,14 +99,14 @@ export class AccessReconciler {
     const { caches } = this.#parts;
     const objects = accessObjects(caches, key);
     if (!caches.watches(namespace)) {
-      const message = `The operator does not watch the namespace ${namespace}. One operator has to watch both that and this one`;
+      const message = `The operator does not watch namespace ${namespace}. The same operator must watch both that namespace and this one`;
       for (const user of objects.users) await this.#reportUser(user, outcome("stalled", "NotWatched", message), signal);
       return {};
     }
     const object = caches.in(namespace).clusters.get(key);
     const cluster = object && clusterInfo(object);
     if (cluster === undefined || cluster.deleting) {
-      const message = `There is no ConcordCluster ${name} in the namespace ${namespace}. Create it, or this object for another one`;
+      const message = `ConcordCluster ${name} not found in namespace ${namespace}. Create it, or recreate this object for another cluster`;
       const results = await this.#reportAll(objects, outcome("waiting", "NoCluster", message), signal);
       return results.some(({ state }) => state === "unseen") ? nextPass(results) : {};
     }
@@ -125,7 +125,7 @@ export class AccessReconciler {
     const { caches, doors, secrets } = this.#parts;
     const { name, namespace, status } = cluster;
     if (isPaused(cluster))
-      return outcome("unseen", "Paused", `The operator changes nothing while ConcordCluster ${name} is paused`);
+      return outcome("unseen", "Paused", `The operator makes no changes while ConcordCluster ${name} is paused`);
     const unavailable = outcome(
       "unseen",
       "WaitingForCluster",
@@ -236,7 +236,7 @@ export class AccessReconciler {
     const reported = await this.#report(USER_KIND, user, userStatus(user, result, Date.now()), result, signal);
     const id = result.secret?.token?.id;
     if (reported === result && id !== undefined && id !== user.status.tokenID) {
-      const note = `Secret ${userSecretName(user.name)} has the token with the id ${id}`;
+      const note = `Secret ${userSecretName(user.name)} now contains the token with ID ${id}`;
       this.#parts.events.record(objectOf(USER_KIND, user), {
         type: "Normal",
         reason: "TokenIssued",
@@ -271,7 +271,7 @@ export class AccessReconciler {
   /** What goes wrong with one object must not hold up the others. Only the end of the pass is thrown. */
   #unexpected(error: unknown, signal: AbortSignal): Outcome {
     if (signal.aborted || error instanceof NotLeaderError) throw error;
-    this.#parts.log.warn({ err: error }, "Request for a user or a tenant failed");
+    this.#parts.log.warn({ err: error }, "User or tenant request failed");
     return FAILED;
   }
 }
@@ -320,12 +320,12 @@ function nextPass(results: readonly (Outcome | undefined)[]): ReconcileResult {
 function outcomeOfFailure(error: unknown): Outcome | undefined {
   if ([isConflict, isAlreadyExists, isNotFound, isNamespaceTerminating].some((test) => test(error))) return CONTESTED;
   if (isRejected(error))
-    return outcome("stalled", "SecretRefused", `The API server refuses the Secret: ${error.message}`);
+    return outcome("stalled", "SecretRefused", `The API server rejected the Secret: ${error.message}`);
   if (!ConcordError.is(error)) return undefined;
   if (error.code === "CONCORD_CONDITION_FAILED") return CONTESTED;
   if (error.code === "CONCORD_SUBJECT_TAKEN") return SERVICE_ACCOUNT_TAKEN;
   // Without the message, which may differ each time: every new status brings another pass.
   return error.retryable || error.outcome === "unknown"
     ? outcome("unseen", "WaitingForCluster", `The cluster is not available (${error.code}): see its conditions`)
-    : outcome("stalled", "Refused", `The cluster refuses the change: ${error.message}`);
+    : outcome("stalled", "Refused", `The cluster rejected the change: ${error.message}`);
 }

@@ -59,7 +59,7 @@ export class ClusterReconciler {
     if (cluster === undefined) return this.#withoutCluster(key, signal);
     const { observer, expectations, log } = this.#parts;
     const waiting = expectations.pending(key);
-    if (waiting.length > 0) log.debug({ key, waiting }, "Caches do not show the last step yet");
+    if (waiting.length > 0) log.debug({ key, waiting }, "Waiting for caches to reflect the last action");
     const observed = await observer.observe(cluster, signal);
     const next = plan(observed, this.#now());
     this.#report(observed, next);
@@ -69,7 +69,10 @@ export class ClusterReconciler {
     } catch (error) {
       if (isNamespaceTerminating(error)) return {};
       if (!maySimplyLookAgain(error)) throw error;
-      log.info({ key, reason: error instanceof Error ? error.message : String(error) }, "Decision was not carried out");
+      log.info(
+        { key, reason: error instanceof Error ? error.message : String(error) },
+        "Plan was not completed, requeueing",
+      );
       return { requeueAfterMs: LOOK_AGAIN_MS };
     }
     return { requeueAfterMs: next.requeueAfterMs * (1 + JITTER * (2 * Math.random() - 1)) };
@@ -81,7 +84,7 @@ export class ClusterReconciler {
     const operations = operationsOf(this.#caches.in(namespace), { namespace, name });
     if (operations.length === 0) return {};
     const context = contextFor(this.#parts, clusterInfo({ metadata: { namespace, name } }), signal);
-    const why = `There is no ConcordCluster ${name}`;
+    const why = `ConcordCluster ${name} not found`;
     const planned = planOperations(operations, new Map(), { chosen: undefined, obstacle: why }, this.#now());
     try {
       await writeOperations(context, planned);
@@ -109,8 +112,8 @@ export class ClusterReconciler {
     const { metrics, events, log } = this.#parts;
     const acting = { action: action.type, ...describe(action) };
     const fields = { key: context.clusterKey, ...acting };
-    if (isDecisive(action)) log.info(fields, "Acting");
-    else log.debug(fields, "Acting");
+    if (isDecisive(action)) log.info(fields, "Executing action");
+    else log.debug(fields, "Executing action");
     try {
       await traced(
         CHANNELS.action,

@@ -140,14 +140,14 @@ async function imageOfOwnPod(
   const pod = await new RestClient(connection)
     .get<OwnPod>(RESOURCES.pods, namespace, podName, { signal })
     .catch((error: unknown) => {
-      throw new TerminalError(`Cannot read pod ${namespace}/${podName} to learn the image; set --image`, {
+      throw new TerminalError(`Cannot read pod ${namespace}/${podName} to determine the default image. Set --image`, {
         cause: error,
       });
     });
   const containers = pod?.spec?.containers ?? [];
   const image = (containers.find(({ name }) => name === "operator") ?? containers[0])?.image;
   if (image === undefined) {
-    throw new TerminalError(`Cannot find pod ${namespace}/${podName} to learn the image; set --image`);
+    throw new TerminalError(`Cannot find pod ${namespace}/${podName} to determine the default image. Set --image`);
   }
   return image;
 }

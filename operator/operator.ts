@@ -166,7 +166,7 @@ function openHealth(address: string | undefined, caches: Caches, metrics: Operat
   return new HealthServer({
     address,
     unhealthy: () => "",
-    unready: () => (caches.hasSynced ? "" : "caches are not filled yet"),
+    unready: () => (caches.hasSynced ? "" : "caches have not synced yet"),
     metrics: async () => ({
       contentType: metrics.registry.contentType,
       text: await metrics.registry.metrics(),

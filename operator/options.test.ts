@@ -56,7 +56,7 @@ test("leader election is a switch that can be turned off", () => {
 
 test.each([
   [["--kube-qps", "many"], "--kube-qps"],
-  [["--watch-namespaces", "Not_a_name"], '"Not_a_name" is not the name of a namespace'],
+  [["--watch-namespaces", "Not_a_name"], '"Not_a_name" is not a valid namespace name'],
   [["--metrics-address", "9568"], "host:port"],
   [["--leader-election", "maybe"], '"true" or "false"'],
   [["--otlp-endpoint", "collector:4318"], "http or https URL"],

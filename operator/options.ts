@@ -57,11 +57,11 @@ export function operatorCommand(): Command {
     .exitOverride()
     .allowExcessArguments(false)
     .addOption(
-      option("watch-namespaces", "names", "comma-separated namespaces to watch; all when empty").argParser(namespaces),
+      option("watch-namespaces", "names", "comma-separated namespaces to watch; all if empty").argParser(namespaces),
     )
-    .addOption(option("image", "image", "default image of the members; the operator's own when not given"))
+    .addOption(option("image", "image", "default image for members; if not set, the operator's own image"))
     .addOption(
-      option("leader-election", "[boolean]", "elect one leader among several processes")
+      option("leader-election", "[boolean]", "use leader election, so that only one replica is active")
         .argParser(boolean)
         .preset("true")
         .default(true),
@@ -71,11 +71,11 @@ export function operatorCommand(): Command {
       option(
         "leader-election-namespace",
         "namespace",
-        "namespace of the Lease; the operator's own when not given",
+        "namespace of the Lease; if not set, the operator's own namespace",
       ).argParser(dns),
     )
     .addOption(
-      option("metrics-address", "host:port", "where /metrics, /healthz and /readyz are served")
+      option("metrics-address", "host:port", "address to serve /metrics, /healthz and /readyz on")
         .default(":9568")
         .argParser(address),
     )
@@ -88,40 +88,44 @@ export function operatorCommand(): Command {
       option(
         "apply-deletion-protection",
         "[boolean]",
-        "make the policy behind spec.deletionProtection at each start; chart and manifest bring it themselves",
+        "apply the admission policy for spec.deletionProtection at startup; the chart and the manifest already include it",
       )
         .argParser(boolean)
         .preset("true")
         .default(false),
     )
     .addOption(
-      option("concurrency", "number", "ConcordClusters worked on at the same time").default(4).argParser(count(64)),
+      option("concurrency", "number", "maximum number of concurrent reconciles per controller")
+        .default(4)
+        .argParser(count(64)),
     )
     .addOption(
-      option("kube-qps", "number", "requests per second to the Kubernetes API").default(100).argParser(count(1000)),
+      option("kube-qps", "number", "maximum requests per second to the Kubernetes API")
+        .default(100)
+        .argParser(count(1000)),
     )
     .addOption(
-      option("kube-burst", "number", "requests at once to the Kubernetes API").default(200).argParser(count(2000)),
+      option("kube-burst", "number", "maximum burst of requests to the Kubernetes API")
+        .default(200)
+        .argParser(count(2000)),
     )
-    .addOption(option("log-level", "level", "least important log lines to write").default("info").choices(LOG_LEVELS))
+    .addOption(option("log-level", "level", "minimum level to log").default("info").choices(LOG_LEVELS))
     .addOption(
       option(
         "otlp-endpoint",
         "url",
-        "where OTLP over HTTP is received, such as http://localhost:4318: traces go to its /v1/traces; also OTEL_EXPORTER_OTLP_ENDPOINT; no traces when not given",
+        "OTLP/HTTP endpoint, such as http://localhost:4318; traces are sent to its /v1/traces; also OTEL_EXPORTER_OTLP_ENDPOINT; tracing is off if not set",
       ).argParser(endpoint),
     )
     .addOption(
-      option("distributed-tracing-sampling-rate", "number", "of a million reconciles, how many are traced")
+      option("distributed-tracing-sampling-rate", "number", "number of reconciles to trace per million")
         .default(1_000_000)
         .argParser(count(1_000_000)),
     )
     .addOption(
-      option(
-        "distributed-tracing-service-name",
-        "name",
-        "name of the service in traces; also OTEL_SERVICE_NAME",
-      ).default("concord-operator"),
+      option("distributed-tracing-service-name", "name", "service name in traces; also OTEL_SERVICE_NAME").default(
+        "concord-operator",
+      ),
     );
 }
 
@@ -175,13 +179,13 @@ function namespaces(value: string): readonly string[] | undefined {
     .map((name) => name.trim())
     .filter((name) => name !== "");
   for (const name of names) {
-    if (!DNS_LABEL.test(name)) throw new InvalidArgumentError(`"${name}" is not the name of a namespace.`);
+    if (!DNS_LABEL.test(name)) throw new InvalidArgumentError(`"${name}" is not a valid namespace name.`);
   }
   return names.length === 0 ? undefined : [...new Set(names)];
 }
 
 function dns(value: string): string {
-  if (!DNS_NAME.test(value)) throw new InvalidArgumentError(`"${value}" is not a DNS name.`);
+  if (!DNS_NAME.test(value)) throw new InvalidArgumentError(`"${value}" is not a valid DNS name.`);
   return value;
 }
 
@@ -210,7 +214,7 @@ function count(max: number): (value: string) => number {
   return (value) => {
     const number = Number(value);
     if (!Number.isInteger(number) || number < 1 || number > max) {
-      throw new InvalidArgumentError(`Expected a whole number from 1 to ${max}.`);
+      throw new InvalidArgumentError(`Expected an integer from 1 to ${max}.`);
     }
     return number;
   };

@@ -37,6 +37,6 @@ async function serve(name: string, flags: ServerFlags & KubernetesFlags, io: Com
 function permissionsOf({ cluster, secret }: PodRoutes): string {
   const [admin, client] = [adminSecretName(cluster), clientSecretName(cluster)];
   return secret === admin
-    ? `Using the Secret ${admin}, which has all rights. For the rights of a client: --secret ${client}\n`
-    : `Using the Secret ${client}, because ${admin} cannot be read. The console shows keys, but no details of members\n`;
+    ? `Using Secret ${admin}, which has full permissions. For client permissions, use --secret ${client}\n`
+    : `Using Secret ${client}, because ${admin} cannot be read. The console shows keys, but no member details\n`;
 }

@@ -42,7 +42,7 @@ export class PodRoutes {
     const client = new RestClient(connection, { timeoutMs: REQUEST_TIMEOUT_MS });
     const object = await client.get(RESOURCES.concordClusters, namespace, name).catch(explain("get concordclusters"));
     if (object === undefined) {
-      const message = `There is no ConcordCluster "${name}" in namespace "${namespace}". See: kubectl get concordclusters -A`;
+      const message = `ConcordCluster "${name}" not found in namespace "${namespace}". See: kubectl get concordclusters -A`;
       throw new ConcordError("CONCORD_NOT_FOUND", message);
     }
     const cluster = { name, namespace, uid: object.metadata.uid ?? "" };
@@ -90,11 +90,11 @@ export class PodRoutes {
 async function readCertificate(client: RestClient, namespace: string, secret: string): Promise<Certificate> {
   const object = await client.get(RESOURCES.secrets, namespace, secret).catch(explain(`get the Secret ${secret}`));
   if (object === undefined)
-    throw new ConcordError("CONCORD_NOT_FOUND", `There is no Secret "${secret}" in namespace "${namespace}"`);
+    throw new ConcordError("CONCORD_NOT_FOUND", `Secret "${secret}" not found in namespace "${namespace}"`);
   const data = secretData(object);
   const [ca, cert, key] = ["ca.crt", "tls.crt", "tls.key"].map((each) => data.get(each));
   if (ca === undefined || cert === undefined || key === undefined)
-    throw new ConcordError("CONCORD_USAGE", `The Secret "${secret}" does not have ca.crt, tls.crt and tls.key`);
+    throw new ConcordError("CONCORD_USAGE", `Secret "${secret}" must contain ca.crt, tls.crt and tls.key`);
   return { secret, tls: clientMaterial({ ca, cert, key }), readAtMs: performance.now() };
 }
 
@@ -105,7 +105,7 @@ function explain(right: string): (cause: unknown) => never {
     if (isForbidden(cause))
       throw new ConcordError(
         "CONCORD_PERMISSION_DENIED",
-        `You need the right to ${right}. Kubernetes says: ${reported}`,
+        `You need permission to ${right}. Kubernetes reported: ${reported}`,
         {
           cause,
         },
@@ -113,9 +113,9 @@ function explain(right: string): (cause: unknown) => never {
     if (cause instanceof ApiError && cause.status === 401)
       throw new ConcordError(
         "CONCORD_PERMISSION_DENIED",
-        "Kubernetes does not accept the credentials of the kubeconfig",
+        "Kubernetes rejected the credentials in the kubeconfig. Log in again, or use another context",
         { cause },
       );
-    throw new ConcordError("CONCORD_UNREACHABLE", `The API server does not answer: ${reported}`, { cause });
+    throw new ConcordError("CONCORD_UNREACHABLE", `Cannot reach the API server: ${reported}`, { cause });
   };
 }

@@ -24,7 +24,7 @@ export async function executeApply(context: ActionContext, action: ApplyAction):
   if (action.uid === undefined) {
     const holder = await client.get(type, metadata.namespace, metadata.name, { signal });
     if (holder !== undefined && !belongsTo(context, holder)) {
-      throw new TerminalError(`${type.kind} ${metadata.name} exists and does not belong to this ConcordCluster`);
+      throw new TerminalError(`${type.kind} ${metadata.name} already exists and is not owned by this ConcordCluster`);
     }
     if (holder?.metadata.deletionTimestamp !== undefined) {
       throw new StaleObservationError(`${type.kind} ${metadata.name} is still being deleted`);
@@ -46,7 +46,7 @@ export async function executeApply(context: ActionContext, action: ApplyAction):
 /** An apply makes what is not there, so that a kind of others cannot be found means that they are not installed. */
 const whoIsMissing = ({ group, kind }: ResourceType): string | undefined =>
   group === RESOURCES.certificates.group
-    ? `cert-manager is not installed: the API server knows no ${kind} of ${group}`
+    ? `cert-manager is not installed: the API server has no kind ${kind} in ${group}`
     : undefined;
 
 /** The field manager of the last change by somebody else; empty when nobody is named. */

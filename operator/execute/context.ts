@@ -51,9 +51,9 @@ export function contextFor(parts: ExecutorParts, facts: ClusterInfo, signal: Abo
 export async function readLiveCluster(context: ActionContext): Promise<Cluster> {
   const { client, cluster, facts, signal } = context;
   const live = await client.get<Cluster>(RESOURCES.concordClusters, cluster.namespace, cluster.name, { signal });
-  if (live?.metadata.uid !== cluster.uid) throw new StaleObservationError("The ConcordCluster is gone");
+  if (live?.metadata.uid !== cluster.uid) throw new StaleObservationError("The ConcordCluster was deleted");
   if (live.metadata.generation !== facts.generation) {
-    throw new StaleObservationError(`The ConcordCluster was edited: generation ${live.metadata.generation ?? 0}`);
+    throw new StaleObservationError(`The ConcordCluster changed to generation ${live.metadata.generation ?? 0}`);
   }
   if (live.metadata.deletionTimestamp !== undefined && !facts.deleting) {
     throw new StaleObservationError("The ConcordCluster is being deleted");
@@ -74,7 +74,7 @@ export async function readLive<T extends KubernetesObject>(
 ): Promise<T> {
   const live = await context.client.get<T>(type, context.cluster.namespace, name, { signal: context.signal });
   if (live?.metadata.uid !== uid) {
-    throw new StaleObservationError(`${type.kind} ${name} is not the one of the decision any more`);
+    throw new StaleObservationError(`${type.kind} ${name} was deleted or replaced since it was observed`);
   }
   return live;
 }
@@ -93,7 +93,7 @@ export async function openTarget(
     throw new StaleObservationError(`Pod ${target.podName} is being deleted`);
   }
   const admin = await context.doors.open(context.cluster, pod, context.signal);
-  if (admin === undefined) throw new StaleObservationError(`Pod ${target.podName} has no address yet`);
+  if (admin === undefined) throw new StaleObservationError(`Pod ${target.podName} has no IP address yet`);
   return { admin, pod };
 }
 
@@ -102,7 +102,7 @@ export async function openLeader(context: ActionContext, target: MemberTarget): 
   const { admin } = await openTarget(context, target);
   const status = await admin.status({ signal: context.signal });
   if (status.role !== "leader" || status.name !== target.memberName || status.clusterUid !== context.cluster.uid) {
-    throw new StaleObservationError(`Member ${target.memberName} does not lead any more`);
+    throw new StaleObservationError(`Member ${target.memberName} is no longer the leader`);
   }
   return admin;
 }

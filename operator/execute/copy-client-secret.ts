@@ -16,7 +16,7 @@ export async function executeCopyClientSecret(context: ActionContext, action: Co
   const { client, cluster, secrets, signal } = context;
   const source = await secrets.read(cluster.namespace, clientSecretName(cluster), signal);
   if (source === undefined || controllerOf(source)?.uid !== cluster.uid) {
-    throw new StaleObservationError(`Secret ${clientSecretName(cluster)} is gone`);
+    throw new StaleObservationError(`Secret ${clientSecretName(cluster)} not found`);
   }
   const { name, namespace } = action.object.metadata;
   const data = Object.fromEntries(Object.entries(source.data ?? {}).filter(([key]) => KEYS.includes(key)));

@@ -8,7 +8,7 @@ export async function executeDeletePod(context: ActionContext, action: DeletePod
   await readLiveCluster(context);
   const pod = await readLive<PodObject>(context, RESOURCES.pods, action.podName, action.podUid);
   if (pod.metadata.deletionTimestamp !== undefined) {
-    throw new StaleObservationError(`Pod ${action.podName} is being deleted already`);
+    throw new StaleObservationError(`Pod ${action.podName} is already being deleted`);
   }
   const { namespace } = context.cluster;
   await context.client.delete(RESOURCES.pods, namespace, action.podName, {

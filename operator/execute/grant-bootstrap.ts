@@ -20,7 +20,7 @@ export async function executeGrantBootstrap(context: ActionContext, action: Gran
     founding.size !== action.size ||
     bootstrapTime !== undefined
   ) {
-    throw new StaleObservationError("The status does not name this founding");
+    throw new StaleObservationError("The status does not match this bootstrap");
   }
   await readLive<VolumeClaimObject>(
     context,
@@ -32,10 +32,10 @@ export async function executeGrantBootstrap(context: ActionContext, action: Gran
   const mounts = pod.spec?.volumes?.some(
     (volume) => volume.persistentVolumeClaim?.claimName === action.volumeClaimName,
   );
-  if (mounts !== true) throw new StaleObservationError(`Pod ${target.podName} does not mount the founding volume`);
+  if (mounts !== true) throw new StaleObservationError(`Pod ${target.podName} does not mount the bootstrap volume`);
   const status = await admin.status({ signal: context.signal });
   if (status.state !== "waiting" || status.name !== target.memberName || status.id !== founding.memberID) {
-    throw new StaleObservationError(`Member ${target.memberName} does not wait for its founding`);
+    throw new StaleObservationError(`Member ${target.memberName} is not waiting to be bootstrapped`);
   }
   if (action.job !== undefined) {
     await context.client.create(action.job, { signal: context.signal });

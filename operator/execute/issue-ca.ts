@@ -14,6 +14,6 @@ export async function executeIssueCa(context: ActionContext, action: IssueCaActi
 
 async function dataOf(context: ActionContext, name: string): Promise<CaData> {
   const secret = await context.secrets.read(context.cluster.namespace, name, context.signal);
-  if (secret === undefined) throw new StaleObservationError(`Secret ${name} is gone`);
+  if (secret === undefined) throw new StaleObservationError(`Secret ${name} not found`);
   return Object.fromEntries(secretData(secret));
 }

@@ -18,7 +18,7 @@ export async function executeIssueLeaves(context: ActionContext, action: IssueLe
     // An authority that is wanted beside ours may be missing; a certificate may not.
     if (secret !== undefined) given.set(name, secretData(secret));
     else if (action.leaves.some(({ givenBy }) => givenBy === name)) {
-      throw new StaleObservationError(`Secret ${name} is gone`);
+      throw new StaleObservationError(`Secret ${name} not found`);
     }
   }
   await writeSecret(context, action.secret, await issueLeaves(action, authorities, given), action.resourceVersion);

@@ -70,13 +70,13 @@ function isCopy({ audiences, keys }: IssuerRequest, desired: IssuerRequest): boo
 
 function unreadable(error: unknown): Outcome {
   const because = (state: Outcome["state"], why: string): Outcome =>
-    outcome(state, "IssuerUnavailable", `The keys that sign the tokens of ServiceAccounts cannot be read. ${why}`);
+    outcome(state, "IssuerUnavailable", `Cannot read the signing keys of ServiceAccount tokens. ${why}`);
   if (isForbidden(error))
-    return because("stalled", "Give the operator the ClusterRole system:service-account-issuer-discovery");
+    return because("stalled", "Bind the ClusterRole system:service-account-issuer-discovery to the operator");
   if (isNotFound(error))
     return because(
       "stalled",
       "The API server publishes them only if its --service-account-issuer is an https URL. Change that, or use the token in the Secret",
     );
-  return because("unseen", "The operator tries again. To see why, run: kubectl get --raw /openid/v1/jwks");
+  return because("unseen", "The operator will retry. To see the cause, run: kubectl get --raw /openid/v1/jwks");
 }

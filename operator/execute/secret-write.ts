@@ -25,9 +25,9 @@ export async function writeSecret(
     const holder = await context.secrets.read(context.cluster.namespace, name, context.signal);
     if (holder !== undefined) {
       if (controllerOf(holder)?.uid !== context.cluster.uid) {
-        throw new TerminalError(`Secret ${name} exists and does not belong to this ConcordCluster`);
+        throw new TerminalError(`Secret ${name} already exists and is not owned by this ConcordCluster`);
       }
-      throw new StaleObservationError(`Secret ${name} exists already`);
+      throw new StaleObservationError(`Secret ${name} already exists`);
     }
   }
   const object = {
@@ -55,7 +55,7 @@ export async function readCa(context: ActionContext, ca: CaKind): Promise<CaMate
   const data = secret === undefined ? new Map<string, string>() : secretData(secret);
   const [certificate, privateKey] = [data.get("tls.crt"), data.get("tls.key")];
   if (certificate === undefined || privateKey === undefined) {
-    throw new StaleObservationError(`Secret ${name} does not hold an authority`);
+    throw new StaleObservationError(`Secret ${name} does not contain a CA`);
   }
   const roots = data.get("issuer.crt") ?? "";
   return { pair: { certificate, privateKey }, trust: data.get("ca.crt") ?? certificate, roots };

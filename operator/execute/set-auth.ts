@@ -8,7 +8,7 @@ export async function executeSetAuth(context: ActionContext, { leader, from, aut
   await readLiveCluster(context);
   const { access } = await openLeader(context, leader);
   const { mode } = await access.auth({ signal });
-  if (mode !== from) throw new StaleObservationError(`Somebody has set auth to ${mode}`);
+  if (mode !== from) throw new StaleObservationError(`The auth mode was changed to ${mode} concurrently`);
   try {
     await access.setAuth(auth, { signal });
   } catch (error) {

@@ -126,7 +126,7 @@ export class Caches {
   /** @throws TypeError for a namespace that is not watched */
   in(namespace: string): CacheSet {
     const set = this.#sets.get(this.#all ? "" : namespace);
-    if (set === undefined) throw new TypeError(`Cannot look into namespace "${namespace}": it is not watched`);
+    if (set === undefined) throw new TypeError(`Cannot read the cache of namespace "${namespace}": it is not watched`);
     return set;
   }
 

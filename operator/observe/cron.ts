@@ -26,15 +26,15 @@ export function readCron(schedule: string, timeZone: string | undefined): Readin
 
 function read(schedule: string, timeZone: string): Reading {
   if (!isTimeZone(timeZone)) {
-    return { fault: `"${timeZone}" is not the name of a time zone, expected one like Europe/Berlin` };
+    return { fault: `"${timeZone}" is not a valid time zone. Use an IANA name such as Europe/Berlin` };
   }
   try {
     // As Kubernetes reads them for a CronJob: `5/15` is every 15 minutes from the fifth on.
     const cron = new Cron(schedule, { timezone: timeZone, mode: "5-part", sloppyRanges: true });
-    return cron.nextRun() === null ? { fault: `"${schedule}" never comes: there is no such day` } : { cron };
+    return cron.nextRun() === null ? { fault: `"${schedule}" never runs: no date matches it` } : { cron };
   } catch (error) {
     const why = error instanceof Error ? error.message.replace(/^CronPattern: /, "") : String(error);
-    return { fault: `"${schedule}" is not a schedule: ${why}` };
+    return { fault: `"${schedule}" is not a valid schedule: ${why}` };
   }
 }
 

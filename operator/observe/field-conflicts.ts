@@ -47,8 +47,8 @@ export class FieldConflicts {
       if (recent.length === 0) this.#conflicts.delete(key);
       if (conflict.clusterKey !== clusterKey || recent.length < TIMES) continue;
       const { kind, name, hash, by } = conflict;
-      const who = by === "" ? "somebody" : by;
-      const message = `${who} keeps changing what the operator sets. One of the two has to stop`;
+      const who = by === "" ? "another controller" : by;
+      const message = `${who} keeps overwriting fields that the operator manages. Stop it from changing this object`;
       const retry = Date.now() - (recent.at(-1) ?? 0) >= this.#windowMs / (2 * TIMES);
       rejections.push({ reason: "FieldConflict", kind, name, hash, message, retry });
     }

@@ -32,7 +32,7 @@ export async function observeJob(
   if (job === undefined) return undefined;
   const { uid = "", annotations = {}, deletionTimestamp } = job.metadata;
   if (controllerOf(job)?.uid !== ownerUid)
-    return { name, uid, state: "failed", foreign: true, message: `Job ${name} exists and belongs to somebody else` };
+    return { name, uid, state: "failed", foreign: true, message: `Job ${name} already exists and has another owner` };
   const { items } = await client.list(RESOURCES.pods, namespace, {
     labelSelector: `batch.kubernetes.io/job-name=${name}`,
     signal,

@@ -30,7 +30,7 @@ test("what cannot be understood never opens, and the others do", () => {
   expect(maintenanceAt([wrong], at("2026-12-19T02:30:00Z"))).toMatchObject({ open: false, changesAt: undefined });
   expect(maintenanceAt([{ ...saturday, timeZone: "Mars/North" }], 0).fault).toContain("Mars/North");
   const never = { schedule: "0 0 31 2 *", durationSeconds: 3600 };
-  expect(maintenanceAt([never], 0).fault).toContain("never comes");
+  expect(maintenanceAt([never], 0).fault).toContain("never runs");
   const both = maintenanceAt([wrong, saturday], at("2026-12-19T02:30:00Z"));
   expect(both.open).toBe(true);
   expect(both.fault).toContain("0 25 * * *");

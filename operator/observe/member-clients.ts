@@ -83,7 +83,7 @@ export class MemberClients {
         if (api !== undefined) api.hash = { revision, report };
         return report;
       } catch (error) {
-        this.#log.debug({ pod: pod.metadata.name, err: error }, "Member told no hash");
+        this.#log.debug({ pod: pod.metadata.name, err: error }, "Member did not return a hash");
         return ConcordError.is(error) && error.code === "CONCORD_COMPACTED"
           ? { type: "compacted", memberId }
           : undefined;
@@ -171,7 +171,7 @@ export class MemberClients {
         api.report = { value, atMs: startedMs };
         return { ...value, ageMs: Math.round(performance.now() - startedMs) };
       } catch (error) {
-        this.#log.debug({ pod: pod.metadata.name, err: error }, "Member did not answer");
+        this.#log.debug({ pod: pod.metadata.name, err: error }, "Member did not respond");
         return undefined;
       }
     });

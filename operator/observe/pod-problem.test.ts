@@ -31,7 +31,7 @@ describe("why a pod does not start", () => {
         },
       },
     });
-    expect(reported(tries)).toBe(`ImagePullBackOff: concord:9.9.9 cannot be pulled: ${cause}`);
+    expect(reported(tries)).toBe(`ImagePullBackOff: cannot pull concord:9.9.9: ${cause}`);
     expect(reported(waits)).toBe(reported(tries));
   });
 
@@ -45,7 +45,7 @@ describe("why a pod does not start", () => {
     });
     const runs = container({ restartCount: 3, state: { running: {} }, lastState: { terminated } });
     expect(reported(waits)).toBe(
-      'CrashLoopBackOff: container concord ends with status 78: unknown option "--max-key-size"',
+      'CrashLoopBackOff: container concord exited with code 78: unknown option "--max-key-size"',
     );
     expect(reported(runs)).toBe(reported(waits));
   });
@@ -60,7 +60,7 @@ describe("why a pod does not start", () => {
   it("is what a program says in plain lines", () => {
     const message = 'concord: unknown option "--max-key-size"\nTry --help\n';
     const crashed = container({ state: { terminated: { exitCode: 64, message } }, restartCount: 4 });
-    expect(reported(crashed)).toMatch(/status 64: concord: unknown option "--max-key-size" Try --help$/);
+    expect(reported(crashed)).toMatch(/code 64: concord: unknown option "--max-key-size" Try --help$/);
   });
 
   it("names the limit that a member needs more than", () => {

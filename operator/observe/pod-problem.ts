@@ -39,7 +39,7 @@ function containerProblem(container: ContainerStatus): Problem | undefined {
   if (crashes && ended !== undefined && ended.exitCode !== 0) {
     const isOutOfMemory = ended.reason === "OOMKilled";
     const why = isOutOfMemory ? "it needs more memory than resources.limits.memory" : lastWords(ended.message);
-    const text = `container ${name} ends with status ${ended.exitCode}${why === "" ? "" : `: ${why}`}`;
+    const text = `container ${name} exited with code ${ended.exitCode}${why === "" ? "" : `: ${why}`}`;
     return problem(isOutOfMemory ? "OOMKilled" : "CrashLoopBackOff", text);
   }
   return reason === "" || reason === "CrashLoopBackOff" || ON_ITS_WAY.has(reason)
@@ -53,7 +53,7 @@ function pullText(image: string, message: string): string {
     .replace(/^Back-off pulling image "[^"]*"(: (ErrImagePull: )?)?/, "")
     // The port of each try is another one.
     .replaceAll(/\S+:\d+->/g, "");
-  return `${image} cannot be pulled${cause === "" ? "" : `: ${cause}`}`;
+  return `cannot pull ${image}${cause === "" ? "" : `: ${cause}`}`;
 }
 
 const LAST_LINES = 3;

@@ -38,7 +38,7 @@ export function restoreSource(
     };
   if (backupRef === undefined) {
     const own = cluster.spec.continuousBackup?.destination;
-    if (own === undefined) return missing(`${cluster.name} has no continuous backup: name the backup to restore`);
+    if (own === undefined) return missing(`${cluster.name} has no continuous backup: specify the backup to restore`);
     // Clusters of the same name, in other Kubernetes clusters too, may ship to the same place.
     const source = {
       destination: keyed(own),
@@ -49,7 +49,7 @@ export function restoreSource(
     return { source, fault: "" };
   }
   const backup = backups.get(objectKey(cluster.namespace, backupRef.name));
-  if (backup === undefined) return missing(`There is no ConcordBackup ${backupRef.name}`);
+  if (backup === undefined) return missing(`ConcordBackup ${backupRef.name} not found`);
   const { spec, status = {} } = backup;
   if (status.location === undefined || !hasSucceeded({ status }))
     return missing(`ConcordBackup ${backupRef.name} has not succeeded`);

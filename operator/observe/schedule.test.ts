@@ -17,11 +17,11 @@ test.each([
 });
 
 test.each([
-  ["0 0 31 2 *", undefined, '"0 0 31 2 *" never comes: there is no such day'],
-  ["0 0 31 4,6,9,11 *", undefined, "never comes"],
-  ["61 2 * * *", undefined, '"61 2 * * *" is not a schedule: Invalid value for minute: 61'],
-  ["@every 1h", undefined, "is not a schedule"],
-  ["0 2 * * *", "Europe/Berln", '"Europe/Berln" is not the name of a time zone'],
+  ["0 0 31 2 *", undefined, '"0 0 31 2 *" never runs: no date matches it'],
+  ["0 0 31 4,6,9,11 *", undefined, "never runs"],
+  ["61 2 * * *", undefined, '"61 2 * * *" is not a valid schedule: Invalid value for minute: 61'],
+  ["@every 1h", undefined, "is not a valid schedule"],
+  ["0 2 * * *", "Europe/Berln", '"Europe/Berln" is not a valid time zone'],
 ])("%j in %s is refused in one sentence", (schedule, timeZone, fault) => {
   const runs = runsOf(schedule, timeZone, NOW);
   expect(runs).toMatchObject({ last: undefined, next: undefined });

@@ -25,7 +25,8 @@ export class ServiceAccountIssuer {
       JSON.parse(await this.#client.text(path, { signal })) as Record<string, unknown>;
     const { issuer: url } = await read("/.well-known/openid-configuration");
     const { keys } = await read("/openid/v1/jwks");
-    if (typeof url !== "string" || !Array.isArray(keys)) throw new Error("its answer has no issuer or no keys");
+    if (typeof url !== "string" || !Array.isArray(keys))
+      throw new Error("The discovery response has no issuer or no keys");
     this.#known = { value: { url, keys: keys as Jwk[] }, atMs: performance.now() };
     return this.#known.value;
   }

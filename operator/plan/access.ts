@@ -14,7 +14,8 @@ export const ACCESS_VERSION = 2;
 const OF_SPEC = { Off: "off", Observe: "observe", On: "on" } as const;
 const OF_MEMBER = { off: "Off", observe: "Observe", on: "On" } as const;
 const REASON = "ChangingAccess";
-const TOO_OLD = "The members run a release without users. Upgrade them with spec.image, or remove spec.access.mode";
+const TOO_OLD =
+  "The members run a release that does not support users. Upgrade them with spec.image, or remove spec.access.mode";
 
 export const accessStatus = ({ auth }: MemberReport): AccessStatus => ({ mode: OF_MEMBER[auth?.mode ?? "off"] });
 
@@ -66,13 +67,13 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
   const rejection = refusals.find(({ reason, hash }) => reason === "AuthRefused" && hash === contentHash(auth));
   // Between two tries other steps get their turn: a rollout may be what mends it.
   if (rejection?.retry === false) {
-    const why = `The cluster refuses the change of auth, which is tried again every minute: ${rejection.message}`;
+    const why = `The cluster rejected the auth change, which is retried every minute: ${rejection.message}`;
     return blocked(REASON, "AuthRefused", why, { terminal: true });
   }
   const message =
     mode === from
-      ? `${optional ? "Accept" : "Refuse"} clients that have only a token`
-      : `Set auth to ${OF_MEMBER[mode]}`;
+      ? `${optional ? "Accepting" : "Rejecting"} clients that have only a token`
+      : `Setting auth to ${OF_MEMBER[mode]}`;
   return act(REASON, message, { type: "setAuth", leader: leader.target, from, auth });
 }
 

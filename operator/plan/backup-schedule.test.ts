@@ -81,7 +81,7 @@ describe("a schedule", () => {
   });
 
   it("tells once why it never runs", () => {
-    const first = observed({ fault: '"Europe/Berln" is not the name of a time zone' });
+    const first = observed({ fault: '"Europe/Berln" is not a valid time zone' });
     const { events, status } = planSchedule(first, NOW);
     expect(events).toMatchObject([{ type: "Warning", reason: "InvalidSchedule", message: first.runs.fault }]);
     expect(planSchedule({ ...first, schedule: { ...first.schedule, status } }, NOW).events).toEqual([]);

@@ -106,7 +106,7 @@ const makes = (name: string): PlannedEvent => ({
 const skipped = (name: string): PlannedEvent => ({
   type: "Warning",
   reason: "BackupNameTaken",
-  message: `This run is skipped: ConcordBackup ${name} exists already, for another cluster or destination`,
+  message: `Skipping this run: ConcordBackup ${name} already exists for another cluster or destination`,
 });
 
 function lostEncryption({ spec }: ScheduleInfo, backups: readonly BackupInfo[], name: string): readonly PlannedEvent[] {

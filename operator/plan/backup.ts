@@ -79,7 +79,7 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
   if (saving?.foreign === true) return pending("JobExists", saving.message);
   if (saving === undefined) {
     if (cluster === undefined) {
-      return pending("ClusterNotFound", `There is no ConcordCluster ${backup.spec.clusterRef.name}`);
+      return pending("ClusterNotFound", `ConcordCluster ${backup.spec.clusterRef.name} not found`);
     }
     if (cluster.members.length === 0) return pending("ClusterNotRunning", `${cluster.name} has no running members`);
     const outcome: Outcome = { succeeded: "Unknown", reason: "Running", message: "" };
@@ -101,12 +101,12 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
 
 function succeeded(backup: BackupInfo, { message }: JobInfo, now: number): BackupPlan {
   const result = readSavedBackup(message);
-  if (result === undefined) return failed(backup, `The Job ended without a result: ${message}`, now);
+  if (result === undefined) return failed(backup, `The Job finished without reporting a result: ${message}`, now);
   const { bytes, sha256, clusterId, revision } = result;
   const location = backup.status.location ?? result.file;
   const path = pathOf(backup.spec.destination, location);
   const info = { completionTime: formatTime(now), path, sizeBytes: bytes, sha256, clusterID: clusterId, revision };
-  const text = `Revision ${revision} in ${bytes} bytes at ${location}`;
+  const text = `Saved revision ${revision} (${bytes} bytes) to ${location}`;
   const outcome: Outcome = { succeeded: "True", reason: "Saved", message: text };
   return {
     status: finiteStatus(backup, outcome, info, now),
@@ -141,7 +141,7 @@ function planDeletion({ backup, deletion, defaultImage, assignsUserIds }: Observ
   }
   if (deletion.state === "running") return { ...rest, requeueAfterMs: LOOK_MS };
   // Deleting a namespace must not wait forever for a bucket that is gone.
-  const message = `${location} could not be deleted, delete it yourself: ${deletion.message}`;
+  const message = `Cannot delete ${location}, so delete it manually: ${deletion.message}`;
   return { ...release, events: [{ type: "Warning", reason: "DataNotDeleted", message }] };
 }
 

@@ -105,7 +105,7 @@ export function unwantedObject(view: View): DeleteObjectAction | undefined {
     kind: "StatefulSet",
     name,
     uid,
-    reason: "no continuous backup",
+    reason: "continuous backup is disabled",
   };
 }
 
@@ -120,7 +120,7 @@ function unwantedBudget(view: View): DeleteObjectAction | undefined {
     kind: "PodDisruptionBudget",
     name,
     uid: budget.uid,
-    reason: "one voter needs no budget",
+    reason: "a single voter needs no disruption budget",
   };
 }
 

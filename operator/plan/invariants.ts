@@ -78,7 +78,7 @@ export function mayRestart(view: View, leader: ConfirmedLeader, member: MemberVi
     : blocked(
         "RollingUpdate",
         "OneDownAtATime",
-        `${member.name} is not restarted while ${down.map(({ voter }) => voter.name).join(", ")} is not ready`,
+        `Cannot restart ${member.name} while other voters are not ready: ${down.map(({ voter }) => voter.name).join(", ")}`,
         { terminal: false },
       );
 }
@@ -103,19 +103,19 @@ export function mayGrant(view: View, founder: MemberView): BlockedStep | undefin
   const claim = founder.claim;
   const why =
     bootstrap === undefined
-      ? "no founding is recorded in status"
+      ? "the status has no bootstrap record"
       : view.observed.cluster.status.clusterID !== view.clusterId
-        ? "the cluster id is not recorded in status"
+        ? "the cluster ID is not recorded in the status"
         : founder.recorded?.id !== undefined
-          ? `${founder.name} was a member already`
+          ? `${founder.name} has already been a member`
           : claim?.uid !== bootstrap.volumeClaimUID
-            ? `the volume of ${founder.name} is not the one that was chosen`
+            ? `the volume of ${founder.name} has changed since it was selected`
             : founder.report?.id !== bootstrap.memberID
-              ? `the data directory of ${founder.name} is not the one that was chosen`
+              ? `the data directory of ${founder.name} has changed since it was selected`
               : undefined;
   return why === undefined
     ? undefined
-    : blocked("Founding", "FoundOnce", `The cluster is not founded again: ${why}`, { terminal: true });
+    : blocked("Founding", "FoundOnce", `Cannot bootstrap the cluster again: ${why}`, { terminal: true });
 }
 
 /**
@@ -131,7 +131,7 @@ export function foreignMember(view: View): BlockedStep | undefined {
       return blocked(
         "WaitingForMembers",
         "OneClusterId",
-        `${name} belongs to cluster ${report.clusterId} of ${report.clusterUid}, expected ${view.clusterId ?? "none"} of ${uid}`,
+        `${name} belongs to cluster ${report.clusterId} (UID ${report.clusterUid}), expected ${view.clusterId ?? "none"} (UID ${uid})`,
         { terminal: true },
       );
     }
@@ -148,7 +148,7 @@ export function foreignObject(view: View): BlockedStep | undefined {
     : blocked(
         "CreatingMembers",
         "OwnObjectsOnly",
-        `${foreign.kind} ${foreign.name} exists and does not belong to ConcordCluster ${clientServiceName(cluster)}`,
+        `${foreign.kind} ${foreign.name} already exists and is not owned by ConcordCluster ${clientServiceName(cluster)}. Delete it, or use another cluster name`,
         { terminal: true },
       );
 }
@@ -170,7 +170,7 @@ export function quorumLost(view: View): BlockedStep | undefined {
     return blocked(
       "WaitingForLeader",
       "KeepQuorum",
-      `Quorum is lost for good: ${names} lost their data. Create a ConcordOperation: with recoverQuorum to continue with a member that is left, with restore to continue with a backup`,
+      `Quorum is permanently lost: ${names} lost their data. Create a ConcordOperation with recoverQuorum to recover from a surviving member, or with restore to recover from a backup`,
       {
         terminal: true,
       },
@@ -181,7 +181,7 @@ export function quorumLost(view: View): BlockedStep | undefined {
     ? blocked(
         "Founding",
         "FoundOnce",
-        `Cluster ${view.clusterId ?? ""} was founded before, but all members are empty; it is not founded again`,
+        `Cluster ${view.clusterId ?? ""} was already bootstrapped, but all members are empty. It will not be bootstrapped again: restore it from a backup`,
         { terminal: true },
       )
     : undefined;
@@ -211,5 +211,5 @@ export function mayRaiseVersion({ members, spec }: View): string | undefined {
     report?.machineVersionMax === newest && statefulSet?.image === spec.image;
   const others = members.filter((member) => member.configured !== undefined && !isUpgraded(member));
   if (others.length === 0) return undefined;
-  return `Waiting for ${others.map(({ name }) => name).join(", ")} to run ${spec.image}: raising the machine version needs all members`;
+  return `Waiting for ${others.map(({ name }) => name).join(", ")} to run ${spec.image}: all members must be upgraded before the machine version is raised`;
 }

@@ -91,7 +91,7 @@ describe("disarmAlarms", () => {
       Date.parse(begun.startTime) + 21_000,
     );
     expect(outcome(result)).toBe("False NoSpace");
-    expect(message(result)).toContain("demo-m2 set the alarm again. Delete keys");
+    expect(message(result)).toContain("demo-m2 raised the alarm again. Delete keys");
   });
 
   it("a full cluster is degraded until then", () => {
@@ -259,6 +259,8 @@ it("a sealed backup is checked with its key before the cluster goes back, and wh
   const planned = (state: "running" | "failed" | "succeeded", message: string) =>
     plan({ ...ordered, verification: { name: "look", uid: "l", foreign: false, state, message } }, NOW);
   expect(JSON.stringify(planned("running", "secret not found"))).toContain("secret not found");
-  expect(JSON.stringify(planned("failed", "sealed with the key"))).toContain("cannot be restored: sealed with the key");
+  expect(JSON.stringify(planned("failed", "wrong key"))).toContain(
+    `Cannot restore ${found.source?.location}: wrong key`,
+  );
   expect(planned("succeeded", "").status.renewal).toMatchObject({ destination, allowUnsealed: true });
 });

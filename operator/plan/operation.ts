@@ -90,7 +90,7 @@ function advance(
     const outcome =
       chosen === undefined || chosen === task.step
         ? unknown("Running", task.step.message)
-        : unknown("Waiting", `Waiting for a more urgent step: ${chosen.message}`);
+        : unknown("Waiting", `Waiting for a higher-priority step: ${chosen.message}`);
     return { status: finiteStatus(operation, outcome, known, now), events: [] };
   }
   const succeeded = task.type === "done";

@@ -25,7 +25,7 @@ export const authNotOn = (cluster: string): Outcome =>
   outcome(
     "waiting",
     "AuthNotOn",
-    `ConcordCluster ${cluster} does not check tokens and permissions. Set its spec.access.mode to On`,
+    `ConcordCluster ${cluster} does not enforce tokens and permissions. Set its spec.access.mode to On`,
   );
 
 export interface OutcomeStatus {

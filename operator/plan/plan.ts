@@ -148,7 +148,7 @@ function urgentStep(view: View): Step | undefined {
       withoutLeader ??
       bootstrapStep(view) ??
       quorumLost(view) ??
-      wait("WaitingForLeader", "There is no leader that a majority of the voters follows")
+      wait("WaitingForLeader", "Waiting for a leader that a majority of voters recognizes")
     );
   }
   return (
@@ -180,7 +180,7 @@ function planActions(
     stopMember: stoppedBy(view, step),
   });
   const actions = [...parts.certificates, ...children, ...(decisive === undefined ? [] : [decisive])];
-  invariant(actions.filter(isDecisive).length <= 1, "A plan holds at most one decisive action");
+  invariant(actions.filter(isDecisive).length <= 1, "A plan must have at most one decisive action");
   return actions;
 }
 

@@ -33,7 +33,7 @@ type Task<Name extends TaskName> = (
 ) => TaskPlan;
 
 const REASON = "RunningOperation";
-const REQUESTED = "a ConcordOperation requests it";
+const REQUESTED = "requested by a ConcordOperation";
 
 export const begin = (facts: Partial<ConcordOperationStatus>): TaskPlan => ({ type: "begin", facts });
 export const step = (next: Step): TaskPlan => ({ type: "step", step: next });
@@ -52,7 +52,7 @@ export const taskOf = (spec: ConcordOperationSpec): TaskName | "" =>
 export function planTask(view: View, { spec, status }: OperationInfo, now: number): TaskPlan {
   const { leader } = view;
   if (spec.rotateCA !== undefined) return rotateCA(view, status);
-  if (leader === undefined) return waiting("There is no leader that a majority of the voters follows");
+  if (leader === undefined) return waiting("Waiting for a leader that a majority of voters recognizes");
   if (spec.transferLeader !== undefined) return transferLeader(view, leader, spec.transferLeader, status, now);
   if (spec.replaceMember !== undefined) return replaceMember(view, leader, spec.replaceMember, status, now);
   if (spec.rollingRestart !== undefined) return rollingRestart(view, leader, spec.rollingRestart, status, now);
@@ -60,7 +60,7 @@ export function planTask(view: View, { spec, status }: OperationInfo, now: numbe
   if (spec.disarmAlarms !== undefined) return disarmAlarms(view, leader, spec.disarmAlarms, status, now);
   if (spec.checkConsistency !== undefined) return checkConsistency(view, leader, {}, status, now);
   if (spec.raiseMachineVersion !== undefined) return raiseMachineVersion(view, leader, {}, status, now);
-  return failed("UnknownTask", "This version of the operator does not know the task");
+  return failed("UnknownTask", "This version of the operator does not support the task. Upgrade the operator");
 }
 
 const transferLeader: Task<"transferLeader"> = (view, leader, { to }, { leader: before }) => {
@@ -99,7 +99,7 @@ const replaceMember: Task<"replaceMember"> = (view, leader, { name }, { memberID
 const rollingRestart: Task<"rollingRestart"> = (view, leader, { members }, { podUIDs }) => {
   if (podUIDs === undefined) {
     const strangers = members?.filter((name) => view.members.every((member) => member.name !== name)) ?? [];
-    if (strangers.length > 0) return failed("NoSuchMember", `There is no member ${strangers.join(", ")}`);
+    if (strangers.length > 0) return failed("NoSuchMember", `Member ${strangers.join(", ")} not found`);
     const chosen = view.members.filter(({ name }) => members?.includes(name) ?? true);
     return begin({ podUIDs: chosen.flatMap(({ pod }) => pod?.uid ?? []) });
   }
@@ -127,11 +127,11 @@ const compact: Task<"compact"> = (_view, leader, desired, { revision }) => {
   if (revision === undefined) {
     const { revision: asked = newest } = desired;
     return asked > newest
-      ? failed("FutureRevision", `Revision ${asked} does not exist yet: the newest is ${newest}`)
+      ? failed("FutureRevision", `Revision ${asked} does not exist yet: the latest is ${newest}`)
       : begin({ revision: asked });
   }
   if (compactRevision >= revision) return done(`The history before revision ${compactRevision} was deleted`);
-  const message = `Compact the history before revision ${revision}`;
+  const message = `Compacting the history before revision ${revision}`;
   return step(act(REASON, message, { type: "compact", leader: leader.target, revision }));
 };
 
@@ -144,8 +144,8 @@ const disarmAlarms: Task<"disarmAlarms"> = (view, leader, _desired, { startTime 
   if (alarms.length === 0) return done("All alarms are cleared: the cluster accepts writes");
   const full = fullMembers(view, alarms);
   if (now - (parseTime(startTime) ?? now) > DISARM_MS_MAX)
-    return failed("NoSpace", `${full} set the alarm again. ${FREE_SPACE}`);
-  return step(act(REASON, `Clear the alarm of ${full}`, { type: "disarmAlarms", leader: leader.target }));
+    return failed("NoSpace", `${full} raised the alarm again. ${FREE_SPACE}`);
+  return step(act(REASON, `Clearing the alarm of ${full}`, { type: "disarmAlarms", leader: leader.target }));
 };
 
 const raiseMachineVersion: Task<"raiseMachineVersion"> = (view, leader, _desired, { startTime }) => {
@@ -156,8 +156,8 @@ const raiseMachineVersion: Task<"raiseMachineVersion"> = (view, leader, _desired
   const obstacle = mayRaiseVersion(view);
   if (obstacle !== undefined) return waiting(obstacle);
   const { machineVersion: version, machineVersionMax: newest } = leader.report;
-  if (version >= newest) return done(`The machine version is ${version}, the newest that the members run`);
-  return step(act(REASON, `Raise the machine version to ${newest}`, { type: "raiseVersion", leader: leader.target }));
+  if (version >= newest) return done(`The machine version is ${version}, the latest that the members support`);
+  return step(act(REASON, `Raising the machine version to ${newest}`, { type: "raiseVersion", leader: leader.target }));
 };
 
 /** `ca.ts` does the work, and finishes it even if this operation is deleted in the middle. */
@@ -165,18 +165,21 @@ function rotateCA(view: View, { authorities }: ConcordOperationStatus): TaskPlan
   const { cluster } = view.observed;
   const present = (["client", "peer"] as const).map((ca) => secretOf(view, caSecretName(cluster, ca)));
   const keys = present.flatMap((secret) => secret?.certificates["tls.crt"]?.publicKeyFingerprint ?? []);
-  if (keys.length < 2) return waiting("Waiting for the certificate authorities to be created");
+  if (keys.length < 2) return waiting("Waiting for the CAs to be created");
   if (authorities === undefined) {
     const given = (["client", "peer"] as const).map((ca) => givenCaName(cluster, view.spec, ca));
     const giver = given.find((name) => name !== undefined);
     return giver === undefined
       ? begin({ authorities: keys })
-      : failed("GivenAuthority", `Secret ${giver} holds the authority: replace it there, and all members follow`);
+      : failed(
+          "GivenAuthority",
+          `The CA comes from Secret ${giver}. Replace it there, and the operator rotates all members`,
+        );
   }
   const rotating = present.some((secret) => (secret?.certificates["ca.crt"]?.fingerprints.length ?? 0) > 1);
   if (keys.some((key) => authorities.includes(key)))
     return waiting("Waiting until all members and clients trust the new keys");
-  return rotating ? waiting("Waiting until the old keys are no longer needed") : done("Both authorities have new keys");
+  return rotating ? waiting("Waiting until the old keys are no longer needed") : done("Both CAs have new keys");
 }
 
 const checkConsistency: Task<"checkConsistency"> = (view, leader, _desired, { revision }) => {
@@ -194,9 +197,9 @@ const checkConsistency: Task<"checkConsistency"> = (view, leader, _desired, { re
   const begins = new Set(reported.map(({ hashedFrom }) => hashedFrom));
   if (begins.size > 1) return waiting("Waiting for all members to compact the same history");
   const different = new Set(reported.map(({ hash }) => hash));
-  if (different.size === 1) return done(`${reported.length} members hold the same data at revision ${revision}`);
+  if (different.size === 1) return done(`${reported.length} members have the same data at revision ${revision}`);
   const list = reported.map(({ name, hash }) => `${name} ${hash}`).join(", ");
-  return failed("Inconsistent", `Members hold different data at revision ${revision}: ${list}`);
+  return failed("Inconsistent", `Members have different data at revision ${revision}: ${list}`);
 };
 
 const names = (members: readonly { readonly name: string }[]): string => members.map(({ name }) => name).join(", ");

@@ -45,14 +45,14 @@ export function planTenant(
   const stored = tenants.find((each) => each.name === name);
   const isMarked = roles.includes(tenantMarkName(name));
   if (stored === undefined ? name === "root" || roles.includes(name) : !isMarked) {
-    const message = `The cluster has a ${stored === undefined ? "role" : "tenant"} ${name} that does not belong to this object. Choose another name`;
+    const message = `The cluster already has a ${stored === undefined ? "role" : "tenant"} ${name} that is not managed by this object. Choose another name`;
     return outcome("stalled", "NameTaken", message);
   }
   const rival = tenants.find(
     (each) => each !== stored && (each.prefix.startsWith(spec.prefix) || spec.prefix.startsWith(each.prefix)),
   );
   if (rival !== undefined) {
-    const message = `The prefix overlaps with "${rival.prefix}" of the tenant ${rival.name}. Create this object again with another prefix, or delete that tenant`;
+    const message = `The prefix overlaps with "${rival.prefix}" of tenant ${rival.name}. Recreate this object with another prefix, or delete that tenant`;
     return outcome("stalled", "PrefixTaken", message);
   }
   if (!isMarked) return { type: "markTenant" };
@@ -60,7 +60,7 @@ export function planTenant(
   const limits = { keys, bytes: bytesOf(bytes), requestsPerSecond };
   if (stored?.prefix !== spec.prefix || LIMITS.some((limit) => stored.limits[limit] !== limits[limit]))
     return { type: "putTenant", limits, ifEpoch: stored?.epoch ?? 0 };
-  const ready = outcome("ready", "AsSpecified", `The tenant has the keys that begin with "${spec.prefix}"`);
+  const ready = outcome("ready", "AsSpecified", `The tenant owns the keys with the prefix "${spec.prefix}"`);
   return { ...(auth.mode === "on" ? ready : authNotOn(spec.clusterRef.name)), stored };
 }
 
@@ -87,11 +87,11 @@ export function exclusion({ namespace, spec }: UserState, tenants: readonly Tena
   const { name: cluster, namespace: home = namespace } = spec.clusterRef;
   if (spec.tenant === undefined) {
     const message =
-      "A cluster in another namespace can only be used through a tenant. Create this object again with spec.tenant";
+      "A cluster in another namespace can only be used through a tenant. Recreate this object with spec.tenant";
     return home === namespace ? undefined : outcome("stalled", "NotAdmitted", message);
   }
   if (tenants.some((tenant) => tenant.name === spec.tenant && listsNamespace(tenant, namespace))) return undefined;
-  const message = `ConcordCluster ${home}/${cluster} has no ConcordTenant ${spec.tenant} with ${namespace} in spec.namespaces. Ask its owner for that`;
+  const message = `ConcordCluster ${home}/${cluster} has no ConcordTenant ${spec.tenant} with ${namespace} in spec.namespaces. Contact the cluster's owner to get access`;
   return outcome("waiting", "NotAdmitted", message);
 }
 
@@ -113,6 +113,6 @@ function fullness({ stored, reason, message }: TenantOutcome): ConditionValue {
   return {
     status: "True",
     reason: full === "keys" ? "KeyLimit" : "ByteLimit",
-    message: `The tenant uses ${usage[full]} of ${limits[full]} ${full}, and writes beyond that are refused. Delete keys, or raise spec.limits.${full}`,
+    message: `The tenant uses ${usage[full]} of ${limits[full]} ${full}, and writes over the limit are rejected. Delete keys, or raise spec.limits.${full}`,
   };
 }

@@ -65,7 +65,7 @@ export type UserAction =
 export const ISSUER_TAKEN = outcome(
   "stalled",
   "IssuerTaken",
-  `The cluster has an issuer ${ISSUER_NAME} that is not this operator's. Its owner can move that to another name, and run: concord issuer delete ${ISSUER_NAME}`,
+  `The cluster has an issuer ${ISSUER_NAME} that this operator does not manage. The cluster's owner can recreate it under another name, and then run: concord issuer delete ${ISSUER_NAME}`,
 );
 
 export interface UserOutcome extends Outcome {
@@ -102,7 +102,7 @@ export function planUser(observed: ObservedUser, now: number): UserAction | User
   const first = planPermissions(observed);
   if (first !== undefined) return first;
   if (secret?.isForeign === true) {
-    const message = `Secret ${userSecretName(user.name)} exists and does not belong to this ConcordUser. Delete it, or choose another name`;
+    const message = `Secret ${userSecretName(user.name)} already exists and is not owned by this ConcordUser. Delete it, or choose another name`;
     return outcome("stalled", "SecretTaken", message);
   }
   const next = hasToken(user) ? planTokens(observed, now) : planNoToken(observed);
@@ -160,15 +160,15 @@ function planTokens(observed: ObservedUser, now: number): UserAction | UserOutco
 function usability({ user, stored, auth, outside, issuerFault }: ObservedUser): Outcome {
   if (auth.mode !== "on") return authNotOn(user.spec.clusterRef.name);
   if (stored?.disabled === true) {
-    const message = `Somebody disabled the user. To undo that, run: concord user enable ${userName(user)}`;
+    const message = `The user is disabled. To enable it, run: concord user enable ${userName(user)}`;
     return outcome("stalled", "Disabled", message);
   }
   if (outside !== undefined) {
-    const message = `spec.permissions[${outside.index}] is not granted, as it reaches beyond the tenant. Limit it to keys that begin with "${outside.prefix}"`;
+    const message = `spec.permissions[${outside.index}] is not granted, because it extends outside the tenant. Limit it to keys with the prefix "${outside.prefix}"`;
     return outcome("stalled", "OutsideTenant", message);
   }
   if (issuerFault !== undefined && hasServiceAccounts(user)) return issuerFault;
-  const remark = auth.certificates.optional ? "" : ". The cluster requires a client certificate too";
+  const remark = auth.certificates.optional ? "" : ". The cluster also requires a client certificate";
   const content = hasToken(user) ? "token" : "address";
   return outcome("ready", "AsSpecified", `The ${content} is in Secret ${userSecretName(user.name)}${remark}`);
 }

@@ -15,7 +15,7 @@ describe("version-patch, version-minor, version-skip-minor-refused, downgrade-re
   it.each([
     ["1.3.9", "older"],
     ["0.9.0", "older"],
-    ["1.6.0", "go through 1.5 first"],
+    ["1.6.0", "upgrade to 1.5 first"],
     ["2.0.0", "the last minor version of 1"],
   ])("not to %s", (tag, why) => {
     expect(to(tag)).toContain(why);
@@ -24,7 +24,7 @@ describe("version-patch, version-minor, version-skip-minor-refused, downgrade-re
 
 it("an upgrade may be taken back until every member has it", () => {
   expect(versionRejection(["c:1.5.0", "c:1.4.2"], "c:1.4.2")).toBeUndefined();
-  expect(versionRejection(["c:1.5.0", "c:1.4.2"], "c:1.6.0")).toContain("go through 1.5 first");
+  expect(versionRejection(["c:1.5.0", "c:1.4.2"], "c:1.6.0")).toContain("upgrade to 1.5 first");
   expect(versionRejection(["c:1.5.0", "c:1.5.0"], "c:1.4.2")).toContain("older");
 });
 

@@ -29,11 +29,11 @@ export function versionRejection(running: readonly string[], desired: string, is
   const names = { is: oldest.join("."), next: next.join(".") };
   if (isUnraised && versions.every((version) => version[0] === next[0] && version[1] === next[1] + 1)) return undefined;
   if (next[0] < major || (next[0] === major && next[1] < minor)) {
-    return `Version ${names.next} is older than ${names.is} and may not read its data. Restore a backup to a new cluster instead`;
+    return `Version ${names.next} is older than ${names.is} and may be unable to read its data. Restore a backup to a new cluster instead`;
   }
   if (next[0] === major && next[1] <= minor + 1) return undefined;
   const through = next[0] === major ? `${major}.${minor + 1}` : `the last minor version of ${major}`;
-  return `Version ${names.next} is more than one minor version from ${names.is}: go through ${through} first`;
+  return `Version ${names.next} is more than one minor version ahead of ${names.is}: upgrade to ${through} first`;
 }
 
 const compare = (a: Version, b: Version): number => a[0] - b[0] || a[1] - b[1] || a[2] - b[2];

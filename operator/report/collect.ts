@@ -72,7 +72,7 @@ class Collector {
   async collect(): Promise<Report> {
     const { cluster, namespace, operatorNamespace } = this.#request;
     const version = await this.#client.text("/version").catch((error: unknown) => {
-      throw new ConcordError("CONCORD_UNREACHABLE", `The API server does not answer: ${reasonOf(error)}`);
+      throw new ConcordError("CONCORD_UNREACHABLE", `Cannot reach the API server: ${reasonOf(error)}`);
     });
     await this.#add("kubernetes-version.json", () => Promise.resolve(version));
     for (const type of await this.#ownKinds()) await this.#addObjects(type);
@@ -80,7 +80,7 @@ class Collector {
     if (this.#objects.length === 0 && this.#failures.length === 0)
       throw new ConcordError(
         "CONCORD_NOT_FOUND",
-        `There is no ConcordCluster "${cluster}" in namespace "${namespace}"`,
+        `ConcordCluster "${cluster}" not found in namespace "${namespace}". See: kubectl get concordclusters -A`,
       );
     const operators = await this.#read("operator/pods.yaml", () =>
       this.#list(RESOURCES.pods, operatorNamespace, OPERATOR),
@@ -148,7 +148,7 @@ class Collector {
     const others = named.map((name) =>
       this.#read(`Secret ${name}`, async () => {
         const secret = await this.#client.get(RESOURCES.secrets, namespace, name);
-        if (secret === undefined) throw new Error("it is named by an object, and does not exist");
+        if (secret === undefined) throw new Error("it is referenced by an object but does not exist");
         return [secret];
       }),
     );

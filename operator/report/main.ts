@@ -19,20 +19,20 @@ const LOG_LINES = 10_000;
 const ZIP_UNIX = 3;
 const READABLE_BY_OWNER = 0o100600;
 
-const REPORT_DESCRIPTION = "put objects, events, logs and metrics of a cluster on Kubernetes into one archive";
+const REPORT_DESCRIPTION = "collect the objects, events, logs and metrics of a cluster on Kubernetes into an archive";
 
 /** The flags with their defaults and help; nothing is parsed yet. */
 export function reportCommand(): Command {
   return new Command("concord report")
     .description(REPORT_DESCRIPTION)
-    .addHelpText("after", "\nValues of Secrets, of environment variables and of the store never go in.")
+    .addHelpText("after", "\nThe archive never contains the values of Secrets, environment variables or stored keys.")
     .argument("<cluster>", "name of the ConcordCluster")
-    .option("-n, --namespace <name>", "its namespace (default: that of the kubeconfig's context)")
-    .option("-o, --output <file>", "a .zip (default: concord-report-<cluster>-<time>.zip)", archiveName)
-    .option("--operator-namespace <name>", "where the operator runs (default: looked for in all namespaces)")
-    .option("--log-lines <number>", "last lines of each log", lineCount, LOG_LINES)
-    .option("--kubeconfig <file>", "kubeconfig to use (default: as kubectl)")
-    .option("--context <name>", "context of the kubeconfig to use")
+    .option("-n, --namespace <name>", "namespace of the cluster (default: from the kubeconfig context)")
+    .option("-o, --output <file>", ".zip file to write (default: concord-report-<cluster>-<time>.zip)", archiveName)
+    .option("--operator-namespace <name>", "namespace of the operator (default: search all namespaces)")
+    .option("--log-lines <number>", "number of lines to include from the end of each log", lineCount, LOG_LINES)
+    .option("--kubeconfig <file>", "kubeconfig file to use (default: the same as kubectl)")
+    .option("--context <name>", "kubeconfig context to use")
     .allowExcessArguments(false)
     .exitOverride();
 }
@@ -70,7 +70,7 @@ async function writeReport(cluster: string, flags: ReportFlags): Promise<string>
       throw new ConcordError("CONCORD_FILE_FAILED", `Cannot write ${path}: ${messageOf(cause)}`, { cause });
     });
     const missing = report.failures.length;
-    if (missing > 0) process.stderr.write(`${missing} of its parts did not answer; index.txt names them\n`);
+    if (missing > 0) process.stderr.write(`Could not collect ${missing} of the report's items; index.txt lists them\n`);
     return path;
   } finally {
     connection.close();
@@ -85,9 +85,9 @@ function zip(files: readonly ReportFile[], mtime: Date): Uint8Array {
 
 function indexOf({ files, failures }: Report, cluster: string, madeAt: Date, logLines: number): ReportFile {
   const text = [
-    `Report of ConcordCluster ${cluster}, ${madeAt.toISOString()}`,
-    `Each log has at most its last ${logLines} lines (--log-lines).`,
-    ...(failures.length === 0 ? [] : ["", "Did not answer:", ...failures.map((line) => `  ${line}`)]),
+    `Report for ConcordCluster ${cluster}, ${madeAt.toISOString()}`,
+    `Each log is limited to its last ${logLines} lines (--log-lines).`,
+    ...(failures.length === 0 ? [] : ["", "Not collected:", ...failures.map((line) => `  ${line}`)]),
     ...["", "Files:", ...files.map(({ path }) => `  ${path}`), ""],
   ].join("\n");
   return { path: "index.txt", text };
@@ -100,6 +100,6 @@ function archiveName(value: string): string {
 
 function lineCount(value: string): number {
   const number = Number(value);
-  if (!Number.isInteger(number) || number < 1) throw new InvalidArgumentError("Expected a whole number from 1.");
+  if (!Number.isInteger(number) || number < 1) throw new InvalidArgumentError("Expected a positive integer.");
   return number;
 }

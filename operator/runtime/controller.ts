@@ -111,7 +111,7 @@ export class Controller {
     if (error instanceof TerminalError) {
       this.#metrics.terminalErrors.inc({ controller });
       this.queue.forget(key);
-      this.#log.error({ key, err: error }, "Reconcile failed for good");
+      this.#log.error({ key, err: error }, "Reconcile failed with a terminal error");
       return;
     }
     const waitMs = this.queue.addRateLimited(key);

@@ -17,7 +17,7 @@ export class StaleObservationError extends Error {
 /** This process is not the leader any more and must not write. */
 export class NotLeaderError extends Error {
   constructor() {
-    super("Leadership of the operator was lost");
+    super("The operator lost leadership");
     this.name = "NotLeaderError";
   }
 }

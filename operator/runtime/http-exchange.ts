@@ -69,7 +69,7 @@ export async function readResponse(response: http.IncomingMessage): Promise<Http
     bytes += chunk.length;
     if (bytes > RESPONSE_BYTES_MAX) {
       response.destroy();
-      throw new RangeError(`Cannot read an answer of more than ${RESPONSE_BYTES_MAX} bytes`);
+      throw new RangeError(`The API server's response exceeds the limit of ${RESPONSE_BYTES_MAX} bytes`);
     }
     chunks.push(chunk);
   }

@@ -99,7 +99,7 @@ export class LeaderElector {
       if (this.#lease !== undefined) await this.#client.replace(this.#record("", 1, this.#lease));
       this.#log.info({}, "Released leadership");
     } catch (error) {
-      this.#log.warn({ err: error }, "Could not release the lease; it runs out by itself");
+      this.#log.warn({ err: error }, "Could not release the lease; it will expire");
     }
   }
 
@@ -142,7 +142,7 @@ export class LeaderElector {
       return true;
     } catch (error) {
       if (!this.#abort.signal.aborted && !isConflict(error) && !isAlreadyExists(error)) {
-        this.#log.warn({ err: error }, "Could not reach the lease");
+        this.#log.warn({ err: error }, "Could not acquire or renew the lease");
       }
       return false;
     }

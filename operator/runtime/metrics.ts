@@ -19,7 +19,7 @@ export class OperatorMetrics {
   ]);
   readonly terminalErrors = this.#counter(
     "controller_runtime_terminal_reconcile_errors_total",
-    "Reconciles that failed for good",
+    "Reconciles that failed with a terminal error",
     ["controller"],
   );
   readonly reconcileSeconds = this.#histogram(
@@ -28,14 +28,14 @@ export class OperatorMetrics {
     ["controller"],
     RECONCILE_BUCKETS,
   );
-  readonly activeWorkers = this.#gauge("controller_runtime_active_workers", "Reconciles under way", ["controller"]);
+  readonly activeWorkers = this.#gauge("controller_runtime_active_workers", "Reconciles in progress", ["controller"]);
   readonly maxConcurrentReconciles = this.#gauge(
     "controller_runtime_max_concurrent_reconciles",
-    "Reconciles that may run at the same time",
+    "Maximum number of concurrent reconciles",
     ["controller"],
   );
   readonly requests = this.#counter("rest_client_requests_total", "Requests to the Kubernetes API", ["code", "method"]);
-  readonly leader = this.#gauge("leader_election_master_status", "1 while this process leads", ["name"]);
+  readonly leader = this.#gauge("leader_election_master_status", "1 while this process is the leader", ["name"]);
   readonly actions = this.#counter("concord_operator_actions_total", "Actions taken on clusters by kind and result", [
     "action",
     "result",
@@ -47,26 +47,26 @@ export class OperatorMetrics {
   );
   readonly backupDue = this.#gauge(
     "concord_operator_backup_due_timestamp_seconds",
-    "The last run of a schedule while no backup has succeeded since; 0 otherwise",
+    "Time of a schedule's last run if no backup has succeeded since; 0 otherwise",
     ["namespace", "name"],
   );
   readonly certificateNotAfter = this.#gauge(
     "concord_operator_certificate_expiry_timestamp_seconds",
-    "End of validity of the certificates the operator manages",
+    "Expiry time of the certificates that the operator manages",
     ["namespace", "name"],
   );
-  readonly #depth = this.#gauge("workqueue_depth", "Keys that wait", ["name"]);
-  readonly #adds = this.#counter("workqueue_adds_total", "Keys added", ["name"]);
+  readonly #depth = this.#gauge("workqueue_depth", "Keys waiting in the queue", ["name"]);
+  readonly #adds = this.#counter("workqueue_adds_total", "Keys added to the queue", ["name"]);
   readonly #retries = this.#counter("workqueue_retries_total", "Retries", ["name"]);
   readonly #queueSeconds = this.#histogram(
     "workqueue_queue_duration_seconds",
-    "Time a key waits",
+    "Time a key waits in the queue",
     ["name"],
     QUEUE_BUCKETS,
   );
   readonly #workSeconds = this.#histogram(
     "workqueue_work_duration_seconds",
-    "Time a key is worked on",
+    "Time taken to process a key",
     ["name"],
     QUEUE_BUCKETS,
   );
@@ -78,12 +78,12 @@ export class OperatorMetrics {
     if (options.process === true) collectDefaultMetrics({ register: this.registry });
     this.#ageGauge(
       "workqueue_unfinished_work_seconds",
-      "Time spent on keys that are not done yet",
+      "Total time spent on keys that are still being processed",
       (queue) => queue.unfinished().totalMs,
     );
     this.#ageGauge(
       "workqueue_longest_running_processor_seconds",
-      "Time spent on the key that has been worked on for longest",
+      "Time spent on the longest-running key",
       (queue) => queue.unfinished().longestMs,
     );
   }

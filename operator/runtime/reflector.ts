@@ -88,7 +88,7 @@ export class Reflector<T extends KubernetesObject> {
         mustList = false;
         const healthy = await this.#watch();
         if (healthy) continue;
-        await this.#wait(new Error("Watch ended at once"));
+        await this.#wait(new Error("Watch closed immediately"));
       } catch (error) {
         if (this.#isStopped()) return;
         if (isGone(error)) mustList = true;

@@ -173,7 +173,7 @@ export class RestClient {
     await this.#limiter.acquire(options.signal);
     // The watch outlives the request's time-out, which therefore covers the head of the response alone.
     const opening = new AbortController();
-    const timer = setTimeout(() => opening.abort(new Error("Watch was not accepted in time")), this.#timeoutMs);
+    const timer = setTimeout(() => opening.abort(new Error("Timed out opening the watch")), this.#timeoutMs);
     try {
       const signals = [opening.signal, ...(options.signal === undefined ? [] : [options.signal])];
       const response = await openExchange(await this.#connection.credentials(), {
@@ -321,7 +321,9 @@ export class RestClient {
       // A create may have happened before the connection closed; all else gives the same result twice.
       if (error instanceof StaleSocketError && method !== "POST") return undefined;
       if (timeout.aborted && outer?.aborted !== true) {
-        throw new Error(`API server did not answer ${method} ${path} within ${this.#timeoutMs} ms`, { cause: error });
+        throw new Error(`The API server did not respond to ${method} ${path} within ${this.#timeoutMs} ms`, {
+          cause: error,
+        });
       }
       throw error;
     }

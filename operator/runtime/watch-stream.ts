@@ -31,7 +31,7 @@ export async function* readWatchEvents(
   const decoder = new StringDecoder("utf8");
   let pending = "";
   let silenceMs = gracePeriod.idleMs;
-  const onSilence = () => response.destroy(new Error(`Watch was silent for ${silenceMs} ms`));
+  const onSilence = () => response.destroy(new Error(`Watch received no data for ${silenceMs} ms`));
   let watchdog = setTimeout(onSilence, silenceMs);
   try {
     for await (const chunk of response as AsyncIterable<Buffer>) {

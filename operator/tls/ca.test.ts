@@ -42,7 +42,7 @@ test("a renewed authority and the old one vouch for each other's leaves", async 
 test("an authority whose key is not its own is not renewed", async () => {
   const [one, other] = await Promise.all([issueCa(request), issueCa(request)]);
   const mixed = { certificate: one.certificate, privateKey: other.privateKey };
-  await expect(renewCa(mixed, request)).rejects.toThrow("does not belong to its certificate");
+  await expect(renewCa(mixed, request)).rejects.toThrow("does not match its certificate");
 });
 
 test("leaves carry what was asked for, and facts say what they carry", async () => {

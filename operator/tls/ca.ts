@@ -107,7 +107,7 @@ export function issueCa(request: CaRequest): Promise<KeyPair> {
  */
 export async function renewCa(previous: KeyPair, request: CaRequest): Promise<KeyPair> {
   if (!keyMatchesCertificate(previous.certificate, previous.privateKey)) {
-    throw new TerminalError("Cannot renew the certificate authority: its key does not belong to its certificate");
+    throw new TerminalError("Cannot renew the CA: its private key does not match its certificate");
   }
   const pair = readPair(
     { content: previous.certificate, name: "The certificate authority" },

@@ -4,7 +4,7 @@ rule_files:
   - ../../charts/concord-hub/files/rules.yaml
 evaluation_interval: 1m
 tests:
-  - name: a rolling upgrade and ordinary failures fire nothing
+  - name: a rolling upgrade and ordinary failures fire no alerts
     input_series:
       - { series: 'concord_hub_registered{instance="1"}', values: 1x10 0 stale }
       - { series: 'concord_hub_registered{instance="2"}', values: _x9 0 1x30 }
@@ -49,7 +49,7 @@ tests:
           - { labels: '{alertname="ConcordHubDown",namespace="store"}', value: 1 }
           - { labels: '{alertname="ConcordHubNotRegistered",namespace="store",instance="1"}', value: 1 }
           - { labels: '{alertname="ConcordHubNotRegistered",namespace="one",instance="1"}', value: 1 }
-  - name: hubs cannot reach each other, and partitions stay without an owner
+  - name: hubs cannot reach each other, and partitions remain unowned
     input_series:
       - { series: 'concord_hub_registered{instance="1"}', values: 1x10 }
       - { series: 'concord_hub_registered{instance="2"}', values: 1x10 }
@@ -132,7 +132,7 @@ tests:
           - { labels: '{alertname="ConcordHubAccountNeedsAttention",target="bot"}', value: 1 }
           - { labels: '{alertname="ConcordHubAccountPaused",target="sms"}', value: 1 }
           - { labels: '{alertname="ConcordHubMessagesFailing",target="shop"}', value: 1 }
-  - name: an endpoint is down, and an API version ends
+  - name: an endpoint is down, and an API version is about to expire
     input_series:
       - { series: 'concord_hub_endpoint_state{target="app",state="disabled"}', values: 1x10 }
       - { series: 'concord_hub_endpoint_failed_events{target="crm"}', values: 0x4 2x5 }

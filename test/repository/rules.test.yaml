@@ -3,7 +3,7 @@ rule_files:
   - ../../charts/concord-operator/files/rules.yaml
 evaluation_interval: 1m
 tests:
-  - name: a cluster of three that is well
+  - name: a healthy cluster of three members fires no alerts
     interval: 1m
     input_series:
       - { series: 'concord_raft_has_leader{namespace="a",concord_cluster="c",pod="1"}', values: 1x60 }
@@ -27,7 +27,7 @@ tests:
       - { eval_time: 59m, alertname: ConcordClusterStalled }
       - { eval_time: 59m, alertname: ConcordBackupMissing }
       - { eval_time: 59m, alertname: ConcordCertificateEnds }
-  - name: the same after the loss of a member, then of the quorum
+  - name: a cluster loses a member, and then quorum
     interval: 1m
     input_series:
       - { series: 'concord_raft_has_leader{namespace="a",concord_cluster="c",pod="1"}', values: 1x30 0x30 }
@@ -39,8 +39,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, namespace: a, concord_cluster: c }
             exp_annotations:
-              summary: a/c lacks 1 of its voters
-              description: Fewer members may fail than the size is meant for. The status of the ConcordCluster says which and why.
+              summary: a/c is missing 1 of its voters
+              description: Fault tolerance is reduced. Check the status of the ConcordCluster for the affected members and the cause.
       - { eval_time: 30m, alertname: ConcordNoLeader }
       - eval_time: 35m
         alertname: ConcordNoLeader
@@ -48,8 +48,8 @@ tests:
           - exp_labels: { severity: critical, namespace: a, concord_cluster: c }
             exp_annotations:
               summary: a/c has no leader
-              description: No member knows a leader, so nothing can be written. Look at the members that are not ready.
-  - name: a store that fills up, a leader that changes, a disk that is slow
+              description: No member has a leader, so all writes fail. Check the members that are not ready.
+  - name: the store fills up, the leader changes often, and a disk is slow
     interval: 1m
     input_series:
       - { series: 'concord_store_bytes{namespace="a",concord_cluster="c",pod="1"}', values: 90x60 }
@@ -76,7 +76,7 @@ tests:
           - { labels: '{alertname="ConcordNoSpace"}', value: 1 }
           - { labels: '{alertname="ConcordLeaderChangesOften"}', value: 1 }
           - { labels: '{alertname="ConcordDiskSlow"}', value: 1 }
-  - name: backup-age-alert-fires - backups that fail, a cluster that is stuck, certificates that nobody renewed
+  - name: backup-age-alert-fires - backups fail, a cluster is stalled, and certificates are not renewed
     interval: 1m
     input_series:
       - { series: 'concord_operator_backup_due_timestamp_seconds{namespace="a",name="hourly"}', values: 60x120 }
@@ -101,7 +101,7 @@ tests:
           - { labels: '{alertname="ConcordConfigurationRejected"}', value: 1 }
     alert_rule_test:
       - { eval_time: 50m, alertname: ConcordBackupMissing }
-  - name: the operator's metrics, scraped by a Prometheus that puts its own namespace over theirs
+  - name: Prometheus overwrites the namespace label of the operator's metrics
     interval: 1m
     input_series:
       - {
@@ -118,9 +118,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, namespace: op, exported_namespace: a, name: c-tls }
             exp_annotations:
-              summary: Certificates in a/c-tls end in 22h 20m 0s
-              description: The operator renews them long before. Look at its log.
-  - name: an operator that moves to another node, one that is away, and one that stands by in vain
+              summary: Certificates in a/c-tls expire in 22h 20m 0s
+              description: The operator should have renewed them already. Check its log.
+  - name: one operator moves to another node, one is down, and one has only a standby replica
     interval: 1m
     input_series:
       - {
@@ -143,5 +143,5 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, namespace: op }
             exp_annotations:
-              summary: The Concord operator in op is away
-              description: Clusters go on serving, but nobody replaces members, renews certificates or makes backups. Look at its pod.
+              summary: The Concord operator in op is down
+              description: Clusters keep serving, but members are not replaced, certificates are not renewed and backups are not scheduled. Check the operator's pod.

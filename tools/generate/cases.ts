@@ -43,12 +43,12 @@ const byTag = (cases: Catalogue[string]): (readonly [string, Case])[] =>
 export function mismatches(catalogue: Catalogue, tests: readonly TaggedTest[]): readonly string[] {
   const cases = new Map(Object.values(catalogue).flatMap(byTag));
   const found = tests.flatMap(({ path, tags }) =>
-    tags.filter((tag) => !cases.has(tag)).map((tag) => `${tag} in ${path} is no case`),
+    tags.filter((tag) => !cases.has(tag)).map((tag) => `${tag} in ${path} is not in the catalogue`),
   );
   for (const [tag, { reason }] of cases) {
     const isTested = tests.some(({ tags }) => tags.includes(tag));
     if (!isTested && reason === undefined) found.push(`${tag} has neither a test nor a reason`);
-    if (isTested && reason !== undefined) found.push(`${tag} has a test, and a reason to have none`);
+    if (isTested && reason !== undefined) found.push(`${tag} has both a test and a reason for having none`);
   }
   return found;
 }
@@ -91,8 +91,8 @@ export function casesPage(catalogue: Catalogue, tests: readonly TaggedTest[]): s
       "",
     ),
     paragraph(
-      "The tests check answers and stored data. As a rule they measure neither time nor memory, and their floods are " +
-        "small. Those that wait for a real time limit run in `npm run test:deep`, those in `test/e2e` in `npm run e2e`.",
+      "The tests check responses and stored data. In general they measure neither time nor memory, and their floods are " +
+        "small. Tests that wait for a real timeout run in `npm run test:deep`, and those in `test/e2e` run in `npm run e2e`.",
     ),
     ...Object.entries(catalogue).map(([heading, cases]) => {
       const entries = byTag(cases).map(([tag, each]) => entry(tag, each, tests));

@@ -22,10 +22,10 @@ const PANELS: readonly Panel[] = [
     queries: [[`concord_raft_is_leader{${CLUSTER}}`, "{{pod}}"]],
   },
   {
-    title: "Voters that know a leader",
+    title: "Voters with a leader",
     unit: "none",
     queries: [
-      [`count(concord_raft_has_leader{${CLUSTER}} == 1)`, "know one"],
+      [`count(concord_raft_has_leader{${CLUSTER}} == 1)`, "with a leader"],
       [`max(concord_cluster_voters{${CLUSTER}})`, "voters"],
     ],
   },
@@ -35,17 +35,17 @@ const PANELS: readonly Panel[] = [
     queries: [[`sum by (door) (rate(concord_requests_total{${CLUSTER}}[${RATE}]))`, "{{door}}"]],
   },
   {
-    title: "Duration of requests, 99th percentile",
+    title: "Request latency (p99)",
     unit: "s",
     queries: [[quantile("concord_request_duration_seconds", "door"), "{{door}}"]],
   },
   {
-    title: "Writes that were not done",
+    title: "Unsuccessful writes",
     unit: "ops",
     queries: [[`sum by (reason) (rate(concord_writes_not_done_total{${CLUSTER}}[${RATE}]))`, "{{reason}}"]],
   },
   {
-    title: "A write of the log to the disk, 99th percentile",
+    title: "WAL fsync latency (p99)",
     unit: "s",
     queries: [[quantile("etcd_disk_wal_fsync_duration_seconds", "pod"), "{{pod}}"]],
   },
@@ -54,7 +54,7 @@ const PANELS: readonly Panel[] = [
     unit: "bytes",
     queries: [
       [`max(concord_store_bytes{${CLUSTER}})`, "with history"],
-      [`max(concord_store_in_use_bytes{${CLUSTER}})`, "newest rows"],
+      [`max(concord_store_in_use_bytes{${CLUSTER}})`, "current keys"],
       [`max(concord_store_quota_bytes{${CLUSTER}})`, "quota"],
     ],
   },
@@ -64,7 +64,7 @@ const PANELS: readonly Panel[] = [
     queries: [[`concord_process_resident_bytes{${CLUSTER}}`, "{{pod}}"]],
   },
   {
-    title: "Entries that a member is behind",
+    title: "Replication lag (entries)",
     unit: "none",
     queries: [
       [`scalar(max(concord_raft_commit_index{${CLUSTER}})) - concord_raft_applied_index{${CLUSTER}}`, "{{pod}}"],

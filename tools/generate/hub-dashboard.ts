@@ -25,10 +25,7 @@ const PANELS: readonly Panel[] = [
     [sum("failed_partitions", "job"), "failed"],
   ),
   panel("Requests", "reqps", [rate("requests_total", "status", NO_PROBES), "{{status}}"]),
-  panel("Duration of requests, 99th percentile", "s", [
-    p99("request_duration_seconds", "operation", NO_PROBES),
-    "{{operation}}",
-  ]),
+  panel("Request latency (p99)", "s", [p99("request_duration_seconds", "operation", NO_PROBES), "{{operation}}"]),
   panel("Delivery steps", "ops", [rate("delivery_steps_total", "step, result"), "{{step}} {{result}}"]),
   panel("Retries and failures", "ops", [rate("delivery_problems_total", "target, reason"), "{{target}} {{reason}}"]),
   panel(
@@ -37,12 +34,12 @@ const PANELS: readonly Panel[] = [
     [sum("account_waiting", "target"), "account {{target}}"],
     [sum("endpoint_waiting", "target"), "endpoint {{target}}"],
   ),
-  panel("Time in the queue, 99th percentile", "s", [p99("delivery_wait_seconds", "step"), "{{step}}"]),
+  panel("Queue wait time (p99)", "s", [p99("delivery_wait_seconds", "step"), "{{step}}"]),
   panel("Journal", "bytes", [sum("journal_bytes", "instance"), "{{instance}}"]),
   panel("Background work", "ops", [rate("background_operations_total", "operation, code"), "{{operation}} {{code}}"]),
   panel("Followers", "none", [sum("followers", "instance"), "{{instance}}"]),
-  panel("People with changes that are not in Parquet", "none", [sum("waiting_people", "instance"), "{{instance}}"]),
-  panel("Processor cores", "none", [`rate(process_cpu_seconds_total{${HUBS}}[${RATE}])`, "{{instance}}"]),
+  panel("People with changes not yet in Parquet", "none", [sum("waiting_people", "instance"), "{{instance}}"]),
+  panel("CPU usage (cores)", "none", [`rate(process_cpu_seconds_total{${HUBS}}[${RATE}])`, "{{instance}}"]),
   panel("Memory", "bytes", [`process_resident_memory_bytes{${HUBS}}`, "{{instance}}"]),
 ];
 

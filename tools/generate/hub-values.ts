@@ -73,19 +73,19 @@ const Values = closed(
       {
         s3: closed(
           {
-            bucket: matching("[A-Za-z0-9._-]+", "The name alone, without s3://."),
+            bucket: matching("[A-Za-z0-9._-]+", "The bucket name, without s3://."),
             prefix: Type.String(),
             region: Type.String(),
-            endpoint: url("A service other than Amazon S3."),
+            endpoint: url("The URL of an S3-compatible service other than Amazon S3."),
             credentialsSecret: objectName("A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY."),
             caSecret: objectName("A Secret with ca.crt."),
           },
-          "A bucket, which several hubs need.",
+          "An S3 bucket. Required for more than one hub.",
         ),
         volume: closed(
           {
             size: Type.String({ pattern: "^[0-9.]+[MGT]i?$" }),
-            storageClassName: objectName("Default: the default class."),
+            storageClassName: objectName("Default: the default StorageClass."),
             existingClaim: objectName("A PersistentVolumeClaim to use instead of a new one."),
           },
           "The volume of a single hub without a bucket.",
@@ -93,7 +93,7 @@ const Values = closed(
       },
       "The location of the Parquet files and attachments.",
     ),
-    encryption: closed({ existingSecret: objectName("A Secret with encryption.key.") }, "The key file."),
+    encryption: closed({ existingSecret: objectName("A Secret with encryption.key.") }, "The encryption key file."),
     store: closed(
       {
         existingCluster: objectName("A ConcordCluster in this namespace."),
@@ -106,22 +106,22 @@ const Values = closed(
     kafka: closed(
       {
         brokers: Type.Array(Type.String({ pattern: "^[^/, ]+:[0-9]+$" })),
-        topic: matching("[A-Za-z0-9._-]+", "Default: derived from the id of the history."),
+        topic: matching("[A-Za-z0-9._-]+", "Default: derived from the history ID."),
         tls: closed(
           {
             enabled: Type.Boolean(),
             caSecret: objectName("A Secret with ca.crt."),
             clientSecret: objectName("A Secret with tls.crt and tls.key."),
           },
-          "TLS to the brokers.",
+          "TLS for connections to the brokers.",
         ),
         sasl: closed(
           {
             mechanism: Type.Enum(["", "plain", "scram-sha-256", "scram-sha-512"]),
             user: Type.String(),
-            passwordSecret: objectName("A Secret with the key password."),
+            passwordSecret: objectName("A Secret with the password in the key `password`."),
           },
-          "Authentication at the brokers.",
+          "SASL authentication to the brokers.",
         ),
       },
       "Keeps the journal in Apache Kafka.",
@@ -133,20 +133,23 @@ const Values = closed(
     publicUrl: url("The URL at which channels reach the hub."),
     tls: closed(
       { enabled: Type.Boolean(), existingSecret: objectName("A Secret with tls.crt and tls.key.") },
-      "TLS of the APIs.",
+      "TLS for the APIs.",
     ),
     service: closed(
-      { type: Type.Enum(["ClusterIP", "NodePort", "LoadBalancer"]), annotations: strings("Added to it.") },
+      {
+        type: Type.Enum(["ClusterIP", "NodePort", "LoadBalancer"]),
+        annotations: strings("Annotations for the Service."),
+      },
       "The Service.",
     ),
     grpc: closed({ enabled: Type.Boolean() }, "The gRPC API on port 8481."),
     ingress: closed(
       {
         create: Type.Boolean(),
-        className: objectName("Default: the default class."),
-        host: objectName("The host name alone, without https://."),
+        className: objectName("Default: the default IngressClass."),
+        host: objectName("The host name, without https://."),
         tlsSecret: objectName("A Secret with the certificate for the host."),
-        annotations: strings("Added to it."),
+        annotations: strings("Annotations for the Ingress."),
         paths: Type.Array(Type.String({ pattern: "^/" }), { minItems: 1 }),
       },
       "The Ingress.",
@@ -160,7 +163,7 @@ const Values = closed(
         serviceMonitor: closed(
           {
             create: Type.Boolean(),
-            labels: strings("Added to it."),
+            labels: strings("Labels for the ServiceMonitor."),
             interval: Type.String({ pattern: "^[0-9]+(s|m)$" }),
             tlsConfig: Type.Object({}),
           },
@@ -168,7 +171,7 @@ const Values = closed(
         ),
         ...MONITORING,
       },
-      "serviceMonitor and rules need the CRDs of the Prometheus operator.",
+      "serviceMonitor and rules require the Prometheus Operator CRDs.",
     ),
     logging: closed({ level: Type.Enum(["debug", "info", "warn", "error"]) }, "Logs are JSON lines."),
   },

@@ -26,9 +26,9 @@ export function bundleDockerfile(): string {
   return ["FROM scratch\n", ...labels, "COPY manifests /manifests/\n", "COPY metadata /metadata/\n"].join("");
 }
 
-const DESCRIPTION = `Concord is a strongly consistent key-value and coordination store that etcd's clients can talk to. This operator founds
-Concord clusters, gives them certificates, scales them both ways, replaces members that lost their data, rolls out changes one
-member at a time, and makes backups and new clusters from them.
+const DESCRIPTION = `Concord is a strongly consistent, etcd-compatible key-value and coordination store. This operator bootstraps
+Concord clusters, manages their certificates, scales them up and down, replaces members that lost their data, performs
+rolling updates, takes backups, and restores new clusters from them.
 
 A cluster of three members:
 

@@ -8,23 +8,30 @@ export const closed = (properties: Record<string, TSchema>, description: string)
 
 /** The values that both charts have. */
 export const COMMON = {
-  global: Type.Object({}, { description: "Helm's global values; `imageRegistry` wins over `image.registry`." }),
+  global: Type.Object(
+    {},
+    { description: "Helm's global values. `imageRegistry` takes precedence over `image.registry`." },
+  ),
   nameOverride: name("Replaces the chart's name in object names."),
-  fullnameOverride: name("Replaces the whole prefix of object names."),
+  fullnameOverride: name("Replaces the entire prefix of object names."),
   image: closed(
     {
-      registry: name("Put before the repository when not empty."),
+      registry: name("Prepended to the repository if set."),
       repository: Type.String({ minLength: 1 }),
       tag: Type.String({ description: "Default: the chart's appVersion." }),
-      digest: Type.String({ pattern: "^(sha256:[0-9a-f]{64})?$", description: "Wins over the tag." }),
+      digest: Type.String({ pattern: "^(sha256:[0-9a-f]{64})?$", description: "Takes precedence over the tag." }),
       pullPolicy: Type.Enum(["Always", "IfNotPresent", "Never"]),
     },
     "The container image.",
   ),
   imagePullSecrets: Type.Array(Type.Object({ name: Type.String({ minLength: 1 }) })),
   serviceAccount: closed(
-    { create: Type.Boolean(), name: name("Default: the full name."), annotations: strings("Added to it.") },
-    "The identity of the pods.",
+    {
+      create: Type.Boolean(),
+      name: name("Default: the full name."),
+      annotations: strings("Annotations for the ServiceAccount."),
+    },
+    "The ServiceAccount of the pods.",
   ),
   podLabels: strings("Added to the pods."),
   podAnnotations: strings("Added to the pods."),
@@ -36,17 +43,20 @@ export const COMMON = {
   affinity: Type.Object({}),
   topologySpreadConstraints: objects("core/v1 TopologySpreadConstraint"),
   priorityClassName: name("The PriorityClass of the pods."),
-  extraArgs: Type.Array(Type.String(), { description: "Further flags of the command." }),
+  extraArgs: Type.Array(Type.String(), { description: "Additional command-line flags." }),
   extraEnv: objects("core/v1 EnvVar"),
   extraVolumes: objects("core/v1 Volume"),
   extraVolumeMounts: objects("core/v1 VolumeMount"),
-  extraObjects: objects("Further objects; strings in them are rendered as templates."),
+  extraObjects: objects("Additional objects. Strings in them are rendered as templates."),
 };
 
 export const MONITORING = {
-  rules: closed({ create: Type.Boolean(), labels: strings("Added to it.") }, "PrometheusRule with the alerts."),
+  rules: closed(
+    { create: Type.Boolean(), labels: strings("Labels for the PrometheusRule.") },
+    "PrometheusRule with the alerts.",
+  ),
   dashboard: closed(
-    { create: Type.Boolean(), labels: strings("By which Grafana finds it.") },
+    { create: Type.Boolean(), labels: strings("Labels that Grafana's sidecar selects on.") },
     "ConfigMap with the Grafana dashboard.",
   ),
 };
@@ -58,42 +68,48 @@ const Values = closed(
     replicaCount: Type.Integer({
       minimum: 0,
       maximum: 5,
-      description: "Operator pods; one works, the others stand by.",
+      description: "Number of operator pods. One is the leader, and the others are on standby.",
     }),
     crds: closed(
       {
         install: Type.Boolean({ description: "Install and upgrade the CustomResourceDefinitions with the chart." }),
-        keep: Type.Boolean({ description: "Leave them, and with them all clusters, when the release is uninstalled." }),
+        keep: Type.Boolean({
+          description: "Keep the CRDs, and therefore all clusters, when the release is uninstalled.",
+        }),
       },
       "CustomResourceDefinitions",
     ),
     watchNamespaces: Type.Array(Type.String({ pattern: "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$" }), {
-      description: "Only these namespaces, with Roles instead of a ClusterRole. Empty: all.",
+      description: "Namespaces to watch, using Roles instead of a ClusterRole. If empty, all namespaces are watched.",
       uniqueItems: true,
     }),
     clusterDomain: name("DNS domain of the Kubernetes cluster."),
-    concurrency: Type.Integer({ minimum: 1, maximum: 64, description: "ConcordClusters worked on at the same time." }),
+    concurrency: Type.Integer({
+      minimum: 1,
+      maximum: 64,
+      description: "Maximum number of concurrent reconciles per controller.",
+    }),
     leaderElection: closed({ enabled: Type.Boolean() }, "Needed for more than one replica."),
     logging: closed({ level: Type.Enum(["trace", "debug", "info", "warn", "error", "fatal"]) }, "Logs are JSON lines."),
     tracing: closed(
       {
         endpoint: Type.String({
           pattern: "^(https?://.+)?$",
-          description: "Where OTLP over HTTP is received, such as http://collector.monitoring:4318. Empty: no traces.",
+          description: "OTLP/HTTP endpoint, such as http://collector.monitoring:4318. If empty, tracing is off.",
         }),
         samplingRate: Type.Integer({
           minimum: 1,
           maximum: 1_000_000,
-          description: "Of a million reconciles, how many are traced.",
+          description: "Number of reconciles to trace per million.",
         }),
       },
-      "OpenTelemetry traces of what the operator does.",
+      "OpenTelemetry tracing of reconciles.",
     ),
     rbac: closed(
       {
         create: Type.Boolean(),
         aggregateClusterRoles: Type.Boolean({
-          description: "Kubernetes' roles view, edit and admin are good for clusters and backups, too.",
+          description: "Add the Concord resources to the built-in view, edit and admin roles.",
         }),
       },
       "Roles and bindings",
@@ -101,12 +117,16 @@ const Values = closed(
     metrics: closed(
       {
         service: closed(
-          { create: Type.Boolean(), labels: strings("Added."), annotations: strings("Added.") },
+          { create: Type.Boolean(), labels: strings("Service labels."), annotations: strings("Service annotations.") },
           "Service",
         ),
         serviceMonitor: closed(
-          { create: Type.Boolean(), labels: strings("Added."), interval: Type.String({ pattern: "^[0-9]+(s|m)$" }) },
-          "For the Prometheus operator",
+          {
+            create: Type.Boolean(),
+            labels: strings("ServiceMonitor labels."),
+            interval: Type.String({ pattern: "^[0-9]+(s|m)$" }),
+          },
+          "ServiceMonitor for the Prometheus Operator.",
         ),
       },
       "Port 9568: /metrics, /healthz, /readyz",
@@ -114,12 +134,12 @@ const Values = closed(
     monitoring: closed(
       {
         podMonitor: closed(
-          { create: Type.Boolean(), labels: strings("Added to it."), interval: Type.String() },
+          { create: Type.Boolean(), labels: strings("Labels for the PodMonitor."), interval: Type.String() },
           "PodMonitor that scrapes the members of all clusters.",
         ),
         ...MONITORING,
       },
-      "Of the clusters; the first two need the CRDs of the Prometheus operator.",
+      "Monitoring of the clusters. podMonitor and rules require the Prometheus Operator CRDs.",
     ),
     podDisruptionBudget: closed({ create: Type.Boolean() }, "Only useful for more than one replica."),
   },

@@ -1,5 +1,5 @@
 # Alerts for hubs, with or without Kubernetes. Hubs with the same `namespace` and `job` count as one installation.
-# Their unit tests: `promtool test rules test/repository/hub-rules.test.yaml`.
+# Run the unit tests with `promtool test rules test/repository/hub-rules.test.yaml`.
 groups:
   - name: concord-hub
     rules:
@@ -31,7 +31,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: A hub cannot reach {{ $value }} of the others
+          summary: A hub cannot reach {{ $value }} other hubs
           runbook_url: https://github.com/concord-kv/concord/blob/main/docs/hub/runbooks.md#concordhubpeersunreachable
       - alert: ConcordHubPartitionFailed
         expr: concord_hub_failed_partitions > 0
@@ -51,7 +51,7 @@ groups:
         expr: concord_hub_damaged_files > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} files of the history are damaged"
+          summary: "{{ $value }} history files are corrupted"
           runbook_url: https://github.com/concord-kv/concord/blob/main/docs/hub/runbooks.md#concordhubfilesdamaged
       - alert: ConcordHubRequestsFailing
         expr: >-
@@ -61,7 +61,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the requests fail"
+          summary: "{{ $value | humanizePercentage }} of requests are failing"
           runbook_url: https://github.com/concord-kv/concord/blob/main/docs/hub/runbooks.md#concordhubrequestsfailing
       - alert: ConcordHubRequestsSlow
         expr: >-
@@ -76,7 +76,7 @@ groups:
         expr: increase(concord_audit_dropped_total[15m]) > 0 and concord_hub_partitions
         labels: { severity: warning }
         annotations:
-          summary: A hub drops lines of its audit log
+          summary: A hub is dropping audit log entries
           runbook_url: https://github.com/concord-kv/concord/blob/main/docs/hub/runbooks.md#concordhubauditdropped
       - alert: ConcordHubDeliveryFailing
         expr: concord_hub_delivery_failing > 0
@@ -105,21 +105,21 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the messages of {{ $labels.target }} fail"
+          summary: "{{ $value | humanizePercentage }} of messages for {{ $labels.target }} are failing"
           runbook_url: https://github.com/concord-kv/concord/blob/main/docs/hub/runbooks.md#concordhubmessagesfailing
       - alert: ConcordHubHooksRejected
         expr: sum by (namespace, job) (rate(concord_hub_requests_total{operation="receiveHook",status="401"}[5m])) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Hooks are rejected because of their signature
+          summary: Webhooks are being rejected because of invalid signatures
           runbook_url: https://github.com/concord-kv/concord/blob/main/docs/hub/runbooks.md#concordhubhooksrejected
       - alert: ConcordHubEndpointDown
         expr: max by (namespace, job, target) (concord_hub_endpoint_state{state!="active"}) == 1
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: The endpoint {{ $labels.target }} gets no events
+          summary: The endpoint {{ $labels.target }} is not receiving events
           runbook_url: https://github.com/concord-kv/concord/blob/main/docs/hub/runbooks.md#concordhubendpointdown
       - alert: ConcordHubEventsSetAside
         expr: max by (namespace, job, target) (concord_hub_endpoint_failed_events) > 0
@@ -131,5 +131,5 @@ groups:
         expr: min by (namespace, job, target) (concord_hub_account_api_end_timestamp_seconds) - time() < 90 * 86400
         labels: { severity: warning }
         annotations:
-          summary: The Graph API version of {{ $labels.target }} ends within 90 days
+          summary: The Graph API version of {{ $labels.target }} expires within 90 days
           runbook_url: https://github.com/concord-kv/concord/blob/main/docs/hub/runbooks.md#concordhubapiversionending

@@ -24,7 +24,7 @@
     {{- fail "autoscaling.minReplicas is greater than autoscaling.maxReplicas. Raise maxReplicas" }}
   {{- end }}
   {{- if and .enabled (not (dig "requests" "cpu" "" (default (dict) $.Values.resources))) }}
-    {{- fail "Autoscaling compares the processor time with its request. Set resources.requests.cpu" }}
+    {{- fail "Autoscaling needs a CPU request to compute utilization. Set resources.requests.cpu" }}
   {{- end }}
 {{- end }}
 

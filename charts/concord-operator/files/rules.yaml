@@ -1,5 +1,5 @@
-# Alerts on every cluster that the operator runs. `promtool test rules test/repository/rules.test.yaml` tries them.
-# Where a Prometheus puts its own `namespace` over that of the operator's metrics, it keeps theirs as `exported_namespace`.
+# Alerts for all clusters that the operator manages. Test them with `promtool test rules test/repository/rules.test.yaml`.
+# If Prometheus overwrites the `namespace` label of the operator's metrics, the original is in `exported_namespace`.
 groups:
   - name: concord
     rules:
@@ -9,7 +9,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.concord_cluster }} has no leader"
-          description: No member knows a leader, so nothing can be written. Look at the members that are not ready.
+          description: No member has a leader, so all writes fail. Check the members that are not ready.
       - alert: ConcordMemberMissing
         expr: >-
           max by (namespace, concord_cluster) (concord_cluster_voters)
@@ -17,15 +17,15 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.concord_cluster }} lacks {{ $value }} of its voters"
-          description: Fewer members may fail than the size is meant for. The status of the ConcordCluster says which and why.
+          summary: "{{ $labels.namespace }}/{{ $labels.concord_cluster }} is missing {{ $value }} of its voters"
+          description: Fault tolerance is reduced. Check the status of the ConcordCluster for the affected members and the cause.
       - alert: ConcordLeaderChangesOften
         expr: max by (namespace, concord_cluster) (increase(etcd_server_leader_changes_seen_total[15m])) > 4
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.concord_cluster }} changes its leader often"
-          description: The disks or the network are too slow for the election timeout, or a member restarts over and over.
+          summary: "{{ $labels.namespace }}/{{ $labels.concord_cluster }} has frequent leader changes"
+          description: The disks or the network are too slow for the election timeout, or a member keeps restarting.
       - alert: ConcordDiskSlow
         expr: >-
           histogram_quantile(0.99, sum by (namespace, concord_cluster, pod, le)
@@ -33,29 +33,29 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} takes {{ $value | humanizeDuration }} for a write"
-          description: Every write of the cluster waits for the disks of a majority.
+          summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} takes {{ $value | humanizeDuration }} to sync a write"
+          description: Every write waits for the disks of a majority of members. Check the volume's performance.
       - alert: ConcordStoreFillsUp
         expr: max by (namespace, concord_cluster) (concord_store_bytes / concord_store_quota_bytes) > 0.8
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.concord_cluster }} has used {{ $value | humanizePercentage }} of its quota"
-          description: Beyond the quota writes are refused. Compact more often, delete keys, or raise quotaBackendBytes.
+          description: Writes are rejected once the quota is exceeded. Compact more often, delete keys, or raise quotaBackendBytes.
       - alert: ConcordNoSpace
         expr: max by (namespace, concord_cluster) (concord_alarms_active) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.concord_cluster }} refuses writes: its quota is used up"
-          description: Delete keys and compact, or raise the quota. The alarm ends by itself once there is room.
+          summary: "{{ $labels.namespace }}/{{ $labels.concord_cluster }} is rejecting writes: its quota is exhausted"
+          description: Delete keys and compact, or raise the quota. The alarm clears automatically once there is free space.
       - alert: ConcordCertificateEnds
         expr: min by (namespace, exported_namespace, name) (concord_operator_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
         for: 1h
         labels: { severity: critical }
         annotations:
-          summary: "Certificates in {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.name }} end in {{ $value | humanizeDuration }}"
-          description: The operator renews them long before. Look at its log.
-      # Only an operator that works has this metric: those that stand by do not count.
+          summary: "Certificates in {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.name }} expire in {{ $value | humanizeDuration }}"
+          description: The operator should have renewed them already. Check its log.
+      # Only the leader exports this metric, so standby replicas do not count.
       - alert: ConcordOperatorAway
         expr: >-
           group by (namespace) (max_over_time(controller_runtime_max_concurrent_reconciles{controller="concordcluster"}[1d]))
@@ -63,33 +63,33 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The Concord operator in {{ $labels.namespace }} is away"
-          description: Clusters go on serving, but nobody replaces members, renews certificates or makes backups. Look at its pod.
+          summary: "The Concord operator in {{ $labels.namespace }} is down"
+          description: Clusters keep serving, but members are not replaced, certificates are not renewed and backups are not scheduled. Check the operator's pod.
       - alert: ConcordClusterStalled
         expr: concord_operator_cluster_condition{condition="Stalled"} == 1
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.name }} waits for a person"
-          description: The condition Stalled of the ConcordCluster says what for.
+          summary: "{{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.name }} is stalled and needs manual intervention"
+          description: Check the Stalled condition of the ConcordCluster for the cause.
       - alert: ConcordBackupMissing
         expr: time() - (concord_operator_backup_due_timestamp_seconds > 0) > 3600
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "{{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.name }} has had no successful backup for {{ $value | humanizeDuration }}"
-          description: The ConcordBackups of the schedule say why they failed.
+          description: Check the schedule's ConcordBackups for the cause of the failures.
       - alert: ConcordContinuousBackupBehind
         expr: concord_operator_cluster_condition{condition="ContinuousBackup"} == 0
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: "The continuous backup of {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.name }} does not keep up"
-          description: What is written now would be lost with the cluster. The condition ContinuousBackup of the ConcordCluster says why.
+          summary: "The continuous backup of {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.name }} is falling behind"
+          description: Recent writes would be lost if the cluster were lost. Check the ContinuousBackup condition of the ConcordCluster for the cause.
       - alert: ConcordConfigurationRejected
         expr: max by (namespace, concord_cluster, pod) (concord_config_rejected) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.pod }} in {{ $labels.namespace }} does not take its new settings"
-          description: It goes on with the old ones. Its log says what is wrong with config in the ConcordCluster.
+          summary: "{{ $labels.pod }} in {{ $labels.namespace }} rejected its new configuration"
+          description: The member is still using its previous configuration. Check its log, and correct spec.config of the ConcordCluster.

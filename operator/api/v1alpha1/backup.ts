@@ -26,7 +26,7 @@ export const BackupDestination = Type.Object(
       Type.Object({
         bucket: written(
           "^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$",
-          "the name of a bucket alone, such as my-backups, without s3:// and folders",
+          "a bucket name, such as my-backups, without s3:// or a path",
           { maxLength: 255 },
         ),
         prefix: Type.Optional(
@@ -38,28 +38,26 @@ export const BackupDestination = Type.Object(
         endpoint: Type.Optional(
           written(
             String.raw`^https?://[^/\s?#@]+(/[^\s?#]*)?$`,
-            "the address of a service, such as https://s3.example.com:9000",
+            "an http or https URL, such as https://s3.example.com:9000",
             {
               maxLength: 256,
-              description: "URL of a service with the S3 protocol. Default: Amazon S3 in the region.",
+              description: "URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.",
             },
           ),
         ),
         region: Type.Optional(Type.String({ maxLength: 64, description: "Region of the bucket. Default us-east-1." })),
         credentialsSecretRef: Type.Optional(
           reference(
-            "Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default: the AWS identity of the pod, which is renewed automatically: the role of its ServiceAccount (IRSA, EKS Pod Identity) or of the instance.",
+            "Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default: the pod's AWS identity, which is refreshed automatically: the IAM role of its ServiceAccount (IRSA, EKS Pod Identity) or of the instance.",
           ),
         ),
         serviceAccountName: Type.Optional(
           objectName(
-            "ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if there is no credentialsSecretRef. Default: `default`.",
+            "ServiceAccount in the same namespace whose IAM role can access the bucket. Used if credentialsSecretRef is not set. Default: `default`.",
           ),
         ),
         caSecretRef: Type.Optional(
-          reference(
-            "Secret in the same namespace whose key `ca.crt` holds the certificate authorities of the endpoint. Default: the public ones.",
-          ),
+          reference("Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the public CAs."),
         ),
       }),
     ),
@@ -68,14 +66,14 @@ export const BackupDestination = Type.Object(
     ),
     sealKeySecretRef: Type.Optional(
       reference(
-        "Secret in the same namespace whose key `seal.key` holds the keys that encrypt the backups, one in each line: the first seals, all open. Default: backups are not encrypted.",
+        "Secret in the same namespace with the backup encryption keys in `seal.key`, one per line. The first key encrypts, and any of them can decrypt. Default: backups are not encrypted.",
       ),
     ),
   },
   {
-    description: "Where backups are stored: exactly one of `s3` and `volume`.",
+    description: "The location where backups are stored. Set exactly one of `s3` and `volume`.",
     "x-kubernetes-validations": [
-      { rule: "has(self.s3) != has(self.volume)", message: "destination needs exactly one of s3 and volume" },
+      { rule: "has(self.s3) != has(self.volume)", message: "destination must have exactly one of s3 and volume" },
     ],
   },
 );
@@ -85,13 +83,13 @@ const backupFields = {
   verify: Type.Optional(
     Type.Boolean({
       description:
-        "Whether a finished backup is read back and restored in memory as a test. It needs more memory and a second transfer. Default false.",
+        "Whether to verify the finished backup by reading it back and restoring it in memory. This needs more memory and a second transfer. Default false.",
     }),
   ),
   clusterRef: reference("ConcordCluster in the same namespace."),
   destination: BackupDestination,
   timeoutSeconds: Type.Optional(
-    Type.Integer({ minimum: 30, maximum: 86_400, description: "Time limit for all attempts together. Default 3600." }),
+    Type.Integer({ minimum: 30, maximum: 86_400, description: "Total time limit, including retries. Default 3600." }),
   ),
   backoffLimit: Type.Optional(
     Type.Integer({ minimum: 0, maximum: 20, description: "Number of retries after a failure. Default 3." }),
@@ -104,14 +102,12 @@ export const ConcordBackupSpec = Type.Object(
     deletionPolicy: Type.Optional(
       choice(
         ["Retain", "Delete"],
-        "What happens to the data when this object is deleted. Default Retain. The retention of a schedule always deletes the data too.",
+        "Whether the backup data is kept or deleted when this object is deleted. Default Retain. A schedule's retention policy always deletes the data.",
       ),
     ),
   },
   {
-    "x-kubernetes-validations": [
-      { rule: "self == oldSelf", message: "a backup cannot be changed: create another one" },
-    ],
+    "x-kubernetes-validations": [{ rule: "self == oldSelf", message: "a backup is immutable: create a new one" }],
   },
 );
 export type ConcordBackupSpec = Static<typeof ConcordBackupSpec>;
@@ -119,11 +115,11 @@ export type ConcordBackupSpec = Static<typeof ConcordBackupSpec>;
 export const ConcordBackupStatus = Type.Object({
   observedGeneration: Type.Optional(Type.Integer()),
   conditions,
-  startTime: time("Start of the first attempt."),
-  completionTime: time("When the backup was complete at its destination."),
-  location: Type.Optional(Type.String({ description: "Address of the backup, as `concord snapshot` accepts it." })),
+  startTime: time("Time at which the first attempt started."),
+  completionTime: time("Time at which the backup completed."),
+  location: Type.Optional(Type.String({ description: "Location of the backup, for use with `concord snapshot`." })),
   path: Type.Optional(
-    Type.String({ description: "Path of the backup at its destination, as `restore.path` accepts it." }),
+    Type.String({ description: "Path of the backup within its destination, for use in `restore.path`." }),
   ),
   sizeBytes: Type.Optional(Type.Integer({ description: "Size of the stored, compressed backup." })),
   sha256: Type.Optional(Type.String()),
@@ -138,17 +134,20 @@ const kept = (description: string) =>
 export const ConcordBackupScheduleSpec = Type.Object({
   ...backupFields,
   schedule: cronSchedule(
-    "When backups start, in the five fields of cron: `0 * * * *` is every hour. After missed runs, one backup is made.",
+    "Backup schedule in five-field cron format: `0 * * * *` runs every hour. If runs were missed, a single backup is taken to catch up.",
   ),
   timeZone: Type.Optional(
     Type.String({ maxLength: 64, description: "IANA name of the time zone, such as Europe/Berlin. Default UTC." }),
   ),
   suspend: Type.Optional(
-    Type.Boolean({ description: "If true, no further backups are started. Retention still applies. Default false." }),
+    Type.Boolean({
+      description: "If true, no new backups are started. The retention policy still applies. Default false.",
+    }),
   ),
   immediate: Type.Optional(
     Type.Boolean({
-      description: "If true, the first backup starts at once, not at the first scheduled time. Default false.",
+      description:
+        "If true, the first backup starts immediately instead of at the first scheduled time. Default false.",
     }),
   ),
   retention: Type.Optional(
@@ -160,13 +159,15 @@ export const ConcordBackupScheduleSpec = Type.Object({
         maxAgeSeconds: Type.Optional(
           Type.Integer({ minimum: 60, description: "Age after which backups are deleted. Default: no limit." }),
         ),
-        keepDaily: Type.Optional(kept("Number of days of which the last backup is kept too.")),
-        keepWeekly: Type.Optional(kept("Number of weeks of which the last backup is kept too. Weeks begin on Monday.")),
-        keepMonthly: Type.Optional(kept("Number of months of which the last backup is kept too.")),
+        keepDaily: Type.Optional(kept("Number of daily backups to keep in addition (the last of each day).")),
+        keepWeekly: Type.Optional(
+          kept("Number of weekly backups to keep in addition (the last of each week, starting on Monday)."),
+        ),
+        keepMonthly: Type.Optional(kept("Number of monthly backups to keep in addition (the last of each month).")),
       },
       {
         description:
-          "Which successful backups are kept. All others are deleted with their data, except the newest one. Backups are counted separately for each cluster id, so a new cluster does not displace the backups of an earlier one with the same name.",
+          "Retention policy for successful backups. Backups outside it are deleted with their data, except the newest one. Backups are counted per cluster ID, so a new cluster does not displace the backups of an earlier one with the same name.",
       },
     ),
   ),
@@ -177,15 +178,16 @@ export const ConcordBackupScheduleStatus = Type.Object({
   observedGeneration: Type.Optional(Type.Integer()),
   conditions,
   lastScheduleTime: time("Time of the last run."),
-  lastSuccessfulTime: time("When the last successful backup was complete."),
+  lastSuccessfulTime: time("Time at which the last successful backup completed."),
   lastSuccessfulBackup: Type.Optional(
-    Type.String({ description: "Name of the last successful backup, as `restore.backupRef` accepts it." }),
+    Type.String({ description: "Name of the last successful backup, for use in `restore.backupRef`." }),
   ),
   nextScheduleTime: time("Time of the next run."),
   active: Type.Optional(Type.String({ description: "Name of the backup that is running." })),
   backups: Type.Optional(
     Type.Array(Type.String(), {
-      description: "Names of the existing backups that this schedule created. Its retention deletes no others.",
+      description:
+        "Names of the existing backups that this schedule created. The retention policy applies only to these.",
     }),
   ),
 });
@@ -198,16 +200,16 @@ export const ContinuousBackup = Type.Object(
       Type.Integer({
         minimum: 300,
         maximum: 2_592_000,
-        description: "Time between two full backups. Default 6 hours.",
+        description: "Interval between full backups. Default 6 hours.",
       }),
     ),
     retentionSeconds: Type.Optional(
-      Type.Integer({ minimum: 3600, description: "How far back you can restore. Default: no limit." }),
+      Type.Integer({ minimum: 3600, description: "Length of the recovery window. Default: no limit." }),
     ),
   },
   {
     description:
-      "Continuous backup: every write reaches the destination within seconds, and you can restore any later revision or time.",
+      "Continuous backup for point-in-time recovery: every write reaches the destination within seconds, and you can restore to any later revision or time.",
   },
 );
 
@@ -216,43 +218,46 @@ export const restoreSourceFields = {
   backupRef: Type.Optional(reference("Successful ConcordBackup in the same namespace.")),
   destination: Type.Optional(BackupDestination),
   path: Type.Optional(
-    written(`^${FOLDERS}$`, "the place in the bucket or volume alone, without s3:// and the name of the bucket", {
+    written(`^${FOLDERS}$`, "a path within the bucket or volume, without s3:// or the bucket name", {
       maxLength: 1024,
       description:
-        "With `destination`: key of the object in the bucket, or path in the volume. For a continuous backup it is the folder, with a slash at its end.",
+        "Object key in the bucket, or path in the volume, of `destination`. For a continuous backup, give the folder with a trailing slash.",
     }),
   ),
   sealKeySecretRef: Type.Optional(
     reference(
-      "Secret in the same namespace whose key `seal.key` holds the keys of a sealed backup. Default: that of the backup's destination.",
+      "Secret in the same namespace with the keys of an encrypted backup in `seal.key`. Default: the Secret of the backup's destination.",
     ),
   ),
   allowUnsealed: Type.Optional(
     Type.Boolean({
       description:
-        "Whether files that are not sealed are read although there is a seal key: for a continuous backup that began without one. Default false.",
+        "Whether to accept unencrypted files even though an encryption key is set. Use it for a continuous backup that started without a key. Default false.",
     }),
   ),
   toRevision: Type.Optional(
-    Type.Integer({ minimum: 1, description: "For a continuous backup: restore the state right after this revision." }),
+    Type.Integer({
+      minimum: 1,
+      description: "Recovery target for a continuous backup: restore up to and including this revision.",
+    }),
   ),
   toTime: Type.Optional(
     Type.String({
       format: "date-time",
-      description: "For a continuous backup: restore the last state up to this time.",
+      description: "Recovery target for a continuous backup: restore the latest state at or before this time.",
     }),
   ),
 };
 
 const targetRule = {
   rule: "!has(self.toRevision) && !has(self.toTime) || !has(self.backupRef) && has(self.toRevision) != has(self.toTime) && (!has(self.path) || self.path.endsWith('/'))",
-  message: "toRevision or toTime, not both, is for a continuous backup: a path that ends with a slash",
+  message: "set only one of toRevision and toTime, and only for a continuous backup (a path that ends with a slash)",
 };
 
 const restoreRules = [
   {
     rule: "has(self.volumeClaimNames) ? !has(self.backupRef) && !has(self.destination) && !has(self.path) && !has(self.toRevision) && !has(self.toTime) : has(self.backupRef) ? !has(self.destination) && !has(self.path) : has(self.destination) && has(self.path)",
-    message: "restore needs either backupRef, or destination and path, or volumeClaimNames",
+    message: "restore requires one of: backupRef, destination with path, or volumeClaimNames",
   },
   targetRule,
 ];
@@ -261,7 +266,8 @@ const restoreRules = [
 export const restoreInPlaceRules = [
   {
     rule: "has(self.destination) == has(self.path) && !(has(self.backupRef) && has(self.path))",
-    message: "restore takes backupRef, or destination and path, or nothing: the cluster's own continuous backup",
+    message:
+      "restore accepts either backupRef or destination with path; omit both to use the cluster's own continuous backup",
   },
   targetRule,
 ];
@@ -275,19 +281,19 @@ export const RestoreSource = Type.Object(
         maxItems: 9,
         "x-kubernetes-list-type": "set",
         description:
-          "Volumes that the members of a deleted cluster left. Name all that exist: acknowledged writes are on most of them, and the most complete one is used. The volumes are not changed.",
+          "PVCs retained from the members of a deleted cluster. List all of them: every acknowledged write is on a majority, and the most up-to-date volume is used. The volumes are not modified.",
       }),
     ),
     keepRevisions: Type.Optional(
       Type.Boolean({
         description:
-          "Whether revisions and history stay as they are in the backup. Use it for data that `concord migrate` brought from etcd, if clients continue with the revisions that they know. Default false.",
+          "Whether to keep the revisions and history of the backup unchanged. Use it for data that `concord migrate` imported from etcd, if clients resume from revisions that they already know. Default false.",
       }),
     ),
   },
   {
     description:
-      "Data that the new cluster starts with. The cluster gets its own id, all revisions are raised by 10⁹, and clients that watched the old cluster must list again.",
+      "The data to bootstrap the new cluster from. The cluster gets its own ID, all revisions are increased by 10⁹, and clients that watched the old cluster must list again.",
     "x-kubernetes-validations": restoreRules,
   },
 );

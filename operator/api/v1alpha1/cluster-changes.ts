@@ -26,7 +26,8 @@ const IS_BOOTSTRAPPED = "has(self.status.clusterID)";
 const HAS_BEGUN = "(has(self.status.bootstrapTime) || has(self.status.renewal))";
 const HAS_VOTERS = "(has(self.status.quorum) && self.status.quorum.voters > 0)";
 
-const RESTORE_LATER = "the cluster has its data: to go back to a backup, create a ConcordOperation with restore";
+const RESTORE_LATER =
+  "the cluster is already bootstrapped: to restore a backup, create a ConcordOperation with restore";
 
 /**
  * What may change about a cluster depends on how far it is. The API server leaves the status as it is when the spec is
@@ -36,7 +37,7 @@ export const clusterChanges: readonly Rule[] = [
   {
     rule: `!(${restores("oldSelf")}) || (${restores("self")}) || ${HAS_BEGUN}`,
     message:
-      "the cluster does not have the data of bootstrap.restore yet, and would start empty: remove bootstrap when the cluster is Ready. To start without data, delete the cluster and create it again",
+      "bootstrap.restore has not completed, so the cluster would start empty: remove bootstrap after the cluster is Ready. To start without data, delete the cluster and create it again",
     fieldPath: ".spec.bootstrap",
   },
   {
@@ -52,13 +53,13 @@ export const clusterChanges: readonly Rule[] = [
   {
     rule: `!${IS_BOOTSTRAPPED} || ${sizeOf("self")}.compareTo(${sizeOf("oldSelf")}) >= 0`,
     message:
-      "storage.size cannot shrink once volumes hold data (default 1Gi): make a backup, and create a smaller cluster with bootstrap.restore",
+      "storage.size cannot shrink once volumes hold data (default 1Gi): take a backup, and create a smaller cluster with bootstrap.restore",
     fieldPath: ".spec.storage",
   },
   {
     rule: `!${IS_BOOTSTRAPPED} || ${classOf("self")} == ${classOf("oldSelf")}`,
     message:
-      "storage.storageClassName cannot change once volumes hold data: make a backup, and create another cluster with bootstrap.restore",
+      "storage.storageClassName cannot change once volumes hold data: take a backup, and create a new cluster with bootstrap.restore",
     fieldPath: ".spec.storage",
   },
 ];

@@ -8,11 +8,11 @@ const MEMBER_STATES = ["Ready", "CatchingUp", "Unreachable", "Waiting", "Replaci
 
 export const MemberStatusEntry = Type.Object({
   name: Type.String(),
-  id: Type.Optional(Type.String({ description: "Raft id. It is set when the member joins, and then kept." })),
-  role: choice(MEMBER_ROLES, "Role in Raft; None until the member has joined."),
-  state: choice(MEMBER_STATES, "State of the member in one word."),
+  id: Type.Optional(Type.String({ description: "Raft ID. It is set when the member joins and never changes." })),
+  role: choice(MEMBER_ROLES, "Raft role. None until the member has joined."),
+  state: choice(MEMBER_STATES, "Summary of the member's state."),
   volumeClaimName: Type.String(),
-  volumeClaimUID: Type.Optional(Type.String({ description: "UID of the volume claim that the member joined with." })),
+  volumeClaimUID: Type.Optional(Type.String({ description: "UID of the PVC that the member joined with." })),
 });
 export type MemberStatusEntry = Static<typeof MemberStatusEntry>;
 
@@ -20,14 +20,14 @@ export const BootstrapStatus = Type.Object(
   {
     member: Type.String(),
     memberID: Type.String({
-      description: "Raft id of the empty data directory. Another id means that the disk was lost.",
+      description: "Raft ID of the empty data directory. A different ID means that the disk was lost.",
     }),
     volumeClaimUID: Type.String(),
     size: Type.Integer({ minimum: 1 }),
   },
   {
     description:
-      "The one data directory that may found the cluster, and how many members must vote before the first write.",
+      "The only data directory that is allowed to bootstrap the cluster, and the number of voters required before the first write.",
   },
 );
 export type BootstrapStatus = Static<typeof BootstrapStatus>;
@@ -40,45 +40,46 @@ export const RenewalStatus = Type.Object(
       minimum: 1,
       description: "Members with a lower serial belong to the previous cluster.",
     }),
-    location: Type.String({ description: "Source of the data, as `concord snapshot` accepts it." }),
+    location: Type.String({ description: "Source of the data, as passed to `concord snapshot`." }),
     destination: Type.Optional(BackupDestination),
     allowUnsealed: Type.Optional(Type.Boolean()),
     shippedBy: Type.Optional(
       Type.String({
-        description: "UID of the ConcordCluster that made the continuous backup, as others may share its folder.",
+        description:
+          "UID of the ConcordCluster that wrote the continuous backup, since other clusters may share its folder.",
       }),
     ),
     toRevision: Type.Optional(Type.Integer()),
     toTime: Type.Optional(Type.String()),
     survivor: Type.Optional(Type.String({ description: "Former member whose data is used." })),
   },
-  { description: "Last time that the cluster was restored or recovered in place." },
+  { description: "The most recent in-place restore or quorum recovery." },
 );
 export type RenewalStatus = Static<typeof RenewalStatus>;
 
 export const ContinuousBackupStatus = Type.Object(
   {
     path: Type.String({
-      description: "Path at the destination of `spec.continuousBackup`, as `restore.path` accepts it.",
+      description: "Path within the destination of `spec.continuousBackup`, for use in `restore.path`.",
     }),
-    firstTime: time("You can restore every state since this time."),
-    firstRevision: Type.Optional(Type.Integer({ description: "First revision that you can restore." })),
-    lastTime: time("Only while the backup is interrupted: you can restore every state up to this time."),
+    firstTime: time("The first point of recoverability."),
+    firstRevision: Type.Optional(Type.Integer({ description: "The earliest revision that can be restored." })),
+    lastTime: time("The last point of recoverability. Set only while the backup is interrupted."),
     lastRevision: Type.Optional(Type.Integer()),
   },
-  { description: "What you can restore from the continuous backup." },
+  { description: "The recovery window of the continuous backup." },
 );
 export type ContinuousBackupStatus = Static<typeof ContinuousBackupStatus>;
 export const RelocationStatus = Type.Object(
   {
     member: Type.Optional(
       Type.String({
-        description: "Member that is removed when another one votes in its place. Absent: no better node was found.",
+        description: "Member that is removed once its replacement is a voter. Absent if no better node was found.",
       }),
     ),
     startTime: Type.String({ format: "date-time" }),
   },
-  { description: "A member is being moved to another node, or that was tried within the last hour." },
+  { description: "The move of a member to another node that is in progress, or was attempted within the last hour." },
 );
 export type RelocationStatus = Static<typeof RelocationStatus>;
 
@@ -88,37 +89,44 @@ export const ConcordClusterStatus = Type.Object({
   conditions: conditionList,
   clusterID: Type.Optional(
     Type.String({
-      description: "Id of the cluster. It changes only when the cluster is restored or recovered in place.",
+      description: "Cluster ID. It changes only when the cluster is restored or recovered in place.",
     }),
   ),
   founding: Type.Optional(BootstrapStatus),
   renewal: Type.Optional(RenewalStatus),
   relocation: Type.Optional(RelocationStatus),
   bootstrapTime: Type.Optional(
-    Type.String({ format: "date-time", description: "When all founding members could vote." }),
+    Type.String({ format: "date-time", description: "Time at which all initial members had become voters." }),
   ),
   nextMemberSerial: Type.Optional(
-    Type.Integer({ minimum: 1, description: "Number in the name of the next member. Numbers are never reused." }),
+    Type.Integer({
+      minimum: 1,
+      description: "Serial number for the name of the next member. Numbers are never reused.",
+    }),
   ),
   replicas: Type.Optional(Type.Integer({ description: "Number of voting members." })),
   readyReplicas: Type.Optional(Type.Integer()),
   updatedReplicas: Type.Optional(Type.Integer()),
-  selector: Type.Optional(Type.String({ description: "Label selector of the pods, for the scale sub-resource." })),
+  selector: Type.Optional(Type.String({ description: "Label selector of the pods, for the scale subresource." })),
   image: Type.Optional(Type.String({ description: "Image that the members should run." })),
-  leader: Type.Optional(Type.String({ description: "Name of the leading member." })),
+  leader: Type.Optional(Type.String({ description: "Name of the current leader." })),
   access: Type.Optional(AccessStatus),
-  machineVersion: Type.Optional(Type.Integer({ description: "What the data may contain. Users need version 2." })),
+  machineVersion: Type.Optional(
+    Type.Integer({ description: "Version of the stored data format. Users require version 2." }),
+  ),
   quorum: Type.Optional(
     Type.Object({
       voters: Type.Integer(),
       healthy: Type.Integer(),
       required: Type.Integer(),
       faultTolerance: Type.Integer({
-        description: "How many more nodes may fail. Members on the same node fail together.",
+        description:
+          "Number of additional node failures that the cluster tolerates. Members on the same node fail together.",
       }),
       zoneFaultTolerance: Type.Optional(
         Type.Integer({
-          description: "How many more zones may fail. Absent unless the zone of every ready voter is known.",
+          description:
+            "Number of additional zone failures that the cluster tolerates. Absent unless the zone of every ready voter is known.",
         }),
       ),
     }),

@@ -77,19 +77,19 @@ const labelMap = (description: string) => Type.Record(Type.String(), Type.String
 export const ImageSpec = Type.Object(
   {
     repository: Type.Optional(
-      written(IMAGE_NAME, "the name of an image in lower case, such as ghcr.io/concord-kv/concord, without https://", {
+      written(IMAGE_NAME, "a lowercase image name, such as ghcr.io/concord-kv/concord, without https://", {
         maxLength: 512,
-        description: "Name of the image, with its registry. Default: that of the operator's image.",
+        description: "Image name, including the registry. Default: the repository of the operator's image.",
       }),
     ),
     tag: Type.Optional(
-      written("^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$", "a tag alone, such as 1.2.3", {
+      written("^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$", "only the tag, such as 1.2.3", {
         maxLength: 256,
         description: "Version to run. Upgrade one minor version at a time.",
       }),
     ),
     digest: Type.Optional(
-      written("^sha256:[0-9a-f]{64}$", "sha256: and 64 hex digits", {
+      written("^sha256:[0-9a-f]{64}$", "sha256: followed by 64 hex digits", {
         maxLength: 256,
         description: "Takes precedence over `tag`.",
       }),
@@ -112,7 +112,7 @@ export const ImageSpec = Type.Object(
     "x-kubernetes-validations": [
       {
         rule: "!has(self.tag) || !has(self.repository) || !self.repository.matches(':[^/@]*(@|$)')",
-        message: "the tag is given twice: in image.repository and in image.tag",
+        message: "the tag is set in both image.repository and image.tag: remove one",
       },
     ],
   },
@@ -128,7 +128,7 @@ export const StorageSpec = Type.Object(
         "x-kubernetes-validations": [
           {
             rule: "isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('0')) > 0",
-            message: "storage.size must be a size such as 10Gi",
+            message: "storage.size must be a quantity such as 10Gi",
           },
         ],
       }),
@@ -136,7 +136,7 @@ export const StorageSpec = Type.Object(
     storageClassName: Type.Optional(
       Type.String({
         maxLength: 253,
-        description: "Default: the default class of the Kubernetes cluster. It cannot change once volumes hold data.",
+        description: "Default: the default StorageClass. It cannot change once volumes hold data.",
       }),
     ),
     retentionPolicy: Type.Optional(
@@ -144,20 +144,20 @@ export const StorageSpec = Type.Object(
         whenDeleted: Type.Optional(
           choice(
             ["Retain", "Delete"],
-            "What happens to the volumes when the ConcordCluster is deleted. Default Retain. Deleting the namespace always deletes the volume claims; their disks are kept only if the reclaim policy of the storage class is Retain.",
+            "Whether the PVCs are kept when the ConcordCluster is deleted. Default Retain. Deleting the namespace always deletes the PVCs; their volumes are then kept only if the reclaim policy of the StorageClass is Retain.",
           ),
         ),
         whenScaled: Type.Optional(
           choice(
             ["Retain", "Delete"],
-            "What happens to the volume of a member after the member was safely removed. Default Delete.",
+            "Whether a member's PVC is kept after the member has been safely removed. Default Delete.",
           ),
         ),
       }),
     ),
   },
   {
-    description: "Each member has one volume, which the operator creates.",
+    description: "Storage configuration. The operator creates one PVC for each member.",
   },
 );
 
@@ -166,7 +166,7 @@ export const ResourcesSpec = Type.Object(
     limits: Type.Optional(Type.Record(Type.String(), quantity())),
     requests: Type.Optional(Type.Record(Type.String(), quantity())),
   },
-  { description: "Resources of the container `concord`. Default: requests of 100m CPU and 256Mi memory, no limits." },
+  { description: "Resources of the `concord` container. Default: requests of 100m CPU and 256Mi memory, no limits." },
 );
 
 export const SchedulingSpec = Type.Object({
@@ -174,14 +174,14 @@ export const SchedulingSpec = Type.Object({
   antiAffinity: Type.Optional(
     choice(
       ["Preferred", "Required", "Disabled"],
-      "Whether members may share a node. Preferred (default): only if there are too few nodes. Required: never. Disabled: the operator sets no anti-affinity.",
+      "Pod anti-affinity between members. Preferred (default): members share a node only if there are too few nodes. Required: members never share a node. Disabled: the operator sets no anti-affinity.",
     ),
   ),
   tolerations: Type.Optional(passThroughList("core/v1 Toleration.")),
   nodeSelector: Type.Optional(labelMap("Labels that a node must have.")),
   topologySpreadConstraints: Type.Optional(
     passThroughList(
-      "core/v1 TopologySpreadConstraint. They replace the one that the operator sets, which spreads members over zones.",
+      "core/v1 TopologySpreadConstraint. These replace the default constraint, which spreads members across zones.",
     ),
   ),
   priorityClassName: Type.Optional(Type.String({ maxLength: 253, description: "PriorityClass of the pods." })),
@@ -193,14 +193,15 @@ export const ConfigSpec = Type.Object(
       Type.Integer({
         minimum: 10,
         maximum: 10_000,
-        description: "Time between two heartbeats of the leader. Default 50.",
+        description: "Interval between the leader's heartbeats. Default 50.",
       }),
     ),
     electionTimeoutMilliseconds: Type.Optional(
       Type.Integer({
         minimum: 50,
         maximum: 50_000,
-        description: "Time without a heartbeat before an election starts. At least 5 heartbeats. Default 300.",
+        description:
+          "Time without a heartbeat before an election starts. Must be at least 5 heartbeat intervals. Default 300.",
       }),
     ),
     snapshotEntries: Type.Optional(
@@ -208,33 +209,34 @@ export const ConfigSpec = Type.Object(
         minimum: 100,
         maximum: 10_000_000,
         description:
-          "Log entries that are kept after a checkpoint, 16 MiB at most. A member that lags further behind gets a snapshot. Default 10000.",
+          "Number of log entries to keep after a checkpoint, up to 16 MiB. A member that lags further behind receives a snapshot. Default 10000.",
       }),
     ),
     quotaBackendBytes: Type.Optional(
       Type.Integer({
         minimum: 16_777_216,
         description:
-          "Size of the data, including history, above which writes are rejected (NOSPACE). Default: the smallest of 8 GiB, 60 % of the memory that the container may use, and 30 % of what the volume has beyond 32 MiB.",
+          "Size of the data, including history, above which writes are rejected (NOSPACE). Default: the smallest of 8 GiB, 60% of the container's memory limit, and 30% of the volume size in excess of 32 MiB.",
       }),
     ),
     maxRequestBytes: Type.Optional(
       Type.Integer({
         minimum: 1024,
         maximum: 67_108_864,
-        description: "Size of the largest request. Default 1572864.",
+        description: "Maximum size of a request. Default 1572864.",
       }),
     ),
     autoCompactionMode: Type.Optional(
       choice(
         ["periodic", "revision"],
-        "Whether `autoCompactionRetention` is a time (periodic, the default) or a number of revisions (revision).",
+        "Whether `autoCompactionRetention` is a duration (periodic, the default) or a number of revisions (revision).",
       ),
     ),
     autoCompactionRetention: Type.Optional(
       intOrString({
         maxLength: 32,
-        description: "History to keep: a duration such as 1h30m, or a number of revisions. 0 keeps all. Default 1h.",
+        description:
+          "History to keep: a duration such as 1h30m, or a number of revisions. 0 keeps everything. Default 1h.",
         "x-kubernetes-validations": [
           {
             rule: "string(self).matches('^([0-9]{1,14}(ms|s|m|h))+$|^[0-9]+$')",
@@ -248,9 +250,9 @@ export const ConfigSpec = Type.Object(
       Type.Array(
         Type.Object(
           {
-            name: written("^[a-z][a-z0-9-]*$", "the name of a flag without leading dashes, such as max-key-bytes", {
+            name: written("^[a-z][a-z0-9-]*$", "a flag name without leading dashes, such as max-key-bytes", {
               maxLength: 64,
-              description: "Without leading dashes.",
+              description: "Flag name without leading dashes.",
             }),
             value: intOrString({ maxLength: 1024 }),
           },
@@ -258,14 +260,14 @@ export const ConfigSpec = Type.Object(
             "x-kubernetes-validations": [
               {
                 rule: `!(self.name in [${OPERATOR_FLAGS.map((flag) => `'${flag}'`).join(", ")}])`,
-                message: "the operator sets this flag itself",
+                message: "this flag is managed by the operator: remove it from config.extra",
               },
             ],
           },
         ),
         {
           maxItems: 32,
-          description: "Other flags of `concord node`. They take precedence over the fields beside this one.",
+          description: "Additional flags for `concord node`. They take precedence over the other fields of `config`.",
           "x-kubernetes-list-type": "map",
           "x-kubernetes-list-map-keys": ["name"],
         },
@@ -274,11 +276,12 @@ export const ConfigSpec = Type.Object(
   },
   {
     description:
-      "Settings of the members. Reloadable ones apply without a restart, within two minutes. For all others the members restart, one at a time.",
+      "Configuration of the members. Reloadable settings take effect within two minutes without a restart. All others trigger a rolling update.",
     "x-kubernetes-validations": [
       {
         rule: "self.?electionTimeoutMilliseconds.orValue(300) >= 5 * self.?heartbeatPeriodMilliseconds.orValue(50)",
-        message: "electionTimeoutMilliseconds (300 if not given) must be at least 5 heartbeatPeriodMilliseconds (50)",
+        message:
+          "electionTimeoutMilliseconds (default 300) must be at least 5 times heartbeatPeriodMilliseconds (default 50)",
       },
       {
         rule: "!has(self.autoCompactionMode) || self.autoCompactionMode != 'revision' || has(self.autoCompactionRetention) && string(self.autoCompactionRetention).matches('^[0-9]+$')",
@@ -292,11 +295,11 @@ export const PodTemplateSpec = Type.Object(
   {
     metadata: Type.Optional(
       Type.Object({
-        labels: Type.Optional(labelMap("Added to the pods.")),
-        annotations: Type.Optional(labelMap("Added to the pods.")),
+        labels: Type.Optional(labelMap("Labels added to the pods.")),
+        annotations: Type.Optional(labelMap("Annotations added to the pods.")),
       }),
     ),
-    spec: Type.Optional(passThrough("core/v1 PodSpec, any part of it.")),
+    spec: Type.Optional(passThrough("A partial core/v1 PodSpec.")),
   },
   {
     description: "Merged into the generated pod template as a strategic merge patch. The container is named `concord`.",
@@ -305,15 +308,15 @@ export const PodTemplateSpec = Type.Object(
 
 export const ClientServiceSpec = Type.Object({
   type: Type.Optional(choice(["ClusterIP", "NodePort", "LoadBalancer"], "Default ClusterIP.")),
-  labels: Type.Optional(labelMap("Added to the Service.")),
-  annotations: Type.Optional(labelMap("Added to the Service.")),
+  labels: Type.Optional(labelMap("Labels added to the Service.")),
+  annotations: Type.Optional(labelMap("Annotations added to the Service.")),
 });
 
 export const MemberReplacementSpec = Type.Object({
   enabled: Type.Optional(
     Type.Boolean({
       description:
-        "Whether lost members are replaced automatically. Default true. If false, a lost member waits for a ConcordOperation with `replaceMember`.",
+        "Whether lost members are replaced automatically. Default true. If false, replace a lost member with a ConcordOperation with `replaceMember`.",
     }),
   ),
   unreachableSeconds: Type.Optional(
@@ -321,7 +324,7 @@ export const MemberReplacementSpec = Type.Object({
       minimum: 30,
       maximum: 86_400,
       description:
-        "How long a node may be unreachable or gone before its member is replaced. A member is replaced only while the others have a majority. Default 600.",
+        "How long a node can be unreachable or deleted before its member is replaced. A member is replaced only while the others have quorum. Default 600.",
     }),
   ),
   restartThreshold: Type.Optional(
@@ -329,7 +332,7 @@ export const MemberReplacementSpec = Type.Object({
       minimum: 3,
       maximum: 100,
       description:
-        "Restarts after which a member that keeps crashing is replaced, if another member runs with the same pod template. Default 5.",
+        "Number of restarts after which a crash-looping member is replaced, provided that another member is running with the same pod template. Default 5.",
     }),
   ),
 });
@@ -339,7 +342,7 @@ export const UpdateStrategySpec = Type.Object(
     type: Type.Optional(
       choice(
         ["Rolling", "Supervised", "OnDelete"],
-        "Rolling (default): members restart one at a time, the leader last. Supervised: the same, but the leader restarts only after a person moved the leadership or deleted its pod. OnDelete: each member restarts when a person deletes its pod.",
+        "Rolling (default): members restart one at a time, the leader last. Supervised: like Rolling, but the leader restarts only after you transfer leadership or delete its pod. OnDelete: each member restarts when you delete its pod.",
       ),
     ),
     minReadySeconds: Type.Optional(
@@ -350,11 +353,11 @@ export const UpdateStrategySpec = Type.Object(
       }),
     ),
   },
-  { description: "How a changed pod template reaches running members." },
+  { description: "The strategy for rolling out pod template changes to running members." },
 );
 
 export const MaintenanceWindow = Type.Object({
-  schedule: cronSchedule("When the window opens, in the five fields of cron: `0 2 * * 6` is every Saturday at 02:00."),
+  schedule: cronSchedule("Start of the window in five-field cron format: `0 2 * * 6` is every Saturday at 02:00."),
   timeZone: Type.Optional(
     Type.String({ maxLength: 64, description: "IANA name of the time zone, such as Europe/Berlin. Default UTC." }),
   ),
@@ -374,7 +377,7 @@ export const ConcordClusterSpec = Type.Object(
         maximum: REPLICAS_MAX,
         default: REPLICAS_DEFAULT,
         description:
-          "Number of voting members. Odd numbers are better: 4 members survive no more failures than 3. 0 stops all members and keeps their data; any other number starts them again.",
+          "Number of voting members. Use an odd number: 4 members tolerate no more failures than 3. 0 hibernates the cluster: all members stop and keep their data. Any other number resumes it.",
       }),
     ),
     image: Type.Optional(ImageSpec),
@@ -391,7 +394,7 @@ export const ConcordClusterSpec = Type.Object(
         enabled: Type.Optional(
           Type.Boolean({
             description:
-              "Whether a PodDisruptionBudget protects the majority while nodes are drained. Default true. A cluster of one member has none.",
+              "Whether a PodDisruptionBudget protects quorum during node drains. Default true. A single-member cluster has none.",
           }),
         ),
       }),
@@ -403,7 +406,7 @@ export const ConcordClusterSpec = Type.Object(
         maxItems: 16,
         "x-kubernetes-list-type": "atomic",
         description:
-          "Running members restart for a changed pod template only while one of these windows is open. Default: at any time. Repairs never wait.",
+          "Rolling updates run only while one of these windows is open. Default: at any time. Repairs are never delayed.",
       }),
     ),
     continuousBackup: Type.Optional(ContinuousBackup),
@@ -412,7 +415,7 @@ export const ConcordClusterSpec = Type.Object(
         { restore: Type.Optional(RestoreSource) },
         {
           description:
-            "Data that the cluster starts with. It is used once: you can remove it when the cluster is Ready.",
+            "The initial data of the cluster. It is used only once, so you can remove it when the cluster is Ready.",
         },
       ),
     ),
@@ -421,28 +424,28 @@ export const ConcordClusterSpec = Type.Object(
         maxItems: REPLICAS_MAX,
         "x-kubernetes-list-type": "set",
         description:
-          "Members that stay stopped, and keep their volumes, until you remove them from this list. No more members are stopped than the majority can do without.",
+          "Members to fence. They stay stopped, and keep their volumes, until you remove them from this list. The operator never fences so many members that quorum is lost.",
       }),
     ),
     deletionProtection: Type.Optional(
       Type.Boolean({
         description:
-          "If true, the API server rejects the deletion of this object. It does not prevent the deletion of the namespace, which deletes the volume claims too: after that, only backups outside of the Kubernetes cluster are left, and disks whose reclaim policy is Retain. Default false.",
+          "If true, the API server rejects the deletion of this object. This does not prevent deleting the namespace, which also deletes the PVCs and leaves only external backups and volumes whose reclaim policy is Retain. Default false.",
       }),
     ),
     paused: Type.Optional(
-      Type.Boolean({ description: "If true, the operator observes the cluster but changes nothing. Default false." }),
+      Type.Boolean({ description: "If true, the operator updates the status but makes no changes. Default false." }),
     ),
     progressDeadlineSeconds: Type.Optional(
       Type.Integer({
         minimum: 30,
         maximum: 86_400,
-        description: "Time without progress after which the condition `Stalled` becomes True. Default 600.",
+        description: "Time without progress after which the `Stalled` condition becomes True. Default 600.",
       }),
     ),
   },
   {
-    description: "Desired state of the cluster. An empty spec gives three members with TLS and a 1-GiB volume each.",
+    description: "Desired state of the cluster. An empty spec creates three members with TLS and a 1 GiB volume each.",
   },
 );
 export type ConcordClusterSpec = Static<typeof ConcordClusterSpec>;

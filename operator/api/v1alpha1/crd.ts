@@ -152,7 +152,7 @@ const SCHEDULE: Kind = {
   kind: SCHEDULE_KIND,
   plural: SCHEDULE_PLURAL,
   shortNames: ["cschedule"],
-  description: "Scheduled backups of a Concord cluster, and which of them are kept.",
+  description: "Scheduled backups of a Concord cluster, with a retention policy.",
   spec: ConcordBackupScheduleSpec,
   status: ConcordBackupScheduleStatus,
   columns: [
@@ -212,7 +212,7 @@ const TENANT: Kind = {
   kind: TENANT_KIND,
   plural: TENANT_PLURAL,
   shortNames: ["ctenant"],
-  description: "A team's share of a Concord cluster: a prefix, its limits, and the namespaces that may use it.",
+  description: "A tenant of a Concord cluster: a key prefix, its limits, and the namespaces that can use it.",
   spec: ConcordTenantSpec,
   status: ConcordTenantStatus,
   columns: [
@@ -246,7 +246,7 @@ function rootSchema({ description, spec, status, specDefault, nameLengthMax, nam
     "x-kubernetes-validations": [
       {
         rule: `size(self.metadata.name) <= ${nameLengthMax} && self.metadata.name.matches('^[${first}]([-a-z0-9]*[a-z0-9])?$')`,
-        message: `the name must begin with ${firstIs}, consist of lower-case letters, digits and "-", and be at most ${nameLengthMax} characters long`,
+        message: `the name must begin with ${firstIs}, consist of lowercase letters, digits and "-", and be at most ${nameLengthMax} characters long`,
       },
       ...rules,
     ],

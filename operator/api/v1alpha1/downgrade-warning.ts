@@ -47,7 +47,7 @@ export function buildDowngradeWarning(): readonly Json[] {
         {
           expression: KEEPS_ALL_FIELDS,
           message:
-            "this older definition lacks fields, which Kubernetes now removes from your resources. Without sealKeySecretRef, new backups are not encrypted. Apply your manifests again after the next upgrade",
+            "this older CRD has fewer fields, and Kubernetes will prune the missing ones from your resources. Without sealKeySecretRef, new backups are not encrypted. Apply your manifests again after the next upgrade",
         },
       ],
     },

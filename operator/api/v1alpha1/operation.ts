@@ -13,20 +13,23 @@ export const OPERATION_NAME_LENGTH_MAX = 63;
 
 const memberName = (description: string) => Type.String({ minLength: 1, maxLength: 63, description });
 
-const confirmClusterID = written("^[0-9a-f]{16}$", "status.clusterID of the cluster, 16 hex digits", {
+const confirmClusterID = written("^[0-9a-f]{16}$", "the cluster's status.clusterID (16 hex digits)", {
   maxLength: 64,
-  description: "Present `status.clusterID` of the cluster. It confirms that the present data may be given up.",
+  description: "The cluster's current `status.clusterID`. It confirms that the current data can be discarded.",
 });
 
 /** What there is to do; exactly one of them. */
 const TASKS = {
   transferLeader: Type.Object(
     { to: Type.Optional(memberName("Member that becomes the leader. Default: any other member.")) },
-    { description: "Moves the leadership to another member." },
+    { description: "Transfers leadership to another member." },
   ),
   replaceMember: Type.Object(
     { name: memberName("Member to replace.") },
-    { description: "Replaces a member with a new one on a new volume. The new member gets its data from the others." },
+    {
+      description:
+        "Replaces a member with a new one on a new volume. The new member replicates its data from the others.",
+    },
   ),
   rollingRestart: Type.Object(
     {
@@ -48,19 +51,18 @@ const TASKS = {
           minimum: 0,
           maximum: 31_536_000,
           description:
-            "How long clients have to read the new `ca.crt` before members present certificates of the new authority, and then again before the old authority is no longer trusted. Default 3600. The operator always waits for the members.",
+            "Time that clients get to load the new `ca.crt` before members present certificates from the new CA. The same time passes again before the old CA is no longer trusted. Default 3600. The operator always waits for the members.",
         }),
       ),
     },
     {
-      description:
-        "Replaces the keys of both certificate authorities that the operator created, without interrupting clients.",
+      description: "Rotates the keys of both operator-managed CAs without interrupting clients.",
     },
   ),
   compact: Type.Object(
     {
       revision: Type.Optional(
-        Type.Integer({ minimum: 1, description: "Default: the newest revision when the operation starts." }),
+        Type.Integer({ minimum: 1, description: "Default: the latest revision when the operation starts." }),
       ),
     },
     { description: "Deletes the history before a revision." },
@@ -69,7 +71,7 @@ const TASKS = {
     {},
     {
       description:
-        "Clears the alarm NOSPACE, because of which a full cluster rejects writes. Members clear it themselves when they have room again. Use this for members that cannot: they are gone, or run an older version.",
+        "Clears the NOSPACE alarm, which makes a full cluster reject writes. Members clear it automatically once they have free space. Use this for members that cannot, because they are gone or run an older version.",
     },
   ),
   checkConsistency: Type.Object({}, { description: "Compares the data of all members at one revision." }),
@@ -77,26 +79,26 @@ const TASKS = {
     {},
     {
       description:
-        "Raises the machine version to the newest that the members run. Afterwards they cannot go back to an older release.",
+        "Finalizes an upgrade by raising the machine version to the latest that the members support. After this, they cannot be downgraded to an older release.",
     },
   ),
   recoverQuorum: Type.Object(
     {
       confirmClusterID,
       survivor: Type.Optional(
-        memberName("Member whose data is used. Default: of the members that answer, the one with the newest log."),
+        memberName("Member whose data is used. Default: the reachable member with the most up-to-date log."),
       ),
     },
     {
       description:
-        "Recovers a cluster that permanently lost most of its members, with the data of one that is left. First make sure that the lost members are off and stay off.",
+        "Recovers a cluster that has permanently lost quorum, using the data of a surviving member. First make sure that the lost members are shut down and cannot come back.",
     },
   ),
   restore: Type.Object(
     { confirmClusterID, ...restoreSourceFields },
     {
       description:
-        "Replaces the data of the cluster with a backup. If you name none, its own continuous backup is used. The volumes of the present members are kept, but no longer used.",
+        "Replaces the cluster's data with a backup, by default its own continuous backup. The volumes of the current members are kept but no longer used.",
       "x-kubernetes-validations": restoreInPlaceRules,
     },
   ),
@@ -110,7 +112,7 @@ export const ConcordOperationSpec = Type.Object(
     ttlSecondsAfterFinished: Type.Optional(
       Type.Integer({
         minimum: 0,
-        description: "Time after the end of the operation at which this object is deleted. Default: it is kept.",
+        description: "Time after the operation finishes at which this object is deleted. Default: it is kept.",
       }),
     ),
     transferLeader: Type.Optional(TASKS.transferLeader),
@@ -126,10 +128,10 @@ export const ConcordOperationSpec = Type.Object(
   },
   {
     "x-kubernetes-validations": [
-      { rule: "self == oldSelf", message: "an operation cannot be changed: create another one" },
+      { rule: "self == oldSelf", message: "an operation is immutable: create a new one" },
       {
         rule: `[${OPERATION_TASKS.map((name) => `has(self.${name})`).join(", ")}].filter(given, given).size() == 1`,
-        message: `an operation needs exactly one of ${OPERATION_TASKS.join(", ")}`,
+        message: `an operation must have exactly one of ${OPERATION_TASKS.join(", ")}`,
       },
     ],
   },
@@ -139,19 +141,19 @@ export type ConcordOperationSpec = Static<typeof ConcordOperationSpec>;
 export const ConcordOperationStatus = Type.Object({
   observedGeneration: Type.Optional(Type.Integer()),
   conditions: conditionList,
-  startTime: time("When the operation started."),
-  completionTime: time("When the operation ended, successfully or not."),
-  task: Type.Optional(Type.String({ description: "Field of `spec` that names the task." })),
+  startTime: time("Time at which the operation started."),
+  completionTime: time("Time at which the operation succeeded or failed."),
+  task: Type.Optional(Type.String({ description: "Name of the `spec` field that defines the task." })),
   leader: Type.Optional(Type.String({ description: "Leader when the operation started." })),
-  memberID: Type.Optional(Type.String({ description: "Raft id of the member that is replaced." })),
+  memberID: Type.Optional(Type.String({ description: "Raft ID of the member being replaced." })),
   podUIDs: Type.Optional(
-    Type.Array(Type.String(), { "x-kubernetes-list-type": "atomic", description: "Pods that have to restart." }),
+    Type.Array(Type.String(), { "x-kubernetes-list-type": "atomic", description: "UIDs of the pods to restart." }),
   ),
   revision: Type.Optional(Type.Integer({ description: "Revision to compact at, or to compare." })),
   authorities: Type.Optional(
     Type.Array(Type.String(), {
       "x-kubernetes-list-type": "atomic",
-      description: "Fingerprints of the keys that are replaced.",
+      description: "Fingerprints of the CA keys being rotated.",
     }),
   ),
 });

@@ -9,7 +9,7 @@ export const choice = <const T extends readonly string[]>(values: T, description
 /** metav1.Condition. */
 export const Condition = Type.Object({
   type: Type.String({ maxLength: 316 }),
-  status: choice(["True", "False", "Unknown"], "Whether the condition holds."),
+  status: choice(["True", "False", "Unknown"], "Status of the condition."),
   observedGeneration: Type.Optional(Type.Integer({ minimum: 0 })),
   lastTransitionTime: Type.String({ format: "date-time" }),
   reason: Type.String({ minLength: 1, maxLength: 1024 }),
@@ -41,7 +41,7 @@ export const intOrString = (options: Readonly<Record<string, unknown>> = {}) =>
 export const cronSchedule = (description: string) =>
   written(
     String.raw`^\s*([^\s]+\s+){4}[^\s]+\s*$|^@(yearly|annually|monthly|weekly|daily|midnight|hourly)$`,
-    "the five fields of cron, such as '0 2 * * *', or a name like @daily; a time zone goes into timeZone",
+    "a five-field cron expression, such as '0 2 * * *', or a macro such as @daily; set the time zone in timeZone",
     { maxLength: 128, description },
   );
 

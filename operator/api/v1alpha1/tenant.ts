@@ -23,27 +23,28 @@ export const ConcordTenantSpec = Type.Object(
       minLength: 1,
       maxLength: 256,
       description:
-        "All keys of the tenant begin with this, such as `shop/`. It must not overlap with that of another tenant.",
+        "Prefix of all keys of the tenant, such as `shop/`. It must not overlap with another tenant's prefix.",
     }),
     limits: Type.Optional(
       Type.Object(
         {
-          keys: limit("Number of keys."),
+          keys: limit("Maximum number of keys."),
           bytes: Type.Optional(
             intOrString({
               maxLength: 16,
-              description: "Size of all keys and their present values, such as 100Mi.",
+              description: "Maximum total size of all keys and their current values, such as 100Mi.",
               "x-kubernetes-validations": [
                 {
                   rule: `string(self).matches('${SIZE}')`,
-                  message: "expected a whole number of bytes, or of Ki, Mi, Gi, k, M or G, such as 100Mi",
+                  message:
+                    "expected an integer number of bytes with an optional suffix (Ki, Mi, Gi, k, M or G), such as 100Mi",
                 },
               ],
             }),
           ),
-          requestsPerSecond: limit("Requests of all its users together, at each member."),
+          requestsPerSecond: limit("Maximum request rate of all its users combined, per member."),
         },
-        { description: "What is left out is not limited. A tenant that is full can still read and delete." },
+        { description: "Quotas of the tenant. Omitted fields are unlimited. A full tenant can still read and delete." },
       ),
     ),
     namespaces: Type.Optional(
@@ -51,14 +52,14 @@ export const ConcordTenantSpec = Type.Object(
         maxItems: 1000,
         "x-kubernetes-list-type": "set",
         description:
-          "Other namespaces that may have ConcordUsers of this tenant. Taking one off the list removes its users from the cluster.",
+          "Other namespaces that can have ConcordUsers of this tenant. Removing a namespace from the list deletes its users from the cluster.",
       }),
     ),
   },
   {
     "x-kubernetes-validations": ["clusterRef", "prefix"].map((field) => ({
       rule: `self.${field} == oldSelf.${field}`,
-      message: `${field} cannot be changed: create another tenant`,
+      message: `${field} is immutable: create a new tenant`,
     })),
   },
 );
@@ -70,7 +71,7 @@ export const ConcordTenantStatus = Type.Object({
   usage: Type.Optional(
     Type.Object(
       { keys: Type.Integer(), bytes: Type.Integer() },
-      { description: "What counts towards the limits. It is read every 30 seconds." },
+      { description: "Current usage of the limits, refreshed every 30 seconds." },
     ),
   ),
 });

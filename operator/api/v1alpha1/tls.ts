@@ -12,7 +12,7 @@ export const IssuerRef = Type.Object(
   },
   {
     description:
-      "Issuer of cert-manager. It signs a certificate authority, with which the operator issues the certificates of members and clients.",
+      "A cert-manager issuer. It signs an intermediate CA, which the operator uses to issue member and client certificates.",
   },
 );
 export type IssuerRef = Static<typeof IssuerRef>;
@@ -29,20 +29,18 @@ const side = {
     Type.Integer({
       minimum: 300,
       maximum: 3650 * DAY_SECONDS,
-      description: "How long before its end a certificate is renewed. Default: a third of its lifetime.",
+      description: "How long before expiry a certificate is renewed. Default: a third of its lifetime.",
     }),
   ),
   caDurationSeconds: Type.Optional(
     Type.Integer({
       minimum: 7200,
       maximum: 36_500 * DAY_SECONDS,
-      description: "Lifetime of the certificate authority. Default ten years.",
+      description: "Lifetime of the CA certificate. Default ten years.",
     }),
   ),
   caSecretRef: Type.Optional(
-    reference(
-      "Secret with your own certificate authority: `tls.crt`, `tls.key`, and in `ca.crt` the authorities above it.",
-    ),
+    reference("Secret with your own CA: `tls.crt`, `tls.key`, and its issuer chain in `ca.crt`."),
   ),
   issuerRef: Type.Optional(IssuerRef),
 };
@@ -50,15 +48,15 @@ const side = {
 const rules = [
   {
     rule: "self.?renewBeforeSeconds.orValue(300) * 2 <= self.?durationSeconds.orValue(7776000)",
-    message: "renewBeforeSeconds must be at most half of durationSeconds (90 days if not given)",
+    message: "renewBeforeSeconds must be at most half of durationSeconds (default 90 days)",
   },
   {
     rule: "self.?caDurationSeconds.orValue(315360000) >= self.?durationSeconds.orValue(7776000) * 2",
-    message: "caDurationSeconds must be at least twice durationSeconds (90 days if not given)",
+    message: "caDurationSeconds must be at least twice durationSeconds (default 90 days)",
   },
   {
     rule: "!has(self.caSecretRef) || !has(self.issuerRef)",
-    message: "the authority comes from caSecretRef or from issuerRef, not from both",
+    message: "caSecretRef and issuerRef are mutually exclusive: remove one",
   },
 ];
 
@@ -77,13 +75,13 @@ export const TlsClientSpec = Type.Object(
     ...side,
     serverSecretRef: Type.Optional(
       reference(
-        "Secret with the certificate that members present to clients: `tls.crt`, `tls.key`, and in `ca.crt` the authority that verifies it. It must be valid for `*.<cluster>-peers.<namespace>.svc` too. Members use it at once, so clients must trust its authority first. Default: certificates that the operator issues.",
+        "Secret with the server certificate that members present to clients: `tls.crt`, `tls.key`, and its CA in `ca.crt`. It must also be valid for `*.<cluster>-peers.<namespace>.svc`. Members use it immediately, so clients must already trust its CA. Default: certificates issued by the operator.",
       ),
     ),
     clientAuthentication: Type.Optional(
       choice(
         ["Required", "Optional"],
-        "Whether clients must present a certificate of the authority. With Optional, everyone who can reach the members can read and write all keys, unless auth is on. Default: they must, but while auth is on a token is enough.",
+        "Whether clients must present a certificate signed by the client CA. With Optional, anyone who can reach the members can read and write all keys, unless auth is on. Default: a certificate is required, but a token is sufficient while auth is on.",
       ),
     ),
     extraSubjectAltNames: Type.Optional(
@@ -99,7 +97,7 @@ export const TlsClientSpec = Type.Object(
         "x-kubernetes-list-type": "map",
         "x-kubernetes-list-map-keys": ["namespace"],
         description:
-          "Namespaces whose applications get an up-to-date copy of `<cluster>-client-tls`. Create a Secret there with the annotation `concord.io/client-of: <namespace>/<cluster>`: the operator fills it. A namespace that you remove from this list keeps its last copy.",
+          "Namespaces that receive an up-to-date copy of `<cluster>-client-tls`. In each, create a Secret with the annotation `concord.io/client-of: <namespace>/<cluster>`, which the operator populates. A namespace that you remove from this list keeps its last copy.",
       }),
     ),
   },
@@ -110,7 +108,7 @@ export const TlsSpec = Type.Object(
   { client: Type.Optional(TlsClientSpec), peer: Type.Optional(TlsPeerSpec) },
   {
     description:
-      "TLS is always on. By default the operator issues all certificates, and clients must present one too, or a token.",
+      "TLS is always on. By default, the operator issues all certificates, and clients must present a certificate or a token.",
   },
 );
 export type TlsSpec = Static<typeof TlsSpec>;

@@ -12,32 +12,29 @@ const key = (description: string, minLength = 1) => Type.String({ minLength, max
 
 const UserPermission = Type.Object(
   {
-    prefix: Type.Optional(key("All keys that begin with this. An empty prefix means all keys.", 0)),
-    key: Type.Optional(key("This one key.")),
+    prefix: Type.Optional(key("All keys that start with this prefix. An empty prefix matches all keys.", 0)),
+    key: Type.Optional(key("A single key.")),
     range: Type.Optional(
       Type.Object(
-        { start: key("First key of the range."), end: key("First key behind the range.") },
+        { start: key("First key of the range."), end: key("End of the range, exclusive.") },
         {
-          description: "All keys from `start` up to, but without, `end`.",
-          "x-kubernetes-validations": [{ rule: "self.start < self.end", message: "start must come before end" }],
+          description: "All keys from `start` (inclusive) to `end` (exclusive).",
+          "x-kubernetes-validations": [{ rule: "self.start < self.end", message: "start must sort before end" }],
         },
       ),
     ),
-    access: Type.Array(
-      choice(["Read", "Write", "Delete"], "A write with a lease or a time to live needs Delete too."),
-      {
-        minItems: 1,
-        maxItems: 3,
-        "x-kubernetes-list-type": "set",
-        description: "What the user may do with these keys.",
-      },
-    ),
+    access: Type.Array(choice(["Read", "Write", "Delete"], "A write with a lease or a TTL also requires Delete."), {
+      minItems: 1,
+      maxItems: 3,
+      "x-kubernetes-list-type": "set",
+      description: "The operations allowed on these keys.",
+    }),
   },
   {
     "x-kubernetes-validations": [
       {
         rule: "[has(self.prefix), has(self.key), has(self.range)].filter(given, given).size() == 1",
-        message: "a permission needs exactly one of prefix, key, range",
+        message: "a permission must have exactly one of prefix, key and range",
       },
     ],
   },
@@ -51,24 +48,24 @@ export const ConcordUserSpec = Type.Object(
   {
     clusterRef: Type.Object({
       name: objectName("Name of the ConcordCluster."),
-      namespace: Type.Optional(namespaceName("Its namespace, if that is another one. This needs `tenant`.")),
+      namespace: Type.Optional(namespaceName("Namespace of the cluster, if it is a different one. Requires `tenant`.")),
     }),
     tenant: Type.Optional(
       objectName(
-        "ConcordTenant of the cluster that lists this namespace. The user is then called `<tenant>/<namespace>/<name>`, and its permissions must lie inside the tenant's prefix.",
+        "A ConcordTenant of the cluster that lists this namespace. The user is then named `<tenant>/<namespace>/<name>`, and its permissions must be within the tenant's prefix.",
       ),
     ),
     permissions: Type.Array(UserPermission, {
       maxItems: 100,
       "x-kubernetes-list-type": "atomic",
-      description: "The keys that the user may use. Permissions add up.",
+      description: "The keys that the user can access. Permissions are additive.",
     }),
     serviceAccounts: Type.Optional(
       Type.Array(objectName("ServiceAccount in this namespace."), {
         maxItems: 32,
         "x-kubernetes-list-type": "set",
         description:
-          "Their tokens for the audience `https://<cluster>.<its namespace>.svc:2379` prove this user. A ServiceAccount can belong to one user of a cluster.",
+          "ServiceAccounts whose tokens for the audience `https://<cluster>.<its namespace>.svc:2379` authenticate as this user. A ServiceAccount can belong to only one user per cluster.",
       }),
     ),
     token: Type.Optional(
@@ -77,13 +74,13 @@ export const ConcordUserSpec = Type.Object(
           enabled: Type.Optional(
             Type.Boolean({
               description:
-                "False: the Secret has no token, and the one that it had is revoked at once. For users with `serviceAccounts`. Default true.",
+                "If false, the Secret has no token, and any existing token is revoked immediately. Use it with `serviceAccounts`. Default true.",
             }),
           ),
-          rotationPeriodSeconds: seconds(60, "Age at which the token is replaced. Default 90 days."),
+          rotationPeriodSeconds: seconds(60, "Age at which the token is rotated. Default 90 days."),
           overlapSeconds: seconds(
             0,
-            "How long the previous token stays valid. Applications must read the Secret again within this time. Default: one day, or the period if that is shorter.",
+            "How long the previous token stays valid. Applications must reload the Secret within this time. Default: one day, or the rotation period if that is shorter.",
           ),
         },
         {
@@ -91,7 +88,7 @@ export const ConcordUserSpec = Type.Object(
           "x-kubernetes-validations": [
             {
               rule: `self.?overlapSeconds.orValue(0) <= self.?rotationPeriodSeconds.orValue(${ROTATION_SECONDS_DEFAULT})`,
-              message: "overlapSeconds must be at most rotationPeriodSeconds (90 days if not given)",
+              message: "overlapSeconds must be at most rotationPeriodSeconds (default 90 days)",
             },
           ],
         },
@@ -100,14 +97,14 @@ export const ConcordUserSpec = Type.Object(
   },
   {
     "x-kubernetes-validations": [
-      { rule: "self.clusterRef == oldSelf.clusterRef", message: "clusterRef cannot be changed: create another user" },
+      { rule: "self.clusterRef == oldSelf.clusterRef", message: "clusterRef is immutable: create a new user" },
       {
         rule: "has(self.tenant) == has(oldSelf.tenant) && (!has(self.tenant) || self.tenant == oldSelf.tenant)",
-        message: "tenant cannot be changed: create another user",
+        message: "tenant is immutable: create a new user",
       },
       {
         rule: "self.?token.?enabled.orValue(true) || has(self.serviceAccounts)",
-        message: "a user without a token needs serviceAccounts",
+        message: "serviceAccounts is required when token.enabled is false",
       },
     ],
   },
@@ -117,8 +114,8 @@ export type ConcordUserSpec = Static<typeof ConcordUserSpec>;
 export const ConcordUserStatus = Type.Object({
   observedGeneration: Type.Optional(Type.Integer()),
   conditions: conditionList,
-  binding: Type.Optional(reference("Secret with the address and the credentials.")),
-  tokenID: Type.Optional(Type.String({ description: "Id of the token in the Secret. The id is no secret." })),
-  nextRotationTime: time("When that token will be replaced."),
+  binding: Type.Optional(reference("Secret with the connection details and credentials.")),
+  tokenID: Type.Optional(Type.String({ description: "ID of the token in the Secret. The ID is not confidential." })),
+  nextRotationTime: time("Time of the next token rotation."),
 });
 export type ConcordUserStatus = Static<typeof ConcordUserStatus>;

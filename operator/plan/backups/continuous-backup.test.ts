@@ -64,11 +64,11 @@ describe("a continuous backup", () => {
   it.each<[string, Partial<ShipperInfo> | undefined]>([
     ["StatefulSet demo-shipper has no pod yet", undefined],
     ["has no pod yet: FailedCreate: no quota", { pod: undefined, trouble: "FailedCreate: no quota" }],
-    ["Node node-1 does not answer", { pod: { ...POD, isNodeSilent: true }, report: undefined }],
-    ["Node node-1 does not answer", { pod: { ...POD, deleting: true, overdue: true }, report: undefined }],
-    ['Pod demo-shipper-0 does not run: secret "s3" not found', { trouble: 'secret "s3" not found' }],
+    ["Node node-1 is not responding", { pod: { ...POD, isNodeSilent: true }, report: undefined }],
+    ["Node node-1 is not responding", { pod: { ...POD, deleting: true, overdue: true }, report: undefined }],
+    ['Pod demo-shipper-0 is not running: secret "s3" not found', { trouble: 'secret "s3" not found' }],
     ["AccessDenied (403)", { report: { ...REPORT, fault: "AccessDenied (403)" } }],
-    ["first full backup", {}],
+    ["first full snapshot", {}],
   ])("that is behind says why: %s", (message, info) => {
     const condition = conditionFor(false, info && { ...SHIPPER, ...info });
     expect(condition).toMatchObject({ status: "False", reason: "Behind" });

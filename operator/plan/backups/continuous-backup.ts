@@ -28,18 +28,20 @@ const isShipping = (view: View): boolean => (statefulSetOf(view)?.readyReplicas 
 
 function lagReason(view: View): string {
   const { cluster, shipper } = view.observed;
-  if (!view.founded) return "The backup starts when the cluster is founded";
+  if (!view.founded) return "The backup starts after the cluster is bootstrapped";
   const { pod, report, trouble = "" } = shipper ?? {};
   if (pod === undefined)
     return `StatefulSet ${shipperName(cluster)} has no pod yet${trouble === "" ? "" : `: ${trouble}`}`;
   const { name, nodeName = "" } = pod;
   if (pod.isNodeSilent || pod.overdue)
-    return `Node ${nodeName} does not answer: pod ${name} starts on another node within two minutes`;
+    return `Node ${nodeName} is not responding: pod ${name} will start on another node within two minutes`;
   if (pod.deleting) return `Pod ${name} is being replaced`;
-  if (trouble !== "") return `Pod ${name} does not run: ${trouble}`;
+  if (trouble !== "") return `Pod ${name} is not running: ${trouble}`;
   if (report === undefined)
-    return `Pod ${name} on node ${nodeName} does not answer yet, or its image is older than the operator`;
-  return report.fault === "" ? "The first full backup is running, or missed writes are being read" : report.fault;
+    return `Pod ${name} on node ${nodeName} is not responding yet, or its image is older than the operator`;
+  return report.fault === ""
+    ? "The backup is taking its first full snapshot or catching up on missed writes"
+    : report.fault;
 }
 
 /**
@@ -79,7 +81,7 @@ export function uselessShipper(view: View): DeleteObjectAction | undefined {
     ...{ type: "deleteObject", apiVersion: "v1", kind: "Pod" },
     ...{ name, uid, reason, force },
   });
-  if (overdue) return remove(`node ${nodeName} does not answer`, true);
+  if (overdue) return remove(`node ${nodeName} is not responding`, true);
   const statefulSet = statefulSetOf(view);
   const isMended = statefulSet?.settled === true && statefulSet.templateHash !== templateHash;
   return isMended && !deleting && !isShipping(view) ? remove("its template changed", false) : undefined;

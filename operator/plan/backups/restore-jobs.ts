@@ -22,6 +22,6 @@ export function formerJobStep(observed: Observed, jobs: readonly (JobInfo | unde
   const former = jobs.find((job) => isFormer(observed, job));
   if (former === undefined) return undefined;
   const why = "bootstrap.restore was changed";
-  if (former.deleting === true) return wait("Restoring", `Waiting for Job ${former.name} to end: ${why}`);
-  return act("Restoring", `Delete Job ${former.name}: ${why}`, { ...deleteJob(former, why), withPods: true });
+  if (former.deleting === true) return wait("Restoring", `Waiting for Job ${former.name} to terminate: ${why}`);
+  return act("Restoring", `Deleting Job ${former.name}: ${why}`, { ...deleteJob(former, why), withPods: true });
 }

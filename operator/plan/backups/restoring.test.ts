@@ -83,7 +83,7 @@ describe("a cluster that begins with a backup", () => {
     expect(chosen({ job: outdated }).actions.find(isDecisive)).toMatchObject({ uid: "j", withPods: true });
     const going = chosen({ job: { ...outdated, deleting: true } });
     expect(going.actions.filter(isDecisive)).toEqual([]);
-    expect(progress(going)).toContain("Waiting for Job demo-restore to end");
+    expect(progress(going)).toContain("Waiting for Job demo-restore to terminate");
     const begun = chosen({}).actions.find(isDecisive) as GrantBootstrapAction;
     const restoreHash = begun.job?.metadata.annotations?.["concord.io/restore-hash"];
     const present = { ...job("running", "no such object"), restoreHash };
@@ -103,9 +103,9 @@ describe("a cluster that begins with a backup", () => {
   });
 
   it("is not founded without it", () => {
-    const result = chosen({ source: undefined, fault: "There is no ConcordBackup b" });
+    const result = chosen({ source: undefined, fault: "ConcordBackup b not found" });
     expect(result.actions.filter(isDecisive)).toEqual([]);
-    expect(progress(result)).toBe("Restoring: There is no ConcordBackup b");
+    expect(progress(result)).toBe("Restoring: ConcordBackup b not found");
   });
 
   it("says how the Job fares, and tries again with another one", () => {
@@ -114,7 +114,7 @@ describe("a cluster that begins with a backup", () => {
     expect(progress(running)).toContain("no such object");
     const action = chosen({ job: job("failed", "no such object") }).actions.find(isDecisive);
     expect(action).toMatchObject({ type: "deleteObject", kind: "Job", uid: "j" });
-    const foreign = { ...job("failed", "belongs to somebody else"), foreign: true };
+    const foreign = { ...job("failed", "has another owner"), foreign: true };
     expect(chosen({ job: foreign }).actions.filter(isDecisive)).toEqual([]);
   });
 });

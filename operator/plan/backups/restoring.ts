@@ -31,7 +31,7 @@ export function restoring(
   if (job.foreign) return wait("Restoring", job.message);
   if (job.state !== "failed") return wait("Restoring", `Restoring ${source.location}. ${job.message}`.trim());
   // Another Job tries again: what was wrong may have been mended.
-  const why = `${source.location} was not restored: ${job.message}`;
+  const why = `Cannot restore ${source.location}: ${job.message}`;
   return act("Restoring", why, deleteJob(job, why));
 }
 

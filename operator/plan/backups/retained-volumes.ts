@@ -30,14 +30,13 @@ export function furthestVolume(view: View, volumes: readonly RetainedVolume[]): 
         destination,
         command: ["verify", locationOf(destination, ""), REPORT_FLAG],
       });
-      return act("Restoring", `Look into the volume ${claimName}`, { type: "createJob", job: look });
+      return act("Restoring", `Inspecting PVC ${claimName}`, { type: "createJob", job: look });
     }
     if (job.foreign) return wait("Restoring", job.message);
-    if (job.state === "running")
-      return wait("Restoring", `Looking into the volume ${claimName}. ${job.message}`.trim());
+    if (job.state === "running") return wait("Restoring", `Inspecting PVC ${claimName}. ${job.message}`.trim());
     const found = job.state === "succeeded" ? readVerifiedBackup(job.message) : undefined;
     if (found === undefined) {
-      const why = `The volume ${claimName} was not read: ${job.message}. If it is lost, create the cluster again without it`;
+      const why = `Cannot read PVC ${claimName}: ${job.message}. If its volume is lost, create the cluster again without it`;
       return act("Restoring", why, deleteJob(job, why));
     }
     read.push({ claimName, ...found.lastEntry });

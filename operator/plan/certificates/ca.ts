@@ -110,7 +110,7 @@ interface NextChange {
 }
 
 function firstChange(secret: SecretInfo | undefined, given: GivenCa | undefined, now: number): NextChange {
-  const reason = secret === undefined ? "there is none" : "it is damaged";
+  const reason = secret === undefined ? "the CA does not exist" : "the CA is invalid";
   // Wait for the authority that the spec names: one of our own would have to be rotated out at once.
   if (given !== undefined && given.certificate === undefined) return { change: undefined, dueAt: Infinity, reason };
   return { change: "create", dueAt: now, reason };
@@ -138,11 +138,11 @@ function nextChange(
   const wait = { change: undefined, dueAt: overlapEnds > now ? overlapEnds : Infinity, reason: "" };
   if (next !== undefined) {
     const ready = now >= overlapEnds && isTrusted(view, ca, bundle.fingerprints);
-    return ready ? { change: "promote", dueAt: now, reason: "everybody trusts the new key" } : wait;
+    return ready ? { change: "promote", dueAt: now, reason: "all members and clients trust the new key" } : wait;
   }
   if (bundle.fingerprints.length > 1) {
     const ready = now >= overlapEnds && isDisplayed(view, ca, signing.publicKeyFingerprint);
-    return ready ? { change: "retire", dueAt: now, reason: "the new key signs everything" } : wait;
+    return ready ? { change: "retire", dueAt: now, reason: "all certificates are signed by the new key" } : wait;
   }
   if (given !== undefined) {
     const { certificate } = given;
@@ -155,16 +155,20 @@ function nextChange(
       return {
         change: "introduce",
         dueAt: now,
-        reason: "its key has another id in the certificate that members trust",
+        reason: "the certificate that members trust has a different subject key identifier",
       };
     }
     const sameKey = certificate.publicKeyFingerprint === signing.publicKeyFingerprint;
-    return { change: sameKey ? "renew" : "introduce", dueAt: now, reason: `${given.secretName} holds another one` };
+    return {
+      change: sameKey ? "renew" : "introduce",
+      dueAt: now,
+      reason: `Secret ${given.secretName} contains a different CA`,
+    };
   }
   if (keys.includes(signing.publicKeyFingerprint))
-    return { change: "introduce", dueAt: now, reason: "a ConcordOperation requests it" };
+    return { change: "introduce", dueAt: now, reason: "requested by a ConcordOperation" };
   const dueAt = renewalTime(signing, Math.floor(view.spec.tls[ca].caDurationSeconds / 3));
-  return { change: "renew", dueAt, reason: "it ends soon" };
+  return { change: "renew", dueAt, reason: "the CA expires soon" };
 }
 
 /** Where each authority's leaves and trust bundle are in the Secret of a member. */
@@ -243,19 +247,23 @@ function givenCa(view: View, ca: CaKind): GivenCa | undefined {
   if (secret === undefined) return { secretName, certificate: undefined, fault: absence(view, ca, secretName) };
   return certificate?.keyMatches === true && certificate.isAuthority
     ? { secretName, certificate, fault: undefined }
-    : { secretName, certificate: undefined, fault: `Secret ${secretName} holds no certificate authority with its key` };
+    : {
+        secretName,
+        certificate: undefined,
+        fault: `Secret ${secretName} does not contain a CA certificate and its private key`,
+      };
 }
 
 /** Who was to make the Secret. */
 function absence({ spec, observed }: View, ca: CaKind, secretName: string): string {
-  const fault = `There is no Secret ${secretName}`;
+  const fault = `Secret ${secretName} not found`;
   if (spec.tls[ca].issuerRef === undefined) return fault;
   const isCertificate = ({ kind, name }: { readonly kind: string; readonly name: string }) =>
     kind === "Certificate" && name === secretName;
   const rejection = observed.refusals.find(isCertificate);
   if (rejection !== undefined) return `${fault}: ${rejection.message}`;
   const requested = observed.objects.some(isCertificate);
-  return `${fault}: ${requested ? `Certificate ${secretName} says what cert-manager waits for` : "cert-manager was asked for it"}`;
+  return `${fault}: ${requested ? `see the status of Certificate ${secretName}` : "it was requested from cert-manager"}`;
 }
 
 export const secretOf = (view: View, name: string): SecretInfo | undefined =>

@@ -55,14 +55,14 @@ function planCopy(
 ): CopyPlan {
   const place = `Secret ${namespace}/${name}`;
   if (unreadable !== undefined) {
-    const next = `A Role in ${namespace} has to let the operator get and patch it`;
-    return { fault: `${place} cannot be read: ${unreadable}. ${next}` };
+    const next = `Create a Role in ${namespace} that allows the operator to get and patch it`;
+    return { fault: `Cannot read ${place}: ${unreadable}. ${next}` };
   }
   const consent = `${cluster.namespace}/${cluster.name}`;
   // One text for both: the owner of the cluster learns nothing of Secrets that are not meant for it.
   if (secret?.annotations[ANNOTATION.clientOf] !== consent) {
     return {
-      fault: `There is no ${place} with the annotation ${ANNOTATION.clientOf}: ${consent}. Create it, without data`,
+      fault: `${place} with the annotation ${ANNOTATION.clientOf}: ${consent} not found. Create it without data`,
     };
   }
   if (source === undefined || secret.deleting || isSame(secret, source)) return {};
@@ -73,7 +73,7 @@ function planCopy(
   const rejection = refusals.find((each) => each.kind === "Secret" && each.name === name && each.hash === hash);
   return {
     ...(rejection?.retry === false ? {} : { action: { type: "copyClientSecret", object, resourceVersion, hash } }),
-    ...(rejection === undefined ? {} : { fault: `${place} cannot be filled: ${rejection.message}` }),
+    ...(rejection === undefined ? {} : { fault: `Cannot update ${place}: ${rejection.message}` }),
   };
 }
 

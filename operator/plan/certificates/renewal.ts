@@ -52,10 +52,10 @@ function givenServer(view: View): { readonly usable: string | undefined; readonl
   if (name === undefined) return { usable: undefined, fault: undefined };
   const no = (fault: string) => ({ usable: undefined, fault });
   const secret = view.observed.givenSecrets.find((each) => each.name === name);
-  if (secret === undefined) return no(`There is no Secret ${name}`);
+  if (secret === undefined) return no(`Secret ${name} not found`);
   const { "tls.crt": certificate, "ca.crt": authority } = secret.certificates;
-  if (certificate?.keyMatches !== true) return no(`Secret ${name} holds no certificate with its key`);
-  if (authority === undefined) return no(`Secret ${name} holds no ca.crt, with which clients could verify tls.crt`);
+  if (certificate?.keyMatches !== true) return no(`Secret ${name} does not contain a certificate and its private key`);
+  if (authority === undefined) return no(`Secret ${name} has no ca.crt, which clients need to verify tls.crt`);
   const { dnsNames = [] } = memberHolder(view, "any", undefined).leaves[0] ?? {};
   const needed = dnsNames.filter((host) => host.endsWith(".svc") && host.includes("-0."));
   const missing = needed.filter((host) => !certificate.dnsNames.some((pattern) => covers(pattern, host)));
@@ -83,8 +83,9 @@ function planHolder(
         : Infinity,
     ),
   );
-  const fault = secret === undefined ? "there is none" : keep ? undefined : faultOf(view, secret, holder, authorities);
-  const reason = fault ?? (dueAt <= now ? "it ends soon" : undefined);
+  const fault =
+    secret === undefined ? "the Secret does not exist" : keep ? undefined : faultOf(view, secret, holder, authorities);
+  const reason = fault ?? (dueAt <= now ? "a certificate expires soon" : undefined);
   if (reason === undefined) return { action: undefined, dueAt };
   return {
     action: {
@@ -111,7 +112,7 @@ function faultOf(view: View, secret: SecretInfo, holder: Holder, authorities: Au
     const { bundle = [], roots = [] } = authorities[authority].current ?? {};
     const others = givenInfo(view, alsoOf)?.["ca.crt"]?.fingerprints ?? [];
     if (!sameSet(trusted, [...bundle, ...(withRoots ? roots : []), ...others])) {
-      return `${key} does not hold the certificates of the ${authority} CA`;
+      return `${key} does not match the trust bundle of the ${authority} CA`;
     }
   }
   for (const leaf of holder.leaves) {
@@ -135,7 +136,7 @@ function leafFault(secret: SecretInfo, leaf: LeafRequest, authorities: Authoriti
 function givenFault(view: View, secret: SecretInfo, { certificateKey, givenBy }: LeafRequest): string | undefined {
   const given = givenInfo(view, givenBy)?.["tls.crt"]?.fingerprints[0];
   const present = secret.certificates[certificateKey]?.fingerprints[0];
-  return given === present ? undefined : `Secret ${givenBy ?? ""} holds another certificate`;
+  return given === present ? undefined : `Secret ${givenBy ?? ""} contains a different certificate`;
 }
 
 const givenInfo = (view: View, name: string | undefined): SecretInfo["certificates"] | undefined =>

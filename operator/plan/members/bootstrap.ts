@@ -29,7 +29,7 @@ function chooseFounder(view: View): Step | undefined {
   const { uid, status } = view.observed.cluster;
   if (view.firstSerial > 1 && status.renewal === undefined) {
     const why =
-      "The status was lost during a restore, and with it the source of the data. Delete the cluster and create it again with bootstrap.restore";
+      "The status, which records the data source, was lost during a restore. Delete the cluster and create it again with bootstrap.restore";
     return blocked("Founding", "FoundOnce", why, { terminal: true });
   }
   const ready = view.members.filter((member) => isEmpty(member, uid));
@@ -43,7 +43,7 @@ function chooseFounder(view: View): Step | undefined {
   const founder = ready[0];
   if (founder?.report === undefined || founder.claim === undefined) return undefined;
   return {
-    ...wait("Founding", `${founder.name} is chosen to found the cluster`),
+    ...wait("Founding", `Selected ${founder.name} to bootstrap the cluster`),
     found: { member: founder.name, memberId: founder.report.id, volumeClaimUid: founder.claim.uid },
   };
 }
@@ -65,14 +65,14 @@ function grant(view: View, founder: MemberView, size: number): Step {
     const rejection = mayGrant(view, founder);
     return rejection ?? blocked("Founding", "FoundOnce", `The volume of ${founder.name} is gone`, { terminal: true });
   }
-  if (founder.report === undefined) return wait("Founding", `Waiting for ${founder.name} to answer`);
-  if (founder.report.state !== "waiting") return wait("Founding", `Waiting for ${founder.name} to lead`);
+  if (founder.report === undefined) return wait("Founding", `Waiting for ${founder.name} to respond`);
+  if (founder.report.state !== "waiting") return wait("Founding", `Waiting for ${founder.name} to become the leader`);
   const refusal = mayGrant(view, founder);
   if (refusal !== undefined) return refusal;
   const { restoration, cluster } = view.observed;
   const restore = restoration && restoring(view, founder, size, restoration);
   if (restore !== undefined && restore.type !== "begin") return restore;
-  return act("Founding", `Found the cluster with ${founder.name}`, {
+  return act("Founding", `Bootstrapping the cluster on ${founder.name}`, {
     type: "grantFounding",
     target: targetOf(founder),
     clusterId: view.clusterId ?? "",

@@ -59,7 +59,11 @@ export function clearRemovedStep(view: View): Step | undefined {
 
 /** Stops a member of the cluster that was there before this one. Its volume stays. */
 export const retireStep = (view: View, member: MemberView): Step | undefined =>
-  discardStep(view, member, { reason: "Restoring", why: "the cluster restarts with other data", deleteVolume: false });
+  discardStep(view, member, {
+    reason: "Restoring",
+    why: "the cluster is restarting with other data",
+    deleteVolume: false,
+  });
 
 /** Discarded members of which nothing is left: they leave status. */
 export function forgottenMembers(view: View): ReadonlySet<string> {
@@ -101,9 +105,9 @@ function discardStep(
   }
   // The rest of the cluster continues without a pod that may never end; its volume stays until it has.
   if (pod?.overdue === true) return undefined;
-  if (pod !== undefined) return wait(options.reason, `Waiting for pod ${pod.name} to end`);
+  if (pod !== undefined) return wait(options.reason, `Waiting for pod ${pod.name} to terminate`);
   if (options.deleteVolume && claim !== undefined) {
-    if (claim.deleting) return wait(options.reason, `Waiting for volume claim ${claim.name} to be deleted`);
+    if (claim.deleting) return wait(options.reason, `Waiting for PVC ${claim.name} to be deleted`);
     return deleteObject(options, "v1", "PersistentVolumeClaim", claim);
   }
   const secret = secretOf(view, member);
@@ -118,7 +122,7 @@ function deleteObject(
   kind: DeletableKind,
   object: { readonly name: string; readonly uid: string },
 ): Step {
-  return act(options.reason, `Delete ${kind} ${object.name}: ${options.why}`, {
+  return act(options.reason, `Deleting ${kind} ${object.name}: ${options.why}`, {
     type: "deleteObject",
     apiVersion,
     kind,

@@ -21,6 +21,6 @@ export function fenceStep(view: View, leader: ConfirmedLeader): Step | undefined
   if (isStopped(view, member)) return wait("Fencing", `Waiting for ${member.name} to stop`);
   const rejection = mayStop(view, leader, member);
   if (rejection !== undefined) return rejection;
-  if (isLeader(view, member)) return transferStep(leader, "Fencing", "it will be stopped", heirsOf(view)[0]);
+  if (isLeader(view, member)) return transferStep(leader, "Fencing", "the leader is being fenced", heirsOf(view)[0]);
   return { ...wait("Fencing", `Stopping ${member.name}`), stopMember: member.name };
 }

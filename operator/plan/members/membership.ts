@@ -16,13 +16,13 @@ export function removeStep(
   if (member.configured === undefined) return undefined;
   const rejection = mayRemove(view, leader, member);
   if (rejection !== undefined)
-    return { ...rejection, reason, message: `${member.name} cannot be removed yet (${why}). ${rejection.message}` };
+    return { ...rejection, reason, message: `Cannot remove ${member.name} yet (${why}). ${rejection.message}` };
   if (isLeader(view, member)) {
     return transferStep(leader, reason, `${member.name} will be removed: ${why}`, heirsOf(view)[0]);
   }
   if (mustStopFirst(view, leader, member))
-    return { ...wait(reason, `Stopping ${member.name}, which will be removed: ${why}`), stopMember: member.name };
-  return act(reason, `Remove ${member.name} from the configuration: ${why}`, {
+    return { ...wait(reason, `Stopping ${member.name} before removing it: ${why}`), stopMember: member.name };
+  return act(reason, `Removing ${member.name} from the configuration: ${why}`, {
     type: "removeMember",
     leader: leader.target,
     memberName: member.name,
@@ -59,7 +59,7 @@ export function transferStep(
   heir: MemberView | undefined,
 ): Step {
   if (heir?.configured === undefined) return wait(reason, `No other voter can become the leader yet: ${why}`);
-  return act(reason, `Transfer leadership from ${leader.report.name} to ${heir.name}: ${why}`, {
+  return act(reason, `Transferring leadership from ${leader.report.name} to ${heir.name}: ${why}`, {
     type: "transferLeadership",
     leader: leader.target,
     toName: heir.name,

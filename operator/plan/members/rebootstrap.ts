@@ -29,7 +29,7 @@ export function planRenewal(view: View, operation: OperationInfo): TaskPlan {
   if (renewal?.operationUID === uid) return progress(view, renewal);
   const confirmed = (spec.recoverQuorum ?? spec.restore)?.confirmClusterID;
   if (confirmed === undefined || confirmed !== view.clusterId) {
-    const message = `The cluster id is ${view.clusterId ?? "not known yet"}, but ${confirmed ?? ""} was confirmed`;
+    const message = `confirmClusterID is ${confirmed ?? ""}, but the cluster ID is ${view.clusterId ?? "not known yet"}`;
     return failed("WrongClusterID", message);
   }
   const begun = { operationUID: uid, previousClusterID: confirmed, firstMemberSerial: view.nextSerial };
@@ -39,18 +39,21 @@ export function planRenewal(view: View, operation: OperationInfo): TaskPlan {
     return verify(view, operation, source) ?? { type: "renew", renewal: { ...begun, ...source } };
   }
   if (view.leader !== undefined)
-    return failed("QuorumPresent", `${view.leader.report.name} leads a majority: nothing is lost`);
+    return failed(
+      "QuorumPresent",
+      `The cluster has quorum and ${view.leader.report.name} is the leader, so there is nothing to recover`,
+    );
   const holders = holdersOf(view);
   const voters = view.members.filter(({ recorded }) => recorded?.role === "Leader" || recorded?.role === "Follower");
   // Members that come back together find their leader by themselves, and lose nothing.
   if (holders.length >= majority(voters.length))
-    return step(wait("RunningOperation", "Most members answer: they may still elect a leader"));
+    return step(wait("RunningOperation", "A majority of members is responding and may still elect a leader"));
   const named = spec.recoverQuorum?.survivor;
   const survivor = named === undefined ? furthest(holders) : holders.find(({ name }) => name === named);
   if (survivor === undefined) {
     // It is not waited for: who comes first later need not be who has the most.
-    const silence = named === undefined ? "No member with data answers" : `${named} does not answer`;
-    return failed("NoSurvivor", `${silence}. Create the operation again when one does`);
+    const silence = named === undefined ? "No member with data is responding" : `${named} is not responding`;
+    return failed("NoSurvivor", `${silence}. Create the operation again when a survivor is reachable`);
   }
   const location = clientUrl(view.observed.cluster, survivor.name);
   return { type: "renew", renewal: { ...begun, survivor: survivor.name, location } };
@@ -71,12 +74,14 @@ function verify(view: View, { uid }: OperationInfo, source: RestoredFrom): TaskP
       env: { CONCORD_SHIPPED_BY: source.shippedBy },
       backoffLimit: 1,
     });
-    return step(act("RunningOperation", `Check that ${source.location} can be restored`, { type: "createJob", job }));
+    return step(
+      act("RunningOperation", `Verifying that ${source.location} can be restored`, { type: "createJob", job }),
+    );
   }
   const problem = verification.message === "" ? "" : `: ${verification.message}`;
-  if (verification.state === "running") return step(wait("RunningOperation", `Checking ${source.location}${problem}`));
+  if (verification.state === "running") return step(wait("RunningOperation", `Verifying ${source.location}${problem}`));
   if (verification.state === "succeeded") return undefined;
-  return failed("UnusableBackup", `${source.location} cannot be restored: ${verification.message}`);
+  return failed("UnusableBackup", `Cannot restore ${source.location}: ${verification.message}`);
 }
 
 /** Members that answer and have the cluster's data. */
@@ -107,7 +112,7 @@ function progress(view: View, renewal: RenewalStatus): TaskPlan {
   // What runs on a node that does not answer is stopped as far as anybody can.
   const isStopping = view.former.some(({ statefulSet, pod }) => statefulSet !== undefined || pod?.overdue === false);
   if (leader === undefined || !view.founded || voters < view.wanted || isStopping) {
-    return step(wait("Restoring", `Restarting the cluster with the data of ${renewal.location}`));
+    return step(wait("Restoring", `Restarting the cluster with data from ${renewal.location}`));
   }
   return done(`Cluster ${clusterId} replaced cluster ${renewal.previousClusterID}`);
 }
@@ -131,7 +136,7 @@ export function retireFormerStep(view: View): Step | undefined {
     const next = stillServes(view, member)
       ? wait(
           "Restoring",
-          `${name} still serves clients on node ${pod?.nodeName ?? ""}, which Kubernetes cannot reach: switch that node off`,
+          `${name} is still serving clients on node ${pod?.nodeName ?? ""}, which Kubernetes cannot reach. Shut down that node`,
         )
       : retireStep(view, member);
     if (next !== undefined) return next;

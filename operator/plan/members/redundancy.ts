@@ -40,7 +40,7 @@ export const nodeTolerance = (voters: readonly MemberView[], size: number): numb
 
 /** `1 more node may fail` */
 export const mayFail = (count: number, what: "member" | "node"): string =>
-  `${count} more ${what}${count === 1 ? "" : "s"} may fail`;
+  `${count} more ${what}${count === 1 ? "" : "s"} can fail`;
 
 /** What to say where nodes are shared; undefined: nothing is lost by it. */
 export function sharedNodes(view: View, voters: readonly MemberView[]): ConditionValue | undefined {
@@ -58,7 +58,7 @@ export function sharedNodes(view: View, voters: readonly MemberView[]): Conditio
     return {
       status: "False",
       reason: "FullRedundancy",
-      message: `${text}. To survive more, add nodes: there are ${usable.length}`,
+      message: `${text}. To tolerate more failures, add nodes (${usable.length} available)`,
     };
   const advice = usable.length === 0 || tolerated < best ? "" : `. Only ${usable.length} nodes are available: add one`;
   return { status: "True", reason: "SharedNode", message: text + advice };
@@ -89,7 +89,7 @@ export function criticalZone(view: View, voters: readonly MemberView[]): string 
   const [largest] = [...zones].toSorted(([, a], [, b]) => b.length - a.length);
   if (largest === undefined || zones.size < 2 || voters.length - largest[1].length >= majority(voters.length))
     return undefined;
-  return `If zone ${largest[0]} fails, where ${largest[1].join(" and ")} run, writes stop`;
+  return `Writes will stop if zone ${largest[0]} fails, because ${largest[1].join(" and ")} run there`;
 }
 
 /** Where members may run; none while nobody has looked, or nobody may. */

@@ -35,7 +35,7 @@ const ownAffinity = (podSpec: Readonly<Record<string, unknown>> | undefined): bo
   podSpec?.["affinity"] !== undefined;
 
 export const handOver = ({ name }: MemberView, why: string): WaitStep => ({
-  ...wait("Replacing", `Another member takes the place of ${name}: ${why}`),
+  ...wait("Replacing", `Replacing ${name} with a new member: ${why}`),
   relocate: name,
 });
 

@@ -23,7 +23,7 @@ export function replacementStep(view: View, leader: ConfirmedLeader): Step | und
     return blocked(
       "Replacing",
       "ReplacementEnabled",
-      `Automatic replacement is off. To replace a lost member, create a ConcordOperation with replaceMember: ${text}`,
+      `Automatic replacement is disabled. To replace a lost member, create a ConcordOperation with replaceMember: ${text}`,
       {
         terminal: false,
       },
@@ -45,11 +45,11 @@ export function lossOf(view: View, member: MemberView): string | undefined {
   // The id is drawn with the data directory. The same one still waiting is a learner that its leader is about to reach.
   if (report?.state === "waiting" && report.id !== configured.id) return "its data directory is empty";
   if (report?.state === "failed") return "its storage failed";
-  if (claim?.deleting === true) return "its volume claim is being deleted";
+  if (claim?.deleting === true) return "its PVC is being deleted";
   const joinedWith = recorded?.id === configured.id ? recorded.volumeClaimUID : undefined;
   if (claim !== undefined && joinedWith !== undefined && claim.uid !== joinedWith) return "its volume was replaced";
   // While the process answers, its volume is there, whatever a cache says.
-  if (claim === undefined && report === undefined) return "its volume claim is gone";
+  if (claim === undefined && report === undefined) return "its PVC was deleted";
   return silenceOf(view, member) ?? crashOf(view, member);
 }
 
@@ -64,7 +64,7 @@ function silenceOf(view: View, { pod, claim, configured, report }: MemberView): 
   const limit = view.spec.memberReplacement.unreachableMs;
   const silentMs = pod.nodeName === undefined ? Math.min(node.silentMs, pod.unscheduledMs) : node.silentMs;
   if (silentMs < limit) return undefined;
-  return `node ${node.name} ${node.gone ? "is gone" : `has not answered for ${limit / 1000} seconds`}`;
+  return `node ${node.name} ${node.gone ? "was deleted" : `has been unreachable for ${limit / 1000} seconds`}`;
 }
 
 /** A crash counts against the member only if another one runs from the same template: else the template is to blame. */

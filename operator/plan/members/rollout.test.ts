@@ -154,7 +154,7 @@ describe("outside a maintenance window", () => {
 
   it("says that one never opens before anything waits for it", () => {
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3]);
-    const fault = '"0 0 31 2 *" never comes: there is no such day';
+    const fault = '"0 0 31 2 *" never runs: no date matches it';
     const result = plan({ ...observed, maintenance: { open: true, changesAt: undefined, fault } }, NOW);
     expect([pending(result), ready(result)]).toEqual(["False InvalidMaintenanceWindow", "True"]);
     expect(result.events).toContainEqual(

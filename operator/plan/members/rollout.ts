@@ -47,7 +47,7 @@ export function mayHaveNewTemplate(view: View, member: MemberView, turn: string 
   return !worksElsewhere || others.every((other) => isHealthy(view, other) && other.pod?.ready === true);
 }
 
-const GROWS_ONLY_THEN = "its volume grows only after a restart";
+const GROWS_ONLY_THEN = "resizing its volume requires a restart";
 
 const templateOf = (member: MemberView): string | undefined => member.pod?.annotations[ANNOTATION.templateHash];
 
@@ -68,7 +68,7 @@ export function restartIdleStep(view: View): Step | undefined {
       recorded?.id === undefined &&
       configured === undefined,
   );
-  if (holder !== undefined && isIdle(view, holder)) return restart(holder, "its volume claim is being deleted");
+  if (holder !== undefined && isIdle(view, holder)) return restart(holder, "its PVC is being deleted");
   const grown = view.members.find(
     (candidate) => candidate.pod?.deleting === false && isGrownByRestart(candidate) && isIdle(view, candidate),
   );
@@ -81,7 +81,7 @@ export function restartIdleStep(view: View): Step | undefined {
       hasNewTemplate(view, candidate) &&
       candidate.statefulSet?.settled === true,
   );
-  return member && restart(member, "it does not take part in the cluster, and its template changed");
+  return member && restart(member, "it is not participating in the cluster, and its template changed");
 }
 
 /**
@@ -100,8 +100,8 @@ export function rolloutStep(view: View, leader: ConfirmedLeader): Step | undefin
   const { type, minReadyMs } = view.spec.updateStrategy;
   const names = outdated.map(({ name }) => name).join(", ");
   const [why, pending] = isUpdated(view, member)
-    ? [GROWS_ONLY_THEN, `The volumes of ${names} wait for a restart to grow`]
-    : ["its template changed", `An older pod template runs in ${names}`];
+    ? [GROWS_ONLY_THEN, `Resizing the volumes of ${names} requires a restart`]
+    : ["its template changed", `The pod template of ${names} is outdated`];
   if (type === "OnDelete") return held("OnDelete", `${pending}: delete their pods, one at a time`);
   if (member.pod?.deleting === true) return wait("RollingUpdate", `Waiting for ${member.name} to restart`);
   const closed = closedWindow(view, pending);
@@ -113,8 +113,8 @@ export function rolloutStep(view: View, leader: ConfirmedLeader): Step | undefin
     return wait("RollingUpdate", `Waiting until ${young.name} has been ready for ${minReadyMs / 1000} seconds`);
   }
   if (isLeader(view, member) && type === "Supervised") {
-    const how = `move the leadership to another member, or delete pod ${podName(member.name)}`;
-    return { ...held("Supervised", `${pending}, which leads: ${how}`), updateMember: member.name };
+    const how = `transfer leadership to another member, or delete pod ${podName(member.name)}`;
+    return { ...held("Supervised", `${pending}. To update the leader, ${how}`), updateMember: member.name };
   }
   if (isLeader(view, member) && leader.voters.length > 1) {
     const heirs = heirsOf(view);
@@ -148,13 +148,19 @@ function closedWindow(view: View, pending: string): Step | undefined {
   const { open, changesAt, fault } = view.observed.maintenance;
   if (open) return undefined;
   if (changesAt !== undefined) {
-    return held("OutsideMaintenanceWindow", `${pending} until the maintenance window of ${formatTime(changesAt)}`);
+    return held(
+      "OutsideMaintenanceWindow",
+      `${pending}. Waiting for the maintenance window at ${formatTime(changesAt)}`,
+    );
   }
-  return held("InvalidMaintenanceWindow", `${pending}, and no maintenance window ever opens. ${fault ?? ""}`.trim());
+  return held(
+    "InvalidMaintenanceWindow",
+    `${pending}, and no maintenance window will ever open. ${fault ?? ""}`.trim(),
+  );
 }
 
 export function restart(member: MemberView, why: string, reason: StepReason = "RollingUpdate"): Step {
-  return act(reason, `Restart ${member.name}: ${why}`, {
+  return act(reason, `Restarting ${member.name}: ${why}`, {
     type: "deletePod",
     podName: podName(member.name),
     podUid: member.pod?.uid ?? "",

@@ -41,7 +41,14 @@ export function scaleDownStep(view: View, leader: ConfirmedLeader): Step | undef
     .filter((member) => !isLeader(view, member))
     .sort((a, b) => rank(view, a) - rank(view, b) || crowd(b) - crowd(a) || b.serial - a.serial)[0];
   return (
-    victim && removeStep(view, leader, victim, "ScalingDown", `${configured.length} members, ${view.wanted} needed`)
+    victim &&
+    removeStep(
+      view,
+      leader,
+      victim,
+      "ScalingDown",
+      `the cluster has ${configured.length} members and needs ${view.wanted}`,
+    )
   );
 }
 
@@ -55,7 +62,7 @@ export function scaleUpStep(view: View, leader: ConfirmedLeader): Step | undefin
   if (joinable !== undefined) {
     return (
       mayAddLearner(view, leader) ??
-      act(reason, `Add ${joinable.name} as learner`, {
+      act(reason, `Adding ${joinable.name} as a learner`, {
         type: "addLearner",
         leader: leader.target,
         memberName: joinable.name,
@@ -88,7 +95,7 @@ function promoteStep(view: View, leader: ConfirmedLeader): Step | undefined {
   if (behind.length > 0) return wait("WaitingForLearner", `Waiting for ${names(behind)} to catch up`);
   return (
     mayPromote(view, leader, first) ??
-    act(view.founded ? "ScalingUp" : "Founding", `Promote ${first.name} to voter`, {
+    act(view.founded ? "ScalingUp" : "Founding", `Promoting ${first.name} to voter`, {
       type: "promote",
       leader: leader.target,
       memberName: first.name,

@@ -27,7 +27,7 @@ export function replaceClaimStep(view: View): Step | undefined {
   const claim = view.members.find((member) => isReplaceable(view, member))?.claim;
   if (claim === undefined) return undefined;
   const reason = "it holds no data, and spec.storage changed";
-  return act("CreatingMembers", `Recreate volume claim ${claim.name}: ${reason}`, {
+  return act("CreatingMembers", `Recreating PVC ${claim.name}: ${reason}`, {
     type: "deleteObject",
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",

@@ -72,13 +72,13 @@ function availableCondition({ view, voters, healthy, step, starting }: Situation
     return condition("False", "ClusterIDMismatch", step.message);
   }
   if (view.hibernating) return condition("False", "Hibernated", HIBERNATED);
-  if (!view.founded) return condition("False", "Founding", "The cluster is being founded");
+  if (!view.founded) return condition("False", "Founding", "The cluster is being bootstrapped");
   const text = `${healthy} of ${voters} voters are ready`;
   if (voters === 0 || healthy < majority(voters)) return condition("False", starting ? "Starting" : "QuorumLost", text);
   return condition("True", healthy === voters ? "QuorumHealthy" : "QuorumAvailable", text);
 }
 
-const HIBERNATED = "The members are stopped because replicas is 0. Their volumes are kept";
+const HIBERNATED = "The cluster is hibernated because replicas is 0. Its volumes are kept";
 
 /** No leader was heard in this pass, though all pods pass a linearizable read. That is no transition. */
 const isUnheard = ({ step, healthy }: Situation): boolean =>
@@ -92,7 +92,7 @@ function updatePendingCondition(situation: Situation): ConditionValue {
   if (before?.status === "True" && isUnheard(situation)) return condition("True", before.reason, before.message);
   const { fault } = view.observed.maintenance;
   if (fault !== undefined)
-    return condition("False", "InvalidMaintenanceWindow", `A maintenance window never opens: ${fault}`);
+    return condition("False", "InvalidMaintenanceWindow", `A maintenance window will never open: ${fault}`);
   return condition("False", "NothingPending", "");
 }
 
@@ -102,7 +102,7 @@ const certificatesCondition = ({ faults }: Situation): ConditionValue =>
     : condition(
         "False",
         "UnusableSecret",
-        `${faults.join(". ")}. Until this is fixed, the present certificates stay in use`,
+        `${faults.join(". ")}. The current certificates stay in use until this is fixed`,
       );
 
 /** What separates the cluster from its spec; undefined: nothing, or nothing that the operator may change now. */
@@ -123,7 +123,7 @@ function incompleteness(situation: Situation, updatePending: boolean): Condition
   if (updatePending) return undefined;
   const outdated = view.members.filter((member) => member.pod && !isUpdated(view, member)).map((member) => member.name);
   return outdated.length > 0
-    ? condition("True", "RollingUpdate", `An older pod template runs in ${outdated.join(", ")}`)
+    ? condition("True", "RollingUpdate", `The pod template of ${outdated.join(", ")} is outdated`)
     : undefined;
 }
 
@@ -166,14 +166,14 @@ function readyCondition(
 }
 
 function progressingCondition({ paused }: Situation, incomplete: ConditionValue | undefined): ConditionValue {
-  if (paused) return condition("False", "Paused", "The operator changes nothing while the cluster is paused");
-  return incomplete ?? condition("False", "AsSpecified", "All members run as specified");
+  if (paused) return condition("False", "Paused", "Reconciliation is paused, so the operator makes no changes");
+  return incomplete ?? condition("False", "AsSpecified", "All members match the spec");
 }
 
 function degradedCondition({ view, voters, healthy, starting, completing }: Situation): ConditionValue {
   const designed = view.spec.replicas - majority(view.spec.replicas);
   if (view.hibernating) return condition("False", "Hibernated", HIBERNATED);
-  if (!view.founded) return condition("False", "Founding", "The cluster is being founded");
+  if (!view.founded) return condition("False", "Founding", "The cluster is being bootstrapped");
   const tolerated = healthy - majority(voters);
   const text = `${healthy} of ${voters} voters are ready`;
   if (tolerated < 0 ? starting : completing && healthy < voters) return condition("False", "Starting", text);
@@ -191,12 +191,12 @@ function degradedCondition({ view, voters, healthy, starting, completing }: Situ
   return condition(
     "True",
     tolerated === 0 ? "QuorumCritical" : "ReducedRedundancy",
-    `${mayFail(tolerated, "member")}. With ${view.spec.replicas} members it should be ${designed}`,
+    `${mayFail(tolerated, "member")}. A healthy cluster of ${view.spec.replicas} members tolerates ${designed}`,
   );
 }
 
 const noSpaceText = (view: View, alarms: readonly string[]): string =>
-  `Writes are refused: the store of ${fullMembers(view, alarms)} is full. ${FREE_SPACE}`;
+  `Writes are rejected: ${fullMembers(view, alarms)} ran out of space. ${FREE_SPACE}`;
 
 /** Was removed, and the rest of it goes when its node answers again: nobody waits for that. */
 const isLeftBehind = (view: View, name: string): boolean =>
@@ -208,8 +208,8 @@ const alarmsOf = ({ observed, leader }: View): readonly string[] =>
 
 function initializedCondition({ view }: Situation): ConditionValue {
   return view.founded
-    ? condition("True", "Founded", `Cluster ${view.clusterId ?? ""} was founded`)
-    : condition("False", "Founding", "Not all founding members can vote yet");
+    ? condition("True", "Founded", `Cluster ${view.clusterId ?? ""} is bootstrapped`)
+    : condition("False", "Founding", "Not all initial members are voters yet");
 }
 
 function stalledCondition({ view, step, paused, deadlinePassed, refusals }: Situation): ConditionValue {

@@ -14,7 +14,7 @@ const normal = (reason: string, message: string): PlannedEvent => ({ type: "Norm
 const warning = (reason: string, message: string): PlannedEvent => ({ type: "Warning", reason, message });
 
 const CHANGED_TOO_LATE =
-  "bootstrap.restore was changed too late: the cluster has the data that it named before. To restore other data, create a ConcordOperation with restore";
+  "bootstrap.restore was changed too late: the cluster was bootstrapped from the previous source. To restore other data, create a ConcordOperation with restore";
 
 /** The story of a cluster: what the operator is about to do, and what changed since it last looked. */
 export function planEvents(
@@ -26,17 +26,17 @@ export function planEvents(
   const { status: previous, spec } = cluster;
   const events: PlannedEvent[] = action === undefined ? [] : [normal(action.reason, action.message)];
   if (previous.clusterID === undefined && next.clusterID !== undefined) {
-    events.push(normal("ClusterIDAssigned", `The cluster id is ${next.clusterID}`));
+    events.push(normal("ClusterIDAssigned", `The cluster ID is ${next.clusterID}`));
     if (retainedClaims.length > 0 && spec.bootstrap?.restore === undefined)
       events.push(
         warning(
           "VolumesRetained",
-          `The cluster starts empty. A deleted cluster of the same name left the volumes ${retainedClaims.join(", ")}. To use their data, create the cluster again with bootstrap.restore.volumeClaimNames`,
+          `The cluster is starting empty, but a deleted cluster with the same name left the PVCs ${retainedClaims.join(", ")}. To use their data, create the cluster again with bootstrap.restore.volumeClaimNames`,
         ),
       );
   }
   if (previous.bootstrapTime === undefined && next.bootstrapTime !== undefined) {
-    events.push(normal("Founded", `All ${next.founding?.size ?? next.replicas ?? 0} founding members vote`));
+    events.push(normal("Founded", `All ${next.founding?.size ?? next.replicas ?? 0} initial members are voters`));
     if (isFormer(observed, observed.restoration?.job)) events.push(warning("ChangedTooLate", CHANGED_TOO_LATE));
   }
   if (previous.leader !== undefined && next.leader !== undefined && previous.leader !== next.leader) {

@@ -14,11 +14,13 @@ const node = (name: string, silentMs = 0) => ({ name, gone: false, silentMs, lab
 
 describe("the status says why a member does not start", () => {
   it("in the words of its pod", () => {
-    const trouble = { reason: "ImagePullBackOff", message: "concord:9.9.9 cannot be pulled" };
+    const trouble = { reason: "ImagePullBackOff", message: "cannot pull concord:9.9.9" };
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3], {
       2: { pod: { ...unready, trouble }, silent: true, inactive: true },
     });
-    expect(reported(observed)).toMatch(/^False ImagePullBackOff: .*demo-m2: ImagePullBackOff: concord:9.9.9 cannot/);
+    expect(reported(observed)).toMatch(
+      /^False ImagePullBackOff: .*demo-m2: ImagePullBackOff: cannot pull concord:9.9.9 cannot/,
+    );
     expect(reported(observed, "Reconciling")).toContain("demo-m2: ImagePullBackOff");
   });
 
@@ -35,8 +37,8 @@ describe("the status says why a member does not start", () => {
       ...runningCluster({ replicas: 3 }, [1, 2, 3], { 2: { pod: unready, silent: true, inactive: true } }),
       nodes: [node("node-1"), node("node-2", 20_000), node("node-3")],
     };
-    expect(reported(observed)).toMatch(/^False NodeNotReady: .*demo-m2: NodeNotReady: node node-2 does not answer/);
-    expect(reported(observed)).toContain("for 600 seconds, another member takes its place");
+    expect(reported(observed)).toMatch(/^False NodeNotReady: .*demo-m2: NodeNotReady: node node-2 is not responding/);
+    expect(reported(observed)).toContain("The member will be replaced if this lasts for 600 seconds");
   });
 
   it("tells what only Events know: of a claim first, then of the pod that is not made", () => {
@@ -52,19 +54,19 @@ describe("the status says why a member does not start", () => {
       incidents,
     };
     const pending = { ...made, volumeClaims: [{ ...claim(1), phase: "Pending" }] };
-    expect(reported(pending)).toMatch(/^False ProvisioningFailed: .*volume claim .*: storageclass "fats" not found/);
+    expect(reported(pending)).toMatch(/^False ProvisioningFailed: .*PVC .*: storageclass "fats" not found/);
     expect(reported(made)).toMatch(/^False FailedCreate: .*demo-m1: FailedCreate: exceeded quota/);
   });
 
   it("never says Ready while writes are refused", () => {
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3], { 1: { report: { alarms: ["0000000000000002"] } } });
-    expect(reported(observed)).toMatch(/^False NoSpace: Writes are refused: the store of demo-m2 is full/);
+    expect(reported(observed)).toMatch(/^False NoSpace: Writes are rejected: demo-m2 ran out of space/);
   });
 
   it("remarks on what was most likely not meant", () => {
-    expect(reported(runningCluster({ replicas: 2 }, [1, 2]))).toContain("2 members survive no more failures than 1");
+    expect(reported(runningCluster({ replicas: 2 }, [1, 2]))).toContain("2 members tolerate no more failures than 1");
     const fenced = runningCluster({ replicas: 3, fencedMembers: ["demo-m9"] }, [1, 2, 3]);
-    expect(reported(fenced)).toContain("fencedMembers names demo-m9, but the members are demo-m1, demo-m2, demo-m3");
+    expect(reported(fenced)).toContain("fencedMembers lists demo-m9, but the members are demo-m1, demo-m2, demo-m3");
     expect(reported(runningCluster({ replicas: 3 }, [1, 2, 3]))).toBe("True AsSpecified: 3 of 3 voters are ready");
   });
 });
@@ -95,7 +97,7 @@ describe("how many may fail", () => {
   it("says which members share a node, and that another one is missing", () => {
     const observed = cluster([1, 2, 3], [1, 2], ["node-1", "node-3"]);
     expect(reported(observed, "Degraded")).toBe(
-      "True SharedNode: demo-m1 and demo-m2 run on node-1: 0 more nodes may fail. Only 2 nodes are available: add one",
+      "True SharedNode: demo-m1 and demo-m2 run on node-1: 0 more nodes can fail. Only 2 nodes are available: add one",
     );
     expect(plan(observed, NOW).status.quorum?.faultTolerance).toBe(0);
   });
@@ -112,14 +114,16 @@ describe("how many may fail", () => {
 
   it("names the zone that no majority can do without", () => {
     const zoned = (zones: string): string => reported(inZones(three, zones), "Degraded");
-    expect(zoned("a b c")).toBe("False FullRedundancy: 1 more member may fail");
-    expect(zoned("a b a")).toContain("If zone a fails, where demo-m1 and demo-m3 run, writes stop");
-    expect(zoned("a a a")).toBe("False FullRedundancy: 1 more member may fail");
+    expect(zoned("a b c")).toBe("False FullRedundancy: 1 more member can fail");
+    expect(zoned("a b a")).toContain("Writes will stop if zone a fails, because demo-m1 and demo-m3 run there");
+    expect(zoned("a a a")).toBe("False FullRedundancy: 1 more member can fail");
   });
 
   it("names that zone also while members share a node", () => {
     const observed = inZones(cluster([1, 2, 3, 4, 5], [1, 2], []), "a a a b b");
-    expect(reported(observed, "Degraded")).toMatch(/demo-m1 and demo-m2 run on node-1.*If zone a fails/);
+    expect(reported(observed, "Degraded")).toMatch(
+      /demo-m1 and demo-m2 run on node-1.*Writes will stop if zone a fails/,
+    );
   });
 
   it.each([
@@ -140,6 +144,6 @@ describe("how many may fail", () => {
   it("warns nobody where there is one node alone, or where no more is to be had", () => {
     expect(reported(cluster([1, 2, 3], [1, 2, 3], ["node-1"]), "Degraded")).toMatch(/^False OneNode/);
     const five = cluster([1, 2, 3, 4, 5], [1, 2], ["node-1", "node-3", "node-4", "node-5"]);
-    expect(reported(five, "Degraded")).toMatch(/^False FullRedundancy: .*1 more node may fail/);
+    expect(reported(five, "Degraded")).toMatch(/^False FullRedundancy: .*1 more node can fail/);
   });
 });

@@ -17,27 +17,27 @@ export const problemsOf = (view: View): readonly MemberProblem[] =>
       return problem === undefined ? [] : [{ member: member.name, ...problem }];
     });
 
-const CORRECT_TEMPLATE = "Correct spec.podTemplate, or create the object that is missing";
-const CHECK_VOLUME = "Check the storage driver, and that no other node still has the volume";
+const CORRECT_TEMPLATE = "Correct spec.podTemplate, or create the missing object";
+const CHECK_VOLUME = "Check the storage driver, and make sure that the volume is not still attached to another node";
 
 /** What a person can do, by the reason. Kubernetes names the cause, but knows nothing of a ConcordCluster's fields. */
 const NEXT_STEPS: Readonly<Record<string, string>> = {
   Unschedulable: "Add nodes, lower spec.resources.requests, or relax spec.scheduling",
-  Pulling: "If this takes long, check spec.image and that the node reaches the registry",
+  Pulling: "If this takes long, check spec.image and the node's access to the registry",
   ImagePullBackOff: "Correct spec.image, or add spec.image.pullSecrets",
-  ErrImageNeverPull: "Correct spec.image, or load the image into the node",
+  ErrImageNeverPull: "Correct spec.image, or load the image onto the node",
   InvalidImageName: "Correct spec.image",
   CrashLoopBackOff: "Check spec.config, and read the log with kubectl logs --previous",
   OOMKilled: "Raise spec.resources.limits.memory",
   CreateContainerConfigError: CORRECT_TEMPLATE,
   CreateContainerError: CORRECT_TEMPLATE,
   RunContainerError: CORRECT_TEMPLATE,
-  FailedCreate: "Change the quota or policy of the namespace, or make the spec fit it",
+  FailedCreate: "Change the namespace's quota or policy, or adjust the spec to satisfy it",
   ProvisioningFailed: "Check spec.storage.storageClassName and its provisioner",
-  FailedBinding: "Set spec.storage.storageClassName, or give Kubernetes a default storage class",
+  FailedBinding: "Set spec.storage.storageClassName, or configure a default StorageClass",
   FailedMount: CHECK_VOLUME,
   FailedAttachVolume: CHECK_VOLUME,
-  Isolated: "Check the network, and that no NetworkPolicy blocks port 2380",
+  Isolated: "Check the network, and make sure that no NetworkPolicy blocks port 2380",
 };
 
 /** `prod-m4: Unschedulable: 0/3 nodes are available: 3 Insufficient memory. Add nodes, …`, with each next step once. */
@@ -60,15 +60,15 @@ function problemOf(view: View, member: MemberView): Problem | undefined {
   if (node !== undefined && node.silentMs > 0) {
     return {
       reason: "NodeNotReady",
-      message: `node ${node.name} ${node.gone ? "is gone" : "does not answer"}${hope(view, member)}`,
+      message: `node ${node.name} ${node.gone ? "was deleted" : "is not responding"}${hope(view, member)}`,
     };
   }
   const unbound = claim?.phase === "Pending" ? incidentOf(claim) : undefined;
-  if (unbound !== undefined) return { ...unbound, message: `volume claim ${claim?.name ?? ""}: ${unbound.message}` };
+  if (unbound !== undefined) return { ...unbound, message: `PVC ${claim?.name ?? ""}: ${unbound.message}` };
   if (pod === undefined) return incidentOf(statefulSet);
   if (pod.trouble !== undefined) return pod.trouble;
   const isAlone = report?.state === "running" && report.leaderId === "" && configured?.active === false;
-  return isAlone ? { reason: "Isolated", message: "it runs, but reaches no other member" } : incidentOf(pod);
+  return isAlone ? { reason: "Isolated", message: "it is running but cannot reach any other member" } : incidentOf(pod);
 }
 
 /** What becomes of a member whose node may come back or not. */
@@ -76,6 +76,6 @@ function hope({ leader, spec }: View, { configured }: MemberView): string {
   if (leader === undefined || configured === undefined) return "";
   const { enabled, unreachableMs } = spec.memberReplacement;
   return enabled
-    ? `. If this lasts for ${unreachableMs / 1000} seconds, another member takes its place`
+    ? `. The member will be replaced if this lasts for ${unreachableMs / 1000} seconds`
     : ". To replace the member, create a ConcordOperation with replaceMember";
 }

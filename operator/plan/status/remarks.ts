@@ -23,9 +23,9 @@ export function remarksOn({ spec, members, observed }: View): readonly string[] 
   const { replicas } = spec;
   const remarks: string[] = [];
   if (replicas > 0 && replicas % 2 === 0)
-    remarks.push(`${replicas} members survive no more failures than ${replicas - 1}: an odd number is better`);
+    remarks.push(`${replicas} members tolerate no more failures than ${replicas - 1}: use an odd number`);
   if (strangers.length > 0)
-    remarks.push(`fencedMembers names ${strangers.join(", ")}, but the members are ${names.join(", ")}`);
+    remarks.push(`fencedMembers lists ${strangers.join(", ")}, but the members are ${names.join(", ")}`);
   if (isSmall(spec.storage.size))
     remarks.push(`storage.size is ${spec.storage.size}, which leaves little space for data: use at least 100Mi`);
   return remarks;
