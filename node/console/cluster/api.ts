@@ -55,9 +55,9 @@ export async function call<T>(
     text = await response.text();
   } catch (cause) {
     if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
-    throw pending(`${location.host} does not answer`, cause);
+    throw pending(`${location.host} is not responding`, cause);
   }
-  const stranger = `Something in front of the member has answered in its place, with HTTP status ${response.status}`;
+  const stranger = `Unexpected response with HTTP status ${response.status}. Check any proxy in front of the member`;
   if (!response.ok) throw problemError(response.status, text, location.origin) ?? pending(stranger);
   try {
     return JSON.parse(text === "" ? "{}" : text) as T;
@@ -70,5 +70,5 @@ export async function call<T>(
 export function failureOf(error: unknown): ConcordError {
   if (ConcordError.is(error)) return error;
   reportError(error);
-  return new ConcordError("CONCORD_INTERNAL", `The console has a bug: ${String(error)}`, { cause: error });
+  return new ConcordError("CONCORD_INTERNAL", `Internal error in the console: ${String(error)}`, { cause: error });
 }

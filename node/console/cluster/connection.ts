@@ -13,6 +13,6 @@ export const isLeaderless = signal(false);
 
 /** Why nothing can be saved now, as a sentence. */
 export const whyNotSave = computed(() => {
-  if (lostAt.value !== undefined) return "Saving is off until the connection is back.";
-  return isLeaderless.value ? "Saving is off while the cluster has no leader." : undefined;
+  if (lostAt.value !== undefined) return "Saving is disabled until the connection is restored.";
+  return isLeaderless.value ? "Saving is disabled while the cluster has no leader." : undefined;
 });

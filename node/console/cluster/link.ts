@@ -34,7 +34,7 @@ let current: SessionLink | undefined;
 let wake = new AbortController();
 
 export function currentLink(): SessionLink {
-  if (current === undefined) throw new ConcordError("CONCORD_STOPPED", "Nobody is signed in");
+  if (current === undefined) throw new ConcordError("CONCORD_STOPPED", "You are not signed in. Sign in and try again");
   return current;
 }
 
@@ -83,7 +83,7 @@ effect(() => {
 async function readStatus(link: SessionLink): Promise<Status> {
   const { revision, reply } = await link.request({ type: "status" }, { timeoutMs: LOST_AFTER_MS });
   if (reply.type === "status") return { ...reply.status, revision };
-  throw new ConcordError("CONCORD_INTERNAL", `The response to a status request is a ${reply.type}`);
+  throw new ConcordError("CONCORD_INTERNAL", `Expected a status response, but received ${reply.type}`);
 }
 
 /** Browsers hide pings, so these requests also show that the member is alive. */

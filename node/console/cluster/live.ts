@@ -132,7 +132,10 @@ export function useChanges(selection: Selection | undefined, options: Followed, 
     watch.add(own);
     if ([...watches.keys()].indexOf(id) >= WATCHES_MAX)
       own.failed(
-        new ConcordError("CONCORD_TOO_MANY_REQUESTS", `A tab follows at most ${WATCHES_MAX} things at a time`),
+        new ConcordError(
+          "CONCORD_TOO_MANY_REQUESTS",
+          `A tab can have at most ${WATCHES_MAX} watches. Close some folders`,
+        ),
       );
     subscriptions.value += 1;
     return () => {

@@ -12,7 +12,7 @@ export function ofOlderMember(status: StoreStatus): ClusterStatus {
 /** The oldest release tells only of its leader and of alarms. */
 function withoutMembers({ leaderId, alarms, revision }: StoreStatus): Health {
   const code = leaderId === "" ? "noLeader" : "noSpace";
-  const finding: Finding = { severity: "critical", code, message: "A member has no room", next: "", members: [] };
+  const finding: Finding = { severity: "critical", code, message: "A member is out of space", next: "", members: [] };
   const state = leaderId === "" ? "unavailable" : alarms.length > 0 ? "degraded" : "healthy";
   const findings = state === "healthy" ? [] : [finding];
   return { state, findings, revision, summary: "", members: [], awaited: [], time: new Date().toISOString() };

@@ -18,7 +18,7 @@ export function AccountDialog({ onClose }: { onClose: () => void }): VNode {
           ]}
         />
       ) : (
-        <p>Auth is not on, so nobody has to sign in.</p>
+        <p>Auth is not enabled, so no sign-in is required.</p>
       )}
       <PreferenceFields />
       <div class="row wrap end">

@@ -22,7 +22,7 @@ export function App(): VNode {
         <div class="panel stack">
           <h1>The console cannot start</h1>
           <Note tone="bad">{explained(failure)}</Note>
-          <p class="quiet">This page keeps trying.</p>
+          <p class="quiet">Retrying automatically.</p>
         </div>
       )}
     </main>
@@ -43,7 +43,7 @@ function Frame(): VNode {
       <BottomBar />
       {mustSignIn.value && (
         <Dialog title="Sign in again">
-          <p>Your sign-in has ended. What you have typed is still here.</p>
+          <p>Your session has expired or was revoked. Your unsaved changes are kept.</p>
           <SignInForms user={me.value?.user} />
         </Dialog>
       )}

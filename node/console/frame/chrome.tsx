@@ -59,7 +59,7 @@ export function LostConnection(): VNode | null {
         <b>
           <AsOf ms={lostAt.value} />
         </b>{" "}
-        The connection to {location.host} is lost, so this page may be out of date. It reconnects by itself.
+        The connection to {location.host} was lost, so this page may be out of date. Reconnecting automatically.
       </span>
     </Note>
   );
@@ -73,7 +73,7 @@ export function PreferenceFields(): VNode {
   return (
     <>
       <Select
-        label="Times in"
+        label="Time zone"
         value={zone.value}
         choices={ZONES.map((each) => [each, each])}
         onChange={(each) => (zone.value = each)}

@@ -27,7 +27,7 @@ for (const page of PAGES)
 export function CurrentPage(): VNode {
   const id = route.value.page;
   const page = PAGES.find((each) => each.id === id);
-  const name = page?.name ?? (id === "more" ? "More" : "No such page");
+  const name = page?.name ?? (id === "more" ? "More" : "Page not found");
   useEffect(() => {
     document.title = `${name} · ${about.value?.name ?? ""} · Concord`;
     if (page !== undefined) void load(page);
@@ -38,7 +38,7 @@ export function CurrentPage(): VNode {
     return (
       <Page title={name}>
         <p>
-          This address names no page of the console. <a href="#/overview">Go to the overview</a>
+          The console has no page at this URL. <a href="#/overview">Go to the overview</a>
         </p>
       </Page>
     );
@@ -58,13 +58,16 @@ function Guarded({ page }: { page: PageEntry }): VNode {
     </Page>
   );
   if (page.needs !== undefined && !offers(page.needs))
-    return instead("This member is too old for this page", "Upgrade the cluster, then reload.");
+    return instead("This page requires a newer version of Concord", "Upgrade the cluster, then reload.");
   if (Content === "failed")
     return instead(
       "This page did not load",
-      "The member was away, or runs a new version. A reload keeps what you have typed.",
+      "The member was unreachable or has been upgraded. Reloading keeps your unsaved changes.",
     );
   if (error !== undefined)
-    return instead("This page has a bug", "The browser's log names it. A reload keeps what you have typed.");
+    return instead(
+      "Something went wrong",
+      "See the browser console for details. Reloading keeps your unsaved changes.",
+    );
   return Content === undefined ? <p class="loading">Loading …</p> : <Content />;
 }

@@ -37,10 +37,10 @@ export function SignInPage({ about }: { about: About }): VNode {
 
 function rejection(error: ConcordError): string {
   if (error.code === "CONCORD_NO_LEADER")
-    return "This member does not know these credentials, and has no majority to ask. Check them, or try older ones.";
-  if (error.code === "CONCORD_OUTCOME_UNKNOWN") return "The member does not answer. Try again in a moment.";
+    return "This member does not recognize these credentials and cannot verify them without a majority. Check them, or try older ones.";
+  if (error.code === "CONCORD_OUTCOME_UNKNOWN") return "The member is not responding. Try again in a moment.";
   const isWrongToken = isAuthenticationFailure(error.code) && error.code !== "CONCORD_LOGIN_FAILED";
-  return isWrongToken ? "The token is wrong, has expired, or was revoked." : explained(error);
+  return isWrongToken ? "The token is invalid, has expired, or was revoked." : explained(error);
 }
 
 export function SignInForms({ user }: { user: string | undefined }): VNode {
@@ -59,7 +59,7 @@ export function SignInForms({ user }: { user: string | undefined }): VNode {
       {typeof state === "object" && (
         <Note tone="bad">
           <span>
-            <b>Not signed in.</b> {rejection(state)}
+            <b>Sign-in failed.</b> {rejection(state)}
           </span>
         </Note>
       )}

@@ -15,7 +15,7 @@ async function copy(text: string): Promise<void> {
   // eslint-disable-next-line @typescript-eslint/no-deprecated -- the only way to copy on such pages
   const isDone = document.execCommand("copy");
   document.removeEventListener("copy", fill);
-  if (!isDone) throw new Error("The browser refuses to copy");
+  if (!isDone) throw new Error("The browser denied access to the clipboard");
 }
 
 /** @param what - for the label: `the key` */

@@ -45,8 +45,8 @@ export function AsOf({ ms }: { ms: number }): VNode {
 /** In place of a page or tab that the user may not see. @param missing - `the capability monitor` */
 export function NotAllowed({ missing }: { missing: string }): VNode {
   return (
-    <Empty title="You may not see this">
-      <p>It needs {missing}. An administrator can give you a role that has it.</p>
+    <Empty title="Permission denied">
+      <p>This view requires {missing}. Contact an administrator to get access.</p>
     </Empty>
   );
 }

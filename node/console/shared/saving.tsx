@@ -20,17 +20,17 @@ export function SaveNote({ saving, done = "saved" }: { saving: Saving; done?: st
   if (state === "settling")
     return report(
       "warn",
-      `Unknown whether it was ${done}.`,
-      "The answer was lost. This page keeps asking, and nothing is done twice.",
+      `It may or may not have been ${done}.`,
+      "The response was lost. This page keeps retrying, and the change is applied at most once.",
     );
   if (state === "unknown")
     return report(
       "warn",
-      `Unknown whether it was ${done}.`,
-      "The answer was lost. Check the result before you try again.",
+      `It may or may not have been ${done}.`,
+      "The response was lost. Check the result before you try again.",
     );
   if (state === "failed" && error !== undefined) return report("bad", `Not ${done}.`, explained(error));
-  return whyNotSave.value === undefined ? null : <Note tone="warn">{whyNotSave.value} What you have typed stays.</Note>;
+  return whyNotSave.value === undefined ? null : <Note tone="warn">{whyNotSave.value} Your input is kept.</Note>;
 }
 
 export interface SubmitProps {

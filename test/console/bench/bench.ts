@@ -29,6 +29,7 @@ const PARTS: Readonly<Record<string, () => Promise<void> | void>> = {
 
 for (const name of positionals.length === 0 ? Object.keys(PARTS) : positionals) {
   const part = PARTS[name];
-  if (part === undefined) throw new Error(`"${name}" is no part, expected one of ${Object.keys(PARTS).join(", ")}`);
+  if (part === undefined)
+    throw new Error(`"${name}" is not a part of this benchmark; expected one of ${Object.keys(PARTS).join(", ")}`);
   await part();
 }

@@ -29,7 +29,7 @@ export async function measureResult(browser: Browser): Promise<void> {
     const marked = await page.waitForFunction(() => performance.getEntriesByName("verdict")[0]?.startTime);
     times.push((await marked.jsonValue())!);
   }
-  report("from opening the page to the verdict", `${spread(times)} ms`, quantile(times, 0.5) <= RESULT_MS);
+  report("from opening the page to the status", `${spread(times)} ms`, quantile(times, 0.5) <= RESULT_MS);
 }
 
 /** Single puts for a minute, with values shown. */
@@ -38,8 +38,8 @@ export async function measureChanges(browser: Browser): Promise<void> {
   await using profile = await Profile.open(browser);
   const page = await profile.tab(members.url, "#/changes?values=on");
   const devtools = await profile.context.newCDPSession(page);
-  const seen = page.getByLabel("Changes seen");
-  await page.getByText("Following").waitFor();
+  const seen = page.getByLabel("Changes received");
+  await page.getByText("Watching").waitFor();
   const tasks = await page.evaluateHandle(() => {
     const durations: number[] = [];
     const observer = new PerformanceObserver((list) =>

@@ -7,14 +7,14 @@ import { report, spread } from "./report.ts";
 const CONNECTIONS = 16;
 const ROUNDS = 7;
 const ROUND_MS = 2000;
-const VALUE = "the-value-that-ends-each-answer";
+const VALUE = "the-value-that-ends-each-response";
 
 /** Two members that differ in `--enable-console` alone, in turns. */
 export async function measureReads(): Promise<void> {
   await using on = await startMembers(1);
   await using off = await startMembers(1, { CONCORD_ENABLE_CONSOLE: "false" });
   const statuses = await Promise.all([on, off].map(async ({ url }) => (await fetch(`${url}/console/`)).status));
-  if (statuses.join() !== "200,404") throw new Error(`The consoles answer with ${statuses.join(" and ")}`);
+  if (statuses.join() !== "200,404") throw new Error(`The consoles responded with ${statuses.join(" and ")}`);
   const sides = [on, off].map((members) => ({ members, rates: [] as number[], cpuUs: [] as number[] }));
   for (const { members } of sides) {
     await members.client.put("key", VALUE);

@@ -63,11 +63,11 @@ test("a role, a user and a token are made, checked and revoked, and the audit lo
   await press(dialog, "Create role");
   await press(page, "Edit orders");
   await field(dialog, "write").check();
-  const changes = dialog.getByRole("region", { name: "What changes" });
+  const changes = dialog.getByRole("region", { name: "Changes" });
   await sees(changes, /Added\s+write keys that begin with orders\/$/);
   await access.putRole("orders", { permissions: (await access.role("orders")).permissions, capabilities: ["compact"] });
   await press(dialog, "Save role");
-  await sees(dialog, "Not saved. Someone has changed or deleted this role");
+  await sees(dialog, "Not saved. Someone else has changed or deleted this role");
   await press(dialog, "Compare with the current version");
   await sees(changes, /Removed\s+compact/);
   await press(dialog, "Save role");
@@ -80,23 +80,23 @@ test("a role, a user and a token are made, checked and revoked, and the audit lo
   await field(dialog, "Name").fill("root");
   await field(dialog, "orders").check();
   await press(dialog, "Create user");
-  await sees(dialog, "A user with this name exists already");
+  await sees(dialog, "A user with this name already exists");
   await field(dialog, "Name").fill("web");
   await press(dialog, "Create user");
   await main.getByRole("link", { name: "web" }).click();
-  await main.getByRole("link", { name: "Its tokens" }).click();
+  await main.getByRole("link", { name: "Show tokens" }).click();
 
   // The member makes the first token, but its answer is lost.
   const isCreation = (url: URL): boolean => url.pathname === "/admin/v1/tokens" && url.search === "";
   await page.route(isCreation, (route) => route.fetch().then(() => route.abort()), { times: 1 });
   await press(page, "New token");
   await press(dialog, "Create token");
-  await sees(dialog, /its secret was lost[^]*Unknown whether it was created/);
+  await sees(dialog, /its secret was lost[^]*may or may not have been created/);
   const lost = await access.tokens.list("web");
   expect(lost).toHaveLength(1);
   await press(dialog, "Cancel");
   await press(page, `Rotate ${lost[0]!.id}`);
-  await dialog.getByLabel("The old token ends").selectOption("Now");
+  await dialog.getByLabel("Old token expires").selectOption("Now");
   await press(dialog, "Rotate token");
   const token = await dialog.getByText(/^cnc_/).innerText();
   const id = token.split("_")[1]!;
@@ -130,10 +130,10 @@ test("a role, a user and a token are made, checked and revoked, and the audit lo
   await sees(log, new RegExp(`delete token ${id}[^]*create user web[^]*create role orders`));
   await field(main, "User").fill("");
   await field(main, "Key").fill("config/rates");
-  await sees(main, /Found 1 line\. Searched \d+ lines, back to .*: all that the members have/);
+  await sees(main, /Found 1 line\. Searched \d+ lines, back to .*\. This covers the entire log of all members/);
   await sees(log, /web\s+refusal\s+write config\/rates\s+denied/);
   await sees(page.getByRole("region", { name: "Recently denied" }), "web tried to write hashed");
-  await main.getByRole("link", { name: "Show its permissions" }).first().click();
+  await main.getByRole("link", { name: "Show permissions" }).first().click();
   await sees(main, /The role orders allows\s+read, write keys that begin with orders\//);
 
   await press(page, "Edit web");
@@ -144,7 +144,7 @@ test("a role, a user and a token are made, checked and revoked, and the audit lo
   await press(page, "Delete web");
   await dialog.getByLabel("to confirm").fill("web");
   await press(dialog, "Delete user");
-  await sees(main, "There is no user web");
+  await sees(main, "The user web does not exist");
 
   await goTo(page, "#/access/tenants");
   await press(page, "New tenant");
@@ -173,10 +173,10 @@ test("an administrator gets no buttons for users, roles and tokens that have mor
     await goTo(page, `#/access/${list}`);
     await sees(page.getByRole("main"), new RegExp(`Showing \\d+ ${list}`));
     await sees(row("lesser"), action!);
-    await sees(row("greater"), "has rights that you lack");
+    await sees(row("greater"), "has permissions that you lack");
     expect(await row("greater").getByRole("button").count()).toBe(0);
   }
-  await sees(row("root"), "has rights that you lack");
+  await sees(row("root"), "has permissions that you lack");
   await press(page, "Edit lesser");
   await field(page.getByRole("dialog"), "warden").waitFor();
   expect(await field(page.getByRole("dialog"), "greater").count()).toBe(0);
@@ -184,7 +184,7 @@ test("an administrator gets no buttons for users, roles and tokens that have mor
   // A role grows while the page is open: after the refusal, the buttons of its users are gone.
   await cluster.admin.access.putRole("lesser", { permissions: reading("y") });
   await press(page.getByRole("dialog"), "Save user");
-  await sees(row("lesser"), "has rights that you lack");
+  await sees(row("lesser"), "has permissions that you lack");
 });
 
 test("the administrator of a tenant stays inside it, and a plain user changes its password", async () => {
@@ -202,18 +202,18 @@ test("the administrator of a tenant stays inside it, and a plain user changes it
 
   await access.putUser("shop/ann", { roles: ["shop"] });
   await goTo(page, "#/access/roles");
-  await sees(main, "It needs the capability access");
+  await sees(main, "requires the access capability");
   await goTo(page, "#/access");
   await sees(main, "read, write, delete keys that begin with shop/");
   await press(page, "Change password");
   await field(dialog, "Current password").fill(PASSWORD);
-  for (const name of ["New password", "New password again"]) await field(dialog, name).fill("another password");
+  for (const name of ["New password", "Confirm new password"]) await field(dialog, name).fill("another password");
   await press(dialog, "Change password");
   await dialog.first().waitFor({ state: "detached" });
   await goTo(page, "#/access/tokens");
   await press(page, "New token");
   await press(dialog, "Create token");
-  await sees(dialog, "The new token of shop/ann");
+  await sees(dialog, "New token for shop/ann");
   await using ann = new AdminClient(cluster.url, {
     credentials: { user: "shop/ann", password: "another password" },
     timeoutMs: WAIT_MS,
@@ -230,9 +230,9 @@ test("11. signing in with a password and with a token, in two tabs and two clust
   await field(page, "User").fill("mara");
   await field(page, "Password").fill("a typo");
   await press(page, "Sign in");
-  await sees(page.getByRole("alert"), "The user or the password is wrong");
+  await sees(page.getByRole("alert"), "The user name or password is incorrect");
   await signInWithToken(page, "cnc_wrong");
-  await sees(page.getByRole("alert"), "The token is wrong");
+  await sees(page.getByRole("alert"), "The token is invalid");
   await signInWithToken(page, token);
   await press(page, "New role");
   await field(page, "Name").fill("half typed");
@@ -253,7 +253,7 @@ test("11. signing in with a password and with a token, in two tabs and two clust
   // Another cluster on localhost, whose auth is first off, then observed, then on.
   await using other = await singleMember();
   const elsewhere = await profile.tab(other.url, "#/access/audit");
-  await sees(elsewhere.getByRole("main"), /Auth is off[^]*auth enable[^]*Member \S+ records nothing now/);
+  await sees(elsewhere.getByRole("main"), /Auth is off[^]*auth enable[^]*Member \S+ is not recording audit events/);
   await other.admin.access.putUser("root", { roles: ["root"], password: PASSWORD });
   await other.admin.access.setAuth({ mode: "observe" });
   await fetch(`${other.url}/api/v1/kv/orders/17`, { headers: { "user-agent": "billing/2" } });
@@ -267,7 +267,7 @@ test("11. signing in with a password and with a token, in two tabs and two clust
   await page.bringToFront();
   await access.putRole("mara", {});
   await goTo(page, "#/access/users");
-  await sees(page.getByRole("main"), "It needs the capability access");
+  await sees(page.getByRole("main"), "requires the access capability");
 
   await account(page).click();
   await press(page, "Sign out");

@@ -10,10 +10,10 @@ test("9. of 100,000 changes none is missing and few are elements; pause and sear
   await using cluster = await ConsoleCluster.start();
   const { client } = cluster;
   const page = await (await openProfile()).tab(cluster.url, "#/changes?prefix=load/");
-  const seen = page.getByLabel("Changes seen");
+  const seen = page.getByLabel("Changes received");
   const list = page.getByRole("list", { name: "Changes", exact: true });
   const rows = list.getByRole("listitem");
-  await page.getByText("Following", { exact: true }).waitFor();
+  await page.getByText("Watching", { exact: true }).waitFor();
 
   await client.put("elsewhere", "");
   const putFrom = (first: number): Promise<unknown> =>
@@ -28,7 +28,7 @@ test("9. of 100,000 changes none is missing and few are elements; pause and sear
   await page.getByRole("button", { name: "Resume" }).waitFor();
   await client.delete({ prefix: "load/" });
   await sees(seen, /^200,000 changes$/);
-  await page.getByText("Paused, 100,000 since").waitFor();
+  await page.getByText("Paused, 100,000 new").waitFor();
   await list.press("End");
   await sees(rows.last(), /put\s+load\/98000\s/);
   await page.getByLabel("Search these changes").fill("/9912");
@@ -43,7 +43,7 @@ test("9. of 100,000 changes none is missing and few are elements; pause and sear
   await page.getByLabel("Values").check();
   await page.getByRole("button", { name: "Puts" }).click();
   await sees(seen, /^0 changes$/);
-  await page.getByText("Following", { exact: true }).waitFor();
+  await page.getByText("Watching", { exact: true }).waitFor();
   await client.put("load/long", `<b>${"x".repeat(300)}`);
   await sees(rows, /load\/long\s+<b>x{253} …$/);
 });

@@ -37,7 +37,7 @@ test("hub: a new user signs in behind a path prefix, chats with the keyboard, an
   await page.goto(`${url}/`);
   await field(page, "Token").fill("cnc_wrong");
   await page.keyboard.press("Enter");
-  await sees(page.getByRole("alert"), "The token is wrong");
+  await sees(page.getByRole("alert"), "The token is invalid");
   await signInToHub(page, (await run(page)).stdout);
 
   await tabTo(page, field(page, "Message"));
@@ -145,9 +145,9 @@ test("hub: a lost connection, a lost response, missing permissions and a revoked
     await (network.losesResponses ? route.abort() : route.fulfill({ response }));
   });
   await button(page, "Send reply").click();
-  await sees(main(page), "Unknown whether it was sent");
+  await sees(main(page), "may or may not have been sent");
   network.losesResponses = false;
-  await page.getByText("Unknown whether it was sent").waitFor({ state: "detached" });
+  await page.getByText("may or may not have been sent").waitFor({ state: "detached" });
   expect((await hub.call(hub.root, "GET /v1/people/sandbox:ann/messages")).json["items"]).toHaveLength(2);
 
   await field(page, "Message").fill("A draft");

@@ -58,7 +58,7 @@ test("5. edit, reload, review and save; somebody else saved first", async () => 
     `\ufeff{\r\n  "hold": ${hold},\r\n  "id": 12345678901234567890,\r\n  "items": ${items}\r\n}`;
   await mara.put(key, json(900, 50), { ttlMs: 86_400_000, contentType: "application/json" });
   const page = await open(`#/keys/${key}`);
-  await sees(page.getByRole("region", { name: "The chosen key" }), /By\s+mara[^]*in 23 h[^]*"hold": 900/);
+  await sees(page.getByRole("region", { name: "Selected key" }), /By\s+mara[^]*in 23 h[^]*"hold": 900/);
   await button(page, "Edit").click();
   const typed = (await editor(page).inputValue()).replace("900", "600");
   await editor(page).fill(typed.replace("50", "50,"));
@@ -68,13 +68,13 @@ test("5. edit, reload, review and save; somebody else saved first", async () => 
 
   await mara.update(key, () => json(900, 75));
   await page.reload();
-  await sees(page.getByRole("main"), "Changed by mara. Your text stays");
+  await sees(page.getByRole("main"), "Changed by mara. Your edit is kept");
   expect(await editor(page).inputValue()).toBe(typed);
   await button(page, "Review change").click();
   await button(page, "Save").click();
   await sees(page.getByRole("alert"), "Not saved. This key was changed by mara");
   await sees(group(page, "Their change"), '"items": 75');
-  await button(page, "Apply mine to theirs").click();
+  await button(page, "Merge changes").click();
   await button(page, "Save").click();
   await sees(group(page, "Value"), /"hold": 600[^]*"items": 75/);
   const row = await cluster.client.read(key);
@@ -90,7 +90,7 @@ test("5. edit, reload, review and save; somebody else saved first", async () => 
   await page.getByLabel("Key", { exact: true }).fill(key);
   await button(page, "Review").click();
   await button(page, "Save").click();
-  await sees(page.getByRole("alert"), "This key exists already");
+  await sees(page.getByRole("alert"), "This key already exists");
   expect(await textAt(key)).toBe("later");
 });
 
@@ -109,10 +109,10 @@ test("my change to a one-line JSON flag keeps the kill switch that someone else 
   const theirs = (await mara.read(key))!;
   await button(page, "Save").click();
   await sees(page.getByRole("alert"), `changed by mara in revision ${theirs.modRevision}`);
-  await sees(page.getByRole("region", { name: "The chosen key" }), new RegExp(`Revision\\s+${theirs.modRevision}`));
+  await sees(page.getByRole("region", { name: "Selected key" }), new RegExp(`Revision\\s+${theirs.modRevision}`));
   await sees(group(page, "Their change"), '"enabled": false');
   await sees(group(page, "Your change"), '"rollout": 50');
-  await button(page, "Apply mine to theirs").click();
+  await button(page, "Merge changes").click();
   await sees(page.getByRole("main"), "Their change is kept");
   await button(page, "Save").click();
   await sees(group(page, "Value"), '"rollout": 50');
@@ -123,7 +123,7 @@ test("my change to a one-line JSON flag keeps the kill switch that someone else 
   await button(page, "Save").click();
   await sees(page.getByRole("table", { name: "Conflicts" }), /\/rollout\s+0\s+75/);
   await button(page, "Theirs").click();
-  await button(page, "Apply mine to theirs").click();
+  await button(page, "Merge changes").click();
   await page.getByRole("heading", { name: "Nothing has changed" }).waitFor();
 });
 
@@ -135,11 +135,11 @@ test("6. history, restore of a deleted key, a binary value and a long one", asyn
   const lease = await cluster.client.lease(3600);
   await cluster.client.put("flags/search.bin", Uint8Array.of(0, 0xff, 0x41), { lease: lease.id });
   const page = await open(`#/keys/${key}`);
-  await sees(page.getByRole("list", { name: "Keys that begin with it" }), "flags/search.bin");
+  await sees(page.getByRole("list", { name: "Keys with this prefix" }), "flags/search.bin");
   await page.getByRole("link", { name: "Its history" }).click();
   await sees(page.getByRole("table", { name: "History" }), /mara\s+deleted[^]*share 10 → 25[^]*created/);
   await button(page, `Diff of revision ${revision}`).click();
-  await sees(group(page, "What changed"), /"share": 10[^]*"share": 25/);
+  await sees(group(page, "Changes"), /"share": 10[^]*"share": 25/);
   await button(page, `Restore revision ${revision}`).click();
   await button(page, "Save").click();
   await sees(group(page, "Value"), '"share": 25');
@@ -160,10 +160,10 @@ test("6. history, restore of a deleted key, a binary value and a long one", asyn
   await button(page, "Edit").click();
   const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button(page, "Upload a file …").click()]);
   await chooser.setFiles({ name: "long.txt", mimeType: "text/plain", buffer });
-  await sees(page.getByRole("main"), "too long to edit here");
+  await sees(page.getByRole("main"), "too large to edit here");
   await button(page, "Review change").click();
   await button(page, "Save").click();
-  await sees(page.getByRole("main"), "too many to show here");
+  await sees(page.getByRole("main"), "too large to display");
   expect((await downloaded(page, "Download")).equals(buffer)).toBe(true);
 });
 
@@ -172,7 +172,7 @@ test("7. export and delete a folder; refused after a key in it changed; undo", a
   const binary = Buffer.concat([Buffer.from(prefix), Uint8Array.of(0xff)]);
   await mara.txn({ then: [op.put(`${prefix}a`, "secret"), op.put(binary, Uint8Array.of(0xfe))] });
   const page = await open(`#/keys/${prefix}`, "mara");
-  const table = page.getByRole("table", { name: "Keys of the folder" });
+  const table = page.getByRole("table", { name: "Folder contents" });
   await sees(table, /a\s.*mara\s+never\s+6/);
   expect(await table.innerText()).not.toContain("secret");
   await page.getByLabel("Show values").check();
@@ -189,7 +189,7 @@ test("7. export and delete a folder; refused after a key in it changed; undo", a
   await sees(page.getByRole("list", { name: "Keys to delete" }), /^config\/old\/a\s+base64:\S+$/);
   await sees(page.getByRole("dialog"), /revert config\/old\/ \d+/);
   await button(page, "Delete 2 keys").click();
-  await sees(page.getByRole("dialog"), /Not deleted.*has 3 keys now/);
+  await sees(page.getByRole("dialog"), /Not deleted.*now has 3 keys/);
   expect(await mara.count({ prefix })).toBe(3);
   await button(page, "Delete 3 keys").click();
   await sees(notice(page), "Deleted 3 keys");
@@ -234,7 +234,7 @@ test("import a file: a mistake is named with its line, and nothing is written be
     await chooser.setFiles({ name: "shop.json", mimeType: "application/json", buffer: Buffer.from(text) });
   };
   await choose('{"a": 1,\n"a": 2}');
-  await sees(page.getByRole("main"), /Not imported.*line 2/);
+  await sees(page.getByRole("main"), /Import failed.*line 2/);
   await choose('{"same": 1, "port": 8080, "db": {"pin": "007"}}');
   await sees(page.getByRole("dialog"), /creates 1 key, overwrites 1 and leaves 1 unchanged[^]*config\/shop\/db\/pin/);
   expect(await textAt("config/shop/port")).toBe("80");
@@ -259,7 +259,7 @@ test("8. the answer to a save is lost: unknown, then saved, and applied once", a
       save.click();
     });
     await expect.poll(async () => textAt(key)).toBe("fast");
-    await sees(page.getByRole("main"), "Unknown whether it was saved");
+    await sees(page.getByRole("main"), "may or may not have been saved");
     proxy.answersToPass = Infinity;
     proxy.cut();
     await sees(group(page, "Value"), "fast");
@@ -287,7 +287,7 @@ test("15. with the keyboard alone: edit with a clash, and delete a folder that h
   await press(page, "Review change");
   await mara.put("config/board/colour", "blue");
   await press(page, "Save");
-  await press(page, "Apply mine to theirs");
+  await press(page, "Merge changes");
   await sees(page.getByRole("alert"), "yours replaces theirs");
   await press(page, "Save");
   await sees(group(page, "Value"), "green");
@@ -314,7 +314,7 @@ test("4. one of 100,000 keys by tree, by prefix and by part of its name", async 
   );
   await cluster.client.txn({ then: ["flags/needle", "zones/needle", ".concord/note"].map((key) => op.put(key, "")) });
   const page = await open(`#/keys/${order(90_000)}`);
-  const [rows, find] = [page.getByRole("treeitem"), page.getByLabel("Keys that begin with")];
+  const [rows, find] = [page.getByRole("treeitem"), page.getByLabel("Key prefix")];
   await sees(page.getByRole("treeitem", { selected: true }), "090000");
   await sees(rows, "090010");
   expect(await rows.count()).toBeLessThan(80);
@@ -343,6 +343,6 @@ test("4. one of 100,000 keys by tree, by prefix and by part of its name", async 
 
   const limited = await open("#/keys?find=*needle*", "mara");
   await sees(progress(limited), /Searched all \d+ keys?\. 1 found/);
-  await limited.getByLabel("Keys that begin with").fill("*orders*");
-  await sees(progress(limited), "Not found");
+  await limited.getByLabel("Key prefix").fill("*orders*");
+  await sees(progress(limited), "No key contains");
 });

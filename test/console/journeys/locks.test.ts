@@ -31,7 +31,7 @@ test("10. a lock shows its holder, its queue and why it is held; after a revoke 
   await sees(queue, /root has held it since/);
   expect(await table.getByRole("button").count()).toBe(0);
   expect(await table.innerText()).not.toContain("search-4");
-  await page.getByLabel("Show the values").check();
+  await page.getByLabel("Show candidate values").check();
   await sees(queue, /search-4/);
 
   await table.getByRole("link", { name: "jobs/nightly" }).click();
@@ -53,5 +53,5 @@ test("10. a lock shows its holder, its queue and why it is held; after a revoke 
   await queue.getByRole("link", { name: leaseText(nextLease.id) }).click();
   await sees(page.getByRole("table", { name: "Leases" }), /by root through member a\s+jobs\/nightly\//);
   await goTo(page, `#/locks/leases?id=${leaseText(lease.id)}`);
-  await page.getByRole("heading", { name: "There is no lease" }).waitFor();
+  await page.getByRole("heading", { name: /^Lease \w+ not found$/ }).waitFor();
 });

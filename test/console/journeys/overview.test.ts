@@ -11,7 +11,7 @@ const openProfile = useBrowser();
 const CONCORD = join(import.meta.dirname, "../../../node/cli/concord.js");
 
 const region = (page: Page, name: string): Locator => page.getByRole("region", { name, exact: true });
-const result = (page: Page): Locator => region(page, "State of the cluster");
+const result = (page: Page): Locator => region(page, "Cluster status");
 const member = (page: Page, name: string): Locator =>
   page.getByRole("row").filter({ has: page.getByRole("cell", { name, exact: true }) });
 
@@ -45,7 +45,7 @@ test("1. and 15. The first minutes, with the keyboard alone: the command of the 
   await tabTo(page, write.getByRole("link", { name: "greeting" }));
   expect(await page.locator(":focus").getAttribute("href")).toBe("#/keys/greeting");
 
-  await sees(region(page, "2. Watch changes"), "Nobody watches yet");
+  await sees(region(page, "2. Watch changes"), "No watches yet");
   const watch = cluster.client.watch({ prefix: "greet" });
   const changed = watch.next();
   await sees(region(page, "2. Watch changes"), "1 watch besides this page");
@@ -102,18 +102,18 @@ test("2. and 3. A member stops and comes back; then the majority is lost, and at
   await sees(result(page), "Default reads fail too");
   await sees(region(page, "Members"), /b\s+Not responding[^]*Client address http:\S+\s+Peer address \S+\s+c\s/);
   await expect.poll(() => page.getByRole("button", { name: /^Remove/ }).count(), { timeout: WAIT_MS }).toBe(0);
-  await page.getByRole("link", { name: "Read first what would be lost" }).click();
+  await page.getByRole("link", { name: "Review what would be lost" }).click();
   await sees(region(page, "What would be lost"), /a has revision \d/);
   await sees(region(page, "How to recover"), /concord snapshot restore \/\S+\/a --data-dir=\S+\/a-new --name=a/);
   await goTo(page, "#/keys/flags/dark-mode");
   await page.getByRole("button", { name: "Review change" }).click();
-  await sees(page.getByRole("main"), "Saving is off while the cluster has no leader");
+  await sees(page.getByRole("main"), "Saving is disabled while the cluster has no leader");
   expect(await page.getByRole("button", { name: "Save", exact: true }).isDisabled()).toBe(true);
 
   const phone = await (await openProfile({ viewport: { width: 320, height: 640 } })).tab(cluster.url);
   await signIn(phone, "ann", PASSWORD);
   await sees(result(phone), lost);
-  await sees(phone.getByRole("main"), "Charts and events need the capability monitor");
+  await sees(phone.getByRole("main"), "Charts and events require the monitor capability");
   expect(await phone.getByRole("button", { name: /^Remove/ }).count()).toBe(0);
 
   await servers[0]!.stop();
@@ -128,10 +128,10 @@ test("An operator compares settings, takes a backup, moves the leadership and re
   await page.getByLabel("Find a setting").fill("--name");
   await sees(page.getByRole("row", { name: /^name/ }), /b: b\s+c: c/);
   await page.getByRole("button", { name: "Different" }).click();
-  await page.getByRole("heading", { name: "No setting fits" }).waitFor();
+  await page.getByRole("heading", { name: "No matching settings" }).waitFor();
 
   await goTo(page, "#/safety");
-  await sees(page.getByRole("main"), /No backup recorded.*The members use no TLS/s);
+  await sees(page.getByRole("main"), /No backup recorded.*TLS is not enabled/s);
   await (await fetch(`${cluster.url}/admin/v1/snapshot`)).arrayBuffer();
   await sees(region(page, "Backups"), /Backups are up to date.*read all data/s);
 

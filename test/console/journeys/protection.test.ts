@@ -129,11 +129,11 @@ test("12. a viewer sees no button that would be refused, and no value without pe
     ["#/keys/config/", "limit"],
     ["#/keys/config/limit", "the new limit"],
     ["#/keys/config/limit?tab=history", "Diff"],
-    ["#/keys/payments/card", /4111-1111|may not/],
+    ["#/keys/payments/card", /4111-1111|Permission denied/],
     ["#/locks?name=config/deploy", "Why is it still held?"],
-    ["#/indexes", /by-env|may not/],
-    ["#/access/users", /viewer|may not/],
-    ["#/settings", /election-timeout|may not/],
+    ["#/indexes", /by-env|Permission denied/],
+    ["#/access/users", /viewer|Permission denied/],
+    ["#/settings", /election-timeout|Permission denied/],
   ] as const;
   const changes = /^(Create|New|Edit|Delete|Restore|Revoke|Remove|Transfer|Make|Reset|Upload)/;
   const walk = async (user: string): Promise<{ buttons: string[]; received: string }> => {

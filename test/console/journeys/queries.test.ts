@@ -33,32 +33,32 @@ test("a query runs from a link, goes on page by page, and says what it has searc
     ],
   });
   const page = await open("#/queries?prefix=orders/", "reader");
-  const rows = page.getByRole("region", { name: "Rows" });
+  const rows = page.getByRole("region", { name: "Results" });
   const run = async (where: string): Promise<void> => {
     await fill(page, "Where", where);
     await press(page, "Run");
   };
-  await sees(rows, "100 rows fit so far. Examined 100 of 1,200 keys.");
+  await sees(rows, "100 keys match so far. Examined 100 of 1,200 keys.");
   await press(page, "Continue");
-  await sees(rows, /200 rows fit so far[^]*orders\/10000[^]*orders\/10199/);
+  await sees(rows, /200 keys match so far[^]*orders\/10000[^]*orders\/10199/);
   expect(await rows.innerText()).not.toContain("paid");
 
   await run('{"/total": {"above": 1}}');
   await sees(page.getByRole("alert"), 'where["/total"].above is no operator');
   await run('{"/status": "lost"}');
-  await sees(rows, /Searched all of 1,200 keys[^]*No row fits/);
+  await sees(rows, /Searched all 1,200 keys[^]*No keys match/);
 
   await fill(page, "Sort by", "/total");
   await page.getByLabel("Descending").check();
   await run('{"/status": "paid"}');
-  await sees(rows, /1,188 rows fit.*The first 100 are shown[^]*orders\/11199[^]*orders\/11198/);
+  await sees(rows, /1,188 keys match.*The first 100 are shown[^]*orders\/11199[^]*orders\/11198/);
   await page.getByLabel("Show values").click();
   await sees(rows, '"total":1219');
   await sees(page.getByRole("main"), `get orders/ --prefix --where '{"/status": "paid"}' --sort /total --descending`);
 
   await goTo(page, `#/queries?prefix=large/&where=${encodeURIComponent('{"/id": {"gt": 0}}')}`);
-  await sees(rows, "1 row is unread");
-  expect(await rows.innerText()).not.toContain("No row fits");
+  await sees(rows, "1 key was skipped");
+  expect(await rows.innerText()).not.toContain("No keys match");
   for (const view of ["#/queries?prefix=config/", "#/indexes", "#/watches"]) {
     await goTo(page, view);
     await sees(page.getByRole("main"), view.includes("?") ? "begin with config/" : `.concord/${view.slice(2, 7)}/`);
@@ -70,11 +70,11 @@ test("an index is created for a query and serves it, and is neither overwritten 
   const name = "orders-by-status";
   const page = await open(refunded);
   const dialog = page.getByRole("dialog");
-  await sees(page.getByRole("region", { name: "Plan" }), "No index covers /status below orders/");
-  await press(page, "Create an index for this");
+  await sees(page.getByRole("region", { name: "Plan" }), "No index covers /status under orders/");
+  await press(page, "Create an index for this query");
   await client.put(`.concord/index/${name}`, "nonsense");
   await press(page, "Create index");
-  await sees(dialog, "Not created. An index of this name exists");
+  await sees(dialog, "Not created. An index with this name already exists");
   await sees(page.getByRole("table", { includeHidden: true }), /Invalid[^]*The definition is not JSON/);
   await client.deleteIndex(name);
   await press(page, "Create index");
@@ -82,7 +82,7 @@ test("an index is created for a query and serves it, and is neither overwritten 
     .poll(() => client.indexes(), { timeout: WAIT_MS })
     .toMatchObject([{ name, prefix: "orders/", path: "/status", state: "ready" }]);
   await goTo(page, refunded);
-  await sees(page.getByRole("region", { name: "Plan" }), /The index orders-by-status led[^]*Keys examined\s+12\s/);
+  await sees(page.getByRole("region", { name: "Plan" }), /used the index orders-by-status[^]*Keys examined\s+12\s/);
 
   await goTo(page, "#/indexes");
   await sees(page.getByRole("table"), /orders\/\s+\/status\s+Ready\s+1,200/);
@@ -125,7 +125,7 @@ test("a durable watch is created, reset under its running consumer, and deleted"
   await fill(page, "Prefix", "bills/");
   await fill(page, "Where", '{ "/due" : true }');
   await press(page, "Create watch");
-  await sees(table, /billing\s+Nobody/);
+  await sees(table, /billing\s+None/);
 
   const revision = await put("bills/1");
   const first = consume();
@@ -138,16 +138,16 @@ test("a durable watch is created, reset under its running consumer, and deleted"
   await press(page, "Reset billing");
   await press(page, "After a revision");
   await fill(page, "Revision", "99999");
-  await sees(dialog, "The history has the revisions from 1 to");
+  await sees(dialog, "Enter a revision from 1 to");
   await fill(page, "Revision", String(revision - 1));
-  await sees(dialog, new RegExp(`revision ${revision} are delivered again[^]*A program holds it`));
+  await sees(dialog, new RegExp(`revision ${revision} are delivered again[^]*A consumer is running`));
   await confirm("Reset watch");
   expect((await takenOver).value).toMatchObject({ resync: false, changes: [{ key: "bills/1" }] });
   await expect(batch.done()).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
   await Promise.all([first.return(), second.return()]);
 
   await put("bills/2");
-  await looksAgain("Nobody");
+  await looksAgain(/billing\s+None/);
   await press(page, "Reset billing");
   const key = ".concord/watch/billing";
   const moved = await client.merge(key, { revision });
@@ -168,5 +168,5 @@ test("a durable watch is created, reset under its running consumer, and deleted"
 
   await page.evaluate(() => void Object.defineProperty(window, "isSecureContext", { value: false }));
   await press(page, "New durable watch");
-  await sees(dialog, /only for pages that come over HTTPS[^]*store\.consume/);
+  await sees(dialog, /only on pages served over HTTPS[^]*store\.consume/);
 });

@@ -43,7 +43,7 @@ export const scene: Scene = {
     {
       name: "access-roles",
       address: "#/access/roles",
-      reach: (page) => page.getByText("comes with its tenant").first().waitFor(),
+      reach: (page) => page.getByText("managed by its tenant").first().waitFor(),
     },
     {
       name: "access-role-dialog",

@@ -21,7 +21,7 @@ export const scene: Scene = {
     {
       name: "queries",
       address: `#/queries?prefix=orders/&where=${WHERE}&values=on`,
-      reach: (page) => page.getByRole("button", { name: "Create an index for this" }).waitFor(),
+      reach: (page) => page.getByRole("button", { name: "Create an index for this query" }).waitFor(),
     },
     { name: "indexes", address: "#/indexes", reach: (page) => page.getByText("Ready", { exact: true }).waitFor() },
     {

@@ -12,6 +12,8 @@ export async function findings(page: Page, theme: string): Promise<string[]> {
     const { violations } = await checker.run({ runOnly: only, resultTypes: ["violations"], preload: false });
     const found = violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html.slice(0, 200)}`));
     const scrollers = [document.documentElement, ...document.querySelectorAll("dialog")];
-    return scrollers.some((each) => each.scrollWidth > each.clientWidth) ? [...found, "it scrolls sideways"] : found;
+    return scrollers.some((each) => each.scrollWidth > each.clientWidth)
+      ? [...found, "the page scrolls horizontally"]
+      : found;
   }, runOnly);
 }

@@ -4,7 +4,7 @@ import { launchBrowser } from "./browser.ts";
 import { Profile, WAIT_MS } from "./tabs.ts";
 
 /** A busy machine makes members stand still, and that comes before "Everything works". */
-export const WELL = /Everything works|stood still|is slow|are slow/;
+export const WELL = /Everything works|stalled|is slow|are slow/;
 
 /**
  * Call it at the top of a file of journeys. It returns what opens a new profile. Profiles are closed after each journey, and an

@@ -78,7 +78,7 @@ const TABLE: readonly (readonly [title: string, tone: string, status: ClusterSta
   ["m3 is not responding", "warn", statusOf([{}, {}, GONE]), "concord members remove m3", "get pods"],
   ["A single failure stops writes", "warn", statusOf([{}]), "members add", "scale concordcluster/shop --replicas=3"],
   ["m4 is catching up", "idle", statusOf([{}, {}, {}, { role: "learner" }]), "concord members promote m4", "describe"],
-  ["m2 is catching up", "warn", statusOf([{}, { lagMs: 5000 }, {}]), "its disk and its network", "its disk"],
+  ["m2 is catching up", "warn", statusOf([{}, { lagMs: 5000 }, {}]), "its disk and network", "its disk"],
   ["Storage will be full in about 3 days", "warn", statusOf([{ databaseBytes: 85, quotaBytes: 100, fullInMs: 3 * DAY }, {}, {}]), "--quota-backend-bytes", "compact: {}"],
   ["Storage is nearly full", "warn", statusOf([{ databaseBytes: 85, quotaBytes: 100 }, {}, {}]), "compact 47", "quotaBackendBytes"],
   ["The disk of m1 is slow", "warn", statusOf([{ slowDiskSince: at(-400_000) }, {}, {}]), "members transfer-leadership", "transferLeader: {}"],

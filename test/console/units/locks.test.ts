@@ -15,10 +15,10 @@ test.each([
     27,
     900,
     true,
-    "Its lease of 30 s has not run out. Unless the holder renews it, the next in line gets the lock in 27 s.",
+    "Its lease of 30 s has not expired. Unless the holder renews it, the next in line gets the lock in 27 s.",
   ],
-  [4, 60_000, true, "The holder has not renewed its lease for 26 s, and may be gone."],
-  [4, 60_000, false, "The cluster has no leader, so no lease is renewed and none ends."],
+  [4, 60_000, true, "The holder has not renewed its lease for 26 s and may have stopped."],
+  [4, 60_000, false, "The cluster has no leader, so leases are neither renewed nor expired."],
 ])("a lease with %i s left, renewed %i ms after joining, leader: %s", (ttlSeconds, renewedMs, hasLeader, reason) => {
   const lease = { id: "00000000000000a7", grantedTtlSeconds: 30, ttlSeconds, renewedMs };
   expect(reasonOf(standingOf(lease, hasLeader, 0), lease, 1)).toContain(reason);

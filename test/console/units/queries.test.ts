@@ -9,14 +9,14 @@ const BOOTSTRAP = { keys: 5000, looked: 5000, matched: 3 };
 const INDEX: IndexStatus = { name: "n", prefix: "", path: "/n", state: "ready", reason: "", entries: 0, bytes: 0 };
 
 test.each<[string, string, Partial<typeof BOOTSTRAP>, IndexStatus[] | undefined, string | undefined]>([
-  ["No index covers /n below a/", '{"and": [{"/n": {"gt": 1}}]}', {}, [{ ...INDEX, prefix: "a/b" }], "/n"],
+  ["No index covers /n under a/", '{"and": [{"/n": {"gt": 1}}]}', {}, [{ ...INDEX, prefix: "a/b" }], "/n"],
   ["No index covers /m", '{"/n": 1, "/m": null}', {}, [INDEX], "/m"],
-  ["An index needs a test", '{"or": [{"/n": 1}], "/m": {"contains": "x"}, "version": 1}', {}, [], undefined],
-  ["It had no index", QUERY.where, {}, undefined, undefined],
+  ["An index requires an eq", '{"or": [{"/n": 1}], "/m": {"contains": "x"}, "version": 1}', {}, [], undefined],
+  ["No available index", QUERY.where, {}, undefined, undefined],
   ["is still being built", QUERY.where, {}, [{ ...INDEX, state: "building" }], undefined],
   ["did not use the index n", QUERY.where, {}, [INDEX], undefined],
-  ["So few keys", QUERY.where, { keys: 20 }, [], undefined],
-  ["More than a quarter of them fit", QUERY.where, { matched: 1251 }, [], undefined],
+  ["too few keys", QUERY.where, { keys: 20 }, [], undefined],
+  ["More than a quarter of the keys match", QUERY.where, { matched: 1251 }, [], undefined],
 ])("the plan says: %s", (text, where, found, indexes, path) => {
   const plan = planOf({ ...QUERY, where }, { ...BOOTSTRAP, ...found }, indexes);
   expect(plan.text).toContain(text);

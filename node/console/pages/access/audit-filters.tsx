@@ -59,7 +59,7 @@ export function AuditFilters(): VNode {
         label="Key"
         {...bind("key")}
         mono
-        hint={noHashes ? "Without HTTPS the browser cannot hash it. Type its SHA-256." : undefined}
+        hint={noHashes ? "Without HTTPS, the browser cannot hash the key. Enter its SHA-256 hash." : undefined}
       />
       <TimeField label="Since" name="since" />
       <TimeField label="Until" name="until" />

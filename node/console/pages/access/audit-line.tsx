@@ -63,8 +63,8 @@ export function Denial({ line }: { line: Line }): VNode {
   const who = user === undefined ? undefined : <b>{visible(user)}</b>;
   return (
     <>
-      {event === "login" ? <>A sign-in {who && <>as {who} </>}failed</> : (who ?? "Somebody without valid credentials")}
-      {event !== "login" && (keys ? ` tried to ${operation}` : ` was refused: ${operation}`)}
+      {event === "login" ? <>A sign-in {who && <>as {who} </>}failed</> : (who ?? "An unauthenticated client")}
+      {event !== "login" && (keys ? ` tried to ${operation}` : ` was denied: ${operation}`)}
       <Subjects line={line} />
       {from !== undefined && <span class="quiet"> from {visible(from)}</span>}
     </>

@@ -81,7 +81,9 @@ async function search(
       const { code, message } = failureOf(error);
       // A member of an earlier release rejects the parameter.
       const isOld = code === "CONCORD_INVALID_ARGUMENT";
-      failures.add(isOld ? `Member ${memberName()} is too old to search the others. Upgrade it.` : message);
+      failures.add(
+        isOld ? `Member ${memberName()} runs a version that cannot search other members. Upgrade it.` : message,
+      );
       return { ...own, waiting: [], hasOlderPages: false, memberId };
     }
   });
@@ -107,9 +109,9 @@ export function Audit(): VNode {
   if (denied.error?.code === "CONCORD_NOT_FOUND") {
     const logs = kubectl(() => `logs ${shellWord(`${status.value?.memberName ?? ""}-0`)}`) ?? "cat member.log";
     return (
-      <Empty title={`Member ${memberName()} keeps no audit log to show`}>
+      <Empty title={`Member ${memberName()} does not store its audit log`}>
         <p>
-          Its lines go to standard output. Search them where they are collected, or start the members with{" "}
+          It writes the log to standard output. Search it in your log collector, or start the members with{" "}
           <code>--audit-sink=file</code>.
         </p>
         <Command text={`${logs} | concord audit query -`} />
@@ -122,8 +124,8 @@ export function Audit(): VNode {
       {features?.includes("audit") === false && (
         <Note>
           <span>
-            <b>Member {memberName()} records nothing now.</b> By default the log runs while auth is on or observed. To
-            have it always, start the members with <code>--audit=access</code>.
+            <b>Member {memberName()} is not recording audit events.</b> By default, it records them only while auth is
+            enabled or in dry-run mode. To record them at all times, start the members with <code>--audit=access</code>.
           </span>
         </Note>
       )}
@@ -145,7 +147,7 @@ export function Audit(): VNode {
                   {line.user !== undefined && line.event !== "login" && may("access") && (
                     <>
                       {" "}
-                      · <a href={linkTo("user", line.user)}>Show its permissions</a>
+                      · <a href={linkTo("user", line.user)}>Show permissions</a>
                     </>
                   )}
                 </span>
@@ -236,10 +238,10 @@ function Log({ onRefresh }: { onRefresh: () => void }): VNode {
 function Progress({ search: done }: { search: ClusterSearch & ReturnType<typeof combined> }): VNode {
   const { found, searched, reached, damaged, searches, failures } = done;
   const isDone = searches.every(isComplete);
-  const members = failures.length > 0 ? "the other members" : "the members";
+  const members = failures.length > 0 ? "the members that responded" : "all members";
   const isRange = (timeParameter("since") ?? timeParameter("until")) !== undefined;
   return (
-    <p role="status" aria-label="Searched">
+    <p role="status" aria-label="Search progress">
       <b>
         Found {found.length > 0 ? counted(found.length, "line") : "nothing"}
         {!isDone && " so far"}.
@@ -250,8 +252,10 @@ function Progress({ search: done }: { search: ClusterSearch & ReturnType<typeof 
           , back to <Time ms={Date.parse(reached.time)} />
         </>
       )}
-      {isDone ? `: all that ${members} have${isRange ? " of that time" : ""}.` : ". There are older ones."}
-      {damaged > 0 && ` Passed over ${counted(damaged, "damaged line")}.`}
+      {isDone
+        ? `. This covers the ${isRange ? "selected time range on" : "entire log of"} ${members}.`
+        : ". Older lines are available."}
+      {damaged > 0 && ` Skipped ${counted(damaged, "damaged line")}.`}
     </p>
   );
 }
@@ -274,7 +278,7 @@ function Lines({ lines, known }: { lines: readonly Line[]; known: KnownKey | und
     },
     { name: "Event", cell: ({ event }) => event },
     {
-      name: "What",
+      name: "Operation",
       cell: (line) => (
         <>
           {line.target?.changes === undefined && operationText(line, known)}

@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<Observation>[] = [
   { name: "Client", cell: ({ client = "" }) => visible(client) },
   { name: "Would be rejected", cell: (observation) => <Rejected observation={observation} /> },
   { name: "Requests", kind: "number", cell: ({ count }) => formatInteger(count) },
-  { name: "Last", cell: ({ lastAt }) => <Ago ms={Date.parse(lastAt)} /> },
+  { name: "Last seen", cell: ({ lastAt }) => <Ago ms={Date.parse(lastAt)} /> },
 ];
 
 function Rejected({ observation }: { observation: Observation }): VNode {
@@ -48,18 +48,21 @@ export function AuthMode({ mode }: { mode: "off" | "observe" }): VNode {
   return (
     <Panel
       title={isOff ? "Auth is off" : "Auth is in dry-run mode"}
-      detail="Everybody who can connect may read and write all keys"
+      detail="Anyone who can connect can read and write all keys"
     >
       <div class="stack tight pad">
         {isOff && (
-          <p>Create root and a user for each application. Then let the members record what they would reject:</p>
+          <p>
+            Create root and a user for each application. Then start a dry run, which records requests that would be
+            rejected:
+          </p>
         )}
         {isOff && switchTo("Observe", "observe")}
-        <p>When no member records anything new, turn auth on:</p>
+        <p>When no member records new rejections, enable auth:</p>
         {switchTo("On", "enable")}
         {!may("access") && (
           <p class="quiet">
-            Until then, managing users needs the member's own machine or an administrator's certificate.
+            Until then, you can manage users only from the member's machine or with an administrator certificate.
           </p>
         )}
       </div>
@@ -83,8 +86,8 @@ function Observations(): VNode {
         <div class="access-observations">
           <p class="quiet small">
             Since it started, member {visible(status.value?.memberName ?? "")} would have rejected{" "}
-            {observations.length === 0 ? "nothing" : "these"}. Each member has its own list. Administration with the
-            console or the concord command is not listed, and will need a login too.
+            {observations.length === 0 ? "no requests" : "these requests"}. Each member has its own list. Administrative
+            requests from the console or the concord command are not listed, but will also require a login.
           </p>
           {observations.length > 0 && (
             <Table

@@ -18,7 +18,7 @@ import { CAPABILITIES } from "./permissions.ts";
 
 const ACTIONS = [
   ...VERBS.map((verb) => [verb, verb] as const),
-  ...CAPABILITIES.map(([name]) => [name, `use the capability ${name}`] as const),
+  ...CAPABILITIES.map(([name]) => [name, `use the ${name} capability`] as const),
 ];
 const SCOPES = [
   ["key", "one key"],
@@ -28,27 +28,27 @@ const SCOPES = [
 export function Can(): VNode {
   const self = me.value?.user;
   const user = may("access") ? parameter("user") : self;
-  if (user === undefined) return <NotAllowed missing="a user, or the capability access" />;
+  if (user === undefined) return <NotAllowed missing="a signed-in user or the access capability" />;
   const [action, words] = ACTIONS.find(([name]) => name === parameter("action")) ?? ["write", "write"];
   const scope = parameter("scope") === "prefix" ? "prefix" : "key";
   const key = parameter("key");
   const isVerb = VERBS.some((verb) => verb === action);
   return (
-    <Panel title="Check permissions" detail="Evaluated as if auth were on">
+    <Panel title="Check permissions" detail="Evaluated as if auth were enabled">
       <div class="stack pad">
         <div class="access-fields">
           {may("access") && (
-            <Field label="Can the user" value={user} onInput={(typed) => setParameters({ user: typed })} mono />
+            <Field label="User" value={user} onInput={(typed) => setParameters({ user: typed })} mono />
           )}
           <Select
-            label={may("access") ? "Do this" : "Can you"}
+            label="Action"
             value={action}
             choices={ACTIONS}
             onChange={(chosen) => setParameters({ action: chosen })}
           />
           {isVerb && (
             <Select
-              label="With"
+              label="Scope"
               value={scope}
               choices={SCOPES}
               onChange={(chosen) => setParameters({ scope: chosen })}
@@ -63,9 +63,9 @@ export function Can(): VNode {
             />
           )}
         </div>
-        <div class="stack" role="status" aria-label="Answer">
+        <div class="stack" role="status" aria-label="Result">
           {user === "" || (isVerb && key === "") ? (
-            <p class="quiet">The answer appears as soon as the question is complete.</p>
+            <p class="quiet">Fill in all fields to see the result.</p>
           ) : (
             <Decision user={user} action={action} words={words} scope={scope} keyText={isVerb ? key : ""} />
           )}
@@ -90,9 +90,9 @@ function Decision({
     },
     [user, action, scope, keyText],
   );
-  if (loaded.error?.code === "CONCORD_USER_NOT_FOUND") return <Note>There is no user {visible(user)}.</Note>;
+  if (loaded.error?.code === "CONCORD_USER_NOT_FOUND") return <Note>User {visible(user)} does not exist.</Note>;
   return (
-    <Loading loaded={loaded} what="the answer">
+    <Loading loaded={loaded} what="the result">
       {({ allowed, roles, disabled }) => (
         <>
           <p class={`access-difference ${allowed ? "good" : "bad"}`}>
@@ -114,7 +114,7 @@ function Decision({
               ) : disabled ? (
                 ": the user is disabled."
               ) : (
-                ": no role of the user allows it."
+                ": none of the user's roles allows it."
               )}
             </span>
           </p>

@@ -80,10 +80,11 @@ export function EditDialog<T extends Named, Form>(props: EditProps<T, Form>): VN
   const save = async (): Promise<void> => {
     const clash =
       base === undefined
-        ? `A ${kind} with this name exists already`
-        : `Someone has changed or deleted this ${kind} since you opened it`;
+        ? `A ${kind} with this name already exists`
+        : `Someone else has changed or deleted this ${kind} since you opened it`;
     const request = (): Promise<T> => callNamed("PUT", path, { body: props.body(), headers: unchanged(base) });
-    const own = saving.state === "unknown" ? ". That may be your attempt whose answer was lost" : "";
+    const own =
+      saving.state === "unknown" ? ". Your previous attempt may have succeeded, although its response was lost" : "";
     const saved = await change(saving, request, clash + own);
     if (saved === undefined) return;
     close();
@@ -160,7 +161,7 @@ function DestroyDialog({ what, onClose }: { what: Destruction; onClose: () => vo
   const { action, done = "deleted", name, consequence, request } = what;
   const saving = useSave();
   const destroy = async (): Promise<void> => {
-    const clash = "Someone has changed it since it was shown to you. Close this, and look at it again";
+    const clash = "Someone else has changed it since it was loaded. Close this dialog and review the current version";
     if ((await change(saving, request, clash)) === undefined) return;
     onClose();
     notify({ text: what.result });

@@ -62,7 +62,7 @@ export function GrantList({ grants, atMost = Infinity }: { grants: Grants; atMos
 
 export function GrantsByRole({ names }: { names: readonly string[] }): VNode {
   const loaded = useLoad((signal) => readRoles(names, signal), [JSON.stringify(names)]);
-  if (names.length === 0) return <p class="quiet">Without a role, no key can be read or written.</p>;
+  if (names.length === 0) return <p class="quiet">A user without roles cannot read or write any key.</p>;
   return (
     <Loading loaded={loaded} what="the permissions">
       {(roles) => (

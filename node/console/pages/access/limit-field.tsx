@@ -12,6 +12,6 @@ export function LimitField(props: {
   value: string;
   onInput: (text: string) => void;
 }): VNode {
-  const error = isLimit(props.value) ? undefined : "Type a whole number, or nothing for no limit.";
+  const error = isLimit(props.value) ? undefined : "Enter an integer, or leave empty for no limit.";
   return <Field {...props} placeholder="No limit" inputMode="numeric" error={error} />;
 }

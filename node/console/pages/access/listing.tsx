@@ -101,7 +101,7 @@ export function Listing<T>(props: ListingProps<T>): VNode {
         narrowedTo !== "" &&
         props.only === undefined && (
           <>
-            Only {kind === "token" && "of "}
+            Filtered by {kind === "token" && "user "}
             {visible(narrowedTo)} · <a href={linkWith({ name: "", user: "" })}>Show all</a>
           </>
         )
@@ -111,7 +111,7 @@ export function Listing<T>(props: ListingProps<T>): VNode {
           {!isOne && (
             <Field
               bare
-              label={`Filter the ${kind}s`}
+              label={`Filter ${kind}s`}
               placeholder="Filter"
               value={find}
               onInput={(typed) => setParameters({ find: typed, page: "" })}
@@ -122,7 +122,7 @@ export function Listing<T>(props: ListingProps<T>): VNode {
       }
     >
       {loaded.error?.code.endsWith("_NOT_FOUND") === true ? (
-        <Empty title={`There is no ${kind === "token" ? "user" : kind} ${visible(narrowedTo)}`} />
+        <Empty title={`The ${kind === "token" ? "user" : kind} ${visible(narrowedTo)} does not exist`} />
       ) : (
         <Loading loaded={loaded} what={`the ${kind}s`}>
           {draw}
@@ -143,5 +143,5 @@ export function RowButton(props: { name: string; of: string; onClick: () => void
 
 /** Stands in for the buttons of a row that the viewer may not change. */
 export function OutOfReach(): VNode {
-  return <span class="quiet">has rights that you lack</span>;
+  return <span class="quiet">has permissions that you lack</span>;
 }

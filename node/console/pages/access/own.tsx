@@ -35,7 +35,7 @@ export function Own({ caller, user }: { caller: Caller; user: string }): VNode {
             ["Roles", <RoleNames key="roles" names={caller.roles} />],
           ]}
         />
-        <Details facts={[["They allow", <GrantList key="grants" grants={grantsOf(caller)} />]]} />
+        <Details facts={[["Permissions", <GrantList key="grants" grants={grantsOf(caller)} />]]} />
         {!hasLogin() && <p class="quiet">To change your password, sign in with it.</p>}
       </div>
       {question}
@@ -62,7 +62,7 @@ function PasswordDialog({ user, onClose }: { user: string; onClose: () => void }
     );
     if (state === "unknown" && !works) return;
     onClose();
-    notify({ text: "Your password is changed, and your other logins have ended." });
+    notify({ text: "Changed your password and signed out your other sessions." });
   };
   const fresh = { type: "password", autocomplete: "new-password" } as const;
   return (
@@ -87,14 +87,14 @@ function PasswordDialog({ user, onClose }: { user: string; onClose: () => void }
         {...fresh}
         value={password}
         onInput={setPassword}
-        hint="Your other logins end. Your tokens stay valid."
+        hint="Your other sessions are signed out. Your tokens stay valid."
       />
       <Field
-        label="New password again"
+        label="Confirm new password"
         {...fresh}
         value={again}
         onInput={setAgain}
-        error={password.startsWith(again) ? undefined : "The two differ."}
+        error={password.startsWith(again) ? undefined : "The passwords do not match."}
       />
     </ChangeDialog>
   );

@@ -52,16 +52,16 @@ export default function AccessPage(): VNode {
         {status.value?.leaderId === "" && id !== "me" && id !== "audit" && (
           <Note tone="warn">
             <span>
-              <b>This member has no majority.</b> Users, roles, tokens and tenants cannot be read or changed without
-              one. <a href={link("overview")}>See what to do</a>
+              <b>This member cannot reach a majority.</b> Users, roles, tokens and tenants cannot be read or changed
+              without one. <a href={link("overview")}>See what to do</a>
             </span>
           </Note>
         )}
-        {tab === undefined && <Empty title="There is no such tab" />}
+        {tab === undefined && <Empty title="Tab not found" />}
         {tab?.needs === undefined || may(tab.needs) ? (
           tab?.content
         ) : (
-          <NotAllowed missing={`the capability ${tab.needs}`} />
+          <NotAllowed missing={`the ${tab.needs} capability`} />
         )}
       </div>
       <SecretDialog />

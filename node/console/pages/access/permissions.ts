@@ -4,11 +4,11 @@ import type { Capability, Permission, RoleRequest, Verb } from "../../../contrac
 import { editableKey, NO_BYTES, formatKey, typedKey, utf8 } from "../../text/bytes.ts";
 
 export const CAPABILITIES: readonly (readonly [name: Capability, allows: string])[] = [
-  ["monitor", "see the detailed status of members"],
-  ["compact", "discard history, for all users"],
-  ["backup", "take backups, which have all keys and password hashes"],
-  ["operate", "change members, leader and alarms; a new member gets all data"],
-  ["access", "manage users, roles and tokens, within one's own rights"],
+  ["monitor", "view the detailed status of members"],
+  ["compact", "discard history for all users"],
+  ["backup", "take backups, which contain all keys and password hashes"],
+  ["operate", "manage members, leadership and alarms; a new member receives all data"],
+  ["access", "manage users, roles and tokens, within the user's own permissions"],
   ["audit", "read the audit log"],
 ];
 
@@ -50,7 +50,7 @@ export function keysInWords({ scope, key, end }: TypedPermission): string[] {
   const [first, last] = [formatKey(typedKey(key)), formatKey(typedKey(end))];
   if (scope === "all") return ["all keys"];
   if (scope === "range")
-    return end === "" ? ["all keys from ", first] : ["keys from ", first, " to just before ", last];
+    return end === "" ? ["all keys from ", first] : ["keys from ", first, " up to but excluding ", last];
   return [scope === "key" ? "the key " : "keys that begin with ", first];
 }
 

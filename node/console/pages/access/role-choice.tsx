@@ -18,14 +18,14 @@ export function RoleChoice(props: {
   const fitting = offered.filter((name) => name.includes(find));
   const displayed = [...new Set([...fitting.slice(0, DISPLAYED_MAX), ...chosen])].sort();
   const hint =
-    fitting.length > DISPLAYED_MAX ? `${counted(fitting.length, "role")} fit. Type more of the name.` : undefined;
+    fitting.length > DISPLAYED_MAX ? `${counted(fitting.length, "role")} match. Type more of the name.` : undefined;
   return (
     <fieldset class="access-group">
       <legend>Roles</legend>
       {offered.length > DISPLAYED_MAX && (
         <Field bare label="Find a role" placeholder="Find a role" value={find} onInput={setFind} hint={hint} />
       )}
-      {offered.length === 0 && <p class="quiet">There are none to choose from.</p>}
+      {offered.length === 0 && <p class="quiet">No roles are available.</p>}
       <div class="access-choices">
         {displayed.map((name) => (
           <Checkbox

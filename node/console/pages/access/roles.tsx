@@ -45,9 +45,9 @@ export function Roles(): VNode {
   const tenants = useLoad((signal) => readList<TenantInfo>("admin/v1/tenants", 1, signal), []).data?.items ?? [];
   const actions = (role: RoleInfo): VNode => {
     if (role.name === "root") return <span class="quiet">built in</span>;
-    if (tenants.some(({ name }) => name === role.name)) return <span class="quiet">comes with its tenant</span>;
+    if (tenants.some(({ name }) => name === role.name)) return <span class="quiet">managed by its tenant</span>;
     if (!reachesRole(role)) return <OutOfReach />;
-    const consequence = "Every user that has this role loses it at once. This cannot be undone.";
+    const consequence = "Every user that has this role loses it immediately. This cannot be undone.";
     return (
       <>
         <RowButton name="Edit" of={role.name} onClick={() => edited.open(role)} />
@@ -65,7 +65,7 @@ export function Roles(): VNode {
         </b>
       ),
     },
-    { name: "Allows", cell: (role) => <GrantList grants={grantsOf(role)} atMost={atMost} /> },
+    { name: "Permissions", cell: (role) => <GrantList grants={grantsOf(role)} atMost={atMost} /> },
     { name: "Actions", kind: "actions", cell: actions },
   ];
   return (
@@ -82,7 +82,7 @@ export function Roles(): VNode {
         ]}
         details={({ name }) => (
           <a class="button" href={link("access", "users", { find: name })}>
-            Find its users
+            Show users
           </a>
         )}
         action={
@@ -90,7 +90,7 @@ export function Roles(): VNode {
             New role
           </button>
         }
-        first={["A role says which keys its users may read, write and delete.", concord("role add orders")]}
+        first={["A role defines which keys its users can read, write and delete.", concord("role add orders")]}
       />
       {question}
       {edited.value && <RoleDialog {...edited.value} />}
@@ -137,8 +137,8 @@ function RoleDialog({ base, form }: Editing<RoleInfo, Grants>): VNode {
           />
         ))}
       </fieldset>
-      <section class="stack tight" aria-label="What changes">
-        <h3>What changes</h3>
+      <section class="stack tight" aria-label="Changes">
+        <h3>Changes</h3>
         {(
           [
             ["good", "Added", added],
@@ -154,9 +154,9 @@ function RoleDialog({ base, form }: Editing<RoleInfo, Grants>): VNode {
             ),
         )}
         {isUnfinished ? (
-          <p class="quiet">Each permission needs keys and a verb. Complete it, or remove it.</p>
+          <p class="quiet">Each permission needs keys and at least one verb. Complete or remove it.</p>
         ) : (
-          isSame && <p class="quiet">Nothing yet.</p>
+          isSame && <p class="quiet">No changes yet.</p>
         )}
       </section>
     </EditDialog>
@@ -177,7 +177,7 @@ function PermissionFields(props: {
       <Select label="Applies to" value={scope} choices={SCOPES} onChange={(chosen) => edit({ scope: chosen })} />
       {scope !== "all" && <Field label={KEY_LABELS[scope]} value={value.key} onInput={(key) => edit({ key })} mono />}
       {scope === "range" && (
-        <Field label="To just before" placeholder="No end" value={value.end} onInput={(end) => edit({ end })} mono />
+        <Field label="To (exclusive)" placeholder="No end" value={value.end} onInput={(end) => edit({ end })} mono />
       )}
       <div class="row wrap end">
         {VERBS.map((verb) => (

@@ -57,8 +57,8 @@ export function Tenants(): VNode {
   const [ask, question] = useDestruction();
   const manages = useManagesTenants();
   const own = /^([^/]+)\//.exec(me.value?.user ?? "")?.[1];
-  if (!may("access") && own === undefined) return <NotAllowed missing="the capability access" />;
-  const consequence = "Its users, roles and tokens are deleted too. Its keys stay. This cannot be undone.";
+  if (!may("access") && own === undefined) return <NotAllowed missing="the access capability" />;
+  const consequence = "Its users, roles and tokens are deleted too. Its keys are kept. This cannot be undone.";
   const columns: Column<TenantInfo>[] = [
     {
       name: "Tenant",
@@ -111,7 +111,7 @@ export function Tenants(): VNode {
         details={({ name }) =>
           may("access") && (
             <a class="button" href={link("access", "users", { find: `${name}/` })}>
-              Find its users
+              Show users
             </a>
           )
         }
@@ -123,7 +123,7 @@ export function Tenants(): VNode {
           )
         }
         first={[
-          "A tenant gives a team a prefix, limits, and users of its own.",
+          "A tenant gives a team its own prefix, limits and users.",
           concord("tenant add shop shop/ --keys 100000"),
         ]}
       />
@@ -156,25 +156,29 @@ function TenantDialog({ base, form }: Editing<TenantInfo, TenantForm>): VNode {
           label="Prefix"
           {...bind("prefix")}
           mono
-          hint="It cannot change. End it with a slash: shop would also take in shopping/."
+          hint="Cannot be changed later. End it with a slash, because shop would also match shopping/."
         />
       )}
       <LimitField
         label="Keys"
         {...bind("keys")}
-        hint={used ? `It has ${formatInteger(used.keys)} now.` : "Keys that are there already count."}
+        hint={used ? `Current usage: ${formatInteger(used.keys)}.` : "Existing keys count towards the limit."}
       />
       <LimitField
         label="Bytes"
         {...bind("bytes")}
-        hint={`${Number(bytes) > 0 ? `That is ${size(Number(bytes))}.` : "Of keys and values."} ${used ? `It has ${size(used.bytes)} now.` : ""}`}
+        hint={`${Number(bytes) > 0 ? `That is ${size(Number(bytes))}.` : "Total size of keys and values."} ${used ? `Current usage: ${size(used.bytes)}.` : ""}`}
       />
       <LimitField
         label="History"
         {...bind("history")}
         hint={`Bytes of old versions, which compaction frees.${Number(history) > 0 ? ` That is ${size(Number(history))}.` : ""}`}
       />
-      <LimitField label="Requests per second" {...bind("rate")} hint="Shared by all its users, at each member." />
+      <LimitField
+        label="Requests per second"
+        {...bind("rate")}
+        hint="Per member, shared by all of the tenant's users."
+      />
     </EditDialog>
   );
 }

@@ -68,7 +68,7 @@ async function issue(saving: Saving, request: () => Promise<CreatedToken>, close
   const created = await change(
     saving,
     request,
-    "The token has changed since it was shown to you. Close this, and look at it again",
+    "The token has changed since it was loaded. Close this dialog and review the current version",
   );
   if (created === undefined) return;
   close();
@@ -78,7 +78,7 @@ async function issue(saving: Saving, request: () => Promise<CreatedToken>, close
 function LostSecret({ saving }: { saving: Saving }): VNode | null {
   if (saving.state !== "unknown") return null;
   return (
-    <Note>If the list now has a new token, its secret was lost with the answer. Revoke it, and make another.</Note>
+    <Note>If the list now shows a new token, its secret was lost with the response. Revoke it and create another.</Note>
   );
 }
 
@@ -99,22 +99,17 @@ function NewTokenDialog({ form }: { form: TokenForm }): VNode {
       onClose={requested.clear}
     >
       {may("access") && (
-        <Field
-          label="For the user"
-          value={form.user}
-          onInput={(typed) => edit({ user: typed, roles: roles && [] })}
-          mono
-        />
+        <Field label="User" value={form.user} onInput={(typed) => edit({ user: typed, roles: roles && [] })} mono />
       )}
       <Field
         label="Description"
-        hint="Where it is used, so that you know what breaks without it."
+        hint="Note where the token is used, so that you know what depends on it."
         value={description}
         onInput={(typed) => edit({ description: typed })}
       />
       <Select label="Expires" value={lifetime} choices={LIFETIMES} onChange={(chosen) => edit({ lifetime: chosen })} />
       <Checkbox
-        label="Only some roles of the user"
+        label="Limit to some of the user's roles"
         checked={roles !== undefined}
         onChange={(is) => edit({ roles: is ? [] : undefined })}
       />
@@ -142,7 +137,7 @@ function RolesOfUser({
     [user],
   );
   return (
-    <Loading loaded={loaded} what="its roles">
+    <Loading loaded={loaded} what="the user's roles">
       {({ roles }) => <RoleChoice offered={roles} {...choice} />}
     </Loading>
   );
@@ -166,9 +161,9 @@ function RotateDialog({ old, overlap }: Rotation): VNode {
       onSubmit={() => issue(saving, request, rotation.clear)}
       onClose={rotation.clear}
     >
-      <p>You get a new token of {visible(old.user)} with the same roles, description and lifetime.</p>
+      <p>This creates a new token for {visible(old.user)} with the same roles, description and lifetime.</p>
       <Select
-        label="The old token ends"
+        label="Old token expires"
         value={overlap}
         choices={overlaps}
         onChange={(chosen) => rotation.set({ old, overlap: chosen })}
@@ -183,8 +178,8 @@ export function SecretDialog(): VNode | null {
   if (issued.value === undefined) return null;
   const { token, user } = issued.value;
   return (
-    <Dialog title={`The new token of ${visible(user)}`}>
-      <p>Copy it now. It is shown only this once: neither the cluster nor this browser keeps it.</p>
+    <Dialog title={`New token for ${visible(user)}`}>
+      <p>Copy the token now. It is shown only once, and neither the cluster nor this browser stores it.</p>
       <div class="command">
         <code>{token}</code>
         <CopyButton text={token} what="the token" />

@@ -45,7 +45,7 @@ const revocation = (token: TokenInfo): Destruction => ({
   action: "Revoke token",
   done: "revoked",
   name: token.id,
-  consequence: `Whatever uses this token of ${visible(token.user)} is refused at once. This cannot be undone.`,
+  consequence: `Clients that use this token to authenticate as ${visible(token.user)} lose access immediately. This cannot be undone.`,
   result: `Revoked the token ${token.id}.`,
   request: () => call("DELETE", `${tokensPath()}/${token.id}`, { headers: unchanged(token) }),
 });
@@ -55,7 +55,7 @@ export function Tokens(): VNode {
   const reaches = useOwnerReach();
   const { user: self, tokenId } = me.value ?? {};
   const isAdmin = may("access");
-  if (!isAdmin && self === undefined) return <NotAllowed missing="a user, or the capability access" />;
+  if (!isAdmin && self === undefined) return <NotAllowed missing="a signed-in user or the access capability" />;
   const mayChange = isAdmin || hasLogin();
   const user = isAdmin ? parameter("user") : "";
   const columns: Column<TokenInfo>[] = [
@@ -63,8 +63,8 @@ export function Tokens(): VNode {
       name: "Token",
       cell: ({ id, description, initial }) => (
         <>
-          <code>{id}</code> {id === tokenId && <Tag tone="accent">this sign-in</Tag>}{" "}
-          {initial && <Tag>first token</Tag>}
+          <code>{id}</code> {id === tokenId && <Tag tone="accent">current session</Tag>}{" "}
+          {initial && <Tag>initial token</Tag>}
           <div class="quiet small">{visible(description)}</div>
         </>
       ),
@@ -72,7 +72,7 @@ export function Tokens(): VNode {
     { name: "User", cell: (token) => <Name kind="user" name={token.user} /> },
     {
       name: "Roles",
-      cell: ({ roles }) => (roles ? <RoleNames names={roles} /> : <span class="quiet">all of its user</span>),
+      cell: ({ roles }) => (roles ? <RoleNames names={roles} /> : <span class="quiet">all of the user's roles</span>),
     },
     { name: "Created", cell: ({ createdAt }) => <Ago ms={Date.parse(createdAt)} /> },
     { name: "Expires", cell: ({ expiresAt }) => <Expiry at={expiresAt} /> },
@@ -115,7 +115,7 @@ export function Tokens(): VNode {
           )
         }
         first={[
-          "An application signs in with a token.",
+          "Applications authenticate with tokens.",
           concord(`token create ${shellWord(owner || "web")} --expires 90d`),
         ]}
       />

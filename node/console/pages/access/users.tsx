@@ -39,15 +39,16 @@ export const logout = (name: string): Destruction => ({
   action: "Sign out",
   done: "signed out",
   name: visible(name),
-  consequence: "Wherever this user has signed in with the password, it has to sign in again. Its tokens stay valid.",
-  result: `Ended the logins of ${visible(name)}.`,
+  consequence: "This signs the user out of all password sessions. The user's tokens stay valid.",
+  result: `Signed out ${visible(name)} everywhere.`,
   request: () => callNamed("POST", pathOf("user", name, "/logout")),
 });
 
 export function Users(): VNode {
   const [ask, question] = useDestruction();
   const reaches = useUserReach();
-  const consequence = "Its tokens and logins end at once. Its keys stay. This cannot be undone.";
+  const consequence =
+    "The user's tokens and sessions are revoked immediately. No keys are deleted. This cannot be undone.";
   const columns: Column<UserInfo>[] = [
     {
       name: "User",
@@ -90,19 +91,19 @@ export function Users(): VNode {
       <GrantsByRole names={roles} />
       {subjects.length > 0 && (
         <p>
-          JWTs with these subjects prove this user: <code>{visible(subjects.join(", "))}</code>
+          JWTs with these subjects authenticate as this user: <code>{visible(subjects.join(", "))}</code>
         </p>
       )}
       <div class="row wrap">
         <a class="button" href={link("access", "tokens", { user: name })}>
-          Its tokens
+          Show tokens
         </a>
         <a class="button" href={link("access", "can", { user: name })}>
-          Check what it can do
+          Check this user's permissions
         </a>
         {may("audit") && (
           <a class="button" href={link("access", "audit", { user: name })}>
-            What it did
+            Show audit log
           </a>
         )}
         {hasPassword && reaches({ roles }) === true && (
@@ -125,7 +126,10 @@ export function Users(): VNode {
             New user
           </button>
         }
-        first={["Give every application and person a user. Begin with root:", concord("user add root --roles root")]}
+        first={[
+          "Create a user for each application and person. Start with root:",
+          concord("user add root --roles root"),
+        ]}
       />
       {question}
       {edited.value && <UserDialog {...edited.value} />}
@@ -151,7 +155,7 @@ function UserDialog({ base, form }: Editing<UserInfo, UserForm>): VNode {
       editor={edited}
       body={body}
       disabled={!isLimit(form.rate)}
-      nameHint="shop/ann belongs to the tenant shop."
+      nameHint="A name such as shop/ann belongs to the tenant shop."
     >
       <Loading loaded={roles} what="the roles">
         {({ items }) => (
@@ -172,14 +176,14 @@ function UserDialog({ base, form }: Editing<UserInfo, UserForm>): VNode {
           onInput={setPassword}
           hint={
             hasPassword
-              ? "Empty keeps the password. A new one ends all logins."
-              : "Applications need none: give them a token."
+              ? "Leave empty to keep the current password. Changing it signs the user out everywhere."
+              : "Optional. Applications should use a token instead."
           }
         />
       )}
       <LimitField
         label="Requests per second"
-        hint="At each member."
+        hint="Per member."
         value={form.rate}
         onInput={(rate) => edited.edit({ rate })}
       />
@@ -198,7 +202,7 @@ function UserDialog({ base, form }: Editing<UserInfo, UserForm>): VNode {
         />
       </div>
       {base !== undefined && base.name === me.value?.user && (
-        <Note>This is you. What you take away, you lose at once.</Note>
+        <Note>You are editing your own user. You immediately lose any access that you remove.</Note>
       )}
     </EditDialog>
   );

@@ -21,7 +21,7 @@ export interface ListProps {
 }
 
 export const gapText = ({ from, to }: Gap): string =>
-  from === to ? `Revision ${from} was not followed` : `Revisions ${from} to ${to} were not followed`;
+  from === to ? `Revision ${from} was skipped` : `Revisions ${from} to ${to} were skipped`;
 
 /**
  * Only the rows in sight are elements. Their key is their place, so a paint changes texts and makes no elements.

@@ -43,8 +43,8 @@ function Choices(): VNode {
   const prefixes = me.value === undefined ? [] : readablePrefixes(me.value, NO_BYTES);
   if (prefixes.length === 0) return <NotAllowed missing="permission to read a prefix" />;
   return (
-    <Empty title="Choose what to follow">
-      <p>You may read the keys that begin with one of these:</p>
+    <Empty title="Choose a prefix to watch">
+      <p>You can read the keys under these prefixes:</p>
       <div class="row wrap">
         {prefixes.map((prefix) => (
           <a key={percentEncoded(prefix)} class="button mono" href={linkWith({ prefix })}>

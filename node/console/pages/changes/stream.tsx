@@ -66,13 +66,13 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
     <div class="panel">
       <header>
         {watch !== "running" || lostAt.value !== undefined ? (
-          <State tone="idle">{watch === "starting" ? "Starting" : "Not following"}</State>
+          <State tone="idle">{watch === "starting" ? "Starting" : "Not watching"}</State>
         ) : paused !== undefined ? (
-          <State tone="idle">Paused, {formatInteger(painted.count - paused.count)} since</State>
+          <State tone="idle">Paused, {formatInteger(painted.count - paused.count)} new</State>
         ) : (
-          <State tone={feed.isBehind ? "warn" : "good"}>{feed.isBehind ? "Behind, catching up" : "Following"}</State>
+          <State tone={feed.isBehind ? "warn" : "good"}>{feed.isBehind ? "Catching up" : "Watching"}</State>
         )}
-        <b class="changes-number" role="group" aria-label="Changes seen">
+        <b class="changes-number" role="group" aria-label="Changes received">
           {counted(painted.count, "change")}
         </b>
         <span class="quiet changes-number">
@@ -92,19 +92,19 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
           </button>
         </div>
       </header>
-      {typeof watch === "object" && <Note tone="warn">No changes come. {explained(watch)}</Note>}
+      {typeof watch === "object" && <Note tone="warn">The watch has stopped. {explained(watch)}</Note>}
       {lastGap !== undefined && lastGap !== dismissed && (
         <Note>
           <span>
-            <b>Changes may be missing.</b> {gapText(lastGap)}. That happens when this tab is hidden for a minute, when
-            values are switched, or when history is compacted before it arrives.
+            <b>Changes may be missing.</b> {gapText(lastGap)}. This happens when this tab is hidden for a minute, when
+            you toggle Values, or when changes are compacted before they arrive.
           </span>
           <button onClick={() => dismiss(lastGap)}>Dismiss</button>
         </Note>
       )}
       {entries.length === 0 ? (
         <Empty title="No changes yet">
-          <p>They appear here as they happen. Try this:</p>
+          <p>Changes appear here as they happen. Try this:</p>
           <Command text={concord(only === "delete" ? `del ${example}` : `put ${example} hello`)} />
         </Empty>
       ) : (
@@ -114,7 +114,7 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
         {find === ""
           ? `Newest first, with the time of arrival. Pause to scroll through the last ${formatInteger(HELD_MAX)}.`
           : `Found in ${formatInteger(changesIn(found))} of the last ${counted(changesIn(entries), "change")}, by key${showsValues ? " and value" : ""}.`}
-        {showsValues && ` Values are cut after ${VALUE_BYTES} bytes.`}
+        {showsValues && ` Values are truncated to ${VALUE_BYTES} bytes.`}
       </footer>
     </div>
   );

@@ -18,7 +18,7 @@ export interface Index extends IndexStatus {
   readonly row: Row;
 }
 
-const CHANGED = "Someone else has changed or deleted this index. Close this, and look at it again";
+const CHANGED = "Someone else has changed or deleted this index. Close this dialog and review the current version";
 
 const putOf = ({ name, prefix, path }: NewIndex): ReturnType<typeof putIndexOf> =>
   putIndexOf(name, { prefix, path: path as Path });
@@ -31,7 +31,7 @@ export function CreateDialog({ form, reload }: { form: NewIndex; reload: () => v
     mono: true,
   });
   const create = async (): Promise<void> => {
-    const taken = "An index of this name exists. Choose another name, or delete that one first";
+    const taken = "An index with this name already exists. Choose another name, or delete the existing index first";
     const { state } = await saving.run((key) =>
       changeIf([when.missing(INDEX_PREFIX + form.name)], [putOf(form)], taken, key),
     );
@@ -51,13 +51,19 @@ export function CreateDialog({ form, reload }: { form: NewIndex; reload: () => v
       onClose={newIndex.clear}
     >
       <Field label="Name" {...field("name")} autofocus />
-      <Field label="Prefix" {...field("prefix")} hint="It serves queries within this prefix. Empty for all keys." />
+      <Field
+        label="Prefix"
+        {...field("prefix")}
+        hint="The index serves queries within this prefix. Leave empty for all keys."
+      />
       <Field
         label="Path"
         {...field("path")}
-        hint="The field that they test, such as /email. Empty for the whole value."
+        hint="The field to index, such as /email. Leave empty for the whole value."
       />
-      <p class="quiet">Each member builds it in its memory, in the background. Queries scan until then.</p>
+      <p class="quiet">
+        Each member builds the index in memory, in the background. Queries use a scan until it is ready.
+      </p>
     </ChangeDialog>
   );
 }
@@ -90,8 +96,8 @@ export function DeleteDialog({ index: { name, row }, reload, onClose }: Props): 
       onClose={onClose}
     >
       <p>
-        No key is deleted. Queries that used the index will scan: they find the same keys, more slowly. To get it back,
-        create it again with the same prefix and path.
+        No keys are deleted. Queries that used the index fall back to a scan, which is slower but finds the same keys.
+        To restore the index, create it again with the same prefix and path.
       </p>
     </ConfirmDialog>
   );
@@ -108,14 +114,15 @@ export function RebuildDialog({ index, reload, onClose }: Props): VNode {
   };
   return (
     <ChangeDialog
-      title="Build this index again?"
-      action="Build again"
+      title="Rebuild this index?"
+      action="Rebuild index"
       saving={saving}
       onSubmit={rebuild}
       onClose={onClose}
     >
       <p>
-        Make room for <code>{visible(index.name)}</code> first. Otherwise the largest index is dropped again.
+        Free up index memory for <code>{visible(index.name)}</code> first, by deleting another index or raising the
+        quota. Otherwise the largest index is dropped again.
       </p>
     </ChangeDialog>
   );

@@ -87,7 +87,7 @@ export default function IndexesPage(): VNode {
   return (
     <Page
       title="Indexes"
-      detail="They make queries faster, and never change what they find"
+      detail="Indexes speed up queries without changing their results"
       actions={
         mayRead &&
         may("write", DEFINITIONS) && (
@@ -97,7 +97,7 @@ export default function IndexesPage(): VNode {
         )
       }
     >
-      {mayRead ? <Indexes /> : <NotAllowed missing={`read on ${INDEX_PREFIX}`} />}
+      {mayRead ? <Indexes /> : <NotAllowed missing={`permission to read ${INDEX_PREFIX}`} />}
     </Page>
   );
 }
@@ -110,7 +110,7 @@ function Indexes(): VNode {
     return (
       <>
         {index.state === "noSpace" && may("write", definition) && (
-          <button onClick={() => setOpen({ Dialog: RebuildDialog, index })}>Build again</button>
+          <button onClick={() => setOpen({ Dialog: RebuildDialog, index })}>Rebuild</button>
         )}
         {may("delete", definition) && (
           <button aria-label={`Delete ${visible(index.name)}`} onClick={() => setOpen({ Dialog: DeleteDialog, index })}>
@@ -126,13 +126,13 @@ function Indexes(): VNode {
         {(indexes) =>
           indexes.length === 0 ? (
             <Empty title="No indexes">
-              <p>Every query works without one. Create one when you often look for a few rows among many thousands.</p>
+              <p>Queries work without indexes. Create one if you often look for a few keys among many thousands.</p>
               <Command text={concord("index create by-email users/ /email")} />
             </Empty>
           ) : (
             <Panel
-              title={`At member ${visible(status.value?.memberName ?? "")}`}
-              detail="Each member builds its own. Together they may take a tenth of the quota."
+              title={`On member ${visible(status.value?.memberName ?? "")}`}
+              detail="Each member builds its own indexes. Together they can use up to 10% of the quota."
             >
               <Table
                 label="Indexes"

@@ -45,8 +45,8 @@ export function KeyBrowser({ selected, total }: { selected: string; total: numbe
         <Form class="row" onSubmit={enter}>
           <Field
             bare
-            label="Keys that begin with, or *text* to search names"
-            placeholder="Begins with, or *text*"
+            label="Key prefix, or *text* to search key names"
+            placeholder="Prefix, or *text*"
             value={find}
             onInput={(text) => setParameters({ find: text })}
           />

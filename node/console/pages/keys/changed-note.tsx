@@ -37,7 +37,7 @@ export function ChangedNote(props: { path: Uint8Array; revision: number; onShow?
             <b>
               {verb} {author === undefined ? "in the meantime" : `by ${author}`}.
             </b>{" "}
-            {onShow === undefined && "Your text stays. When you save, you can apply it to theirs."}
+            {onShow === undefined && "Your edit is kept. When you save, you can merge it with their change."}
           </span>
           {onShow !== undefined && <button onClick={onShow}>Show</button>}
         </Note>

@@ -86,9 +86,9 @@ function Resolution(props: Props & { row: Row | undefined; changedAtMs: number |
         <button class="plain" onClick={() => onEnd(false)}>
           Discard mine
         </button>
-        <button onClick={() => onChange({ ...edit, step: "edit", remark: undefined })}>Back to my text</button>
+        <button onClick={() => onChange({ ...edit, step: "edit", remark: undefined })}>Back to editing</button>
         <button class="primary" onClick={() => onChange(result.edit)}>
-          {row === undefined ? "Create it again with mine" : "Apply mine to theirs"}
+          {row === undefined ? "Recreate with my value" : "Merge changes"}
         </button>
       </div>
     </>
@@ -126,7 +126,7 @@ function Fields(props: { conflicts: readonly FieldConflict[]; onChoose: (path: s
       <p class="quiet">
         Choose the value to keep. An array counts as one value.{" "}
         {conflicts.length > CONFLICTS_DISPLAYED &&
-          `Only the first ${CONFLICTS_DISPLAYED} are listed: check the rest in the review.`}
+          `Only the first ${CONFLICTS_DISPLAYED} are listed. Check the rest in the review.`}
       </p>
       <div class="panel keys-conflicts">
         <Table

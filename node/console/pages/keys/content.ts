@@ -96,6 +96,6 @@ function withEndsOf(original: string, edited: string): string {
 export function mistakeIn(content: Content): string | undefined {
   if (content.format === "json") return jsonMistake(content.text);
   return content.format === "hex" && bytesOf(content) === undefined
-    ? "Each byte needs two digits from 0 to 9 and a to f."
+    ? "Each byte must be two hex digits (0-9, a-f)."
     : undefined;
 }

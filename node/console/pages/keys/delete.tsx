@@ -35,7 +35,7 @@ export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose
       saving,
       { prefix },
       unchanged,
-      (keys) => `${counted(keys, "key")} of ${formatKey(prefix)}`,
+      (keys) => `${counted(keys, "key")} under ${formatKey(prefix)}`,
     );
     if (result === "deleted") onClose();
     if (result === "changed")
@@ -55,15 +55,15 @@ export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose
       onClose={onClose}
     >
       <p>
-        This deletes every key that begins with <code>{formatKey(prefix)}</code>, {size(shown.bytes)} in all, for all
-        clients. If one of them has changed since revision {shown.revision}, or one is new, nothing is deleted.
+        This deletes every key that begins with <code>{formatKey(prefix)}</code>, {size(shown.bytes)} in total, for all
+        clients. If any of them was created or changed after revision {shown.revision}, nothing is deleted.
       </p>
       <DeletedKeys key={shown.revision} prefix={prefix} folder={shown} />
       {may("write", { prefix }) && (
         <div class="stack tight">
           <p class="quiet">
-            To get them back, choose Undo afterwards, or run this while the history is kept. The command also undoes
-            later changes in the folder. Keys with a lease stay deleted, and TTLs are not restored.
+            To restore them, choose Undo afterwards, or run this command before the history is compacted. The command
+            also undoes later changes in the folder. Keys with a lease stay deleted, and TTLs are not restored.
           </p>
           <Command text={concord(`revert ${shellWord(prefix)} ${shown.revision}`)} />
         </div>
@@ -72,7 +72,7 @@ export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose
       {shown !== props.shown && (
         <Note key={`changed ${shown.revision}`} tone="warn">
           <span>
-            <b>Not deleted.</b> The folder has changed in the meantime, and has {keys} now.
+            <b>Not deleted.</b> The folder has changed and now has {keys}.
           </span>
         </Note>
       )}
@@ -123,14 +123,14 @@ export function DeleteKey({ row, onClose }: { row: Row; onClose: () => void }): 
       </p>
       {may("write", { key }) && row.lease === undefined && (
         <p class="quiet">
-          To get it back, choose Undo afterwards, or restore revision {row.modRevision} from its History tab while the
-          history is kept. A TTL is not restored.
+          To restore it, choose Undo afterwards, or restore revision {row.modRevision} from its History tab before the
+          history is compacted. A TTL is not restored.
         </p>
       )}
       {hasChanged && (
         <Note tone="warn">
           <span>
-            <b>Not deleted.</b> The key has changed since you opened it. Cancel, and look at it again.
+            <b>Not deleted.</b> The key has changed since you opened it. Cancel and review the current value.
           </span>
         </Note>
       )}
@@ -166,7 +166,7 @@ async function undo(saving: Saving, selection: Selection, revision: number): Pro
   const outcome = await saving.run(() => store().revert(selection, revision - 1, { until: revision }));
   announceChange();
   if (outcome.state !== "saved") {
-    const title = outcome.state === "failed" ? "Not undone." : "Unknown whether it was undone.";
+    const title = outcome.state === "failed" ? "Undo failed." : "The undo may or may not have been applied.";
     const action = { name: "Try again", run: () => undo(saving, selection, revision) };
     notify({ text: `${title} ${explained(outcome.error)}`, action });
     return;

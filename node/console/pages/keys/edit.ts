@@ -58,7 +58,10 @@ export interface Rebased {
   readonly conflicts: readonly FieldConflict[];
 }
 
-const BOTH_KEPT = { tone: "idle", text: "Their change is kept. Your change adds the following to it." } as const;
+const BOTH_KEPT = {
+  tone: "idle",
+  text: "Their change is kept. Your change is applied on top of it, as shown below.",
+} as const;
 
 /**
  * Applies an edit to the row that someone else has saved: JSON by field, other text by line.

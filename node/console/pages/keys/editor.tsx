@@ -47,7 +47,7 @@ export function CreateKey({ path }: { path: Uint8Array }): VNode {
       {may("write") ? (
         <Editor path={key} edit={edit} onChange={kept.set} onEnd={onEnd} />
       ) : (
-        <NotAllowed missing="the permission to write some keys" />
+        <NotAllowed missing="permission to write keys" />
       )}
     </Detail>
   );
@@ -68,7 +68,7 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
   useEffect(() => form.current?.querySelector<HTMLElement>("input[type=text], textarea")?.focus(), []);
   const isAllowed = path.length > 0 && may("write", { key: path }) && may("read", { key: path });
   // What expires is deleted, so it takes that permission.
-  const expiries: [KeyEdit["expiry"], string][] = [["keep", base.expires ? "as it does now" : "never"]];
+  const expiries: [KeyEdit["expiry"], string][] = [["keep", base.expires ? "unchanged" : "never"]];
   if (base.expires) expiries.push(["never", "never"]);
   if (path.length === 0 || may("delete", { key: path })) expiries.push(["ttl", "after …"], ["lease", "with a lease …"]);
   const wrong = (text: string, parsed: unknown, advice: string): string | undefined =>
@@ -83,8 +83,8 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
             mono
             label="Key"
             value={name}
-            hint="Slashes make folders. For bytes that are not text, write base64: and their base64."
-            error={isAllowed || path.length === 0 ? undefined : "You may not both read and write a key of this name."}
+            hint="Slashes create folders. For a binary key, enter base64: followed by the encoded bytes."
+            error={isAllowed || path.length === 0 ? undefined : "You need permission to both read and write this key."}
             onInput={(text) => set({ name: text })}
           />
         )}
@@ -96,7 +96,7 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
               label="Time to live"
               placeholder="90 s, 15 min, 2 h or 7 d"
               value={edit.ttl}
-              error={wrong(edit.ttl, ttlMsOf(edit.ttl), "Write a number and s, min, h or d.")}
+              error={wrong(edit.ttl, ttlMsOf(edit.ttl), "Enter a number followed by s, min, h or d.")}
               onInput={(ttl) => set({ ttl })}
             />
           )}
@@ -105,7 +105,7 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
               mono
               label="Lease ID"
               value={edit.lease}
-              error={wrong(edit.lease, leaseOf(edit.lease), "An id has up to 16 hex digits.")}
+              error={wrong(edit.lease, leaseOf(edit.lease), "Enter a lease ID of up to 16 hex digits.")}
               onInput={(lease) => set({ lease })}
             />
           )}
@@ -113,7 +113,7 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
             label="Content type"
             placeholder="none"
             value={edit.contentType}
-            error={isContentType(edit.contentType) ? undefined : "It has up to 255 ASCII characters."}
+            error={isContentType(edit.contentType) ? undefined : "Use at most 255 ASCII characters."}
             onInput={(contentType) => set({ contentType })}
           />
         </div>
@@ -151,9 +151,12 @@ function ValueField({ content, mistake, onChange }: ValueFieldProps): VNode {
   const upload = (input: HTMLInputElement): void => {
     const [file] = input.files ?? [];
     if (file === undefined) return;
-    reading.run("Not uploaded.", async () => {
+    reading.run("Upload failed.", async () => {
       if (file.size > FILE_BYTES_MAX)
-        throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", `The file has more than ${size(FILE_BYTES_MAX)}`);
+        throw new ConcordError(
+          "CONCORD_REQUEST_TOO_LARGE",
+          `The file is larger than the limit of ${size(FILE_BYTES_MAX)}`,
+        );
       onChange(contentOf(new Uint8Array(await file.arrayBuffer())));
     });
     input.value = "";
@@ -219,7 +222,7 @@ function ValueField({ content, mistake, onChange }: ValueFieldProps): VNode {
         ) : format === "json" ? (
           <State tone="good">Valid JSON, {length}</State>
         ) : (
-          <span class="quiet">{format === "file" ? `${length}: too long to edit here.` : length}</span>
+          <span class="quiet">{format === "file" ? `${length}: too large to edit here.` : length}</span>
         )}
       </small>
     </div>

@@ -52,7 +52,7 @@ export function FolderView({ prefix }: { prefix: Uint8Array }): VNode {
   );
   return (
     <Detail
-      label={prefix.length === 0 ? "Top level" : "The chosen folder"}
+      label={prefix.length === 0 ? "Top level" : "Selected folder"}
       path={prefix}
       detail={folder && `${counted(folder.keys, "key")}, ${size(folder.bytes)}`}
       actions={actions}
@@ -66,7 +66,7 @@ export function FolderView({ prefix }: { prefix: Uint8Array }): VNode {
             <Entries prefix={prefix} folder={data} readAt={loaded.at} />
           ) : (
             <Empty title={prefix.length === 0 ? "No keys yet" : "No keys in this folder"}>
-              <p>A folder is there for as long as a key begins with its name. Create a key here, or in a terminal:</p>
+              <p>A folder exists as long as a key begins with its name. Create a key here, or in a terminal:</p>
               <Command text={concord(`put ${shellWord(joinBytes(prefix, utf8("greeting")))} hello`)} />
             </Empty>
           )
@@ -117,7 +117,7 @@ function Entries({ prefix, folder, readAt }: { prefix: Uint8Array; folder: Folde
     <>
       <div class="keys-entries">
         <Table
-          label="Keys of the folder"
+          label="Folder contents"
           columns={columns}
           rows={entries}
           idOf={(entry) => percentEncoded(pathOf(entry))}

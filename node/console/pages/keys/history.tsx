@@ -42,7 +42,7 @@ export function KeyHistory({ path }: { path: Uint8Array }): VNode {
       <Loading loaded={loaded} what="the history">
         {(history) =>
           changes.length === 0 ? (
-            <Empty title="No changes of this key are kept" />
+            <Empty title="No history for this key" />
           ) : (
             <Changes path={path} history={history} toRevision={toRevision} />
           )
@@ -50,8 +50,8 @@ export function KeyHistory({ path }: { path: Uint8Array }): VNode {
       </Loading>
       <footer class="row wrap">
         <span class="quiet small">
-          {compacted > 0 ? `History before revision ${compacted} was compacted. ` : "All changes are still kept. "}
-          <a href={link("settings", "", { find: "compact" })}>How long history is kept</a>
+          {compacted > 0 ? `History before revision ${compacted} was compacted. ` : "No history has been compacted. "}
+          <a href={link("settings", "", { find: "compact" })}>Retention settings</a>
         </span>
         <div class="row end">
           {toRevision > 0 && (
@@ -83,7 +83,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
   const opened = parameter("revision");
 
   const restore = ({ revision }: Change, at: number): void =>
-    task.run("Cannot restore it.", async (signal) => {
+    task.run("Restore failed.", async (signal) => {
       // The oldest change may lie before the compaction, where no read can name its revision.
       const page = { toRevision: toRevision === 0 ? history.revision : toRevision, limit: at + 1, signal };
       const old = isTruncated(changes[at]?.value) ? (await store().history(path, page)).changes[at] : changes[at];
@@ -93,7 +93,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
         content: contentOf(old.value.value),
         contentType: old.value.contentType ?? "",
         step: "review",
-        remark: { tone: "idle", text: `This restores the value of revision ${revision}, as a new change.` },
+        remark: { tone: "idle", text: `This restores the value of revision ${revision} as a new change.` },
       });
       setParameters({ tab: "", revision: "", until: "" });
     });
@@ -129,8 +129,8 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
   const details = (change: Change): ComponentChildren => {
     if (String(change.revision) !== opened) return false;
     const [after, before] = [change.value, changes[displayed.indexOf(change) + 1]?.value];
-    if (isTruncated(after) || isTruncated(before)) return <p>The value is too long to compare here.</p>;
-    return <ValueDiff label="What changed" before={before?.value ?? NO_BYTES} after={after?.value ?? NO_BYTES} />;
+    if (isTruncated(after) || isTruncated(before)) return <p>The value is too large to compare here.</p>;
+    return <ValueDiff label="Changes" before={before?.value ?? NO_BYTES} after={after?.value ?? NO_BYTES} />;
   };
   const columns: Column<Change>[] = [
     column("Revision", ({ revision }) => <b>{revision}</b>),
@@ -147,7 +147,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
     <>
       {task.note}
       {kept.value !== undefined && (
-        <Note>You are editing this key. Save or cancel that before you restore a value.</Note>
+        <Note>You are editing this key. Save or cancel your edit before you restore a value.</Note>
       )}
       <Table label="History" columns={columns} rows={displayed} idOf={({ revision }) => revision} details={details} />
     </>
@@ -157,7 +157,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
 function summaryOf(after: Row | undefined, before: Row | undefined): ComponentChildren {
   if (after === undefined) return <Tag tone="bad">deleted</Tag>;
   if (after.version === 1) return <Tag tone="good">created</Tag>;
-  if (before === undefined) return "The oldest value that is kept";
+  if (before === undefined) return "Oldest retained value";
   if (isTruncated(before) || isTruncated(after)) return `${size(before.valueBytes)} → ${size(after.valueBytes)}`;
   return summary(before.value, after.value);
 }

@@ -29,7 +29,7 @@ import { useTask } from "./task.tsx";
 import { Usage } from "./usage.tsx";
 import { Value } from "./value.tsx";
 
-const LABEL = "The chosen key";
+const LABEL = "Selected key";
 const TABS = [
   ["", "Value"],
   ["history", "History"],
@@ -46,7 +46,7 @@ export function KeyView({ path }: { path: Uint8Array }): VNode {
   if (may("read", { key: path })) return <ReadableKey path={path} />;
   return (
     <Detail label={LABEL} path={path}>
-      <NotAllowed missing="the permission to read this key" />
+      <NotAllowed missing="permission to read this key" />
       <Similar path={path} />
     </Detail>
   );
@@ -69,7 +69,7 @@ function ReadableKey({ path }: { path: Uint8Array }): VNode {
   const isEditing = edit !== undefined && tab === "";
 
   const beginEdit = (): void =>
-    task.run("Cannot edit it now.", async (signal) => {
+    task.run("Could not open the editor.", async (signal) => {
       kept.set(editOf(await store().read(path, { signal })));
       setParameters({ tab: "" });
     });
@@ -103,7 +103,7 @@ function ReadableKey({ path }: { path: Uint8Array }): VNode {
           </>
         )}
       </Loading>
-      <Tabs label="Views of the key" tabs={tabs} />
+      <Tabs label="Key views" tabs={tabs} />
       {tab === "history" && <KeyHistory path={path} />}
       {tab === "use" && <Usage path={path} />}
       {isEditing && <Editor path={path} edit={edit} onChange={kept.set} onEnd={endEdit} />}
@@ -139,18 +139,18 @@ function ValueTab({ row, format }: { row: Row; format: Format }): VNode {
   const choice = parameter("formatted");
   const isFormatted = format === "json" && (choice === "" ? isOneLine(textOf(row.value) ?? "") : choice !== "no");
   const save = (): void =>
-    task.run("Not downloaded.", async (signal) => {
+    task.run("Download failed.", async (signal) => {
       const all = format === "file" ? await store().read(row.keyBytes, { ...LOCAL, signal }) : row;
       if (all?.modRevision !== row.modRevision)
-        throw new ConcordError("CONCORD_CONDITION_FAILED", "The key has changed. Show its new value first");
+        throw new ConcordError("CONCORD_CONDITION_FAILED", "The key has changed. Load its new value first");
       download(lastName(row.keyBytes), [all.value]);
     });
   if (row.valueBytes === 0) return <Empty title="The value is empty" />;
   return (
     <>
       {format === "file" ? (
-        <Empty title={`${size(row.valueBytes)} are too many to show here`}>
-          <p>Values of more than {size(DISPLAYED_BYTES_MAX)} are downloaded and uploaded as files.</p>
+        <Empty title={`The value is too large to display (${size(row.valueBytes)})`}>
+          <p>Values larger than {size(DISPLAYED_BYTES_MAX)} are downloaded and uploaded as files.</p>
         </Empty>
       ) : (
         <Value bytes={row.value} format={format} isFormatted={isFormatted} />

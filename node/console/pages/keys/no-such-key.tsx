@@ -16,7 +16,7 @@ export function NoSuchKey({ path }: { path: Uint8Array }): VNode {
   const last = past.data?.changes[0];
   return (
     <>
-      <Empty title="There is no key of this name">
+      <Empty title="Key not found">
         {last?.type === "delete" && (
           <p>
             It was deleted in revision {last.revision}. <a href={linkWith({ tab: "history" })}>Its history</a> has the
@@ -49,8 +49,8 @@ export function Similar({ path }: { path: Uint8Array }): VNode | null {
   if (entries.length === 0) return null;
   return (
     <footer class="stack tight">
-      <h3>{entries.length > SIMILAR_MAX ? `The first ${SIMILAR_MAX} that begin with it` : "These begin with it"}</h3>
-      <ul class="keys-similar" aria-label="Keys that begin with it">
+      <h3>{entries.length > SIMILAR_MAX ? `First ${SIMILAR_MAX} keys with this prefix` : "Keys with this prefix"}</h3>
+      <ul class="keys-similar" aria-label="Keys with this prefix">
         {entries.slice(0, SIMILAR_MAX).map(({ name, href, keys }) => (
           <li key={href}>
             <a class="mono" href={href}>

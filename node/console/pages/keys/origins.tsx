@@ -10,7 +10,7 @@ import { Ago } from "../../shared/time.tsx";
 import { link } from "../../text/address.ts";
 import { visible } from "../../text/bytes.ts";
 
-const CAUSES = { leaseExpired: "its lease's end", leaseRevoked: "its lease's revocation", ttlExpired: "its expiry" };
+const CAUSES = { leaseExpired: "lease expiry", leaseRevoked: "lease revocation", ttlExpired: "TTL expiry" };
 
 /** In the order of the changes. Empty until the member has answered: the page is of use without them. */
 export function useOrigins(changes: readonly { keyBytes: Uint8Array; revision: number }[]): readonly Origin[] {

@@ -21,7 +21,7 @@ export default function KeysPage(): VNode {
   if (may("read")) return <Keys />;
   return (
     <Page title="Keys">
-      <NotAllowed missing="the permission to read some keys" />
+      <NotAllowed missing="permission to read keys" />
     </Page>
   );
 }

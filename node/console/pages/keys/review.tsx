@@ -53,7 +53,7 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
         <p class="quiet">If someone else {isNew ? "creates" : "changes"} this key first, nothing is saved.</p>
       </div>
       {remark !== undefined && <Note tone={remark.tone}>{remark.text}</Note>}
-      <ValueDiff label="What changes" before={before} after={put.value} />
+      <ValueDiff label="Changes" before={before} after={put.value} />
       {others.map((text) => (
         <p key={text}>{text}</p>
       ))}
@@ -61,7 +61,7 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
       {refused === edit && (
         <Note tone="bad">
           <span>
-            <b>Not saved.</b> This key exists already. Go back and choose another name.
+            <b>Not saved.</b> This key already exists. Go back and choose another name.
           </span>
           <a class="button" href={keyLink(path)}>
             Open it

@@ -83,8 +83,8 @@ export function Search({ text, total }: { text: string; total: number | undefine
             : `Searched all ${counted(looked, "key")}.`}{" "}
           {hits.length > 0 && `${formatInteger(hits.length)} found.`}
           {hits.length + ranges.length + unread === 0 &&
-            `Not found: no name has “${visible(text)}”. Upper and lower case differ.`}
-          {unread > 0 && ` ${counted(unread, "name")} could not be searched.`}
+            `No key contains “${visible(text)}”. The search is case-sensitive.`}
+          {unread > 0 && ` ${counted(unread, "key")} could not be searched.`}
         </p>
         {ranges.length > 0 && end !== undefined && (
           <button aria-disabled={isRunning} onClick={resume}>
@@ -93,7 +93,7 @@ export function Search({ text, total }: { text: string; total: number | undefine
         )}
       </div>
       {error !== undefined && <Note tone="warn">{explained(error)}</Note>}
-      <ul class="keys-hits" aria-label="Found keys">
+      <ul class="keys-hits" aria-label="Search results">
         {hits.map((key) => (
           <li key={percentEncoded(key)}>
             <a

@@ -46,7 +46,7 @@ interface Props {
 export function ExportButton({ prefix, task }: Props): VNode {
   const [read, setRead] = useState(0);
   const save = (): void =>
-    task.run("Not exported.", async (signal) => {
+    task.run("Export failed.", async (signal) => {
       setRead(0);
       const ranges = readableRanges(me.peek(), prefix);
       const options = { ...LOCAL, signal, onProgress: setRead };
@@ -67,7 +67,7 @@ export function ImportButton({ prefix, task }: Props): VNode {
   const [plan, setPlan] = useState<ImportPlan>();
   const choose = (input: HTMLInputElement): void => {
     const [file] = input.files ?? [];
-    if (file !== undefined) task.run("Not imported.", async (signal) => setPlan(await planOf(file, prefix, signal)));
+    if (file !== undefined) task.run("Import failed.", async (signal) => setPlan(await planOf(file, prefix, signal)));
     input.value = "";
   };
   return (

@@ -66,7 +66,7 @@ export function ValueDiff({ label, before, after }: { label: string; before: Uin
   return useMemo(() => {
     if (compareBytes(before, after) === 0) return <p>The value {after.length === 0 ? "is empty" : "is the same"}.</p>;
     const sizes = [...new Set([size(before.length), size(after.length)])].join(" → ");
-    if (Math.max(before.length, after.length) > DISPLAYED_BYTES_MAX) return <p>{sizes}: too long to compare here.</p>;
+    if (Math.max(before.length, after.length) > DISPLAYED_BYTES_MAX) return <p>{sizes}: too large to compare here.</p>;
     const comparison = compared(before, after);
     return (
       <div class="panel keys-diff">

@@ -18,9 +18,9 @@ export function LeaseStanding({ lease, joinedMs }: { lease: LeaseState; joinedMs
   const left = timeLeft(lease);
   switch (standingOf(lease, hasLeader.value, joinedMs)) {
     case "frozen":
-      return <State tone="idle">{left} left, stands still</State>;
+      return <State tone="idle">{left} left, paused</State>;
     case "overdue":
-      return <State tone="warn">not renewed, ends in {left}</State>;
+      return <State tone="warn">not renewed, expires in {left}</State>;
     case "fresh":
       return <State tone="good">{left} left</State>;
     case "renewed":
@@ -39,7 +39,7 @@ export function Renewal({ lease: { renewer, renewedMs } }: { lease: LeaseState }
   return (
     <>
       <Ago ms={renewer?.timeMs ?? renewedMs} />
-      {renewer === undefined ? "; no member that answers knows by whom" : ` ${renewerText(renewer)}`}
+      {renewer === undefined ? " by an unknown client" : ` ${renewerText(renewer)}`}
     </>
   );
 }
@@ -56,7 +56,7 @@ export function LeaseLink({ id }: { id: string }): VNode {
 export function LeaseKeys({ keys, count }: { keys: readonly KeyName[]; count: number }): VNode {
   if (count === 0) return <span class="quiet">none</span>;
   return (
-    <ul class="locks-keys" aria-label="Keys of the lease">
+    <ul class="locks-keys" aria-label="Attached keys">
       {keys.map(({ key }) => (
         <li key={key}>
           <a class="mono" href={keyLink(bytesOf(key))}>

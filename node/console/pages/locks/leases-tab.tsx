@@ -19,16 +19,16 @@ export function LeasesTab({ onRevoke }: { onRevoke: OnRevoke }): VNode {
   if (/^(?!0+$)[\da-f]{1,16}$/.test(typed)) return <OneLease id={typed.padStart(16, "0")} onRevoke={onRevoke} />;
   if (typed !== "")
     return (
-      <Empty title="This is not the id of a lease">
-        <p>An id has up to 16 hex digits, such as 7e7f3a91c0d2b455.</p>
+      <Empty title="Invalid lease ID">
+        <p>A lease ID has up to 16 hex digits, such as 7e7f3a91c0d2b455.</p>
       </Empty>
     );
   if (may("read", { prefix: "" })) return <AllLeases onRevoke={onRevoke} />;
   return (
-    <Empty title="Find a lease by its id">
+    <Empty title="Find a lease by ID">
       <p>
-        The list of all leases needs permission to read all keys. You can see each lease whose keys you may read: type
-        its id above, or follow its link from a lock.
+        Listing all leases requires permission to read all keys. To view a lease whose keys you can read, enter its ID
+        above, or follow its link from a lock.
       </p>
     </Empty>
   );
@@ -40,8 +40,8 @@ function OneLease({ id, onRevoke }: { id: string; onRevoke: OnRevoke }): VNode {
     <Loading loaded={loaded} what="the lease">
       {(lease) =>
         lease === null ? (
-          <Empty title={`There is no lease ${id}`}>
-            <p>If there was one, it has expired or was revoked, and its keys are gone.</p>
+          <Empty title={`Lease ${id} not found`}>
+            <p>It may have expired or been revoked, which also deletes its keys.</p>
           </Empty>
         ) : (
           <Leases leases={[lease]} onRevoke={onRevoke} />
@@ -58,8 +58,8 @@ function AllLeases({ onRevoke }: { onRevoke: OnRevoke }): VNode {
     <Loading loaded={loaded} what="the leases">
       {({ items, count, cursor: next }) =>
         count === 0 ? (
-          <Empty title="There are no leases">
-            <p>A lease ends unless it is renewed, and takes its keys with it.</p>
+          <Empty title="No leases">
+            <p>A lease expires unless it is renewed. When it expires, its keys are deleted.</p>
             <Command text={concord("lease grant 60")} />
           </Empty>
         ) : (

@@ -37,7 +37,7 @@ const COLUMNS: readonly Column<Queue>[] = [
   { name: "Held by", cell: ofHolder((holder) => <Holder holder={holder} />) },
   {
     name: "Requested",
-    cell: ofHolder(({ joined }) => (joined.timeMs === undefined ? "not known" : <Ago ms={joined.timeMs} />)),
+    cell: ofHolder(({ joined }) => (joined.timeMs === undefined ? "unknown" : <Ago ms={joined.timeMs} />)),
   },
   { name: "Lease", cell: ofHolder(({ lease, joined }) => <LeaseStanding lease={lease} joinedMs={joined.timeMs} />) },
   { name: "Waiting", kind: "number", cell: ({ waiting }) => formatInteger(waiting) },
@@ -57,7 +57,7 @@ export function LocksTab({ onRevoke }: { onRevoke: OnRevoke }): VNode {
 
   const details = (queue: Queue): ComponentChildren =>
     isOpen(queue) && <OpenQueue queue={queue} reload={open.reload} onRevoke={onRevoke} />;
-  const scope = may("read", { prefix }) ? "" : ` You may see those under ${named(prefixes)}.`;
+  const scope = may("read", { prefix }) ? "" : ` You can only view locks under ${named(prefixes)}.`;
   return (
     <Loading loaded={list} what="the locks">
       {({ queues, next }) => {
@@ -128,7 +128,7 @@ function NotHeld({ name }: { name: Uint8Array }): VNode {
   return (
     <Note>
       <span>
-        {may("read", { prefix: keysOf(name) }) ? "Nobody holds" : "You may not see who holds"}{" "}
+        {may("read", { prefix: keysOf(name) }) ? "No client holds" : "You do not have permission to see who holds"}{" "}
         <code>{formatKey(name)}</code>.
       </span>
       <a href={linkWith({ name: undefined })}>Close</a>
@@ -138,11 +138,11 @@ function NotHeld({ name }: { name: Uint8Array }): VNode {
 
 /** @param isAll - there are no other pages */
 function NoLocks({ isAll, under }: { isAll: boolean; under: Uint8Array }): VNode {
-  if (!isAll) return <Empty title="No lock on this page" />;
+  if (!isAll) return <Empty title="No locks on this page" />;
   const prefix = parameterBytes("prefix");
   return (
-    <Empty title={prefix.length === 0 ? "No lock is held" : `No lock that begins with ${formatKey(prefix)} is held`}>
-      <p>Run this in two terminals. The first gets the lock, and the second waits.</p>
+    <Empty title={prefix.length === 0 ? "No locks are held" : `No locks are held under ${formatKey(prefix)}`}>
+      <p>Run this in two terminals. The first acquires the lock, and the second waits.</p>
       <Command text={concord(`lock ${shellWord(joinBytes(under, utf8("report")))} -- sleep 60`)} />
     </Empty>
   );

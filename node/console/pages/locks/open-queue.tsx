@@ -74,7 +74,7 @@ export function OpenQueue(props: { queue: Queue; reload: () => void; onRevoke: O
               <b>{whoIs(each)}</b> {at === 0 ? <HeldSince name={name} holder={each} /> : <Waits contender={each} />}
               <div class="quiet small">
                 Lease <LeaseLink id={each.lease.id} />
-                {at > 0 && each.lease.renewer !== undefined && `, kept ${renewerText(each.lease.renewer)}`}
+                {at > 0 && each.lease.renewer !== undefined && `, renewed ${renewerText(each.lease.renewer)}`}
               </div>
               {showsValues() && each.value !== "" && <Value contender={each} />}
             </div>
@@ -88,10 +88,10 @@ export function OpenQueue(props: { queue: Queue; reload: () => void; onRevoke: O
         ))}
       </ol>
       {waiting >= contenders.length && (
-        <p class="quiet">And {counted(waiting + 1 - contenders.length, "other")} behind them.</p>
+        <p class="quiet">And {counted(waiting + 1 - contenders.length, "other")} waiting.</p>
       )}
       {contenders.some(({ valueBytes }) => valueBytes > 0) && (
-        <Checkbox label="Show the values of this election" checked={showsValues()} onChange={showValues} />
+        <Checkbox label="Show candidate values" checked={showsValues()} onChange={showValues} />
       )}
     </div>
   );

@@ -19,8 +19,8 @@ export default function LocksPage(): VNode {
   ];
   const filter = isLeases ? (
     <Field
-      label="Lease id"
-      placeholder="Find by id …"
+      label="Lease ID"
+      placeholder="Find by ID …"
       value={parameter("id")}
       onInput={(id) => setParameters({ id })}
       bare

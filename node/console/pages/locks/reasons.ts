@@ -38,11 +38,11 @@ export function reasonOf(standing: Standing, lease: LeaseState, waiting: number)
   const age = duration(1000 * (lease.grantedTtlSeconds - lease.ttlSeconds));
   switch (standing) {
     case "frozen":
-      return `The cluster has no leader, so no lease is renewed and none ends. This one has ${left} left once there is a leader.`;
+      return `The cluster has no leader, so leases are neither renewed nor expired. This one will have ${left} left once there is a leader.`;
     case "overdue":
-      return `The holder has not renewed its lease for ${age}, and may be gone. Unless it does, ${then} in ${left}.`;
+      return `The holder has not renewed its lease for ${age} and may have stopped. Unless it renews the lease, ${then} in ${left}.`;
     case "fresh":
-      return `Its lease of ${ttl} has not run out. Unless the holder renews it, ${then} in ${left}.`;
+      return `Its lease of ${ttl} has not expired. Unless the holder renews it, ${then} in ${left}.`;
     case "renewed":
       return `The holder keeps renewing its lease of ${ttl}. If it stops now, ${then} in ${left}.`;
   }

@@ -55,23 +55,25 @@ export function RevokeDialog({ id, lock, onClose }: Revocation & { onClose: () =
       onSubmit={revoke}
       onClose={onClose}
     >
-      <Loading loaded={loaded} what="the keys of the lease">
+      <Loading loaded={loaded} what="the attached keys">
         {(lease) =>
           lease === null ? (
-            <Note>This lease has ended, and its keys are gone.</Note>
+            <Note>This lease has expired or was revoked, and its keys were deleted.</Note>
           ) : (
             <>
               <div class="stack tight">
                 <b>
-                  {lease.keyCount === 0 ? "It has no keys now." : `This deletes ${counted(lease.keyCount, "key")}:`}
+                  {lease.keyCount === 0 ? "The lease has no keys." : `This deletes ${counted(lease.keyCount, "key")}:`}
                 </b>
                 {lease.keyCount > 0 && <LeaseKeys keys={lease.keys} count={lease.keyCount} />}
               </div>
               <p>
-                Its locks pass to the next in line at once. Its owner is not stopped, and may go on working until its
-                next renewal fails. A lease cannot be brought back.
+                Its locks pass to the next in line immediately. Its owner is not stopped and may continue working until
+                its next renewal fails. This cannot be undone.
               </p>
-              {!mayRevoke(lease.keys) && <Note tone="warn">You may not delete all of these keys.</Note>}
+              {!mayRevoke(lease.keys) && (
+                <Note tone="warn">You do not have permission to delete all of these keys.</Note>
+              )}
             </>
           )
         }

@@ -46,14 +46,14 @@ function starting({ status, all }: Situation): Wording {
   return {
     tone: "warn",
     title: `Starting: waiting for ${listText(status.awaited.map(visible)) || "a cluster to join"}`,
-    text: "Writes begin when the cluster is complete.",
+    text: "Writes are accepted once the cluster has formed.",
     sinceMs: earliest(all, ({ stateSinceMs }) => stateSinceMs),
   };
 }
 
 function noLeader({ status, all, affected, names, spare }: Situation): Wording {
   const self = visible(status.memberName);
-  const text = `Default reads fail too. Reads from ${self} with consistency “eventual” still work, but may return old data.`;
+  const text = `Default reads fail too. Reads from ${self} with consistency “eventual” still work, but may return stale data.`;
   if (all.length === 0) return { title: `Writes fail: ${self} has no leader`, text };
   if (spare < 0) {
     const whom =
@@ -62,7 +62,7 @@ function noLeader({ status, all, affected, names, spare }: Situation): Wording {
   }
   const { noLeaderSinceMs: sinceMs, atMs } = status;
   return atMs - (sinceMs ?? 0) < ELECTION_MS
-    ? { tone: "idle", title: "The members are electing a leader", text: "Writes wait for a moment." }
+    ? { tone: "idle", title: "The members are electing a leader", text: "Writes are briefly delayed." }
     : { title: "Writes fail: the members cannot elect a leader", text, sinceMs };
 }
 
@@ -74,7 +74,7 @@ function certificate({ status, affected }: Situation): Wording {
   return {
     tone: leftMs < CERTIFICATE_URGENT_MS ? "bad" : "warn",
     title: `The certificate of ${name} ${leftMs < 0 ? "has expired" : `expires in ${roughly(leftMs)}`}`,
-    text: "Clients refuse to connect to a member whose certificate has expired.",
+    text: "Clients cannot connect to a member whose certificate has expired.",
   };
 }
 
@@ -117,8 +117,8 @@ const WORDINGS: Partial<Record<FindingCode, (situation: Situation) => Wording>> 
   }),
   learner: (situation) => ({
     tone: "idle",
-    title: `${isAre(situation)} ${situation.affected.every(({ caughtUp }) => caughtUp) ? "ready for a vote" : "catching up"}`,
-    text: "A learner gets all data, but does not count towards a majority.",
+    title: `${isAre(situation)} ${situation.affected.every(({ caughtUp }) => caughtUp) ? "ready to be promoted" : "catching up"}`,
+    text: "A learner receives all data but does not count towards a majority.",
   }),
   lag: (situation) => ({ title: `${isAre(situation)} catching up`, text: sentence(situation.finding.message) }),
   fillsUp({ finding, affected }) {
@@ -137,7 +137,7 @@ const WORDINGS: Partial<Record<FindingCode, (situation: Situation) => Wording>> 
     sinceMs: earliest(situation.affected, ({ overloadedSince }) => overloadedSince),
   }),
   pauses: ({ names, finding }) => ({
-    title: `${names} stood still in the last minute`,
+    title: `${names} stalled in the last minute`,
     text: sentence(finding.message),
   }),
   clock: ({ names, finding }) => ({ title: `The clock of ${names} is wrong`, text: sentence(finding.message) }),
@@ -149,7 +149,7 @@ const WORDINGS: Partial<Record<FindingCode, (situation: Situation) => Wording>> 
   }),
   backupOld: ({ status, all }) => ({
     title: `The last backup was ${roughly(status.atMs - Math.max(...all.map(({ lastBackupAt = 0 }) => new Date(lastBackupAt).getTime())))} ago`,
-    text: "If all members were lost, so would be everything written since.",
+    text: "If you lose all members, you lose everything written since then.",
   }),
   versions,
 };
@@ -184,7 +184,7 @@ export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, .
     all.length === 0
       ? {
           title: `${visible(status.memberName)} has a leader`,
-          text: "It is too old to tell how the other members are.",
+          text: "Its version does not report the health of the other members.",
         }
       : { title: "Everything works", text };
   return [verdict ?? { ...well, tone: "good", steps: [] }, ...notes];

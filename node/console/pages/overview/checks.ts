@@ -12,15 +12,15 @@ const CHECKS: readonly (readonly [string, readonly FindingCode[], keyof MemberHe
   ["A leader is elected", [], "id"],
   ["All members respond", ["memberMissing", "recovering"], "id"],
   ["The cluster survives a failure", ["fewVoters", "memberMissing"], "id"],
-  ["No member lags behind", ["lag", "learner", "memberMissing"], "lag"],
+  ["No member is lagging", ["lag", "learner", "memberMissing"], "lag"],
   ["Storage has free space", ["noSpace", "fillsUp"], "quotaBytes"],
   ["The disks are fast", ["slowDisk"], "slowestSyncMs"],
   ["No member is overloaded", ["overloaded", "pauses"], "longestPauseMs"],
-  ["The clocks agree", ["clock"], "clockAheadMs"],
+  ["The clocks are in sync", ["clock"], "clockAheadMs"],
   ["No certificate expires soon", ["certificate"], "certificateNotAfter"],
   ["No configuration was rejected", ["configurationRejected"], "state"],
   ["There is a recent backup", ["backupOld", "memberMissing"], "lastBackupAt"],
-  ["The versions are the same", ["versions"], "version"],
+  ["All members run the same version", ["versions"], "version"],
 ];
 
 /** None while the cluster is unavailable: too little is known then. */

@@ -39,10 +39,10 @@ export function ComingUp({ status }: { status: ClusterStatus }): VNode | null {
   const dates = membersOf(status).flatMap(({ name, fullInMs, details }) => [
     ...(fullInMs === undefined
       ? []
-      : [{ atMs: status.atMs + fullInMs, text: `${name} is full, if its data keeps growing` }]),
+      : [{ atMs: status.atMs + fullInMs, text: `${name} runs out of space if its data keeps growing` }]),
     ...(details?.certificates ?? []).map(({ use, notAfterMs }) => ({
       atMs: notAfterMs,
-      text: `The certificate of ${name} for ${use} expires`,
+      text: `The certificate that ${name} uses for ${use} expires`,
     })),
   ]);
   if (dates.length === 0) return null;

@@ -71,7 +71,7 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
         <Try
           title="2. Watch changes"
           command={run("watch greet")}
-          waiting={status.history && "Nobody watches yet"}
+          waiting={status.history && "No watches yet"}
           effect={watches > 0 && `${counted(watches, "watch", "watches")} besides this page`}
         >
           Write the key again in a second terminal: the change is printed, and shown under{" "}
@@ -80,7 +80,7 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
         <Try
           title="3. Take a lock"
           command={run(`lock ${LOCK} -- sleep 20`)}
-          waiting="Nobody holds the lock"
+          waiting="The lock is free"
           effect={
             queue && (queue.length === 0 ? "The lock was released" : `The lock is held, ${queue.length - 1} waiting`)
           }
@@ -92,8 +92,8 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
       <Panel
         title="From your code"
         detail={[
-          user === undefined || language === "Go" ? "" : "Put an API token into the file “token”.",
-          url.startsWith("https:") ? "Give the client the certificates of your cluster too." : "",
+          user === undefined || language === "Go" ? "" : "Save an API token in a file named “token”.",
+          url.startsWith("https:") ? "Also configure the client with your cluster's certificates." : "",
         ].join(" ")}
         actions={
           <>
@@ -120,7 +120,10 @@ function connection() {
   const url = secret === undefined ? endpoint.value : "https://localhost:2379";
   const run = secret === undefined ? concord : (words: string): string => `concord ${words}`;
   const forward = (get: string) => [
-    { text: "Forward the port of the cluster:", command: kubectl((cluster) => `port-forward service/${cluster} 2379`) },
+    {
+      text: "Forward the cluster's client port:",
+      command: kubectl((cluster) => `port-forward service/${cluster} 2379`),
+    },
     {
       text: "In each other terminal, fetch a client certificate and use it:",
       command: `for file in ca.crt tls.crt tls.key; do

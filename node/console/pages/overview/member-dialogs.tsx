@@ -31,10 +31,14 @@ function useChange(change: () => Promise<unknown>, text: string, onClose: () => 
 }
 
 export function TransferDialog({ member: { id, name }, onClose }: Props): VNode {
-  const form = useChange(() => call("POST", "admin/v1/transfer", { body: { to: id } }), `${name} leads now.`, onClose);
+  const form = useChange(
+    () => call("POST", "admin/v1/transfer", { body: { to: id } }),
+    `${name} is now the leader.`,
+    onClose,
+  );
   return (
     <ChangeDialog title={`Make ${name} the leader?`} action="Transfer leadership" done="transferred" {...form}>
-      <p>Writes wait for a moment while the leader hands over. Nothing is lost.</p>
+      <p>Writes are briefly delayed during the transfer. No data is lost.</p>
     </ChangeDialog>
   );
 }
@@ -45,9 +49,9 @@ export function RemoveDialog({ member: { id, name }, status, onClose }: Props): 
   return (
     <ConfirmDialog title={`Remove ${name}?`} name={name} action="Remove member" done="removed" {...form}>
       <p>
-        It stops, and can only come back as a new member with an empty data directory. That leaves{" "}
+        The member stops and can only rejoin as a new member with an empty data directory. That leaves{" "}
         {counted(voters, "voter")}. {voters < 3 && <b>A single failure then stops writes.</b>}{" "}
-        {id === status.memberId && "This page comes from it, and loses its connection."}
+        {id === status.memberId && "This member serves the console, so this page will lose its connection."}
       </p>
     </ConfirmDialog>
   );
@@ -58,7 +62,7 @@ export function ReplaceDialog({ member: { name }, onClose }: Props): VNode {
   return (
     <Dialog title={`Replace ${name}`} wide onClose={onClose}>
       <p>
-        The operator adds and removes the members of this cluster. To have a new one, on a new volume, take its place:
+        The operator manages the members of this cluster. To replace this one with a new member on a new volume, run:
       </p>
       <Command text={operation(TOOLS, `replaceMember: { name: ${shellWord(name)} }`) ?? ""} />
       <p>To change the number of members:</p>

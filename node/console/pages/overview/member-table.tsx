@@ -138,7 +138,7 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
   const Leave = isOperated ? ReplaceDialog : RemoveDialog;
   const onClose = (): void => setParameters({ transfer: "", remove: "" });
   return (
-    <Panel title="Members" detail={`seen from member ${visible(status.memberName)}`}>
+    <Panel title="Members" detail={`as seen by member ${visible(status.memberName)}`}>
       <div class="overview-members">
         <Table
           label="Members"

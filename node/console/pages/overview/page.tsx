@@ -87,13 +87,13 @@ function summary(status: ClusterStatus): string {
 function Cluster({ status, isOld }: { status: ClusterStatus; isOld: boolean }): VNode {
   const { history } = status;
   const checks = isOld || !offers("cluster") ? [] : passedChecks(status);
-  const lacking = offers("cluster") ? "the capability monitor" : "a newer version of Concord";
+  const lacking = offers("cluster") ? "the monitor capability" : "a newer version of Concord";
   return (
     <>
       {history && <Figures status={status} steps={history.steps} />}
       {status.members.length > 0 && <MemberTable status={status} isOld={isOld} />}
       <div class="overview-columns">
-        {history ? <Events events={history.events} /> : <p class="quiet">Charts and events need {lacking}.</p>}
+        {history ? <Events events={history.events} /> : <p class="quiet">Charts and events require {lacking}.</p>}
         <div class="stack">
           {history && <Retention status={status} />}
           {history && <ComingUp status={status} />}

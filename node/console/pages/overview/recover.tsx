@@ -23,19 +23,20 @@ export function Recover({ status }: { status: ClusterStatus }): VNode {
       )}
       <Panel title="What would be lost">
         <div class="pad stack tight overview-prose">
-          <p>This makes a new cluster from the data of one member. It cannot be undone.</p>
+          <p>This creates a new cluster from the data of one member. It cannot be undone.</p>
           <ul>
             <li>
-              <b>The latest writes may be missing,</b> although clients were told that they are done.{" "}
-              {visible(status.memberName)} has revision {status.health.revision}; the lost members may have had more.
-              Writes that were never confirmed may appear.
+              <b>The latest writes may be missing,</b> even if they were acknowledged. {visible(status.memberName)} has
+              revision {status.health.revision}; the lost members may have had more. Writes that were never acknowledged
+              may appear.
             </li>
             <li>
-              <b>The history is gone.</b> Revisions jump by a billion and the cluster gets a new id, so clients that
-              watch must list again.
+              <b>The history is lost.</b> Revisions jump by a billion and the cluster gets a new ID, so clients with
+              watches must list their keys again.
             </li>
             <li>
-              <b>A lost member that comes back forms a second cluster,</b> and what clients write there is lost.
+              <b>A lost member that comes back forms a second cluster,</b> and anything that clients write to it is
+              lost.
             </li>
           </ul>
           <p>If enough members can be started with their data, do that instead: it loses nothing.</p>
@@ -45,7 +46,7 @@ export function Recover({ status }: { status: ClusterStatus }): VNode {
         <div class="pad">
           <Steps
             steps={[
-              { text: "Make sure that the lost members are off, and stay off." },
+              { text: "Make sure that the lost members are shut down and stay down." },
               ...(byOperator() ?? byHand(status, String(directory))),
             ]}
           />
@@ -60,7 +61,7 @@ function byOperator(): Step[] | undefined {
   if (id === undefined) return undefined;
   return [
     {
-      text: "Have the operator continue with the newest data that is left. The address and the certificates stay.",
+      text: "Have the operator recover from the newest remaining data. The address and certificates do not change.",
       command: operation(TOOLS, `recoverQuorum: { confirmClusterID: "$(${id})" }`),
     },
     { text: "Follow its progress:", command: kubectl(() => "get coperation --watch") },
@@ -71,22 +72,24 @@ function byHand({ memberId, memberName, health }: ClusterStatus, directory: stri
   const [url = ""] = health.members.find(({ id }) => id === memberId)?.peerUrls ?? [];
   const fresh = `${directory.replace(/\/+$/, "")}-new`;
   const compare = {
-    text: "Use the member with the highest lastLogTerm, then lastLogIndex. If that is another one, go to its console.",
+    text: "Use the member with the highest lastLogTerm, then lastLogIndex. If that is another member, open its console.",
     command: concord("status --output=json"),
   };
   return [
     ...(health.members.filter(({ answers }) => answers).length > 1 ? [compare] : []),
     {
-      text: `Stop ${visible(memberName)}. On its machine, make a new data directory from the old one, which stays as it is:`,
+      text: `Stop ${visible(memberName)}. On its machine, create a new data directory from the old one, which is not modified:`,
       command:
         `${program()} snapshot restore ${shellWord(directory)} --data-dir=${shellWord(fresh)} --name=${shellWord(memberName)} ` +
         `--initial-cluster=${shellWord(`${memberName}=${url}`)} --initial-advertise-peer-urls=${shellWord(url)}`,
     },
-    { text: "Start it with the new directory and without --initial-cluster. It takes writes again. Check your data." },
+    {
+      text: "Start it with the new directory and without --initial-cluster. It accepts writes again. Check your data.",
+    },
     ...health.members
       .filter(({ id }) => id !== memberId)
       .map(({ name, peerUrls }) => ({
-        text: `Start ${visible(name)} with an empty data directory and --initial-cluster-state=existing. Add it, and promote it when it has all data:`,
+        text: `Start ${visible(name)} with an empty data directory and --initial-cluster-state=existing. Add it, and promote it once it has caught up:`,
         command: `${concord(`members add ${shellWord(name)} ${shellWord(peerUrls.join(","))}`)}\n${concord(`members promote ${shellWord(name)}`)}`,
       })),
   ];

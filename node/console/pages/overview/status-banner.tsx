@@ -19,7 +19,7 @@ import { membersOf } from "./members.ts";
 import type { Step, Tools } from "./steps.ts";
 
 export const TOOLS: Tools = { concord, kubectl };
-const LABEL = "State of the cluster";
+const LABEL = "Cluster status";
 const FOLDERS_DISPLAYED = 5;
 
 /** @param isOld - the last answer is too old to be believed */
@@ -61,7 +61,7 @@ export function ClusterStatusBanner(props: {
       )}
     </>
   );
-  const title = isSilent ? `This page cannot reach ${name}` : error ? "The state is unknown" : `Asking ${name} …`;
+  const title = isSilent ? `This page cannot reach ${name}` : error ? "The status is unknown" : `Contacting ${name} …`;
   return (
     <StatusBanner label={LABEL} tone={isSilent ? "bad" : error ? "warn" : "idle"} title={title} text={text}>
       {isSilent && <Steps steps={stepsWithoutMember(name, status)} />}
@@ -74,9 +74,15 @@ function stepsWithoutMember(name: string, status: ClusterStatus | undefined): St
   // The addresses of pods are of no use to a browser.
   const others = status && pods === undefined ? membersOf(status).filter(({ id }) => id !== status.memberId) : [];
   const other = others.find(({ answers, clientUrls: [url = ""] }) => answers && /^https?:/.test(url));
-  const request = (url: string): Step => ({ text: "Ask another member:", link: [visible(url), `${url}/console/`] });
+  const request = (url: string): Step => ({
+    text: "Open the console of another member:",
+    link: [visible(url), `${url}/console/`],
+  });
   return [
-    { text: `Check your own network, and whether ${name} is running. This page keeps trying.`, command: pods },
+    {
+      text: `Check your network connection and whether ${name} is running. This page retries automatically.`,
+      command: pods,
+    },
     ...(other?.clientUrls.slice(0, 1).map(request) ?? []),
   ];
 }
@@ -130,7 +136,8 @@ function LargestFolders(): VNode | null {
   if (data === undefined || folders.length === 0) return null;
   return (
     <p class="row wrap">
-      The largest folders{data.cursor !== undefined && ` among the first ${formatInteger(data.entries.length)} names`}:
+      The largest folders{data.cursor !== undefined && ` among the first ${formatInteger(data.entries.length)} entries`}
+      :
       {folders.slice(0, FOLDERS_DISPLAYED).map(({ prefix, prefixBytes, bytes }) => (
         <a key={prefix} href={link("keys", prefixBytes)}>
           <code>{formatKey(prefixBytes)}</code> {size(bytes)}

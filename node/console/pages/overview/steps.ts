@@ -60,20 +60,23 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
   const leading = affected.filter(({ role }) => role === "leader" && all.length > 1);
   const relieve = (what: string): Step[] => [
     ...leading.map(({ name }) => ({
-      text: `${name} leads, so every write waits for it. Let another member lead:`,
+      text: `${name} is the leader, so it delays every write. Transfer leadership to another member:`,
       command: operation(tools, "transferLeader: {}") ?? concord("members transfer-leadership"),
     })),
     { text: `Check what else uses the ${what} of ${names}.`, command: kubectl(() => `get pod ${member}-0 -o wide`) },
   ];
   const starting = [
     either(
-      { text: "The operator starts the members. If it takes long, it says why:", command: describe },
-      status.awaited.length === 0 ? reported : { text: "Start the missing members, with the same --initial-cluster." },
+      {
+        text: "The operator starts the members. If that takes long, check the status for the reason:",
+        command: describe,
+      },
+      status.awaited.length === 0 ? reported : { text: "Start the missing members with the same --initial-cluster." },
     ),
   ];
   const makeSpace: Step[] = [
     {
-      text: "Delete keys that nobody needs, then drop the old revisions. Their history is gone for good.",
+      text: "Delete keys that you no longer need, then compact. Compaction permanently discards old revisions.",
       command: operation(tools, "compact: {}") ?? concord(`compact ${status.health.revision}`),
     },
     either(
@@ -90,15 +93,15 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
       command: pods ?? concord("status"),
     },
     {
-      text: "Only if their data is lost for good: continue with the data that is left.",
-      link: ["Read first what would be lost", link("overview", "recover")],
+      text: "Only if their data is permanently lost, recover from the remaining data.",
+      link: ["Review what would be lost", link("overview", "recover")],
     },
   ];
   const noElection: Step[] = [
     either(
       { text: "Look for a NetworkPolicy that blocks port 2380:", command: kubectl(() => "get networkpolicies") },
       {
-        text: "Check that each member runs, and reaches the peer URLs of the others:",
+        text: "Check that each member is running and can reach the peer URLs of the others:",
         command: concord("members list"),
       },
     ),
@@ -107,7 +110,9 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
       details?.lastError ? { text: `The last error of ${name}: ${visible(details.lastError.message)}` } : [],
     ),
   ];
-  const behind: Step = { text: "Wait, and restart no other member. If it lasts, check its disk and its network." };
+  const behind: Step = {
+    text: "Wait, and do not restart other members. If the lag persists, check its disk and network.",
+  };
   const steps: Partial<Record<FindingCode, readonly Step[]>> = {
     waiting: starting,
     founding: starting,
@@ -116,19 +121,19 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     noSpace: [
       ...makeSpace,
       {
-        text: "Writes resume when a tenth of the quota is free. If a full member is gone for good, clear its alarm:",
+        text: "Writes resume when 10% of the quota is free. If a full member is permanently gone, clear its alarm:",
         command: operation(tools, "disarmAlarms: {}") ?? concord("alarm disarm"),
       },
     ],
     memberMissing: [
       {
-        text: `Check whether ${names} ${affected.length === 1 ? "is" : "are"} running. After a restart, a member catches up by itself.`,
+        text: `Check whether ${names} ${affected.length === 1 ? "is" : "are"} running. After a restart, a member catches up automatically.`,
         command: pods ?? concord("status"),
       },
       either(
         { text: "If a volume is lost, the operator replaces the member. To see the progress:", command: describe },
         {
-          text: "Only if its data is lost: remove the member, and add it again with an empty data directory.",
+          text: "Only if its data is lost, remove the member and add it again with an empty data directory.",
           command: concord(`members remove ${member}`),
         },
       ),
@@ -149,8 +154,8 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     learner: [
       ...(first?.caughtUp === true ? [] : [behind]),
       either(
-        { text: "The operator gives it a vote when it has all data:", command: describe },
-        { text: "Give it a vote when it has all data:", command: concord(`members promote ${member}`) },
+        { text: "The operator promotes it to a voter once it has caught up:", command: describe },
+        { text: "Promote it to a voter once it has caught up:", command: concord(`members promote ${member}`) },
       ),
     ],
     fillsUp: makeSpace,
@@ -159,7 +164,10 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     pauses: relieve("machine"),
     certificate: [
       either(
-        { text: "The operator renews certificates in time. See what keeps it from that:", command: describe },
+        {
+          text: "The operator normally renews certificates before they expire. Check what is preventing that:",
+          command: describe,
+        },
         reported,
       ),
     ],
@@ -176,7 +184,7 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
           command: kubectl(() => "get cschedule,cbackup"),
         },
         {
-          text: "Check the job that makes backups, or keep a continuous one:",
+          text: "Check the job that takes backups, or start a continuous backup:",
           command: concord("snapshot ship backups/"),
         },
       ),

@@ -9,12 +9,12 @@ const EXAMPLES = [
 ] as const;
 
 const WORDS = [
-  ["/spec/image", "a field of the JSON; goes through arrays"],
-  ["key value contentType", "parts of the row, as text"],
-  ["version modRevision createRevision", "its numbers"],
-  ["eq in", "this value; one of a list"],
+  ["/spec/image", "a JSON field; the path also traverses arrays"],
+  ["key value contentType", "properties of an entry, as text"],
+  ["version modRevision createRevision", "numeric properties of an entry"],
+  ["eq in", "equal to a value; equal to any value in a list"],
   ["gt gte lt lte", "bounds, for numbers or strings"],
-  ["startsWith contains matches", "strings; matches takes RE2"],
+  ["startsWith contains matches", "string tests; matches takes an RE2 pattern"],
   ["exists", "true or false"],
   ["and or not", "combine filters"],
 ] as const;
@@ -22,7 +22,7 @@ const WORDS = [
 export function Examples({ onChoose }: { onChoose: (where: string) => void }): VNode {
   return (
     <div class="row wrap small" role="group" aria-label="Examples">
-      <span class="quiet">Start from</span>
+      <span class="quiet">Examples</span>
       {EXAMPLES.map(([name, where]) => (
         <button key={name} type="button" title={where} onClick={() => onChoose(where)}>
           {name}
@@ -34,7 +34,7 @@ export function Examples({ onChoose }: { onChoose: (where: string) => void }): V
 
 export function Help(): VNode {
   return (
-    <Panel title="Write a filter">
+    <Panel title="Filter syntax">
       <dl class="pad stack tight">
         {WORDS.map(([words, meaning]) => (
           <div key={words}>

@@ -41,11 +41,11 @@ export default function QueriesPage(): VNode {
   if (!may("read"))
     return (
       <Page title="Queries">
-        <NotAllowed missing="read on some keys" />
+        <NotAllowed missing="permission to read keys" />
       </Page>
     );
   return (
-    <Page title="Queries" detail="Find rows by what their JSON says">
+    <Page title="Queries" detail="Find keys by the contents of their JSON values">
       <div class="queries-layout">
         <div class="stack">
           <Form class="panel pad stack" onSubmit={submit}>
@@ -54,7 +54,7 @@ export default function QueriesPage(): VNode {
                 label="Prefix"
                 value={form.prefix}
                 onInput={(text) => change({ prefix: text })}
-                hint="Empty for all keys"
+                hint="Leave empty for all keys"
                 mono
               />
               <Field
@@ -69,7 +69,7 @@ export default function QueriesPage(): VNode {
             <WhereField
               value={form.where}
               onInput={(where) => change({ where })}
-              hint="JSON; empty for all rows. Ctrl+Enter runs it."
+              hint="A JSON filter. Leave empty to match all keys. Press Ctrl+Enter to run it."
               error={form.where === query.where ? mistake : undefined}
             />
             <Examples onChoose={(where) => change({ where })} />
@@ -89,14 +89,14 @@ export default function QueriesPage(): VNode {
           </Form>
           {query.prefix + query.where + query.sort === "" ? (
             <Empty title="No query yet">
-              <p>Name a prefix, write a filter, and run it. It needs no schema and no index. In a terminal:</p>
+              <p>Enter a prefix and a filter, then run the query. No schema or index is required. In a terminal:</p>
               <Command text={concord(`list services/ --where '{"/env": "prod"}'`)} />
             </Empty>
           ) : may("read", { prefix }) ? (
             <Running key={run} query={query} values={values} onMistake={setMistake} />
           ) : (
             <NotAllowed
-              missing={`read on all keys${prefix.length === 0 ? "" : ` that begin with ${formatKey(prefix)}`}`}
+              missing={`permission to read all keys${prefix.length === 0 ? "" : ` that begin with ${formatKey(prefix)}`}`}
             />
           )}
         </div>
@@ -124,9 +124,9 @@ function Running(props: {
   if (mistake !== undefined) return null;
   if (invalid !== undefined) return <Note tone="bad">{invalid}</Note>;
   if (error?.code === "CONCORD_COMPACTED")
-    return <Note tone="warn">The revision of this search has been compacted meanwhile. Run it again.</Note>;
+    return <Note tone="warn">The revision that this query was reading has been compacted. Run the query again.</Note>;
   return (
-    <Loading loaded={searching} what="the rows">
+    <Loading loaded={searching} what="the results">
       {(search) => <Results query={query} values={values} search={search} searching={searching} />}
     </Loading>
   );

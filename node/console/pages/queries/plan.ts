@@ -36,12 +36,14 @@ export function planOf(
   indexes: readonly IndexStatus[] | undefined,
 ): Plan {
   if (found.index !== undefined)
-    return { text: `The index ${visible(found.index)} led the member straight to the keys that could fit.` };
-  const scan = (why: string): Plan => ({ text: `The member scanned: it examined one key after the other. ${why}` });
+    return { text: `The query used the index ${visible(found.index)} to find candidate keys.` };
+  const scan = (why: string): Plan => ({ text: `The query used a sequential scan. ${why}` });
   const paths = query.where === "" ? [] : narrowingPaths(JSON.parse(query.where) as object);
   if (paths.length === 0)
-    return scan("An index needs a test of a path for a value, a list, bounds or a beginning, outside of or and not.");
-  if (indexes === undefined) return scan("It had no index that would have been quicker.");
+    return scan(
+      "An index requires an eq, in, range or startsWith condition on a path that is not nested in “or” or “not”.",
+    );
+  if (indexes === undefined) return scan("No available index would have been faster.");
   const bytes = typedKey(query.prefix);
   const matching = indexes.filter(
     (index) => index.state !== "invalid" && paths.includes(index.path) && startsWith(bytes, utf8(index.prefix)),
@@ -54,14 +56,14 @@ export function planOf(
   const path = paths.find((each) => !matching.some((index) => index.path === each));
   if (path === undefined)
     return scan(
-      `It did not use the index ${visible(matching[0]?.name ?? "")}. Most often the test leaves more than a quarter of the keys, and then a scan is quicker.`,
+      `It did not use the index ${visible(matching[0]?.name ?? "")}. This usually means that the condition matches more than a quarter of the keys, so a scan is faster.`,
     );
-  if (found.keys < FEW_KEYS) return scan("So few keys need no index.");
+  if (found.keys < FEW_KEYS) return scan("There are too few keys to need an index.");
   if (found.matched * 4 > found.looked)
-    return scan("More than a quarter of them fit, so an index would not be quicker.");
+    return scan("More than a quarter of the keys match, so an index would not be faster.");
   const prefix = textOf(bytes);
   const plan = scan(
-    `No index covers ${formatPath(path)} ${prefix === "" ? "in all keys" : `below ${formatKey(bytes)}`}.`,
+    `No index covers ${formatPath(path)} ${prefix === "" ? "in all keys" : `under ${formatKey(bytes)}`}.`,
   );
   return prefix === undefined ? plan : { ...plan, wanted: { prefix, path } };
 }

@@ -46,12 +46,12 @@ function Value({ row: { value, valueBytes } }: { row: Row }): VNode {
 }
 
 function progressOf({ next, keys, looked, matched, rows }: Search): string {
-  const fit = counted(matched, "row fits", "rows fit");
+  const matches = counted(matched, "key matches", "keys match");
   if (next === "start")
-    return `This sort may examine all ${formatInteger(keys)} keys in one request, so it waits for you.`;
-  if (next === "page") return `${fit} so far. Examined ${formatInteger(looked)} of ${counted(keys, "key")}.`;
+    return `This sort may examine all ${formatInteger(keys)} keys in one request, so it does not start automatically.`;
+  if (next === "page") return `${matches} so far. Examined ${formatInteger(looked)} of ${counted(keys, "key")}.`;
   const displayed = matched > rows.length ? ` The first ${formatInteger(rows.length)} are shown.` : "";
-  return `${fit}. Searched all of ${counted(keys, "key")}.${displayed}`;
+  return `${matches}. Searched all ${counted(keys, "key")}.${displayed}`;
 }
 
 export function Results(props: { query: Query; values: boolean; search: Search; searching: Searching }): VNode {
@@ -60,7 +60,7 @@ export function Results(props: { query: Query; values: boolean; search: Search; 
   const command = commandOf(query, values);
   return (
     <>
-      <Panel title="Rows" detail={`at revision ${search.revision}`}>
+      <Panel title="Results" detail={`at revision ${search.revision}`}>
         <div class="row wrap queries-progress">
           <span role="status">{progressOf(search)}</span>
           {next !== undefined && (
@@ -72,15 +72,15 @@ export function Results(props: { query: Query; values: boolean; search: Search; 
         {unread > 0 && (
           <Note tone="warn">
             <span>
-              <b>{counted(unread, "row is", "rows are")} unread, and may fit too.</b> A member does not judge very large
-              values or very long strings.
+              <b>{counted(unread, "key was", "keys were")} skipped and may also match.</b> Filters are not evaluated on
+              very large values or very long strings.
             </span>
           </Note>
         )}
         {rows.length > 0 && (
           <div class="queries-rows">
             <Table
-              label="Rows that fit"
+              label="Matching keys"
               columns={COLUMNS}
               rows={rows}
               idOf={(row) => percentEncoded(row.keyBytes)}
@@ -89,15 +89,17 @@ export function Results(props: { query: Query; values: boolean; search: Search; 
           </div>
         )}
         {rows.length === 0 && next === undefined && unread === 0 && (
-          <Empty title={keys === 0 ? "No key has this prefix" : "No row fits"}>
-            {keys > 0 && <p>Nothing is converted: 8080 and "8080" differ. Values that are not JSON have no fields.</p>}
+          <Empty title={keys === 0 ? "No key has this prefix" : "No keys match"}>
+            {keys > 0 && (
+              <p>Types are not converted: 8080 and "8080" differ. Values that are not JSON have no fields.</p>
+            )}
           </Empty>
         )}
       </Panel>
       {next !== "start" && (
         <>
           <PlanPanel query={query} search={search} />
-          <Panel title="As a command, and as code">
+          <Panel title="Command and code">
             <div class="pad stack tight">
               {command !== undefined && <Command text={concord(command)} />}
               <Command text={codeOf(query, values)} />
@@ -126,7 +128,7 @@ function PlanPanel({ query, search }: { query: Query; search: Search }): VNode {
       actions={
         wanted !== undefined &&
         may("write", { prefix: INDEX_PREFIX }) && (
-          <button onClick={() => create(wanted)}>Create an index for this</button>
+          <button onClick={() => create(wanted)}>Create an index for this query</button>
         )
       }
     >
@@ -135,9 +137,9 @@ function PlanPanel({ query, search }: { query: Query; search: Search }): VNode {
         <Details
           facts={[
             ["Keys examined", formatInteger(search.looked)],
-            ["Fit", formatInteger(search.matched)],
-            ["Unread", formatInteger(search.unread)],
-            ["Time at the member", `${measured(search.micros / 1000)} ms`],
+            ["Matched", formatInteger(search.matched)],
+            ["Skipped", formatInteger(search.unread)],
+            ["Server time", `${measured(search.micros / 1000)} ms`],
           ]}
         />
       </div>

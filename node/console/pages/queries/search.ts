@@ -82,7 +82,7 @@ async function step(query: Query, values: boolean, last: Search, signal: AbortSi
 /** Pages ask again by themselves after a timeout. A sort that is too long would then keep the member busy for good. */
 function withoutRetry(error: unknown): unknown {
   if (!ConcordError.is(error) || error.code !== "CONCORD_TIMEOUT") return error;
-  const message = "The member did not finish the sort in time. Search fewer keys, or add an index";
+  const message = "The sort timed out. Search fewer keys, or add an index";
   return new ConcordError("CONCORD_REQUEST_TOO_LARGE", message, { cause: error });
 }
 

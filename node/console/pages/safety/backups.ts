@@ -31,7 +31,7 @@ export function backupState({ members, health, atMs }: ClusterStatus): BackupSta
     return { tone: "warn", title: "The last backup is old", text };
   // The members do not judge the age of backups while one of them is not heard.
   if (health.members.some(({ state }) => state === undefined))
-    return { tone: "idle", title: "Not all members tell of their backups", text };
+    return { tone: "idle", title: "Some members have not reported their backups", text };
   if (health.members.every(({ lastBackupAt }) => lastBackupAt === undefined))
     return { tone: "idle", title: "No backup is complete yet", text };
   return { tone: "good", title: "Backups are up to date", text };

@@ -18,7 +18,7 @@ const DAY_MS = 86_400_000;
 
 export default function SafetyPage(): VNode {
   return (
-    <Page title="Backups and TLS">{may("monitor") ? <Safety /> : <NotAllowed missing="the capability monitor" />}</Page>
+    <Page title="Backups and TLS">{may("monitor") ? <Safety /> : <NotAllowed missing="the monitor capability" />}</Page>
   );
 }
 
@@ -32,17 +32,17 @@ function Safety(): VNode {
     </div>
   );
   return (
-    <Loading loaded={loaded} what="the state of the members">
+    <Loading loaded={loaded} what="the member status">
       {(status) => (
         <>
           <StatusBanner label="Backups" {...backupState(status)} {...(loaded.error && { tone: "idle" })}>
             {list === undefined ? (
               <>
-                {step("To save all data now, and check the file:", concord("snapshot save backup.snap.zst --verify"))}
-                {step("To keep a continuous backup, in a directory or a bucket:", concord("snapshot ship backups/"))}
+                {step("To take a snapshot now and verify it:", concord("snapshot save backup.snap.zst --verify"))}
+                {step("To keep a continuous backup in a directory or a bucket:", concord("snapshot ship backups/"))}
               </>
             ) : (
-              step("Members cannot see the bucket. To list the schedules, and what you can restore:", list)
+              step("Members have no access to the bucket. To list the schedules and the available backups:", list)
             )}
           </StatusBanner>
           <Certificates status={status} />
@@ -57,10 +57,10 @@ function Certificates({ status: { members, atMs } }: { status: ClusterStatus }):
   return (
     <Panel title="Certificates">
       {rows.length === 0 ? (
-        <Empty title="The members use no TLS">
+        <Empty title="TLS is not enabled">
           <p>
-            Anyone on the network can read keys, values and passwords. Give the members certificates with the{" "}
-            <a href="#/settings?find=cert">settings for TLS</a>.
+            Anyone on the network can read keys, values and passwords. Configure certificates in the{" "}
+            <a href="#/settings?find=cert">TLS settings</a>.
           </p>
         </Empty>
       ) : (
@@ -70,7 +70,7 @@ function Certificates({ status: { members, atMs } }: { status: ClusterStatus }):
           idOf={({ name, use }) => `${name} ${use}`}
           columns={[
             { name: "Member", cell: ({ name }) => <b>{visible(name)}</b> },
-            { name: "For", cell: ({ use }) => use },
+            { name: "Used for", cell: ({ use }) => use },
             { name: "Subject", cell: ({ subject }) => <code>{visible(subject)}</code> },
             {
               name: "Expires",
@@ -81,7 +81,7 @@ function Certificates({ status: { members, atMs } }: { status: ClusterStatus }):
               ),
             },
             {
-              name: "Fingerprint, SHA-256",
+              name: "SHA-256 fingerprint",
               cell: ({ name, use, fingerprint }) => (
                 <span class="row">
                   <code>{fingerprint.slice(0, 10)}…</code>

@@ -17,7 +17,7 @@ import { counted, size } from "../../text/numbers.ts";
 const EVERY_MS = 10_000;
 const SHOW = [
   ["", "All"],
-  ["set", "Not default"],
+  ["set", "Non-default"],
   ["different", "Different"],
 ] as const;
 
@@ -25,7 +25,7 @@ export default function SettingsPage(): VNode {
   if (may("monitor")) return <Settings />;
   return (
     <Page title="Settings">
-      <NotAllowed missing="the capability monitor" />
+      <NotAllowed missing="the monitor capability" />
     </Page>
   );
 }
@@ -63,7 +63,7 @@ function Settings(): VNode {
         {({ memberName, missing, settings }) => (
           <>
             {missing.length > 0 && (
-              <Note tone="warn">Not compared, for lack of an answer: {visible(listText(missing))}.</Note>
+              <Note tone="warn">These members did not respond and are not compared: {visible(listText(missing))}.</Note>
             )}
             {[...Map.groupBy(settings.filter(fits), ({ group }) => group)].map(([group, rows]) => (
               <Panel key={group} title={group}>
@@ -73,7 +73,7 @@ function Settings(): VNode {
               </Panel>
             ))}
             {!settings.some(fits) && (
-              <Empty title="No setting fits">
+              <Empty title="No matching settings">
                 <p>
                   Searched the names and descriptions of {counted(settings.length, "setting")}.{" "}
                   <a href="#/settings">Show all</a>
@@ -108,7 +108,7 @@ function columnsOf(self: string): Column<ClusterSetting>[] {
     },
     { name: "Value", cell: (setting) => <code>{valueText(setting, own(setting))}</code> },
     {
-      name: "From",
+      name: "Source",
       cell(setting) {
         const { from = "default" } = own(setting) ?? {};
         return from === "default" ? <span class="quiet">default</span> : <Tag tone="accent">{from}</Tag>;

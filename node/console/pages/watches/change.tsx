@@ -16,7 +16,7 @@ import { effectOf, guarded, type History, type Watch } from "./watch.ts";
 /** The open dialog: for the watch whose name is `id`, percent-encoded. Without a `target` it deletes. */
 export const changing = draft<{ readonly id: string; readonly target?: string }>("change watch");
 
-const CHANGED = "The watch has moved or changed hands meanwhile. Check what this dialog says now, then try again";
+const CHANGED = "The watch's position or consumer has changed. Review the updated details, then try again";
 
 export function ChangeWatchDialog(props: { watch: Watch; history: History; reload: () => void }): VNode | null {
   const { history, reload } = props;
@@ -39,12 +39,12 @@ export function ChangeWatchDialog(props: { watch: Watch; history: History; reloa
   const common = { name, saving, onClose: changing.clear };
   const consumer =
     holder === undefined ? (
-      <p class="quiet">No program holds it now.</p>
+      <p class="quiet">No consumer is running.</p>
     ) : (
       <Note tone="warn">
         <span>
-          <b>A program holds it, and may get further until you confirm.</b> Then it loses the watch: its next{" "}
-          <code>done()</code> throws <code>CONCORD_CONDITION_FAILED</code>. One that waits, or calls{" "}
+          <b>A consumer is running and may advance until you confirm.</b> It then loses the watch, and its next{" "}
+          <code>done()</code> throws <code>CONCORD_CONDITION_FAILED</code>. A consumer that is waiting, or that calls{" "}
           <code>consume</code> again, takes over.
         </span>
       </Note>
@@ -58,10 +58,10 @@ export function ChangeWatchDialog(props: { watch: Watch; history: History; reloa
         onSubmit={() => save(op.delete({ key: row.keyBytes }), `Deleted the durable watch ${name}.`)}
       >
         <p>
-          Its position is lost, and the history that was kept for it can be compacted. The next program of this name
-          begins with a resync, and creates it again.{" "}
+          Its position is lost, and the history that was kept for it can be compacted. The next consumer with this name
+          starts with a resync and recreates the watch.{" "}
           {position !== undefined &&
-            `To continue where it stopped, create it again at revision ${position.revision} while that history is kept.`}
+            `To continue where it stopped, recreate it at revision ${position.revision} before that revision is compacted.`}
         </p>
         {consumer}
       </ConfirmDialog>
@@ -88,7 +88,7 @@ export function ChangeWatchDialog(props: { watch: Watch; history: History; reloa
     >
       <TargetField target={form.target} history={history} onChange={(target) => changing.set({ ...form, target })} />
       <p>
-        It is done up to revision {position.revision}.{" "}
+        The watch has processed changes up to revision {position.revision}.{" "}
         {revision !== undefined && <b>{effectOf(position.revision, revision)}</b>}
       </p>
       {consumer}

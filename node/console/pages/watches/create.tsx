@@ -52,7 +52,7 @@ async function create({ name, prefix, where }: NewWatch, revision: number, idemp
   await changeIf(
     [when.missing(key), when.count(queueOf(utf8(name)), "equal", 0)],
     [putPositionOf(key, { revision, of }, KEEP_SECONDS * 1000)],
-    "A durable watch of this name exists. Choose another name, or reset that one",
+    "A durable watch with this name already exists. Choose another name, or reset the existing watch",
     idempotencyKey,
   );
 }
@@ -81,8 +81,8 @@ export function CreateDialog({
     return (
       <Dialog title="New durable watch" onClose={newWatch.clear} wide>
         <p>
-          A position holds a digest of its keys, and browsers compute digests only for pages that come over HTTPS or
-          from localhost. Open the console that way, or let the program create the watch when it first runs:
+          A position includes a hash of the watched key range, and browsers compute hashes only on pages served over
+          HTTPS or from localhost. Open the console that way, or let the consumer create the watch when it first runs:
         </p>
         <Command text={consumerCode(EXAMPLE)} />
         <button class="end" onClick={newWatch.clear}>
@@ -106,7 +106,7 @@ export function CreateDialog({
           label="Name"
           value={form.name}
           onInput={(name) => change({ name })}
-          hint="Without a slash"
+          hint="Must not contain a slash"
           mono
           autofocus
         />
@@ -114,19 +114,19 @@ export function CreateDialog({
           label="Prefix"
           value={form.prefix}
           onInput={(prefix) => change({ prefix })}
-          hint="Empty for all keys"
+          hint="Leave empty for all keys"
           mono
         />
       </div>
       <WhereField
         value={form.where}
         onInput={(where) => change({ where })}
-        hint="JSON, as in a query; empty for all rows"
+        hint="A JSON filter, as in a query. Leave empty to match all keys"
       />
       <TargetField target={form.target} history={history} onChange={(target) => change({ target })} />
       <p>
-        Changes are kept for a day. A program that starts by then gets them all, and no resync for the rows before. It
-        must name exactly these keys and this filter, or it begins with a resync instead:
+        Changes are kept for a day. A consumer that starts within that time receives all of them, without a resync of
+        the existing keys. It must use exactly this prefix and filter, or it starts with a resync instead:
       </p>
       <Command text={consumerCode(form)} />
     </ChangeDialog>

@@ -26,7 +26,7 @@ export default function WatchesPage(): VNode {
   return (
     <Page
       title="Durable watches"
-      detail="Programs that continue where they stopped"
+      detail="Watches that resume where their consumer stopped"
       actions={
         mayRead &&
         may("write", POSITIONS) && (
@@ -36,7 +36,11 @@ export default function WatchesPage(): VNode {
         )
       }
     >
-      {mayRead ? <Content /> : <NotAllowed missing={`read on ${WATCH_POSITION_PREFIX} and ${WATCH_LOCK_PREFIX}`} />}
+      {mayRead ? (
+        <Content />
+      ) : (
+        <NotAllowed missing={`permission to read ${WATCH_POSITION_PREFIX} and ${WATCH_LOCK_PREFIX}`} />
+      )}
     </Page>
   );
 }
@@ -56,11 +60,16 @@ function Content(): VNode {
         const { watches } = data;
         return (
           <>
-            {data.more && <Note>These are the first {WATCHES_MAX} at most, and more may be held than is shown.</Note>}
+            {data.more && (
+              <Note>
+                Only the first {WATCHES_MAX} watches are listed, and some of their consumers may not be shown.
+              </Note>
+            )}
             {watches.length === 0 ? (
               <Empty title="No durable watches">
                 <p>
-                  The store remembers how far such a watch has come, so a program misses no change while it is down.
+                  The cluster stores the position of a durable watch, so its consumer misses no changes while it is
+                  down.
                 </p>
                 <Command text={consumerCode(EXAMPLE)} />
               </Empty>
@@ -74,8 +83,8 @@ function Content(): VNode {
                     idOf={({ name }) => percentEncoded(name)}
                   />
                   <footer class="quiet small">
-                    Lag counts the revisions of all keys, and an idle program saves its position once a minute. Which
-                    keys a watch follows is known only to its program: the position holds a digest of them.
+                    Lag counts the revisions of all keys, and an idle consumer saves its position once a minute. Only
+                    the consumer knows which keys it watches, because the position stores only a hash of the range.
                   </footer>
                 </div>
                 <Compaction {...data} />
@@ -105,7 +114,7 @@ function columnsOf(history: History, loadedAt: number): Column<Watch>[] {
           </a>
         ),
     },
-    { name: "Held by", cell: holderOf },
+    { name: "Consumer", cell: holderOf },
     { name: "Position", kind: "number", cell: ({ position }) => position?.revision ?? "–" },
     {
       name: "Lag",
@@ -119,13 +128,13 @@ function columnsOf(history: History, loadedAt: number): Column<Watch>[] {
 }
 
 function holderOf({ name, holder, waiting }: Watch): VNode {
-  if (holder === undefined) return <State tone="idle">Nobody</State>;
+  if (holder === undefined) return <State tone="idle">None</State>;
   const { joined, lease } = holder;
   const who = [joined.user ?? lease.renewer?.user, lease.renewer?.address].filter((each) => each !== undefined);
   return (
     <>
       <State tone="good">
-        <a href={link("locks", "", { name: lockOf(name) })}>{visible(who.join(" at ")) || "A program"}</a>
+        <a href={link("locks", "", { name: lockOf(name) })}>{visible(who.join(" at ")) || "Running"}</a>
       </State>
       {waiting > 0 && <small class="queries-below">{formatInteger(waiting)} waiting</small>}
     </>
@@ -134,7 +143,7 @@ function holderOf({ name, holder, waiting }: Watch): VNode {
 
 function historyOf(watch: Watch, history: History, loadedAt: number): ComponentChildren {
   const { row, position } = watch;
-  if (row === undefined) return <State tone="idle">None until its resync is done</State>;
+  if (row === undefined) return <State tone="idle">None until the resync completes</State>;
   if (position === undefined || position.revision > history.newest)
     return <State tone="bad">No valid position: it will resync</State>;
   if (keptFrom(watch, history) === undefined) return <State tone="warn">Compacted: expect a resync</State>;
@@ -190,9 +199,9 @@ function Compaction({ watches, compacted, newest }: Watches): VNode {
           ]}
         />
         <p class="quiet queries-text">
-          Automatic compaction stops at the oldest position, so a watch that nobody runs makes the store grow until it
-          expires or is deleted. Above 80 % of the quota, and when a client asks for it, compaction does not wait. A
-          watch that it passes begins again with a resync.
+          Automatic compaction stops at the oldest position, so a watch without a consumer makes the store grow until it
+          expires or is deleted. Above 80% of the quota, or when a client requests it, compaction ignores positions. A
+          watch whose position is compacted restarts with a resync.
         </p>
       </div>
     </Panel>

@@ -30,7 +30,7 @@ export function TargetField(props: { target: string; history: History; onChange:
           value={target}
           onInput={(text) => onChange(text.trim())}
           inputMode="numeric"
-          hint="Everything up to this revision counts as done."
+          hint="Changes up to this revision count as processed."
           error={target === "" ? undefined : wrongTarget(target, history)}
           mono
         />

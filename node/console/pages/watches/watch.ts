@@ -45,15 +45,15 @@ export function lagOf(position: number, row: Row, newest: number): number {
 export function wrongTarget(text: string, { compacted, newest }: History): string | undefined {
   const oldest = Math.max(1, compacted);
   const isKept = /^\d+$/.test(text) && Number(text) >= oldest && Number(text) <= newest;
-  return isKept ? undefined : `The history has the revisions from ${oldest} to ${newest}.`;
+  return isKept ? undefined : `Enter a revision from ${oldest} to ${newest}.`;
 }
 
 export function effectOf(from: number, to: number): string {
-  if (from === to) return "The position stays where it is.";
+  if (from === to) return "The position does not change.";
   const [first, last] = [Math.min(from, to) + 1, Math.max(from, to)];
   const span =
     first === last ? `revision ${first}` : `the ${counted(last - first + 1, "revision")} from ${first} to ${last}`;
-  return `Its changes in ${span} are ${to > from ? "skipped: they are never delivered" : "delivered again"}.`;
+  return `Changes in ${span} are ${to > from ? "skipped and never delivered" : "delivered again"}.`;
 }
 
 /**
