@@ -17,7 +17,7 @@ export const addsMessages = (message: TSchema) => ({
   body: Type.Union([message, batchSchemaOf(message)]),
   response: json(Type.Union([Message, batchSchemaOf(Message)])),
   responseHeaders: {
-    "Concord-Added": "How many of the messages are new.",
+    "Concord-Added": "The number of new messages.",
     "Concord-Replayed": "`true` if all of them were already stored.",
   },
 });

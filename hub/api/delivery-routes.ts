@@ -34,7 +34,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     path: "/v1/typing",
     permission: "send",
     priority: "read",
-    summary: "Marks the person's last message as read and shows that the account is typing, if the channel can",
+    summary: "Marks the person's last message as read and shows that the account is typing, if the channel supports it",
     body: schema.TypingRequest,
     handle({ delivery, access, admission, body }) {
       access.checkAccounts(admission, namesIn([body], "account"));
@@ -79,7 +79,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     method: "DELETE",
     path: ACCOUNT,
     ...CHANGES,
-    summary: "Removes an account. Its waiting messages fail",
+    summary: "Removes an account. Its queued messages fail",
     handle: ({ delivery, access, admission, names }) =>
       access.audited(admission, () => delivery.accounts.remove(names.name), targetOf(names)),
   }),
@@ -87,7 +87,8 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     id: "listFailedMessages",
     path: `${ACCOUNT}/failed`,
     ...READS,
-    summary: "Lists an account's failed messages, newest first. Content needs permission to read its person",
+    summary:
+      "Lists an account's failed messages, newest first. A message's content requires permission to read its person",
     query: PageOptions,
     response: json(pageOf(Message)),
     async handle({ delivery, access, admission, names, query }) {
@@ -100,7 +101,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     method: "PUT",
     path: ENDPOINT,
     ...CHANGES,
-    summary: "Creates or replaces an endpoint, which gets the events of all people",
+    summary: "Creates or replaces an endpoint, which receives the events of all people",
     body: schema.EndpointRequest,
     response: json(schema.EndpointInfo),
     handle: ({ delivery, access, admission, names, body }) =>
@@ -133,7 +134,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     method: "DELETE",
     path: ENDPOINT,
     ...CHANGES,
-    summary: "Removes an endpoint with its waiting and failed events",
+    summary: "Removes an endpoint with its queued and failed events",
     handle: ({ delivery, access, admission, names }) =>
       access.audited(admission, () => delivery.endpoints.remove(names.name), targetOf(names)),
   }),
@@ -141,7 +142,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     id: "listFailed",
     path: `${ENDPOINT}/failed`,
     ...READS,
-    summary: "Lists the events that were set aside. Content needs permission to read its person",
+    summary: "Lists an endpoint's failed events. An event's content requires permission to read its person",
     query: PageOptions,
     response: json(pageOf(schema.FailedEvent)),
     async handle({ delivery, access, admission, names, query }) {
@@ -154,7 +155,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     method: "POST",
     path: `${ENDPOINT}/retry`,
     ...CHANGES,
-    summary: "Puts events that were set aside back into the endpoint's queue",
+    summary: "Returns failed events to the endpoint's queue",
     body: schema.RetryRequest,
     response: json(schema.RetryReport),
     handle: ({ delivery, access, admission, names, body }) =>

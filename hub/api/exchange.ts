@@ -72,7 +72,7 @@ export class Exchange {
   /** Returns a header that may be given only once. */
   header(name: string): string | undefined {
     const [value, second] = this.request.headersDistinct[name.toLowerCase()] ?? [];
-    if (second !== undefined) throw invalidArgument(`The request has ${name} twice. Give it once`);
+    if (second !== undefined) throw invalidArgument(`The request has ${name} twice. Send it once`);
     return value === undefined ? undefined : decodeUtf8(Buffer.from(value, "latin1"), name);
   }
 
@@ -90,7 +90,7 @@ export class Exchange {
     const { "content-length": length, "content-encoding": encoding = "identity" } = this.request.headers;
     if (Number(length) > bytesMax) throw tooLarge(bytesMax);
     if (encoding !== "identity")
-      throw unsupported(`Content-Encoding is "${printable(encoding)}". Send the body as it is`);
+      throw unsupported(`Content-Encoding is "${printable(encoding)}". Send the body uncompressed`);
     return this.#chunks(bytesMax);
   }
 
@@ -205,4 +205,7 @@ const cancelled = (): ConcordError => new ConcordError("CONCORD_CANCELLED", "The
 export const unsupported = (message: string): ConcordError =>
   new ConcordError("CONCORD_UNSUPPORTED_MEDIA_TYPE", message);
 const tooLarge = (bytesMax: number): ConcordError =>
-  new ConcordError("CONCORD_REQUEST_TOO_LARGE", `The body is larger than ${bytesMax / 2 ** 20} MiB. Send less at once`);
+  new ConcordError(
+    "CONCORD_REQUEST_TOO_LARGE",
+    `The body is larger than ${bytesMax / 2 ** 20} MiB. Split it into smaller requests`,
+  );

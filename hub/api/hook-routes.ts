@@ -12,7 +12,7 @@ export const HOOK_ROUTES: readonly PublicRoute[] = [
     id: "receiveHook",
     method: "POST",
     ...HOOK,
-    summary: "Takes a channel's signed events, and responds when they are durable. A sandbox takes a token instead",
+    summary: "Receives a channel's signed events, and responds when they are durable. A sandbox takes a token instead",
     body: "bytes",
     response: json(Type.Object({})),
     async handle(call) {

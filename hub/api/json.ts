@@ -25,7 +25,7 @@ function plainValue(value: JsonValue): unknown {
   if (!(value instanceof JsonObject)) return value.map(plainValue);
   const fields = new Map<string, unknown>();
   for (const [name, member] of value.members) {
-    if (fields.has(name)) throw invalidArgument(`The body has the field "${printable(name)}" twice. Give it once`);
+    if (fields.has(name)) throw invalidArgument(`The body has the field "${printable(name)}" twice. Send it once`);
     fields.set(name, plainValue(member));
   }
   return Object.fromEntries(fields);

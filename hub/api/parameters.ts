@@ -44,7 +44,7 @@ function readQuery(url: string): Map<string, string> {
   if (!url.includes("?")) return given;
   for (const [, key = "", value = ""] of url.replace(/^[^?]*\??/, "").matchAll(/(?=[^&])([^&=]*)=?([^&]*)/g)) {
     const name = decode(key);
-    if (given.has(name)) throw invalidArgument(`The query has "${printable(name)}" twice. Give it once`);
+    if (given.has(name)) throw invalidArgument(`The query has "${printable(name)}" twice. Send it once`);
     given.set(name, decode(value));
   }
   return given;

@@ -131,7 +131,7 @@ export const ROUTES: readonly Route[] = [
     isStream: true,
     summary: "Streams changes as Server-Sent Events, or over a WebSocket. The schema is that of one event",
     query: schema.FollowStart,
-    headers: { "Last-Event-ID": "Takes the place of `after` when a client reconnects." },
+    headers: { "Last-Event-ID": "Overrides `after` when a client reconnects." },
     response: { "text/event-stream": schema.HistoryEvent },
     responseHeaders: { "Concord-Changed": "The number after which the stream misses no change." },
     handle({ engine, exchange, names, query }) {
@@ -245,7 +245,7 @@ export const ROUTES: readonly Route[] = [
     path: `${P}/tokens`,
     permission: "token",
     priority: "read",
-    summary: "Creates a token that opens only this person's history",
+    summary: "Creates a token that grants access only to this person's history",
     body: TokenRequest,
     status: 201,
     response: json(PersonToken),
@@ -312,9 +312,9 @@ export const ROUTES: readonly Route[] = [
     publicRoute(id, `/${id}`, "Responds with 200 while the hub is running", () => ({ status: "ok" })),
   ),
   ...["readyz", "ready"].map((id) =>
-    publicRoute(id, `/${id}`, "Responds with 200 while the hub should get requests", ({ engine }) => {
+    publicRoute(id, `/${id}`, "Responds with 200 while the hub is ready for requests", ({ engine }) => {
       if (engine.hubs.ownership.isActive) return { status: "ok" };
-      throw new ConcordError("CONCORD_UNHEALTHY", "The hub is starting, stopping or cut off. Use another hub");
+      throw new ConcordError("CONCORD_UNHEALTHY", "The hub is starting, stopping or isolated. Use another hub");
     }),
   ),
   {

@@ -38,7 +38,7 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
     });
   command(
     "erase <person>",
-    "delete a person's key, messages and attachments for good; asks first on a terminal",
+    "permanently delete a person's key, messages and attachments; prompts on a terminal",
   ).action(async (person: string, flags: ClientFlags) => {
     await using history = await connect(flags);
     await confirm(`Erase the history of "${oneLine(person)}"? This cannot be undone.`, io);
@@ -47,7 +47,7 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
   });
   command(
     "backup <target>",
-    "have the hub write a backup to an empty directory on its machine, or to s3://<bucket>/<prefix>",
+    "write a backup to an empty directory on the hub's machine, or to s3://<bucket>/<prefix>",
   ).action(async (given: string, flags: ClientFlags) => {
     // The hub has another working directory. An empty name, as from an unset variable, is left for it to reject.
     const target = given === "" || given.startsWith("s3://") ? given : resolve(given);

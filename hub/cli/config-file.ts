@@ -40,7 +40,7 @@ export function readConfigFile(path: string | undefined): HubConfig {
   const section = (name: string): Fields => {
     const entries = content[name] ?? {};
     if (!isMap(entries))
-      throw invalidConfiguration(`${subject} has "${name}" that is not a map. Write each entry as "<name>:"`);
+      throw invalidConfiguration(`${subject} has a section "${name}" that is not a map. Write each entry as "<name>:"`);
     return mapValues(entries, (entry, key) => {
       const what = `${name}.${key}`;
       if (!isMap(entry))

@@ -93,7 +93,7 @@ export function formatReport({ format, added, known, skipped, problems, unlisted
     ...problems.map(
       (problem) => `${problem.skipped > 0 ? "Skipped" : "Warning for"} ${problem.where}: ${problem.cause}`,
     ),
-    ...(unlisted > 0 ? [`${unlisted} further problems are not listed`] : []),
+    ...(unlisted > 0 ? [`${unlisted} more problems are not listed`] : []),
   ];
   return lines.map((line) => `${oneLine(line)}\n`).join("");
 }

@@ -11,7 +11,7 @@ import { applyVariables, warnOfUnknownVariables } from "./options.ts";
 import { registerRegistries } from "./registries.ts";
 import { addServerOptions, serve, type ServerFlags } from "./serve.ts";
 
-const VARIABLES_HELP = "\nEach flag is also a variable: --data-dir is CONCORD_HUB_DATA_DIR.";
+const VARIABLES_HELP = "\nEach flag is also an environment variable: --data-dir is CONCORD_HUB_DATA_DIR.";
 
 const registerHub: Registration = (program, io, setStatus) => {
   // The server and its commands both have --data-dir, so a flag belongs to the word before it.
@@ -55,9 +55,9 @@ function passOnFlags(hub: Command, command: Command): void {
 export const HUB_COMMANDS: CommandGroup = { names: ["hub"], load: () => Promise.resolve(registerHub) };
 
 const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
-  CONCORD_UNREACHABLE: "start the hub (concord hub), or give its address with --url",
-  CONCORD_CREDENTIALS_MISSING: "give a token with --token-file, or the --data-dir of a hub on this machine",
-  CONCORD_TOKEN_INVALID: "give a token of this hub with --token-file, or its --data-dir",
+  CONCORD_UNREACHABLE: "start the hub (concord hub), or pass its address with --url",
+  CONCORD_CREDENTIALS_MISSING: "pass a token with --token-file, or the --data-dir of a hub on this machine",
+  CONCORD_TOKEN_INVALID: "pass a token for this hub with --token-file, or its --data-dir",
   CONCORD_DATA_DIR_LOCKED: "stop that process, or choose another directory with --data-dir",
 };
 

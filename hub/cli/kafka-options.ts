@@ -46,7 +46,7 @@ export const kafkaOptions = (): Option[] => [
   option("--kafka-cacert <path>", "CA of the brokers' certificates (PEM); by default, the public CAs", TEXT),
   option("--kafka-cert <path>", "client certificate for Kafka (PEM)", TEXT),
   option("--kafka-key <path>", "private key of that certificate (PEM)", TEXT),
-  option("--kafka-sasl <mechanism>", "sign in to Kafka with plain, scram-sha-256 or scram-sha-512", MECHANISM),
+  option("--kafka-sasl <mechanism>", "authenticate to Kafka with plain, scram-sha-256 or scram-sha-512", MECHANISM),
   option("--kafka-user <name>", "user name for SASL", TEXT),
   option("--kafka-password-file <path>", "file with that user's password", TEXT),
 ];
@@ -72,7 +72,7 @@ export function kafkaOpener(flags: KafkaFlags, logger: Logger): KafkaOpener | un
 
 function tlsOf({ kafkaTls, kafkaCacert, kafkaCert, kafkaKey }: KafkaFlags): KafkaAccess["tls"] {
   if ((kafkaCert === undefined) !== (kafkaKey === undefined))
-    throw usageError("--kafka-cert and --kafka-key belong together. Pass both");
+    throw usageError("--kafka-cert and --kafka-key must be used together. Pass both");
   if ((kafkaCacert ?? kafkaCert) === undefined) return kafkaTls === true ? {} : undefined;
   if (kafkaTls === false) throw usageError("--kafka-tls=false contradicts --kafka-cacert and --kafka-cert. Remove one");
   const pem = (flag: string, path: string | undefined): string | undefined => {
@@ -93,6 +93,6 @@ function tlsOf({ kafkaTls, kafkaCacert, kafkaCert, kafkaKey }: KafkaFlags): Kafk
 function saslOf({ kafkaSasl: mechanism, kafkaUser: username, kafkaPasswordFile }: KafkaFlags): KafkaAccess["sasl"] {
   if ((mechanism ?? username ?? kafkaPasswordFile) === undefined) return undefined;
   if (mechanism === undefined || username === undefined || kafkaPasswordFile === undefined)
-    throw usageError("--kafka-sasl, --kafka-user and --kafka-password-file belong together. Pass all three");
+    throw usageError("--kafka-sasl, --kafka-user and --kafka-password-file must be used together. Pass all three");
   return { mechanism, username, password: readSecret("--kafka-password-file", kafkaPasswordFile) };
 }

@@ -29,7 +29,7 @@ const isLink = (file: string): boolean => /^https?:\/\//i.test(file);
 
 /** The commands that write and follow messages. */
 export function registerMessages(hub: Command, io: StreamingIo, setStatus: (status: number) => void): void {
-  clientCommand(hub, "say <address> <text>", "play a person who writes to the account `sandbox`")
+  clientCommand(hub, "say <address> <text>", "simulate a person who writes to the account `sandbox`")
     .addOption(option("--choice <id>", "the choice that the person picks", TEXT))
     .action(async (address: string, text: string, flags: ClientFlags & { readonly choice?: string }) => {
       const person = `sandbox:${address}`;
@@ -42,10 +42,10 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
     });
   clientCommand(hub, "send <account> <to> [text]", "send a message through an account")
     .addOption(repeatable("--file <path>", "attach a file, or an http or https URL", TEXT))
-    .addOption(option("--person <name>", "history that gets the files, if the person has had another address", TEXT))
+    .addOption(option("--person <name>", "person whose history stores the files, if their address has changed", TEXT))
     .addOption(repeatable("--choice <id=text>", "add a button; without an id, its text is the id", TEXT))
     .addOption(option("--reply-to <id>", "the message that this one replies to", TEXT))
-    .addOption(option("--idempotency-key <key>", "makes a repeated command send nothing", TEXT))
+    .addOption(option("--idempotency-key <key>", "prevent a repeated command from sending the message twice", TEXT))
     .addOption(switchOption("--wait", "wait for the channel, and exit with status 1 if the message fails"))
     .addHelpText("after", examples('hub send sandbox ann "On its way"', "hub send bot -1001234567890 Hello --wait"))
     .action((account: string, to: string, text: string | undefined, flags: SendFlags) =>
@@ -80,7 +80,7 @@ async function send(
   const paths = given.filter((file) => !isLink(file));
   const missing = paths.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile() !== true);
   if (missing !== undefined)
-    throw usageError(`"${missing}" is not a file. Give --file a path, or an http or https URL`);
+    throw usageError(`"${missing}" is not a file. Pass a path, or an http or https URL, to --file`);
   const person = paths.length === 0 ? "" : (flags.person ?? (await personOf(hub, request.account, request.to)));
   const choices = choice?.map((each) => ({ id: each.replace(/=.*/s, ""), text: each.replace(/^.*?=/s, "") }));
   const headers = idempotencyHeader(Buffer.from(idempotencyKey));
@@ -151,7 +151,7 @@ async function* eventsOf(
 
 /** This stream cannot be resumed. It fails when it breaks, because reconnecting would hide a gap. */
 async function* allEvents(hub: RemoteBackend, { after }: TailFlags, io: StreamingIo): AsyncGenerator<HistoryEvent> {
-  if (after !== undefined) throw usageError("--after counts the changes of one person. Name the person");
+  if (after !== undefined) throw usageError("--after applies to the changes of one person. Specify the person");
   const signal = io.interrupted();
   try {
     const events = await hub.followAll(signal);

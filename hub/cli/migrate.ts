@@ -25,7 +25,7 @@ export function registerMigrate(hub: Command, io: CommandIo): void {
   for (const each of options) command.addOption(each);
   addOutputOption(command).action(async (flags: Flags) => {
     const { endpoints } = flags;
-    if (endpoints === undefined) throw usageError("The migration needs a cluster. Give its members with --endpoints");
+    if (endpoints === undefined) throw usageError("The migration needs a cluster. Pass its members with --endpoints");
     const { openCluster } = await import("../store.ts");
     const { moveDataDirectory } = await import("../history/moving/data-directory.ts");
     await using parts = new AsyncDisposableStack();

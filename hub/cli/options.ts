@@ -17,7 +17,7 @@ export interface Parser {
   readonly parse: (text: string) => unknown;
 }
 
-export const TEXT: Parser = { expected: "a value that is not empty", parse: (text) => text || undefined };
+export const TEXT: Parser = { expected: "a non-empty value", parse: (text) => text || undefined };
 
 export const LIST: Parser = {
   expected: "a list",

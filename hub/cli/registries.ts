@@ -25,7 +25,7 @@ const KINDS = [
   },
   {
     kind: "endpoint",
-    description: "URLs of applications that get events",
+    description: "URLs of applications that receive events",
     argument: "url",
     columns: ["name", "url", "state", "waiting", "failed", "problem"],
     example: "hub endpoint add app http://127.0.0.1:3000/events --set types=message.received,message.failed",
@@ -39,7 +39,7 @@ export function registerRegistries(hub: Command, io: StreamingIo): void {
     const pathOf = (name: string): string => {
       // A URL parser would remove these from the path.
       if (/^\.{0,2}$/.test(name))
-        throw usageError(`"${name}" is not the name of an ${kind}. Start it with a letter or digit`);
+        throw usageError(`"${name}" is not a valid ${kind} name. Start it with a letter or digit`);
       return `/v1/${kind}s/${encodeURIComponent(name)}`;
     };
     clientCommand(parent, `add <name> <${argument}>`, `add an ${kind}, or replace its settings`)
@@ -65,7 +65,7 @@ export function registerRegistries(hub: Command, io: StreamingIo): void {
         print(io, flags.output, { items }, () => formatTable(columns, items));
       }),
     );
-    clientCommand(parent, "remove <name>", `remove an ${kind}, and give up what waits in its queue`).action(
+    clientCommand(parent, "remove <name>", `remove an ${kind}, and discard its queue`).action(
       async (name: string, flags: ClientFlags) => {
         await withHub(flags, (at) => at.send({ method: "DELETE", path: pathOf(name), effect: "write" }));
         print(io, flags.output, { name, removed: true }, () => `Removed the ${kind} "${oneLine(name)}"\n`);

@@ -55,25 +55,25 @@ const choice = (flags: string, description: string, choices: readonly string[], 
 /** The one definition of the server's flags. The help, the variables and the manual are derived from it. */
 export function addServerOptions(command: Command): void {
   const options = [
-    option("--listen <host:port>", "address of the API; any other than loopback needs TLS", ADDRESS, LISTEN_DEFAULT),
+    option("--listen <host:port>", "address of the API; requires TLS unless it is loopback", ADDRESS, LISTEN_DEFAULT),
     option("--listen-grpc <host:port>", "address of the gRPC API, which is off by default", ADDRESS),
     option("--cert-file <path>", "certificate for TLS 1.3 (PEM), reloaded when it changes", TEXT),
     option("--key-file <path>", "private key of the certificate (PEM)", TEXT),
     switchOption("--allow-plain-http [boolean]", "serve other machines without TLS, as behind a proxy"),
     repeatable("--allow-origins <origin,...>", "web pages that may call the API", LIST),
     option("--public-url <url>", "where channels reach the hub; without it, Telegram is polled", HUB_URL),
-    option("--config-file <path>", "YAML file with accounts and endpoints, read again on SIGHUP", TEXT),
-    repeatable("--connectors <path,...>", "JavaScript files with further connectors", PATHS),
+    option("--config-file <path>", "YAML file with accounts and endpoints, reloaded on SIGHUP", TEXT),
+    repeatable("--connectors <path,...>", "JavaScript files with additional connectors", PATHS),
     repeatable("--allow-addresses <range,...>", "private addresses, ranges and host names that the hub may call", LIST),
     option("--data-dir <path>", "directory for the store, history, audit log and key", TEXT, DATA_DIR_DEFAULT),
     option("--history <path>", "another directory for the history, or s3://<bucket>/<prefix>", TEXT),
-    option("--flush-after <duration>", "quiet time before a person's changes go to Parquet", DURATION, "5m"),
+    option("--flush-after <duration>", "idle time before a person's changes are written to Parquet", DURATION, "5m"),
     option("--keep-history <duration>", "delete messages older than this, such as 730d", DURATION),
     choice("--encryption <mode>", "encrypt stored messages with a key for each person", ["on", "off"], "on"),
-    option("--encryption-key-file <path>", "another place for the key that encrypts people's keys", TEXT),
+    option("--encryption-key-file <path>", "file with the key that encrypts people's keys", TEXT),
     option(
       "--partitions <number>",
-      "partitions of the journal, by default 16, or 256 with Kafka; changes only while it is empty",
+      "partitions of the journal, by default 16, or 256 with Kafka; can change only while it is empty",
       integer(1, 1024),
     ),
     option("--prefix <key>", "prefix of the hub's keys and permissions in the store", TEXT, "hub/"),
@@ -83,11 +83,11 @@ export function addServerOptions(command: Command): void {
     ...kafkaOptions(),
     option("--abandon-journal <id>", "replace this journal in Kafka with an empty one, losing its changes", TEXT),
     choice("--auth <mode>", "require a token with every request", ["on", "off"], "on"),
-    option("--person-issuer <url>", "OpenID provider whose JWTs open a person's history", TEXT),
+    option("--person-issuer <url>", "OpenID provider whose JWTs grant access to a person's history", TEXT),
     option("--person-audience <name>", "audience that these JWTs must have", TEXT),
-    option("--person-rate <number>", "requests a minute with one person's tokens; 0 is unlimited", RATE, "100"),
-    option("--user-rate <number>", "requests a minute of one user; unlimited by default", RATE),
-    option("--total-rate <number>", "requests a minute of all callers; unlimited by default", RATE),
+    option("--person-rate <number>", "requests per minute with one person's tokens; 0 is unlimited", RATE, "100"),
+    option("--user-rate <number>", "requests per minute for one user; unlimited by default", RATE),
+    option("--total-rate <number>", "requests per minute for all callers; unlimited by default", RATE),
     choice("--audit-sink <sink>", "where the audit log goes", ["file", "stdout"], "file"),
     choice("--log-level <level>", "least severe level to log", ["debug", "info", "warn", "error"], "info"),
   ];
@@ -130,7 +130,7 @@ export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> 
   else logger.error("The hub cannot continue, because its store failed", { code, reason: failure.message });
   manager.stopping();
   const exit = (): void => {
-    logger.warn("The stop was cut short");
+    logger.warn("Graceful shutdown was interrupted");
     process.exit(status);
   };
   io.interrupted().addEventListener("abort", exit);
@@ -162,7 +162,7 @@ function startMessage(
       : rootTokenFile && `Root's token is in ${rootTokenFile}`,
     `Users and tokens are managed at the ${endpoints === undefined ? "store" : "cluster"}: ${storeUrl}`,
     endpoints !== undefined && [history, encryptionKeyFile].includes(undefined)
-      ? `Further hubs need --history=${shellWord(history ?? resolve(dataDir, "history"))} ` +
+      ? `Additional hubs need --history=${shellWord(history ?? resolve(dataDir, "history"))} ` +
         `--encryption-key-file=${shellWord(encryptionKeyFile ?? resolve(dataDir, "encryption.key"))}`
       : undefined,
     `Try it in another terminal: ${program} hub say ann "Where is my parcel?"${flags.join("")}`,

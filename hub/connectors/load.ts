@@ -42,9 +42,9 @@ function problemOf(connector: unknown, known: readonly Connector[]): string | un
   if (name === "account" || known.some((other) => other.name === name))
     return `has the name "${name}", which is taken. Choose another`;
   if (fieldsOf(members["settings"])["type"] !== "object")
-    return 'has no valid `settings`. Give a JSON Schema with `type: "object"`';
+    return 'has no valid `settings`. Provide a JSON Schema with `type: "object"`';
   const limit = LIMITS.find((each) => (numberOf(fieldsOf(members["limits"])[each]) ?? 0) <= 0);
-  if (limit !== undefined) return `has no valid \`limits.${limit}\`. Give a number above 0`;
+  if (limit !== undefined) return `has no valid \`limits.${limit}\`. Use a positive number`;
   for (const method of [...STEPS, ...FUNCTIONS]) {
     const value = members[method];
     if (value === undefined && !REQUIRED.includes(method)) continue;

@@ -8,7 +8,7 @@ import { receivePlain, UNPACED } from "./plain-hook.ts";
 import { isSigned, signedHeaders } from "./signature.ts";
 
 const Settings = Type.Object({
-  url: Type.String({ minLength: 1, description: "The URL of your service, which gets each message as a POST." }),
+  url: Type.String({ minLength: 1, description: "The URL of your service, which receives each message as a POST." }),
   secret: Type.String({
     writeOnly: true,
     pattern: "^(whsec_)?([A-Za-z0-9+/]{4})+([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$",

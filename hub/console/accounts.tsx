@@ -27,7 +27,7 @@ export function Accounts({ about }: { about: About }): VNode {
   const [dialog, setDialog] = useState<VNode>();
   const onClose = (): void => setDialog(undefined);
   const edit = (old?: AccountInfo): void => setDialog(<AccountDialog about={about} old={old} onClose={onClose} />);
-  const effect = "Its waiting messages fail, and it receives no more. Conversations are kept.";
+  const effect = "Its queued messages fail, and it stops receiving messages. Conversations are kept.";
   const remove = (name: string): void => setDialog(<RemoveDialog kind="account" {...{ name, effect, onClose }} />);
   const hook = (url: string): VNode => (
     <div class="row">
@@ -108,7 +108,15 @@ function AccountDialog(props: { about: About; old: AccountInfo | undefined; onCl
   const title = old ? `Edit account ${visible(name)}` : "Add an account";
   return (
     <ChangeDialog title={title} action="Save account" saving={saving} onSubmit={submit} onClose={onClose}>
-      {!old && <Field label="Name" hint="Your code uses it to send." value={name} onInput={setName} required />}
+      {!old && (
+        <Field
+          label="Name"
+          hint="Your application uses this name to send messages."
+          value={name}
+          onInput={setName}
+          required
+        />
+      )}
       {!old && <Select label="Type" value={type} choices={types} onChange={changeType} />}
       {settings.filter(({ isRequired }) => isRequired).map(field)}
       <details>

@@ -15,7 +15,7 @@ const TIMEOUT_MS = 15_000;
 const SILENT_STREAM_MS = 45_000;
 
 reword({
-  CONCORD_UNREACHABLE: "The hub is not responding. Check your network, and that the hub is running.",
+  CONCORD_UNREACHABLE: "The hub is not responding. Check your network connection and that the hub is running.",
   CONCORD_STOPPED: "The hub is shutting down. Try again in a moment.",
   CONCORD_TIMEOUT: "The hub did not respond in time. Try again in a moment.",
 });

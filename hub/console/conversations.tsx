@@ -17,7 +17,7 @@ export const chatLink = (person: string, conversation?: string): string =>
 export function Conversations(): VNode {
   const person = parameter("person");
   const [typed, setTyped] = useState("");
-  const nobody = <Empty title="Nobody has written yet" children={<a href="#/sandbox">Try the sandbox</a>} />;
+  const nobody = <Empty title="No conversations yet" children={<a href="#/sandbox">Try the sandbox</a>} />;
   return (
     <Page title="Conversations">
       <div class={person === "" ? "columns people" : "columns people chosen"}>

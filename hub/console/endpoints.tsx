@@ -19,7 +19,7 @@ export function Endpoints(): VNode {
   const [dialog, setDialog] = useState<VNode>();
   const onClose = (): void => setDialog(undefined);
   const add = (): void => setDialog(<AddDialog onClose={onClose} />);
-  const effect = "Its waiting and failed events are discarded. The messages stay in the history.";
+  const effect = "Its queued and failed events are discarded. The messages stay in the history.";
   const columns = healthColumns<EndpointInfo>({
     columns: [
       { name: "URL", cell: ({ url }) => <code>{visible(url)}</code> },
@@ -84,7 +84,7 @@ function AddDialog({ onClose }: { onClose: () => void }): VNode {
   // Escape does not close this dialog, because the secret would be lost.
   if (secret !== undefined)
     return (
-      <Dialog title={`The signing secret of ${visible(name)}`}>
+      <Dialog title={`Signing secret for ${visible(name)}`}>
         <p>Copy it now: it is shown only once. Your application verifies each event with it.</p>
         <div class="command">
           <code>{secret}</code> <CopyButton text={secret} what="the secret" />

@@ -80,8 +80,8 @@ export function Failures<Row>(props: {
   ];
   return (
     <div ref={element} tabIndex={-1}>
-      <Panel title={`${title} of ${visible(name)}`} actions={actions}>
-        <Paged<Row> path={path} query={{ name }} what="the failures" empty={<Empty title="Nothing has failed" />}>
+      <Panel title={`${title} for ${visible(name)}`} actions={actions}>
+        <Paged<Row> path={path} query={{ name }} what="the failures" empty={<Empty title="No failures" />}>
           {(rows) => <Table label={title} columns={columns} rows={rows} idOf={(row) => rows.indexOf(row)} />}
         </Paged>
       </Panel>

@@ -47,7 +47,7 @@ function Attachment({ person, file }: { person: string; file: MessageFile }): VN
   return (
     <p>
       {id === undefined ? <Link url={url ?? ""}>{name}</Link> : <button onClick={save}>Download {name}</button>}{" "}
-      <small class="quiet">{pending === true ? "being fetched" : bytes !== undefined && size(bytes)}</small>{" "}
+      <small class="quiet">{pending === true ? "downloading" : bytes !== undefined && size(bytes)}</small>{" "}
       {error !== undefined && <small class="wrong">{visible(error)}</small>}
     </p>
   );

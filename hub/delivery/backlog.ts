@@ -110,7 +110,7 @@ export class Backlog {
     const payload = row && decodeTask(row.text()).payload;
     // The next owner may have finished the task while this hub was cut off.
     if (payload === undefined && this.claim.conditions.length > 0) throw movedError();
-    invariant(payload !== undefined, "An unfinished task has its payload in memory or in its row");
+    invariant(payload !== undefined, "An unfinished task must have its payload in memory or in the store");
     return payload;
   }
 

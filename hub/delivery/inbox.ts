@@ -244,7 +244,7 @@ export class Inbox {
 
   async #retry(name: string, task: Task): Promise<Outcome> {
     const json = decrypt(this.#key, "event", await this.#context.backlogs.of(task.pseudonym).payloadOf(task));
-    invariant(json !== undefined, "The hub can decrypt an event that it has deferred");
+    invariant(json !== undefined, "The hub must be able to decrypt an event that it has deferred");
     const event = JSON.parse(json) as ChannelEvent;
     await Promise.allSettled(this.#awaitSends({ account: name, pseudonym: task.pseudonym, events: [event] }));
     const account = this.#context.accounts.find(name);
@@ -263,7 +263,7 @@ const referenceIn = (event: ChannelEvent): Reference | undefined =>
 const isDeferrable = (event: ChannelEvent): boolean => JSON.stringify(event).length <= EARLY_EVENT_CHARACTERS;
 
 const UNKNOWN_ACCOUNT =
-  "The hook got an event for a number, Page or user that no account has. Check the account's id, or add an account";
+  "The hook received an event for a number, Page or user that no account has. Check the account's id, or add an account";
 
 const noticeOf = (native: unknown): Notice => ({ kind: "notice", native });
 

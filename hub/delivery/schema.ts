@@ -63,8 +63,8 @@ export const AccountRequest = Type.Object(
         description: "Added to every request to the channel's API. They are never returned.",
       }),
     ),
-    perSecond: rate("Replaces the channel's pace for the account."),
-    perSecondInConversation: rate("Replaces the channel's pace for one conversation."),
+    perSecond: rate("Overrides the channel's send rate for the account."),
+    perSecondInConversation: rate("Overrides the channel's send rate for one conversation."),
   },
   { additionalProperties: true },
 );
@@ -93,7 +93,7 @@ export type AccountInfo = Static<typeof AccountInfo> & Record<string, unknown>;
 
 export const EndpointRequest = Type.Object(
   {
-    url: name("The URL that gets events as POST requests."),
+    url: name("The URL that receives events as POST requests."),
     types: optional(Type.Array(Type.Enum(MESSAGE_EVENT_TYPES), { description: "The default is all types." })),
     secret: optional(text("`whsec_` and 24 to 64 bytes in base64. If a new endpoint has none, one is created.")),
   },
@@ -108,7 +108,7 @@ export const EndpointInfo = Type.Object({
   state: Type.Enum(["active", "paused", "disabled"], {
     description: "`paused` after repeated failures, and `disabled` if too many events were waiting.",
   }),
-  failed: count("The number of events that were set aside."),
+  failed: count("The number of failed events that are kept for a manual retry."),
   ...healthFields,
 });
 export type EndpointInfo = Static<typeof EndpointInfo>;
@@ -124,5 +124,5 @@ export const RetryRequest = Type.Object(
   { ids: optional(Type.Array(Type.String(), { description: "The events to send again. The default is all." })) },
   CLOSED,
 );
-export const RetryReport = Type.Object({ retried: count("The number of events that are in the queue again.") });
+export const RetryReport = Type.Object({ retried: count("The number of events that were returned to the queue.") });
 export type RetryReport = Static<typeof RetryReport>;

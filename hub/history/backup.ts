@@ -25,7 +25,7 @@ export async function backUp(people: People, given: string): Promise<BackupRepor
   const target = await folderOf(isBucket ? given : resolve(given), env);
   if (target.name.startsWith(folder.name) || (await target.list()).length > 0)
     throw invalidArgument(
-      `The backup needs an empty folder outside the history, but "${given}" is none. Choose a new name`,
+      `The backup needs an empty folder outside the history, but "${given}" is not one. Choose a new name`,
     );
   if (!isBucket)
     await mkdir(target.name, { recursive: true, mode: 0o700 }).catch((cause: unknown) => {

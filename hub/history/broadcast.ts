@@ -76,7 +76,7 @@ export class Broadcast {
       if (unread < QUEUE_BYTES) queue.push({ event, bytes } satisfies Queued);
       else {
         this.#followers.delete(queue);
-        const message = "The follower reads too slowly and has missed events. Use an endpoint to get every event";
+        const message = "The follower reads too slowly and has missed events. Use an endpoint to receive every event";
         queue.destroy(new ConcordError("CONCORD_TOO_MANY_REQUESTS", message));
       }
     }

@@ -71,7 +71,7 @@ export class Engine implements Backend {
     if (idempotencyKey !== undefined) checkedName("idempotencyKey", idempotencyKey);
     if (messages.some(({ copyTo }) => copyTo?.includes(name)))
       throw invalidArgument(
-        "copyTo names the person whose history gets the message anyway. List only the other members",
+        "copyTo includes the person whose history already stores the message. List only the other members",
       );
     return this.#owner.append(this.pseudonymOf(name), { name, messages, idempotencyKey, onConflict });
   }

@@ -170,7 +170,9 @@ class JsonCopier {
     if (this.#bytes > LIMITS.requestBytes)
       throw tooLarge(`The request has more than ${LIMITS.requestBytes} bytes. Split it`);
     if (typeof value === "string" && /\p{Cs}/u.test(value))
-      throw this.#invalidArgument("contains half a surrogate pair. Cut text between characters, or use toWellFormed()");
+      throw this.#invalidArgument(
+        "contains half a surrogate pair. Split text between characters, or use toWellFormed()",
+      );
     if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value))
       return value;
     if (this.#path.length > LIMITS.jsonDepth)

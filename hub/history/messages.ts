@@ -87,5 +87,5 @@ function newDelta({ text: old = "" }: Message, text: string, offset: number | un
 const closed = ({ id, status }: Message): ConcordError =>
   new ConcordError(
     "CONCORD_CONDITION_FAILED",
-    `The message "${id}" is ${status}, and only an open one takes a delta or a status. Replace its text instead`,
+    `The message "${id}" is ${status}, and only an open message accepts a delta or a status. Replace its text instead`,
   );

@@ -74,4 +74,4 @@ function positionOf(cursor: string | undefined): number {
 }
 
 const unknownCursor = (): Error =>
-  invalidArgument("The cursor is not one of this list. Pass the cursor of the previous page");
+  invalidArgument("The cursor does not belong to this list. Pass the cursor of the previous page");

@@ -81,7 +81,7 @@ export class Person {
 
   /** For code that runs only when the person has messages. */
   get existingKey(): PersonKey {
-    invariant(this.key !== undefined, "A person with messages has a key");
+    invariant(this.key !== undefined, "A person with messages must have a key");
     return this.key;
   }
 
@@ -139,7 +139,7 @@ export class Person {
   commit(change: Change): Row {
     const { type, message, delta, origin, timeMs, copyTo } = change;
     const { position, changed } = message;
-    invariant(changed === this.tail.changed + 1, "Changes are numbered consecutively");
+    invariant(changed === this.tail.changed + 1, "Changes must be numbered consecutively");
     // The first change to a message after a flush is recorded whole, so that a replay never needs a file.
     const isBaseRecorded = (this.tail.rows.get(position)?.changed ?? 0) > this.#snapshotted;
     const isCompact = delta !== undefined && isBaseRecorded;

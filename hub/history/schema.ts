@@ -109,7 +109,7 @@ export const channelFields = {
 
 export const callerFields = {
   text: optional(text("The text of the message.")),
-  sender: optional(text("Who wrote the message.")),
+  sender: optional(text("The author of the message.")),
   role: optional(name("The role of the sender, such as `user`, `assistant` or `tool`. It is not encrypted.")),
   replyTo: optional(name("The id of the message that this one replies to.")),
   content: optional(Content),
@@ -144,7 +144,7 @@ export const SENDING_STATUSES = ["accepted", "sent", "failed", "delivered", "rea
 
 export const Message = Type.Object({
   id: name("Unique within the person's history."),
-  person: name("Whose history this is."),
+  person: name("The person that the history belongs to."),
   conversation: name("The conversation."),
   position: count("The number of the change that added the message. Each person counts from 1."),
   changed: count("The number of the last change to the message."),
@@ -161,7 +161,7 @@ export const Message = Type.Object({
   ),
   senderName: optional(text("The sender's display name on the channel.")),
   choice: optional(text("The id of the choice that the person picked.")),
-  album: optional(text("Is the same for files that were sent together as separate messages.")),
+  album: optional(text("An identifier shared by files that were sent together as separate messages.")),
   ...channelFields,
   expires: optional(text("When the hub stops trying to send the message.")),
   sent: optional(text("When the message was handed to the channel.")),
@@ -238,7 +238,10 @@ export type PersonInfo = Static<typeof PersonInfo>;
 
 const eventOf = <Name extends TSchema, Data extends TSchema>(type: Name, data: Data) =>
   Type.Object({ type, timestamp: text("When the event was produced, in UTC."), data });
-const eventFields = { person: name("Whose history this is."), changed: count("Resume with this number as `after`.") };
+const eventFields = {
+  person: name("The person that the history belongs to."),
+  changed: count("Resume with this number as `after`."),
+};
 
 export const MESSAGE_EVENT_TYPES = [
   "message.stored",

@@ -19,7 +19,7 @@ export async function streamMessage(
   const [message] = messages as [Message];
   // The id belongs to an earlier answer. Adding to it would mix two answers.
   if (added === 0 && (message.status !== "open" || message.changed !== message.position))
-    throw invalidArgument(`The id "${message.id}" belongs to an answer that was already streamed. Use a new id`);
+    throw invalidArgument(`The id "${message.id}" belongs to a message that was already streamed. Use a new id`);
 
   const { id } = message;
   const state = { offset: Buffer.byteLength(message.text ?? ""), text: "", failure: undefined as Error | undefined };

@@ -332,7 +332,7 @@ describe("errors", () => {
     ["Append", { person, text: "a", messages: [{ text: "b" }] }, "INVALID_ARGUMENT", "no other field"],
     ["Append", { person, content: value(NaN) }, "INVALID_ARGUMENT", "NaN"],
     ["Append", { person, text: "x".repeat(5 * MIB) }, "REQUEST_TOO_LARGE", "4 MiB"],
-    ["Update", { person, id: "a", text: "a", remove: ["text"] }, "INVALID_ARGUMENT", "Give it once"],
+    ["Update", { person, id: "a", text: "a", remove: ["text"] }, "INVALID_ARGUMENT", "Send it once"],
     ["Get", { person, id: "😀" }, "NOT_FOUND", "😀"],
     ["Send", { account: "none", to: "1", text: "a" }, "NOT_FOUND", "none"],
     ["Send", { messages: [{ messages: [{}] }] }, "INVALID_ARGUMENT", "message"],

@@ -55,7 +55,9 @@ export class Members {
       if (signal.aborted) break;
     }
     const result = await Promise.any(outcomes).catch((cause: unknown) => {
-      throw new ConcordError("CONCORD_UNHEALTHY", "No member of the hub's store responds. Try again later", { cause });
+      throw new ConcordError("CONCORD_UNHEALTHY", "No member of the hub's store is responding. Try again later", {
+        cause,
+      });
     });
     if ("error" in result) throw result.error;
     return result.value;

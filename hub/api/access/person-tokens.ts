@@ -18,7 +18,10 @@ const PROVIDER_CLOCK_TOLERANCE_SECONDS = 5;
 export const TokenRequest = Type.Object(
   {
     verbs: Type.Optional(
-      Type.Array(Type.Enum(VERBS), { minItems: 1, description: "What the token permits. The default is `read`." }),
+      Type.Array(Type.Enum(VERBS), {
+        minItems: 1,
+        description: "The actions that the token permits. The default is `read`.",
+      }),
     ),
     ttlSeconds: Type.Optional(
       Type.Integer({ minimum: 1, maximum: TTL_SECONDS_MAX, description: "The lifetime. The default is an hour." }),
@@ -29,7 +32,7 @@ export const TokenRequest = Type.Object(
 export type TokenRequest = Static<typeof TokenRequest>;
 
 export const PersonToken = Type.Object({
-  token: Type.String({ description: "A JWT that opens only this person's history." }),
+  token: Type.String({ description: "A JWT that grants access only to this person's history." }),
   expiresAt: Type.String({ description: "When the token expires, in UTC." }),
 });
 export type PersonToken = Static<typeof PersonToken>;

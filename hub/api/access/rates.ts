@@ -26,7 +26,7 @@ export class Rate {
     if (this.#limiter === undefined) return;
     const retryAfterSeconds = (await this.#countAtOwner?.(key)) ?? (await this.#consume(key));
     if (retryAfterSeconds === 0) return;
-    const message = `The limit of ${this.#limiter.points} requests a minute (${this.#flag}) is reached. Retry in ${retryAfterSeconds} s`;
+    const message = `The limit of ${this.#limiter.points} requests per minute (${this.#flag}) was reached. Retry in ${retryAfterSeconds} s`;
     throw new ConcordError("CONCORD_TOO_MANY_REQUESTS", message, { details: { retryAfterSeconds } });
   }
 

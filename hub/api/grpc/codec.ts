@@ -60,7 +60,7 @@ function readMessage(type: Type, bytes: Uint8Array, depth: number): unknown {
       );
     const value = field.map ? readMessage(entryOf(field), reader.bytes(), depth) : readValue(field, reader, depth);
     if (field.map || field.repeated) ((json[field.name] ??= []) as unknown[]).push(value);
-    else if (field.name in json) throw invalidArgument(`${type.name} has the field ${field.name} twice. Give it once`);
+    else if (field.name in json) throw invalidArgument(`${type.name} has the field ${field.name} twice. Send it once`);
     // Some libraries write the empty string of a field without presence, which still means that it is absent.
     else if (value !== "" || field.partOf !== null || field.name === "value") json[field.name] = value;
   }
@@ -94,7 +94,7 @@ function toRest({ name }: Type, json: Json): unknown {
   const more = { ...settings, ...Object.fromEntries(remove.map((field) => [field, null])) };
   const twice = Object.keys(more).find((field) => Object.hasOwn(fields, field));
   if (twice === undefined) return { ...fields, ...more };
-  throw invalidArgument(`${twice} is both a field and in ${remove.length > 0 ? "remove" : "settings"}. Give it once`);
+  throw invalidArgument(`${twice} is both a field and in ${remove.length > 0 ? "remove" : "settings"}. Send it once`);
 }
 
 export function encode(type: Type, json: unknown): Buffer {

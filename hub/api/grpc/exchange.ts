@@ -134,7 +134,9 @@ class GrpcExchange implements CommonExchange {
 
   send(body: string | Uint8Array, type: string): void {
     if (type === JSON_TYPE && body.length > ROWS_BYTES_MAX)
-      throw tooLarge(`The result is larger than ${ROWS_BYTES_MAX / 2 ** 20} MiB. Select less, or use Arrow or REST`);
+      throw tooLarge(
+        `The result is larger than ${ROWS_BYTES_MAX / 2 ** 20} MiB. Select less data, or use Arrow or REST`,
+      );
     this.#result = type === JSON_TYPE ? JSON.parse(Buffer.from(body).toString()) : { arrow: body };
   }
 
@@ -179,7 +181,9 @@ class GrpcExchange implements CommonExchange {
     return this.#stream.read((bytes) => {
       this.observation.bytes += bytes;
       if (bytes > LIMITS.requestBytes)
-        throw tooLarge(`The request is larger than ${LIMITS.requestBytes / 2 ** 20} MiB. Send less at once`);
+        throw tooLarge(
+          `The request is larger than ${LIMITS.requestBytes / 2 ** 20} MiB. Split it into smaller requests`,
+        );
       this.#context.overload.release(this.#reservedBytes);
       this.#context.overload.reserve((this.#reservedBytes = bytes), bytes);
     });

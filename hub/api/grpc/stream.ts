@@ -107,7 +107,7 @@ export class Stream {
 
   async #until(isReady: () => boolean): Promise<void> {
     const stalled = (): void =>
-      this.abort(new ConcordError("CONCORD_REQUEST_TOO_SLOW", "The client stopped sending or reading. Call again"));
+      this.abort(new ConcordError("CONCORD_REQUEST_TOO_SLOW", "The client stopped sending or reading. Retry the call"));
     using _timer = isReady() ? undefined : setTimeout(stalled, this.stalledMs);
     while (!this.signal.aborted && !isReady()) await new Promise<void>((resolve) => (this.#wake = resolve));
     this.signal.throwIfAborted();

@@ -65,7 +65,7 @@ export class DeliveryMetrics {
         ),
       );
     }
-    gauge("endpoint_failed_events", "Events that were set aside", () =>
+    gauge("endpoint_failed_events", "Failed events that are kept for a manual retry", () =>
       this.#health.endpoints.map(({ name, failed }) => ({ labels: { target: name }, value: failed })),
     );
     gauge("delivery_failing", "1 if the queues cannot be read or saved", () => [

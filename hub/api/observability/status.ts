@@ -14,12 +14,14 @@ const HEALTH_MS = 5000;
 
 export const Status = Type.Object({
   ...HistoryStatus.properties,
-  queuedMessages: count("Messages that wait for a channel."),
-  queuedEvents: count("Events that wait for an endpoint."),
-  failedEvents: count("Events that were set aside."),
+  queuedMessages: count("Messages queued for a channel."),
+  queuedEvents: count("Events queued for an endpoint."),
+  failedEvents: count("Failed events that are kept for a manual retry."),
   accountProblems: Type.Array(Type.String(), { description: "Accounts that are not active, or have a problem." }),
   endpointProblems: Type.Array(Type.String(), { description: "Endpoints that are not active, or have a problem." }),
-  deliveryProblem: optional(text("Why the queues cannot be read or saved. The numbers above may be incomplete.")),
+  deliveryProblem: optional(
+    text("The reason why the queues cannot be read or saved. The numbers above may be incomplete."),
+  ),
 });
 
 export interface DeliveryHealth {

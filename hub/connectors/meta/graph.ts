@@ -146,5 +146,8 @@ export function* renewSubscription(
   const all = [...new Set([...current, ...fields])].join(",");
   const failure = problemOf(yield graph(settings, path, { json: all ? { subscribed_fields: all } : {} }), errors);
   if (own !== undefined || failure?.result !== "retry" || failure.cause !== "attention") return undefined;
-  return { ...failure, detail: `The app gets no webhooks for this account, and cannot subscribe. ${failure.detail}` };
+  return {
+    ...failure,
+    detail: `The app receives no webhooks for this account, and cannot subscribe. ${failure.detail}`,
+  };
 }

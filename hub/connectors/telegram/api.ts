@@ -40,7 +40,7 @@ export function failureOf(response: HttpResponse): Retry | Rejected {
     const afterMs = seconds > 0 ? seconds * 1000 : undefined;
     return { result: "retry", cause, afterMs, code, detail: `Telegram responded with "${detail}". ${next}` };
   };
-  if (status === 429) return retry("conversation", "If this continues, lower the pace of the account");
+  if (status === 429) return retry("conversation", "If this continues, lower the account's send rate");
   if (status >= 500 || status === 408) return retry("channel", "The hub keeps trying");
   if (status === 401) return retry("attention", "Get the bot's token from @BotFather, and save the account with it");
   // Telegram has no 404 for a chat or a file, so the URL is wrong. A status below 400 came from another server.

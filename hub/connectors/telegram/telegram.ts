@@ -63,7 +63,7 @@ export const telegram: Connector<Bot["settings"]> = {
     if (!isOk(response)) return failureOf(response);
     const path = textOf(resultOf(response)["file_path"]);
     if (path === undefined)
-      return { result: "rejected", reason: "channel", detail: "Telegram gave no link to the file" };
+      return { result: "rejected", reason: "channel", detail: "Telegram returned no link to the file" };
     // A local server returns the path on its disk, in a folder that is named after the token.
     const segments = (path.split(`/${bot.settings.token}/`).at(-1) ?? "").split("/").filter(Boolean);
     const url = urlOf(bot, "file/bot", segments.map(encodeURIComponent).join("/"));

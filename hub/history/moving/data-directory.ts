@@ -55,7 +55,7 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
   const staysInPlace = from.name === to.name;
   if ((await folderIdOf(from)) !== id)
     throw invalidConfiguration(
-      `The files of this history are not in "${own.name}". Give their folder with --from-history`,
+      `The files of this history are not in "${own.name}". Pass their folder with --from-history`,
     );
   if (!staysInPlace && (from.name.startsWith("s3://") || to.name.startsWith(from.name)))
     throw invalidConfiguration(
@@ -78,7 +78,7 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
   } else if (!isDeepStrictEqual(earlier, move))
     throw invalidConfiguration(
       `"${dataDir}" was moved to the cluster ${earlier.clusterId} and "${earlier.history}". ` +
-        `Use that target, or stop all its hubs for good and delete "${movedFile(dataDir)}"`,
+        `Use that target, or permanently stop all its hubs and delete "${movedFile(dataDir)}"`,
     );
 
   const report = { history: to.name, rows: 0, files: 0, bytes: 0 };
@@ -106,7 +106,7 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
 }
 
 const emptyTarget = (prefix: string): string =>
-  `Choose another cluster. If nobody needs those keys, stop its hubs, delete the prefix "${prefix}", and try again`;
+  `Choose another cluster. If those keys are no longer needed, stop its hubs, delete the prefix "${prefix}", and try again`;
 
 async function openStopped(dataDir: string): Promise<Concord> {
   const storeDir = join(dataDir, "store");

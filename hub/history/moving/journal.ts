@@ -46,7 +46,8 @@ export async function openJournal(
     const old = isAbandoned ? undefined : journalAt(generation, identity.partitions, parts.journal);
     const records = await copyRecords(old, opened, (puts) => writeAsStarter(parts, puts));
     await saveIdentity(parts, { ...identity, format: FORMAT, partitions, generation: current, kafka: kafka?.id });
-    if (isAbandoned) logger?.warn("Abandoned the journal, with any changes that were in no file", { journal: kafkaId });
+    if (isAbandoned)
+      logger?.warn("Abandoned the journal, with any changes that had not been flushed", { journal: kafkaId });
     else logger?.info("Moved the journal to Kafka", { records, partitions });
   } else if (kafka?.id !== kafkaId) {
     const cause =

@@ -25,6 +25,6 @@ export function checkNotMoved(dataDir: string): void {
   if (!existsSync(movedFile(dataDir))) return;
   throw invalidConfiguration(
     `"${dataDir}" was migrated to a cluster. Start the hub with --endpoints, or repeat an interrupted migration. ` +
-      `To go back to this copy, stop the cluster's hubs for good and delete "${movedFile(dataDir)}"`,
+      `To go back to this copy, permanently stop the cluster's hubs and delete "${movedFile(dataDir)}"`,
   );
 }

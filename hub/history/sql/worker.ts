@@ -194,7 +194,7 @@ function exitError(ending: string, startupOutput: string): ConcordError {
   if (ending === OUT_OF_MEMORY)
     return new ConcordError(
       "CONCORD_REQUEST_TOO_LARGE",
-      `The query needs more than ${LIMITS.sqlBytes / 2 ** 20} MiB of memory. Filter earlier or select less`,
+      `The query needs more than ${LIMITS.sqlBytes / 2 ** 20} MiB of memory. Filter earlier or select less data`,
     );
   const cause = /^\w*Error.*/m.exec(startupOutput)?.[0];
   if (cause?.includes("@duckdb/"))

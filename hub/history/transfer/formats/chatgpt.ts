@@ -50,7 +50,7 @@ export function* readChatGpt(entry: unknown, where: string, digest: Digest): Gen
     time = readTime(written) ?? time;
     if (time === undefined) yield NO_TIME_NOTE;
     else if (readTime(written) === undefined)
-      yield skip(at, "it has no readable time, so it got that of its neighbor", 0);
+      yield skip(at, "it has no readable time, so the time of its neighbor was used", 0);
     const assets = new Map<string, string | undefined>();
     for (const { asset_pointer: pointer, id: file, name: fileName } of [
       ...objects,
