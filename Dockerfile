@@ -1,5 +1,5 @@
-# One image for the node, the operator, the hub and the command line. Multi-stage: the last stage has the build, the
-# storage engine and DuckDB, nothing else.
+# One image serves as member, operator, hub and command line. The final stage has only the bundles and the packages
+# with native code.
 FROM node:24-bookworm-slim AS build
 WORKDIR /concord
 COPY package.json package-lock.json ./
@@ -9,7 +9,7 @@ COPY tools/build ./tools/build
 COPY node ./node
 COPY operator ./operator
 COPY hub ./hub
-RUN npm run build:program && npm run build:console && npm run build:docs && \
+RUN npm run build:bundles && \
     npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
 FROM node:24-bookworm-slim
@@ -23,6 +23,7 @@ COPY --from=build /concord/dist/program ./dist/program
 COPY --from=build /concord/dist/console ./dist/console
 COPY --from=build /concord/dist/hub-console ./dist/hub-console
 COPY --from=build /concord/dist/swagger-ui ./dist/swagger-ui
+COPY --from=build /concord/dist/concord.cdx.json /concord/dist/THIRD-PARTY-NOTICES.txt ./dist/
 COPY node/cli/concord.js ./node/cli/concord.js
 COPY node/api/etcd/*.proto ./node/api/etcd/
 COPY hub/api/hub.proto ./hub/api/
@@ -31,14 +32,19 @@ RUN ln -s /concord/node/cli/concord.js /usr/local/bin/concord && \
     install -d -o 1000 -g 1000 -m 0700 /var/lib/concord && \
     install -d -o 1000 -g 1000 /concord/compiled
 USER 1000:1000
-# Each pod starts with an empty disk: the code that Node.js has compiled once comes with the image, also for the users that
-# OpenShift chooses.
+# Pods start with an empty disk, so the image includes Node.js's compile cache. It is world-readable because OpenShift
+# assigns arbitrary user ids.
 RUN concord node --data-dir=/tmp/first & \
     until concord put ready yes; do sleep 0.1; done && \
     concord operator --help && \
     concord hub --help && \
     kill $! && wait $! && rm -r /tmp/first && \
     chmod -R a+rX /concord/compiled
+ARG VERSION=dev
+LABEL org.opencontainers.image.title="Concord" \
+      org.opencontainers.image.version="$VERSION" \
+      org.opencontainers.image.source="https://github.com/concord-kv/concord" \
+      org.opencontainers.image.licenses="Apache-2.0"
 EXPOSE 2379 2380 8480 9568
 VOLUME /var/lib/concord
 ENTRYPOINT ["concord"]

@@ -8,10 +8,10 @@ import { createInterface } from "node:readline";
 import { runInNewContext } from "node:vm";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { IS_DEEP } from "../support/depth.ts";
-import { expectedOutput, fencedExamples, FILES, ROOT, textOf } from "./documents.ts";
+import { FILES, ROOT, textOf } from "./documents.ts";
 import { NODE_CHECK, OUTSIDE } from "../../tools/build/bundle.ts";
 
-test("who installs the package installs what the build leaves out, and types", () => {
+test("the package depends only on what is not bundled, and on typebox for its types", () => {
   const { dependencies, optionalDependencies } = JSON.parse(textOf("package.json")) as Record<string, object>;
   expect(Object.keys(dependencies!)).toEqual(["classic-level", "typebox"]);
   // An install succeeds on platforms for which these have no build.
@@ -19,10 +19,10 @@ test("who installs the package installs what the build leaves out, and types", (
   expect(Object.keys({ ...dependencies, ...optionalDependencies })).toEqual(expect.arrayContaining([...OUTSIDE]));
 });
 
-/** Packages that use these, if they are there. */
+/** Bundled packages use these if they are installed. */
 const OPTIONAL = ["bufferutil", "supports-color", "utf-8-validate"];
 
-test("the executable asks for no package that is not installed with it", () => {
+test("the executable loads no package that is not installed with it", () => {
   const directory = join(ROOT, "dist/program");
   const code = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
   // A call right after a backtick is text: ajv has templates for the code that it can export.
@@ -40,7 +40,7 @@ test("the library names the Node.js that it needs", () => {
   expect(() => load("24.0.0")).not.toThrow();
 });
 
-/** What a program of somebody else does with it. */
+/** A minimal user of the package. */
 const PROGRAM = `
 import { Concord } from "concord-kv";
 import { connect, ConcordError } from "concord-kv/client";
@@ -65,7 +65,15 @@ const position: number | undefined = message?.position;
 // @ts-expect-error A text is a string.
 await history.append("ann", { text: position ?? 0 });
 `;
-const HISTORY_EXAMPLE = fencedExamples("README.md").find(({ code }) => code.includes("concord-kv/history"))!;
+
+/** SQL runs in a child process with DuckDB, so this checks the started files and the optional dependency. */
+const HISTORY_PROGRAM = `
+import { History } from "concord-kv/history";
+const history = await History.open({ dataDir: "chats" });
+await history.append("ann", { role: "user", text: "Where is Oslo?" });
+console.log((await history.sql("ann", "select text from messages")).rows[0].text);
+await history.close();
+`;
 
 describe.runIf(IS_DEEP)("outside the checkout", () => {
   let directory: string;
@@ -78,7 +86,7 @@ describe.runIf(IS_DEEP)("outside the checkout", () => {
 
   beforeAll(() => {
     directory = mkdtempSync(join(tmpdir(), "concord-package-"));
-    // The files as they are now, in a repository of their own.
+    // A separate repository holds the working tree as it is now.
     for (const path of FILES) {
       mkdirSync(dirname(join(directory, "repository", path)), { recursive: true });
       cpSync(join(ROOT, path), join(directory, "repository", path));
@@ -120,18 +128,24 @@ describe.runIf(IS_DEEP)("outside the checkout", () => {
     expect(run(folder, "node_modules/.bin/concord", "operator", "--help")).toContain("--leader-election");
     expect(run(folder, "node_modules/.bin/concord", "cert", "ca")).toContain("ca.crt");
     expect(run(folder, "node_modules/.bin/concord", "hub", "--help")).toContain("--flush-after");
-    writeFileSync(join(directory, folder, "history.mjs"), HISTORY_EXAMPLE.code);
-    expect(run(folder, process.execPath, "history.mjs").trim().split("\n")).toEqual(expectedOutput(HISTORY_EXAMPLE));
+    writeFileSync(join(directory, folder, "history.mjs"), HISTORY_PROGRAM);
+    expect(run(folder, process.execPath, "history.mjs")).toBe("Where is Oslo?\n");
     writeFileSync(join(directory, folder, "typed.mts"), TYPED_PROGRAM);
     const types = ["--types", "node", "--typeRoots", join(ROOT, "node_modules/@types")];
     const tsc = [join(ROOT, "node_modules/typescript-7/bin/tsc"), "--noEmit", "--strict", "--module", "nodenext"];
     expect(run(folder, process.execPath, ...tsc, ...types, "typed.mts")).toBe("");
     const installed = readdirSync(join(directory, folder, "node_modules")).filter((name) => !name.startsWith("."));
     expect(installed.length).toBeLessThan(20);
+    const shipped = (name: string) =>
+      readFileSync(join(directory, folder, "node_modules/concord-kv/dist", name), "utf8");
+    for (const name of ["ws", "preact", "swagger-ui-dist"]) {
+      expect(shipped("concord.cdx.json")).toContain(`"pkg:npm/${name}@`);
+      expect(shipped("THIRD-PARTY-NOTICES.txt")).toContain(`Includes ${name} `);
+    }
     await expectHubWorks(folder);
   }
 
-  test("the package works from the address of a repository, and from an archive", async () => {
+  test("the package works when installed from a Git URL and from an archive", async () => {
     const install = ["install", "--no-audit", "--no-fund"];
     mkdirSync(join(directory, "from-git"));
     writeFileSync(join(directory, "from-git", "package.json"), "{}");

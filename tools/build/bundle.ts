@@ -1,25 +1,26 @@
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin, type RenderedChunk } from "rolldown";
+import { licenceTexts, packageFolders } from "./licences.ts";
 
-// `npm run build:program`: the executable and the library, from the sources and the packages that they use. Few files, of which a
-// command loads those that it needs, and nothing to install for those who embed a store but its storage engine.
+// Bundles the executable and the library with the packages that they use. A command then loads only the few files that
+// it needs, and an install needs only the packages with native code.
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-/** Packages with native code, which they load from their own folders. */
+/** These packages have native code, which they load from their own folders. */
 export const OUTSIDE: readonly string[] = ["classic-level", "@duckdb/node-api"];
 /** Only a small part of these packages is used, and they do not declare that the rest may be left out. */
 const WITHOUT_SIDE_EFFECTS = /\/node_modules\/(@kubernetes\/client-node|@platformatic\/kafka)\//;
 const BUILTIN = "\0node:";
-/** Commander could start programs as commands. None of ours is one, and the module costs a start 15 ms. */
+/** Commander can spawn subcommands. Concord has none, and `node:child_process` would add 15 ms to each start. */
 const LAZY_SPAWN = "\0lazy-spawn";
 
 /**
- * An `import` of a module of Node.js reads all of its exports. Some are made at that moment: those of `node:http` load a client
- * that nobody here uses, 100 ms of each start, and those of `node:process` open the standard streams. So only what is used
- * is read.
+ * Importing a Node.js module evaluates all of its exports, and some are expensive: those of `node:http` load an unused
+ * client (100 ms per start), and those of `node:process` open the standard streams. This plugin reads only the exports
+ * that are used.
  */
 let importCount = 0;
 const quickBuiltins: Plugin = {
@@ -27,9 +28,9 @@ const quickBuiltins: Plugin = {
   resolveId(id, importer, { kind }) {
     if (!isBuiltin(id)) return null;
     if (id === "node:child_process" && importer?.includes("/node_modules/commander/") === true) return LAZY_SPAWN;
-    // What rolldown adds for packages with `require` needs this one before anything else is read.
+    // Rolldown's `require` shim needs `node:module` before anything else is evaluated.
     if (kind === "require-call" || id === "node:module") return { id, external: true };
-    // One for each file that asks: what another one reads is not read for it.
+    // Each importer gets its own copy, so that it does not pay for the exports that another one uses.
     return `${BUILTIN}${id.replace(/^node:/, "")}?${(importCount += 1)}`;
   },
   load(id) {
@@ -50,8 +51,8 @@ const quickBuiltins: Plugin = {
 };
 
 /**
- * Modules that load packages by a `require` of their own, which a bundler does not follow: with the plain one, the packages become
- * part of the build, and are still loaded no sooner than they are needed.
+ * Removes the private `require` of modules that load packages lazily. The bundler follows only the plain `require`,
+ * with which those packages become part of the build and are still loaded on demand.
  */
 const followedRequires: Plugin = {
   name: "followed-requires",
@@ -80,44 +81,32 @@ const startedFiles: Plugin = {
   },
 };
 
-/** What leads nowhere would else be left as it is, and found by those who run it. */
+/** Fails on a relative import that does not resolve, which would otherwise fail only at run time. */
 const strictResolution: Plugin = {
   name: "whole",
   async resolveId(id, importer) {
     if (!id.startsWith(".") || importer === undefined) return null;
     return (
       (await this.resolve(id, importer, { skipSelf: true })) ??
-      this.error(`${importer} imports ${id}, which is not there`)
+      this.error(`${importer} imports ${id}, which does not exist`)
     );
   },
 };
 
-/** What the licences of the packages of these modules ask for: their texts. */
-export function licenceTexts(moduleIds: readonly string[]): string[] {
-  const folders = moduleIds.map((id) => /^.*\/node_modules\/(@[^/]+\/)?[^/]+\//.exec(id)?.[0]);
-  return [...new Set(folders)].sort().flatMap((folder) => {
-    if (folder === undefined) return [];
-    const file = readdirSync(folder).find((name) => /^licen[cs]e/i.test(name));
-    const about = JSON.parse(readFileSync(`${folder}package.json`, "utf8")) as { name: string; license?: string };
-    const text = file === undefined ? `Licence: ${about.license}` : readFileSync(`${folder}${file}`, "utf8").trim();
-    return `In parts ${about.name}\n${text}`;
-  });
-}
-
 function licencesIn({ moduleIds }: RenderedChunk): string {
-  return licenceTexts(moduleIds)
+  return licenceTexts(packageFolders(moduleIds))
     .map((text) => `/*!\n${text.replaceAll("*/", "* /")}\n*/\n`)
     .join("");
 }
 
-/** The library is loaded by programs that may run on an older Node.js: it says so before anything else fails. */
+/** The library starts with this check, so that an older Node.js fails with a clear message. */
 export const NODE_CHECK =
   'if (Number(process.versions.node.split(".")[0]) < 24) ' +
   "throw new Error(`Concord needs Node.js 24 or newer, this is ${process.version}`);\n";
 
 /**
- * Each file costs a start about half a millisecond, and left alone the bundler spreads a client command over twenty. A group
- * takes what its modules import, unless an earlier group has it.
+ * Each file adds about 0.5 ms to a start, and by default the bundler spreads a client command over twenty. A group
+ * includes the imports of its modules, unless an earlier group has them.
  */
 const PROGRAM_GROUPS = [
   { name: "command-line", test: /\/node\/cli\/program\.ts$/, priority: 1 },
@@ -129,8 +118,8 @@ async function bundle(
   input: Readonly<Record<string, string>>,
   banner: (chunk: RenderedChunk) => string,
   groups: typeof PROGRAM_GROUPS = [],
-): Promise<void> {
-  await build({
+): Promise<string[]> {
+  const { output } = await build({
     cwd: ROOT,
     input: { ...input },
     platform: "node",
@@ -139,7 +128,7 @@ async function bundle(
     resolve: { alias: { "@platformatic/wasm-utils": "@platformatic/wasm-utils/bundled" } },
     treeshake: { moduleSideEffects: (id) => !WITHOUT_SIDE_EFFECTS.test(id) },
     plugins: [quickBuiltins, followedRequires, startedFiles, strictResolution],
-    // Node.js 20 has to be able to read it, up to the sentence that says which one is needed.
+    // Node.js 20 must be able to parse the bundle in order to reach the version check.
     transform: { target: "es2023" },
     output: {
       dir: join(ROOT, "dist", directory),
@@ -149,23 +138,30 @@ async function bundle(
       banner,
     },
   });
+  return output.flatMap((each) => (each.type === "chunk" ? each.moduleIds : []));
 }
 
 const clean = (directory: string): void => rmSync(join(ROOT, "dist", directory), { recursive: true, force: true });
 
-/** The executable. */
-export async function buildProgram(): Promise<void> {
+/** Builds the executable, and returns the modules in it. */
+export async function buildProgram(): Promise<string[]> {
   clean("program");
-  await bundle("program", { node: "node/main.ts", operator: "operator/main.ts" }, licencesIn, PROGRAM_GROUPS);
+  const store = await bundle(
+    "program",
+    { node: "node/main.ts", operator: "operator/main.ts" },
+    licencesIn,
+    PROGRAM_GROUPS,
+  );
   // In one bundle with the hub, the code of a member would be split into more files, and it would start slower.
-  await bundle("program", { hub: "hub/main.ts" }, licencesIn, PROGRAM_GROUPS);
+  const hub = await bundle("program", { hub: "hub/main.ts" }, licencesIn, PROGRAM_GROUPS);
+  return [...store, ...hub];
 }
 
-/** What programs import. Its types are those of the sources. */
-export async function buildLibrary(): Promise<void> {
+/** Builds the package's exports, and returns the modules in them. Their types come from `build:types`. */
+export function buildLibrary(): Promise<string[]> {
   const entries = { index: "node/index.ts", client: "node/client/index.ts", history: "hub/history/index.ts" };
   clean("library");
-  await bundle("library", entries, (chunk) => licencesIn(chunk) + NODE_CHECK);
+  return bundle("library", entries, (chunk) => licencesIn(chunk) + NODE_CHECK);
 }
 
 if (import.meta.main) {

@@ -3,40 +3,46 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build, type Plugin } from "vite";
-import { licenceTexts } from "./bundle.ts";
+import { licenceTexts, packageFolders } from "./licences.ts";
 
-// `npm run build:console`: the store's and the hub's console, each as one flat folder with a compressed copy of each file.
+// Builds the store's and the hub's console, each as one flat folder with a compressed copy of each file.
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 export const CONSOLE_FILES = join(ROOT, "dist/console");
 
-/** The browsers that have `light-dark()`, which all colours use. */
+/** These are the first versions with `light-dark()`, which all colours use. */
 const BROWSERS = ["chrome123", "edge123", "firefox124", "safari17.5"];
 
-const licences: Plugin = {
+/** Adds the licence texts that the console links to, and collects the bundled modules in `modules`. */
+const licences = (modules: string[]): Plugin => ({
   name: "licences",
   generateBundle(_options, bundle) {
-    const modules = Object.values(bundle).flatMap((each) => (each.type === "chunk" ? each.moduleIds : []));
-    const source = ["The console is part of Concord, under the Apache License 2.0.", ...licenceTexts(modules)];
+    modules.push(...Object.values(bundle).flatMap((each) => (each.type === "chunk" ? each.moduleIds : [])));
+    const source = [
+      "The console is part of Concord, under the Apache License 2.0.",
+      ...licenceTexts(packageFolders(modules)),
+    ];
     this.emitFile({ type: "asset", fileName: "licences.txt", source: `${source.join("\n\n")}\n` });
   },
-};
+});
 
-export async function buildConsole(): Promise<void> {
-  await buildPages("hub/console", join(ROOT, "dist/hub-console"));
-  await buildPages("node/console", CONSOLE_FILES);
+/** Builds both consoles, and returns the modules in them. */
+export async function buildConsole(): Promise<string[]> {
+  const hub = await buildPages("hub/console", join(ROOT, "dist/hub-console"));
+  return [...hub, ...(await buildPages("node/console", CONSOLE_FILES))];
 }
 
-async function buildPages(source: string, outDir: string): Promise<void> {
+async function buildPages(source: string, outDir: string): Promise<string[]> {
+  const modules: string[] = [];
   await build({
     configFile: false,
     root: join(ROOT, source),
     // Relative addresses work behind any path prefix.
     base: "./",
-    // Tests build it too, and are to get the same files.
+    // Tests build the console too, and must get the same files.
     mode: "production",
     logLevel: "warn",
-    plugins: [licences],
+    plugins: [licences(modules)],
     oxc: { jsx: { development: false } },
     build: {
       outDir,
@@ -67,6 +73,7 @@ async function buildPages(source: string, outDir: string): Promise<void> {
     const path = join(outDir, name);
     writeFileSync(`${path}.gz`, gzipSync(readFileSync(path), { level: 9 }));
   }
+  return modules;
 }
 
 if (import.meta.main) await buildConsole();

@@ -1,4 +1,5 @@
-// `npm install` builds. The tools for it are development dependencies: where these were left out, they are there while it builds.
+// Builds the package during `npm install`. If development dependencies were omitted, it installs them for the build and
+// removes them afterwards.
 import { execSync } from "node:child_process";
 import { existsSync } from "node:fs";
 
@@ -8,7 +9,7 @@ const isComplete = existsSync("node_modules/typescript-7") && existsSync("node_m
 // `npx concord` in a checkout runs this script too. A build would delay it, and replace the files of running members.
 const isBuiltForNpx = process.env["npm_command"] === "exec" && existsSync("dist/program/node.js");
 
-// The installation of the tools comes here, too.
+// The variable prevents recursion, because installing the tools runs this script again.
 if (process.env["CONCORD_PREPARING"] === undefined && !isBuiltForNpx) {
   if (!isComplete) run("npm install --include=dev --no-save --no-audit --no-fund");
   run("npm run build");

@@ -1,0 +1,69 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    name: ${{ matrix.script }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        script:
+          - check
+          - contract
+          - test:console
+          - bench -- cost
+          - test:deep -- --shard=1/3
+          - test:deep -- --shard=2/3
+          - test:deep -- --shard=3/3
+    env:
+      CONCORD_TEST_KAFKA: required
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The cost benchmark builds an earlier commit.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - uses: azure/setup-helm@v4
+      - run: npm ci
+      - run: node test/support/kafka.ts
+      - run: npm run ${{ matrix.script }}
+
+  e2e:
+    name: e2e ${{ matrix.shard }}/2
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2]
+    env:
+      CONCORD_IMAGE: concord:e2e
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - uses: azure/setup-helm@v4
+      - uses: helm/kind-action@v1
+        with:
+          cluster_name: concord
+          config: test/e2e/kind.yaml
+      - run: npm ci
+      - run: docker build --tag "$CONCORD_IMAGE" .
+      - run: kind load docker-image "$CONCORD_IMAGE" --name concord
+      - run: npm run e2e -- --shard=${{ matrix.shard }}/2

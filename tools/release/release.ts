@@ -1,0 +1,66 @@
+// Builds a release locally. It publishes nothing: .github/workflows/release.yml runs it and uploads the results.
+import { spawnSync } from "node:child_process";
+import { hash } from "node:crypto";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+import { VERSION } from "../../node/package.ts";
+import { IMAGE } from "../generate/manifest.ts";
+import { CHARTS, releaseNotes, versionProblems } from "./version.ts";
+
+const STEPS = new Map([
+  ["files", buildFiles],
+  ["image", buildImage],
+]);
+const USAGE = "Usage: npm run release -- [files] [image] [--tag vX.Y.Z]";
+
+process.chdir(fileURLToPath(new URL("../..", import.meta.url)));
+const { steps, tag } = parseArguments();
+if (tag !== `v${VERSION}`) fail(`The tag is ${tag}, but package.json has version ${VERSION}. Use v${VERSION}.`);
+const problems = versionProblems(VERSION);
+if (problems.length > 0) fail(problems.join("\n"));
+for (const step of steps) step();
+
+function parseArguments(): { steps: (() => void)[]; tag: string } {
+  try {
+    const options = { tag: { type: "string", default: `v${VERSION}` } } as const;
+    const { values, positionals } = parseArgs({ options, allowPositionals: true });
+    const names = positionals.length > 0 ? positionals : [...STEPS.keys()];
+    return {
+      steps: names.map((name) => STEPS.get(name) ?? fail(`Unknown step "${name}".\n${USAGE}`)),
+      tag: values.tag,
+    };
+  } catch (error) {
+    return fail(`${(error as Error).message}\n${USAGE}`);
+  }
+}
+
+function buildFiles(): void {
+  // The package includes all of dist/, so it must not have files of an earlier build.
+  for (const folder of ["dist", "release"]) rmSync(folder, { recursive: true, force: true });
+  mkdirSync("release");
+  run("helm", "package", ...CHARTS, "--destination=release");
+  run("npm", "run", "build");
+  run("npm", "pack", "--ignore-scripts", "--silent", "--pack-destination=release");
+  copyFileSync("charts/concord-operator.yaml", "release/concord-operator.yaml");
+  copyFileSync("dist/concord.cdx.json", `release/concord-${VERSION}.cdx.json`);
+  const sums = readdirSync("release").map((name) => `${hash("sha256", readFileSync(`release/${name}`))}  ${name}\n`);
+  writeFileSync("release/SHA256SUMS", sums.join(""));
+  writeFileSync("release/NOTES.md", releaseNotes(VERSION) ?? "");
+  console.log(`Built release/ for ${VERSION}:\n${sums.join("")}`);
+}
+
+function buildImage(): void {
+  run(process.env["CONTAINER_TOOL"] ?? "docker", "build", "--tag", IMAGE, "--build-arg", `VERSION=${VERSION}`, ".");
+}
+
+function run(program: string, ...args: readonly string[]): void {
+  const { status, signal, error } = spawnSync(program, args, { stdio: "inherit" });
+  if (error !== undefined) fail(`Cannot run ${program} (${error.message}). Install it and try again.`);
+  if (status !== 0) fail(`${program} ${args.join(" ")} failed with ${signal ?? `exit status ${status}`}.`);
+}
+
+function fail(message: string): never {
+  console.error(message);
+  process.exit(1);
+}
