@@ -6,11 +6,11 @@ import { shipperName } from "../../operator/resources/names.ts";
 import { type Condition, metricsOf, TestCluster } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
 import { apply, get, kubectl, list, until } from "./support/kubectl.ts";
-import { lab, numberOf } from "./support/lab.ts";
+import { inject, numberOf } from "./support/faults.ts";
 import { startPrivateStore } from "./support/private-store.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
-/** Backups of one cluster, and clusters that begin with one. */
+/** These scenarios back up one cluster, and bootstrap other clusters from its backups. */
 const NAMESPACE = "concord-e2e-backup";
 const [endpoint = "", accessKey = "", secretKey = "", bucket = ""] = (process.env["CONCORD_E2E_S3"] ?? "").split(" ");
 const s3 = (secret: string, url = endpoint) => ({
@@ -54,20 +54,20 @@ async function backupEnds(name: string, namespace = NAMESPACE): Promise<Conditio
   });
 }
 
-/** Key of its data in the bucket. */
+/** Returns the key of a backup's data in the bucket. */
 async function pathOf(name: string, namespace = NAMESPACE): Promise<string> {
   return String((await get(namespace, "concordbackup", name))?.status?.["path"]);
 }
 
 const SHIPPER = `${shipperName({ name: cluster.name, namespace: NAMESPACE, uid: "" })}-0`;
 
-/** Newest revision in the continuous backup, as its pod says. */
+/** Returns the newest revision in the continuous backup, as its pod reports it. */
 async function shippedRevision(namespace = NAMESPACE): Promise<number> {
   const metrics = await metricsOf(namespace, SHIPPER);
   return Number(/^concord_ship_revision (\d+)$/m.exec(metrics)?.[1] ?? 0);
 }
 
-/** A cluster of one that begins with a backup, and what a key is in it. */
+/** Bootstraps a single-member cluster from a backup, and returns the value of a key in it. */
 async function restored(name: string, restore: object, key: string): Promise<string> {
   await apply(object("ConcordCluster", name, { replicas: 1, bootstrap: { restore } }));
   const copy = new TestCluster(NAMESPACE, name);
@@ -80,7 +80,7 @@ async function restored(name: string, restore: object, key: string): Promise<str
   return value;
 }
 
-scenario("on-demand-pvc, restore-new-cluster", {}, async () => {
+scenario("a backup on a volume restores into a new cluster", {}, async () => {
   const figures = await stage.underLoad(cluster, async () => {
     await commands.run("put", "before", "the backup");
     await apply(object("ConcordBackup", "to-volume", { destination: volume }));
@@ -91,7 +91,7 @@ scenario("on-demand-pvc, restore-new-cluster", {}, async () => {
   return figures;
 });
 
-scenario("restore-pitr, restore-in-place-operation: back to before the mistake", { needs: "s3" }, async () => {
+scenario("an in-place point-in-time restore undoes a mistake", { needs: "s3" }, async () => {
   await cluster.patch({ continuousBackup: { destination: s3("s3") } });
   await cluster.conditionBecomes("ContinuousBackup", "True", "Shipping");
   await commands.run("put", "precious", "here");
@@ -105,13 +105,13 @@ scenario("restore-pitr, restore-in-place-operation: back to before the mistake",
   await cluster.order("undo", { restore });
   await cluster.waitReady();
   expect((await cluster.status()).clusterID).not.toBe(before.clusterID);
-  // With the same Secret and by the same Service, once its new endpoints are known everywhere.
+  // The same Secret and Service work once the new endpoints have propagated.
   const value = await until("the cluster at its old address", 30_000, () => commands.run("get", "precious"));
   expect(value.trim()).toBe("still here");
   return stage.underLoad(cluster, (load) => load.writes(200));
 });
 
-scenario("on-demand-s3, and its data goes with it", { needs: "s3" }, async () => {
+scenario("deleting a backup deletes its data in the bucket", { needs: "s3" }, async () => {
   await commands.run("put", "bucket", "v");
   await apply(object("ConcordBackup", "to-bucket", { destination: s3("s3"), deletionPolicy: "Delete" }));
   expect(await backupEnds("to-bucket")).toMatchObject({ status: "True" });
@@ -127,76 +127,72 @@ scenario("on-demand-s3, and its data goes with it", { needs: "s3" }, async () =>
   return undefined;
 });
 
-scenario("backup-without-keys: a ServiceAccount's role, at a store with a private CA", { needs: "s3" }, async () => {
+scenario("a backup uses a ServiceAccount's role, at an object store with a private CA", { needs: "s3" }, async () => {
   await using store = await startPrivateStore(NAMESPACE, stage.image, { endpoint, accessKey, secretKey });
   const { serviceAccountName, caSecretRef } = store;
   const untrusted = { bucket, prefix: "e2e", endpoint: store.endpoint, serviceAccountName };
   const sinceMs = Date.now();
   await apply(object("ConcordBackup", "without-ca", { destination: { s3: untrusted } }));
-  const told = await until("the backup to report the certificate", 120_000, async () => {
+  const reported = await until("the backup to report the certificate", 120_000, async () => {
     const { message = "" } = (await succeededOf("without-ca")) ?? {};
     return message.includes("caSecretRef") && message;
   });
-  const toldAfterMs = Date.now() - sinceMs;
+  const reportedAfterMs = Date.now() - sinceMs;
   await kubectl("-n", NAMESPACE, "delete", "concordbackup", "without-ca", "--cascade=foreground");
 
   await commands.run("put", "role", "no keys");
   await apply(object("ConcordBackup", "by-role", { destination: { s3: { ...untrusted, caSecretRef } } }));
   expect(await backupEnds("by-role")).toMatchObject({ status: "True" });
   expect(await restored("by-role", { backupRef: { name: "by-role" } }, "role")).toBe("no keys");
-  return { told, toldAfterMs };
+  return { reported, reportedAfterMs };
 });
 
-scenario(
-  "backup-sealed: only its key restores it, and the status says which",
-  { level: "full", needs: "s3" },
-  async () => {
-    const [first, second] = [randomBytes(32).toString("base64"), randomBytes(32).toString("hex")];
-    const keys = (name: string, ...lines: readonly string[]) => ({
-      ...{ apiVersion: "v1", kind: "Secret", metadata: { name, namespace: NAMESPACE } },
-      stringData: { "seal.key": `${lines.join("\n")}\n` },
-    });
-    const encrypted = (name: string) => ({ ...s3("s3"), sealKeySecretRef: { name } });
-    const source = stage.cluster("sealed");
-    await source.create({ replicas: 1, continuousBackup: { destination: encrypted("seal") } });
-    await source.waitReady();
-    const pod = await CommandPod.start(NAMESPACE, source.name, stage.image);
-    await pod.run("put", "secret", "sealed");
-    await pod.stop();
-    await apply(
-      object("ConcordBackup", "sealed", {
-        clusterRef: { name: source.name },
-        destination: encrypted("seal"),
-        verify: true,
-      }),
-    );
-    await until("the missing Secret to be named", 90_000, async () => {
-      const conditions = [await succeededOf("sealed"), await source.condition("ContinuousBackup")];
-      return conditions.every((condition) => condition?.message.includes('secret "seal" not found') === true);
-    });
-    await apply(keys("seal", first), keys("seal-other", second), keys("seal-both", second, first));
-    expect(await backupEnds("sealed")).toMatchObject({ status: "True" });
-    await source.conditionBecomes("ContinuousBackup", "True", "Shipping");
+scenario("an encrypted backup needs its key, which the status names", { level: "full", needs: "s3" }, async () => {
+  const [first, second] = [randomBytes(32).toString("base64"), randomBytes(32).toString("hex")];
+  const keys = (name: string, ...lines: readonly string[]) => ({
+    ...{ apiVersion: "v1", kind: "Secret", metadata: { name, namespace: NAMESPACE } },
+    stringData: { "seal.key": `${lines.join("\n")}\n` },
+  });
+  const encrypted = (name: string) => ({ ...s3("s3"), sealKeySecretRef: { name } });
+  const source = stage.cluster("sealed");
+  await source.create({ replicas: 1, continuousBackup: { destination: encrypted("seal") } });
+  await source.waitReady();
+  const pod = await CommandPod.start(NAMESPACE, source.name, stage.image);
+  await pod.run("put", "secret", "sealed");
+  await pod.stop();
+  await apply(
+    object("ConcordBackup", "sealed", {
+      clusterRef: { name: source.name },
+      destination: encrypted("seal"),
+      verify: true,
+    }),
+  );
+  await until("the missing Secret to be named", 90_000, async () => {
+    const conditions = [await succeededOf("sealed"), await source.condition("ContinuousBackup")];
+    return conditions.every((condition) => condition?.message.includes('secret "seal" not found') === true);
+  });
+  await apply(keys("seal", first), keys("seal-other", second), keys("seal-both", second, first));
+  expect(await backupEnds("sealed")).toMatchObject({ status: "True" });
+  await source.conditionBecomes("ContinuousBackup", "True", "Shipping");
 
-    const locked = stage.cluster("locked");
-    const backupRef = { name: "sealed" };
-    await locked.create({
-      replicas: 1,
-      bootstrap: { restore: { backupRef, sealKeySecretRef: { name: "seal-other" } } },
-    });
-    const told = await until("the missing key to be named", 90_000, async () => {
-      const { message = "" } = (await locked.condition("Progressing")) ?? {};
-      return /is sealed with the key [0-9a-f]{16}/.test(message) && message;
-    });
-    await kubectl("-n", NAMESPACE, "delete", "concordcluster", locked.name, source.name);
-    expect(await restored("opened", { backupRef }, "secret")).toBe("sealed");
-    const path = `e2e/${NAMESPACE}/${source.name}/continuous/`;
-    expect(await restored("rotated", { destination: encrypted("seal-both"), path }, "secret")).toBe("sealed");
-    return { told };
-  },
-);
+  const locked = stage.cluster("locked");
+  const backupRef = { name: "sealed" };
+  await locked.create({
+    replicas: 1,
+    bootstrap: { restore: { backupRef, sealKeySecretRef: { name: "seal-other" } } },
+  });
+  const reported = await until("the missing key to be named", 90_000, async () => {
+    const { message = "" } = (await locked.condition("Progressing")) ?? {};
+    return /is sealed with the key [0-9a-f]{16}/.test(message) && message;
+  });
+  await kubectl("-n", NAMESPACE, "delete", "concordcluster", locked.name, source.name);
+  expect(await restored("opened", { backupRef }, "secret")).toBe("sealed");
+  const path = `e2e/${NAMESPACE}/${source.name}/continuous/`;
+  expect(await restored("rotated", { destination: encrypted("seal-both"), path }, "secret")).toBe("sealed");
+  return { reported };
+});
 
-scenario("backup-applied-again: the former one stays", { needs: "s3" }, async () => {
+scenario("reapplying a backup keeps the earlier one", { needs: "s3" }, async () => {
   const manifest = object("ConcordBackup", "again", { destination: s3("s3") });
   const paths: string[] = [];
   for (const value of ["first", "second"]) {
@@ -212,7 +208,7 @@ scenario("backup-applied-again: the former one stays", { needs: "s3" }, async ()
   return undefined;
 });
 
-/** Lives once and leaves nothing but what is in the bucket: the same names each time, as in another Kubernetes cluster. */
+/** Creates and deletes a cluster, leaving only its backups. The names repeat, as in another Kubernetes cluster. */
 async function livesOnce(value: string): Promise<{ readonly single: string; readonly continuous: string }> {
   const namespace = `${NAMESPACE}-twin`;
   await kubectl("delete", "namespace", namespace, "--wait", "--ignore-not-found", "--timeout=100s");
@@ -223,7 +219,7 @@ async function livesOnce(value: string): Promise<{ readonly single: string; read
   await twin.waitReady();
   const pod = await CommandPod.start(namespace, twin.name, stage.image);
   const { revision } = JSON.parse(await pod.run("put", "who", value, "-o", "json")) as { revision: number };
-  // One backup is made, and the next one pushes it out.
+  // Retention deletes the first backup once the second exists.
   const spec = { schedule: "* * * * *", immediate: true, retention: { keepLast: 1 }, destination: s3("s3") };
   await apply(object("ConcordBackupSchedule", "minutely", spec, namespace));
   const newest = async () => {
@@ -242,7 +238,7 @@ async function livesOnce(value: string): Promise<{ readonly single: string; read
 }
 
 scenario(
-  "backup-same-names-one-bucket: each cluster thins out and restores its own",
+  "clusters with the same name in one bucket prune and restore only their own backups",
   { level: "full", needs: "s3" },
   async () => {
     const [east, west] = [await livesOnce("east"), await livesOnce("west")];
@@ -255,52 +251,56 @@ scenario(
   },
 );
 
-scenario("restore-deleted-to-time: by the example, at the same address", { level: "full", needs: "s3" }, async () => {
-  const example = new URL("../../operator/examples/restore.yaml", import.meta.url);
-  const manifest = loadYaml(readFileSync(example, "utf8")) as {
-    readonly metadata: { readonly name: string };
-    readonly spec: { readonly bootstrap: { readonly restore: { readonly path: string } } };
-  };
-  const { restore } = manifest.spec.bootstrap;
-  const lost = stage.cluster(manifest.metadata.name);
-  await lost.create({ replicas: 1, continuousBackup: { destination: s3("s3") } });
-  await lost.waitReady();
-  await lost.conditionBecomes("ContinuousBackup", "True", "Shipping");
-  const pod = await CommandPod.start(NAMESPACE, lost.name, stage.image);
-  await pod.run("put", "precious", "here");
-  // Times are whole seconds.
-  const toTime = new Date(Math.ceil(Date.now() / 1000) * 1000).toISOString();
-  await until("the next second", 5_000, () => Promise.resolve(Date.now() > Date.parse(toTime) + 1000));
-  await pod.run("del", "precious");
-  await until("the mistake to be in the backup too", 60_000, async () => {
-    const metrics = await metricsOf(NAMESPACE, `${lost.name}-shipper-0`);
-    return Number(/^concord_ship_revision (\d+)$/m.exec(metrics)?.[1] ?? 0) > 2;
-  });
-  await pod.stop();
-  await kubectl("-n", NAMESPACE, "delete", "concordcluster", lost.name, "--wait");
-  const path = restore.path.replace("default/", `e2e/${NAMESPACE}/`);
-  const spec = { replicas: 1, bootstrap: { restore: { ...restore, destination: s3("s3"), path, toTime } } };
-  await lost.create({ ...spec, bootstrap: { restore: { ...spec.bootstrap.restore, path: `no/${path}` } } });
-  await until("the wrong path to be told", 60_000, async () =>
-    (await lost.condition("Progressing"))?.message.includes("cannot be restored"),
-  );
-  await expect(lost.patch({ bootstrap: null })).rejects.toThrow("would start empty");
-  await lost.patch(spec);
-  await lost.waitReady();
-  // Git's manifest without it.
-  await lost.patch({ bootstrap: null });
-  await lost.waitReady();
-  const copy = await CommandPod.start(NAMESPACE, lost.name, stage.image);
-  expect((await copy.run("get", "precious")).trim()).toBe("here");
-  return undefined;
-});
+scenario(
+  "the example restores a deleted cluster to a point in time, at the same address",
+  { level: "full", needs: "s3" },
+  async () => {
+    const example = new URL("../../operator/examples/restore.yaml", import.meta.url);
+    const manifest = loadYaml(readFileSync(example, "utf8")) as {
+      readonly metadata: { readonly name: string };
+      readonly spec: { readonly bootstrap: { readonly restore: { readonly path: string } } };
+    };
+    const { restore } = manifest.spec.bootstrap;
+    const lost = stage.cluster(manifest.metadata.name);
+    await lost.create({ replicas: 1, continuousBackup: { destination: s3("s3") } });
+    await lost.waitReady();
+    await lost.conditionBecomes("ContinuousBackup", "True", "Shipping");
+    const pod = await CommandPod.start(NAMESPACE, lost.name, stage.image);
+    await pod.run("put", "precious", "here");
+    // Restore times have a resolution of one second.
+    const toTime = new Date(Math.ceil(Date.now() / 1000) * 1000).toISOString();
+    await until("the next second", 5_000, () => Promise.resolve(Date.now() > Date.parse(toTime) + 1000));
+    await pod.run("del", "precious");
+    await until("the mistake to be in the backup too", 60_000, async () => {
+      const metrics = await metricsOf(NAMESPACE, `${lost.name}-shipper-0`);
+      return Number(/^concord_ship_revision (\d+)$/m.exec(metrics)?.[1] ?? 0) > 2;
+    });
+    await pod.stop();
+    await kubectl("-n", NAMESPACE, "delete", "concordcluster", lost.name, "--wait");
+    const path = restore.path.replace("default/", `e2e/${NAMESPACE}/`);
+    const spec = { replicas: 1, bootstrap: { restore: { ...restore, destination: s3("s3"), path, toTime } } };
+    await lost.create({ ...spec, bootstrap: { restore: { ...spec.bootstrap.restore, path: `no/${path}` } } });
+    await until("the wrong path to be reported", 60_000, async () =>
+      (await lost.condition("Progressing"))?.message.includes("cannot be restored"),
+    );
+    await expect(lost.patch({ bootstrap: null })).rejects.toThrow("would start empty");
+    await lost.patch(spec);
+    await lost.waitReady();
+    // This is like applying a manifest from Git that no longer has the field.
+    await lost.patch({ bootstrap: null });
+    await lost.waitReady();
+    const copy = await CommandPod.start(NAMESPACE, lost.name, stage.image);
+    expect((await copy.run("get", "precious")).trim()).toBe("here");
+    return undefined;
+  },
+);
 
 scenario(
-  "continuous-backup-corrected: it says why it stands still, and follows the spec",
+  "a stalled continuous backup reports the cause, and recovers when the spec is corrected",
   { needs: "s3" },
   async () => {
     const behind = (why: string) =>
-      until(`"${why}" to be told`, 180_000, async () =>
+      until(`"${why}" to be reported`, 180_000, async () =>
         (await cluster.condition("ContinuousBackup"))?.message.includes(why),
       );
     await cluster.patch({ continuousBackup: { destination: s3("missing") } });
@@ -313,44 +313,52 @@ scenario(
   },
 );
 
-scenario("shipper-node-lost: the backup goes on elsewhere", { level: "full", needs: "lab" }, async () => {
-  const destination = endpoint === "" ? volume : s3("s3");
-  await cluster.patch({ continuousBackup: { destination } });
-  await cluster.conditionBecomes("ContinuousBackup", "True", "Shipping");
-  const nodeOf = async () => (await get(NAMESPACE, "pod", SHIPPER))?.spec?.["nodeName"] as string | undefined;
-  const node = (await nodeOf()) ?? "";
-  await lab("node", "crash", numberOf(node));
-  try {
-    await until("the node to be named", 120_000, async () => {
-      const condition = await cluster.condition("ContinuousBackup");
-      return condition?.status === "False" && condition.message.includes(node);
-    });
-    await until("another node", 180_000, async () => ![node, undefined].includes(await nodeOf()));
+scenario(
+  "a continuous backup moves to another node when its node is lost",
+  { level: "full", needs: "faults" },
+  async () => {
+    const destination = endpoint === "" ? volume : s3("s3");
+    await cluster.patch({ continuousBackup: { destination } });
     await cluster.conditionBecomes("ContinuousBackup", "True", "Shipping");
-  } finally {
-    await lab("node", "start", numberOf(node));
-  }
-  await cluster.waitReady(300_000);
-  return undefined;
-});
+    const nodeOf = async () => (await get(NAMESPACE, "pod", SHIPPER))?.spec?.["nodeName"] as string | undefined;
+    const node = (await nodeOf()) ?? "";
+    await inject("node", "crash", numberOf(node));
+    try {
+      await until("the node to be named", 120_000, async () => {
+        const condition = await cluster.condition("ContinuousBackup");
+        return condition?.status === "False" && condition.message.includes(node);
+      });
+      await until("another node", 180_000, async () => ![node, undefined].includes(await nodeOf()));
+      await cluster.conditionBecomes("ContinuousBackup", "True", "Shipping");
+    } finally {
+      await inject("node", "start", numberOf(node));
+    }
+    await cluster.waitReady(300_000);
+    return undefined;
+  },
+);
 
-scenario("backup-credentials-wrong-reason, bucket-unreachable-does-not-block-cluster", { needs: "s3" }, async () => {
-  await apply(object("ConcordBackup", "wrong-key", { destination: s3("wrong"), backoffLimit: 0 }));
-  expect(await backupEnds("wrong-key")).toMatchObject({ status: "False" });
-  expect((await succeededOf("wrong-key"))?.message).toContain("SignatureDoesNotMatch");
-  await apply(object("ConcordBackup", "no-secret", { destination: s3("missing") }));
-  await until("the missing Secret to be named", 60_000, async () => {
-    return (await succeededOf("no-secret"))?.message.includes('secret "missing" not found');
-  });
-  const nowhere = s3("s3", "http://127.0.0.1:9");
-  await apply(object("ConcordBackup", "unreachable", { destination: nowhere, backoffLimit: 0, timeoutSeconds: 30 }));
-  const figures = await stage.underLoad(cluster, () => backupEnds("unreachable"));
-  expect(await succeededOf("unreachable")).toMatchObject({ status: "False" });
-  expect((await cluster.condition("Ready"))?.status).toBe("True");
-  return figures;
-});
+scenario(
+  "wrong credentials are reported, and an unreachable bucket does not block the cluster",
+  { needs: "s3" },
+  async () => {
+    await apply(object("ConcordBackup", "wrong-key", { destination: s3("wrong"), backoffLimit: 0 }));
+    expect(await backupEnds("wrong-key")).toMatchObject({ status: "False" });
+    expect((await succeededOf("wrong-key"))?.message).toContain("SignatureDoesNotMatch");
+    await apply(object("ConcordBackup", "no-secret", { destination: s3("missing") }));
+    await until("the missing Secret to be named", 60_000, async () => {
+      return (await succeededOf("no-secret"))?.message.includes('secret "missing" not found');
+    });
+    const nowhere = s3("s3", "http://127.0.0.1:9");
+    await apply(object("ConcordBackup", "unreachable", { destination: nowhere, backoffLimit: 0, timeoutSeconds: 30 }));
+    const figures = await stage.underLoad(cluster, () => backupEnds("unreachable"));
+    expect(await succeededOf("unreachable")).toMatchObject({ status: "False" });
+    expect((await cluster.condition("Ready"))?.status).toBe("True");
+    return figures;
+  },
+);
 
-scenario("backup-job-killed-retries-then-failed", { level: "full", needs: "s3" }, async () => {
+scenario("a backup whose Job keeps dying is retried and then fails", { level: "full", needs: "s3" }, async () => {
   const pods = () => list(NAMESPACE, "pods", "batch.kubernetes.io/job-name=hopeless");
   const nowhere = s3("s3", "http://127.0.0.1:9");
   await apply(object("ConcordBackup", "hopeless", { destination: nowhere, backoffLimit: 1 }));
@@ -364,7 +372,7 @@ scenario("backup-job-killed-retries-then-failed", { level: "full", needs: "s3" }
   return undefined;
 });
 
-scenario("backup-while-leader-changes, backup-job-killed-retries", { level: "full" }, async () => {
+scenario("a backup survives a leader change and a killed Job", { level: "full" }, async () => {
   return stage.underLoad(cluster, async () => {
     await apply(object("ConcordBackup", "restless", { destination: volume }));
     const selector = "batch.kubernetes.io/job-name=restless";
@@ -376,7 +384,7 @@ scenario("backup-while-leader-changes, backup-job-killed-retries", { level: "ful
   });
 });
 
-scenario("quorum-loss-recover-from-backup", { level: "full" }, async () => {
+scenario("a cluster that lost its quorum recovers from a backup", { level: "full" }, async () => {
   await commands.run("put", "saved", "v");
   await apply(object("ConcordBackup", "last", { destination: volume }));
   expect(await backupEnds("last")).toMatchObject({ status: "True" });
@@ -399,7 +407,7 @@ scenario("quorum-loss-recover-from-backup", { level: "full" }, async () => {
   return stage.underLoad(cluster, (load) => load.writes(200));
 });
 
-scenario("scheduled-retention", {}, async () => {
+scenario("a schedule prunes backups according to its retention", {}, async () => {
   const schedule = { schedule: "* * * * *", immediate: true, retention: { keepLast: 1 }, destination: volume };
   await apply(object("ConcordBackupSchedule", "minutely", schedule));
   const made = () => list(NAMESPACE, "concordbackups", "concord.io/schedule=minutely");

@@ -6,7 +6,7 @@ import { issueCertificate, type KeyPair } from "../../node/certificates/pki.ts";
 import { apply, get, kubectl, type KubeObject, list, until } from "./support/kubectl.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
-/** Certificates of one cluster, changed under load. */
+/** These scenarios change the certificates of one cluster under load. */
 const stage = new Stage("concord-e2e-tls", async () => {
   await stage.cluster().create({ replicas: 3 });
   await stage.cluster().waitReady();
@@ -18,7 +18,7 @@ const REFRESH_MS = 240_000;
 const dataOf = async (secret: string): Promise<Readonly<Record<string, string>>> =>
   (await get<KubeObject & { readonly data?: Record<string, string> }>(stage.namespace, "secret", secret))?.data ?? {};
 
-/** Whether a pod shows a certificate with this name; asked from a pod, which all Kubernetes clusters let reach it. */
+/** Checks from inside a pod, because pod addresses are not reachable from outside every cluster. */
 async function servesName(address: string, name: string): Promise<boolean> {
   const script = `const s=require("node:tls").connect({host:${JSON.stringify(address)},port:2379,rejectUnauthorized:false},()=>{
     process.stdout.write(s.getPeerCertificate().subjectaltname??"");s.destroy();process.exit(0)});s.on("error",()=>process.exit(1))`;
@@ -27,7 +27,7 @@ async function servesName(address: string, name: string): Promise<boolean> {
   return names.includes(`DNS:${name}`);
 }
 
-scenario("san-change, leaf-rotation-hot-reload-zero-restart", {}, async () => {
+scenario("members serve a new subject alternative name without a restart", {}, async () => {
   const figures = await stage.underLoad(cluster, async () => {
     await cluster.patch({ tls: { client: { extraSubjectAltNames: ["kv.e2e.example"] } } });
     const address = (await cluster.pods())[0]?.status.podIP ?? "";
@@ -37,10 +37,10 @@ scenario("san-change, leaf-rotation-hot-reload-zero-restart", {}, async () => {
   return figures;
 });
 
-scenario("ca-rotation-overlap-zero-failed-requests", {}, async () => {
+scenario("rotating the CAs fails no request", {}, async () => {
   const keys = () => Promise.all(["client", "peer"].map(async (side) => (await dataOf(`demo-${side}-ca`))["tls.key"]));
   const before = await keys();
-  // Long enough for the clients of this test to read their Secret anew.
+  // The overlap gives this test's clients time to reload their Secret.
   const figures = await stage.underLoad(cluster, () =>
     cluster.order("rotate", { rotateCA: { overlapSeconds: 5 } }, 3 * REFRESH_MS),
   );
@@ -56,7 +56,7 @@ interface Client extends KubeObject {
   readonly spec: { readonly containers: readonly { readonly command: readonly string[] }[] };
 }
 
-scenario("other-namespace: an application gets its certificate as the example has it", {}, async () => {
+scenario("the example delivers a certificate to an application in another namespace", {}, async () => {
   const [demo, secret, pod] = loadAll(readFileSync(EXAMPLE, "utf8")) as [KubeObject, KubeObject, Client];
   const namespaces = [demo, secret].map(({ metadata }) => metadata.namespace ?? "");
   try {
@@ -64,7 +64,7 @@ scenario("other-namespace: an application gets its certificate as the example ha
     const [container] = pod.spec.containers;
     const flags = container?.command.filter((word) => word.startsWith("--")) ?? [];
     const client = { ...container, image: stage.image, command: ["concord", "get", "any", "--count", ...flags] };
-    // The application is there first: its pod waits.
+    // The application is created first, so its pod has to wait for the Secret.
     await apply(secret, { ...pod, spec: { ...pod.spec, containers: [client] } });
     await apply(demo);
     await until(
@@ -78,7 +78,7 @@ scenario("other-namespace: an application gets its certificate as the example ha
   return undefined;
 });
 
-scenario("user-secret-replaced: an authority of somebody else", { level: "full" }, async () => {
+scenario("a cluster starts trusting the user's own CA", { level: "full" }, async () => {
   const other = stage.cluster("other");
   await other.create({ replicas: 1 });
   await other.waitReady();
@@ -93,7 +93,7 @@ scenario("user-secret-replaced: an authority of somebody else", { level: "full" 
   return undefined;
 });
 
-/** The same certificate as it would be a day after its end. */
+/** Returns a copy of the certificate that expired a day ago. */
 async function ended(certificate: string, ca: KeyPair): Promise<KeyPair> {
   const { subject, subjectAltName = "" } = new X509Certificate(certificate);
   const names = subjectAltName.split(", ").map((name) => name.split(/:(.*)/s));
@@ -103,40 +103,44 @@ async function ended(certificate: string, ca: KeyPair): Promise<KeyPair> {
   return issueCertificate(ca, { ...fields, days: 2, now: long, usages: ["serverAuth", "clientAuth"] });
 }
 
-scenario("expired-certs-recover: an operator that was away for too long", { level: "full" }, async () => {
-  const load = await stage.startLoad(cluster);
-  await load.writes(200);
-  await load.stop();
-  await stage.operator().uninstall();
-  const text = async (secret: string, key: string) =>
-    Buffer.from((await dataOf(secret))[key] ?? "", "base64").toString();
-  const caOf = async (side: string): Promise<KeyPair> => {
-    const secret = `demo-${side}-ca`;
-    const [certificate, privateKey] = await Promise.all([text(secret, "tls.crt"), text(secret, "tls.key")]);
-    return { certificate, privateKey };
-  };
-  const authorities = { server: await caOf("client"), peer: await caOf("peer") };
-  const members = (await cluster.status()).members ?? [];
-  for (const { name } of members) {
-    const stringData: Record<string, string> = {};
-    for (const side of ["server", "peer"] as const) {
-      const pair = await ended(await text(`${name}-tls`, `${side}.crt`), authorities[side]);
-      Object.assign(stringData, { [`${side}.crt`]: pair.certificate, [`${side}.key`]: pair.privateKey });
+scenario(
+  "a cluster recovers from certificates that expired while the operator was down",
+  { level: "full" },
+  async () => {
+    const load = await stage.startLoad(cluster);
+    await load.writes(200);
+    await load.stop();
+    await stage.operator().uninstall();
+    const text = async (secret: string, key: string) =>
+      Buffer.from((await dataOf(secret))[key] ?? "", "base64").toString();
+    const caOf = async (side: string): Promise<KeyPair> => {
+      const secret = `demo-${side}-ca`;
+      const [certificate, privateKey] = await Promise.all([text(secret, "tls.crt"), text(secret, "tls.key")]);
+      return { certificate, privateKey };
+    };
+    const authorities = { server: await caOf("client"), peer: await caOf("peer") };
+    const members = (await cluster.status()).members ?? [];
+    for (const { name } of members) {
+      const stringData: Record<string, string> = {};
+      for (const side of ["server", "peer"] as const) {
+        const pair = await ended(await text(`${name}-tls`, `${side}.crt`), authorities[side]);
+        Object.assign(stringData, { [`${side}.crt`]: pair.certificate, [`${side}.key`]: pair.privateKey });
+      }
+      const patch = ["patch", "secret", `${name}-tls`, "--type=merge", "-p", JSON.stringify({ stringData })];
+      await kubectl("-n", stage.namespace, ...patch);
     }
-    const patch = ["patch", "secret", `${name}-tls`, "--type=merge", "-p", JSON.stringify({ stringData })];
-    await kubectl("-n", stage.namespace, ...patch);
-  }
-  await kubectl("-n", stage.namespace, "delete", "pod", ...members.map(({ name }) => `${name}-0`), "--wait");
-  await until("the members to start with what has ended", 120_000, async () => {
-    const pods = await cluster.pods();
-    return pods.length === members.length && pods.every(({ status }) => status.podIP !== undefined);
-  });
-  await stage.installOperator();
-  await cluster.waitReady(300_000);
-  return stage.underLoad(cluster, (next) => next.writes(200));
-});
+    await kubectl("-n", stage.namespace, "delete", "pod", ...members.map(({ name }) => `${name}-0`), "--wait");
+    await until("the members to start with what has ended", 120_000, async () => {
+      const pods = await cluster.pods();
+      return pods.length === members.length && pods.every(({ status }) => status.podIP !== undefined);
+    });
+    await stage.installOperator();
+    await cluster.waitReady(300_000);
+    return stage.underLoad(cluster, (next) => next.writes(200));
+  },
+);
 
-scenario("client-mtls-required-transition", { level: "full" }, async () => {
+scenario("a cluster switches to requiring client certificates", { level: "full" }, async () => {
   const figures = await stage.underLoad(cluster, async () => {
     for (const clientAuthentication of ["Optional", "Required"]) {
       const before = await cluster.incarnations();

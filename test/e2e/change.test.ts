@@ -3,7 +3,7 @@ import { annotated } from "./support/cluster.ts";
 import { apply, kubectl, list, until } from "./support/kubectl.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
-/** Sizes and templates of one cluster that runs, in order, most of it under load. */
+/** These scenarios change the size and pod template of one running cluster. They run in order, most under load. */
 const stage = new Stage("concord-e2e-change", async () => {
   await stage.cluster().create({ replicas: 3 });
   await stage.cluster().waitReady();
@@ -13,7 +13,7 @@ const cluster = stage.cluster();
 const scale = (replicas: number) =>
   kubectl("-n", stage.namespace, "scale", `concordcluster/${cluster.name}`, `--replicas=${replicas}`);
 
-scenario("kubectl-scale-subresource, scale-3-5-3, replica-change-no-restart", {}, async () => {
+scenario("kubectl scale goes from 3 to 5 to 3 members without restarts", {}, async () => {
   const before = await cluster.incarnations();
   const figures = await stage.underLoad(cluster, async () => {
     await scale(5);
@@ -27,7 +27,7 @@ scenario("kubectl-scale-subresource, scale-3-5-3, replica-change-no-restart", {}
   return figures;
 });
 
-scenario("scale-1-3-5-3-1", { level: "full" }, () =>
+scenario("a cluster scales through 1, 3, 5, 3 and 1 members", { level: "full" }, () =>
   stage.underLoad(cluster, async () => {
     for (const replicas of [1, 3, 5, 3, 1, 3]) {
       await scale(replicas);
@@ -37,7 +37,7 @@ scenario("scale-1-3-5-3-1", { level: "full" }, () =>
   }),
 );
 
-scenario("scale-up-then-revert-before-promotion", { level: "full" }, () =>
+scenario("a scale-up can be reverted before the new member is promoted", { level: "full" }, () =>
   stage.underLoad(cluster, async () => {
     await scale(5);
     await until("two more members to be made", 60_000, async () => (await cluster.status()).members?.length === 5);
@@ -47,7 +47,7 @@ scenario("scale-up-then-revert-before-promotion", { level: "full" }, () =>
   }),
 );
 
-scenario("scale-up-unschedulable-deadline-then-revert", { level: "full" }, async () => {
+scenario("a scale-up that cannot be scheduled is reported and can be reverted", { level: "full" }, async () => {
   await cluster.patch({ scheduling: { antiAffinity: "Required" }, progressDeadlineSeconds: 30 });
   await cluster.waitReady(300_000);
   await scale(7);
@@ -60,7 +60,7 @@ scenario("scale-up-unschedulable-deadline-then-revert", { level: "full" }, async
   return undefined;
 });
 
-scenario("rolling-config-restart-leader-last", {}, async () => {
+scenario("a changed setting restarts the members one by one, the leader last", {}, async () => {
   const leader = await cluster.leaderPod();
   const before = await cluster.incarnations();
   const order: string[] = [];
@@ -76,7 +76,7 @@ scenario("rolling-config-restart-leader-last", {}, async () => {
   return figures;
 });
 
-scenario("config-reload-no-restart, annotation-only-change-no-restart", {}, async () => {
+scenario("reloadable settings and annotations restart nothing", {}, async () => {
   const before = await cluster.incarnations();
   const args = ["annotate", `concordcluster/${cluster.name}`, "example.com/note=1", "--overwrite"];
   await kubectl("-n", stage.namespace, ...args);
@@ -91,7 +91,7 @@ scenario("config-reload-no-restart, annotation-only-change-no-restart", {}, asyn
   return figures;
 });
 
-scenario("rolling-new-template-crashloops-stops-after-one, rolling-revert-midway", {}, async () => {
+scenario("a rollout stops at the first crashing member, and can be reverted", {}, async () => {
   const before = await cluster.incarnations();
   return stage.underLoad(cluster, async () => {
     await cluster.patch({ config: { extra: [{ name: "no-such-flag", value: "1" }] } });
@@ -107,7 +107,7 @@ scenario("rolling-new-template-crashloops-stops-after-one, rolling-revert-midway
   });
 });
 
-scenario("second-edit-during-rollout", { level: "full" }, async () => {
+scenario("a second edit during a rollout is applied", { level: "full" }, async () => {
   const before = await cluster.incarnations();
   return stage.underLoad(cluster, async () => {
     await cluster.patch(annotated("first"));
@@ -120,7 +120,7 @@ scenario("second-edit-during-rollout", { level: "full" }, async () => {
   });
 });
 
-scenario("upgrade-image-missing-recovers", { level: "full" }, async () => {
+scenario("an upgrade to a missing image can be reverted", { level: "full" }, async () => {
   const before = await cluster.incarnations();
   return stage.underLoad(cluster, async (load) => {
     await cluster.patch({ image: { tag: "no-such-tag" } });
@@ -136,7 +136,7 @@ scenario("upgrade-image-missing-recovers", { level: "full" }, async () => {
   });
 });
 
-scenario("mutating-webhook-rewrites-image-no-loop", { level: "full" }, async () => {
+scenario("a webhook that rewrites the image causes no restart loop", { level: "full" }, async () => {
   const admission = { apiVersion: "admissionregistration.k8s.io/v1", metadata: { name: "concord-e2e-rewrite" } };
   const rule = { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] };
   const expression = `Object{spec: Object.spec{containers: object.spec.containers.map(c, Object.spec.containers{
@@ -171,7 +171,7 @@ scenario("mutating-webhook-rewrites-image-no-loop", { level: "full" }, async () 
   }
 });
 
-scenario("manual-restart-annotation", { level: "full" }, async () => {
+scenario("the restart annotation restarts the members", { level: "full" }, async () => {
   const before = await cluster.incarnations();
   return stage.underLoad(cluster, async () => {
     const restart = ["annotate", `concordcluster/${cluster.name}`, "concord.io/restarted-at=now", "--overwrite"];
@@ -181,7 +181,7 @@ scenario("manual-restart-annotation", { level: "full" }, async () => {
   });
 });
 
-scenario("supervised-update", { level: "full" }, async () => {
+scenario("a supervised update leaves the leader's restart to the user", { level: "full" }, async () => {
   const leader = await cluster.leaderPod();
   const before = await cluster.incarnations();
   await cluster.patch({ updateStrategy: { type: "Supervised" }, ...annotated("supervised") });
@@ -196,7 +196,7 @@ scenario("supervised-update", { level: "full" }, async () => {
   return undefined;
 });
 
-scenario("mixed-version-writes", { level: "full", needs: "next" }, async () => {
+scenario("members of two versions accept writes together", { level: "full", needs: "next" }, async () => {
   const tag = process.env["CONCORD_E2E_NEXT"]?.split(":").at(-1);
   const before = await cluster.incarnations();
   return stage.underLoad(cluster, async (load) => {
@@ -204,7 +204,7 @@ scenario("mixed-version-writes", { level: "full", needs: "next" }, async () => {
     await cluster.conditionBecomes("UpdatePending", "True", "Supervised");
     expect(await cluster.restartedSince(before)).toHaveLength(2);
     await load.writes(500);
-    // The new one leads, the old one follows, until it is restarted too.
+    // The new version leads while the old one still follows.
     await cluster.order("to-the-new-version", { transferLeader: {} });
     await load.writes(500);
     await cluster.conditionBecomes("UpdatePending", "False", "NothingPending");
@@ -213,7 +213,7 @@ scenario("mixed-version-writes", { level: "full", needs: "next" }, async () => {
   });
 });
 
-scenario("maintenance-window-defers", { level: "full" }, async () => {
+scenario("a maintenance window defers a rollout", { level: "full" }, async () => {
   const before = await cluster.incarnations();
   const inHalfAYear = new Date(Date.now() + 180 * 86_400_000);
   const schedule = `0 0 ${inHalfAYear.getUTCDate()} ${inHalfAYear.getUTCMonth() + 1} *`;
@@ -227,7 +227,7 @@ scenario("maintenance-window-defers", { level: "full" }, async () => {
   return undefined;
 });
 
-scenario("hibernate-and-wake-same-cluster-id", {}, async () => {
+scenario("a cluster keeps its id through hibernation", {}, async () => {
   const before = await cluster.status();
   const figures = await stage.underLoad(cluster, async (load) => {
     await load.writes(200);
@@ -243,20 +243,16 @@ scenario("hibernate-and-wake-same-cluster-id", {}, async () => {
   return figures;
 });
 
-scenario(
-  "operations: a leader moves, members restart and are replaced, history goes, data is compared",
-  {},
-  async () => {
-    const leader = await cluster.leaderPod();
-    const replaced = (await cluster.follower()).name;
-    return stage.underLoad(cluster, async () => {
-      await cluster.order("transfer", { transferLeader: {} });
-      expect(await cluster.leaderPod()).not.toBe(leader);
-      await cluster.order("replace", { replaceMember: { name: replaced } });
-      expect((await cluster.status()).members?.map(({ name }) => name)).not.toContain(replaced);
-      await cluster.order("restart", { rollingRestart: {} });
-      await cluster.order("compact", { compact: {} });
-      expect(await cluster.order("compare", { checkConsistency: {} })).toContain("3 members hold the same");
-    });
-  },
-);
+scenario("operations transfer leadership, restart and replace members, compact, and compare data", {}, async () => {
+  const leader = await cluster.leaderPod();
+  const replaced = (await cluster.follower()).name;
+  return stage.underLoad(cluster, async () => {
+    await cluster.order("transfer", { transferLeader: {} });
+    expect(await cluster.leaderPod()).not.toBe(leader);
+    await cluster.order("replace", { replaceMember: { name: replaced } });
+    expect((await cluster.status()).members?.map(({ name }) => name)).not.toContain(replaced);
+    await cluster.order("restart", { rollingRestart: {} });
+    await cluster.order("compact", { compact: {} });
+    expect(await cluster.order("compare", { checkConsistency: {} })).toContain("3 members hold the same");
+  });
+});

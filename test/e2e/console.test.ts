@@ -12,7 +12,7 @@ import { scenario, Stage } from "./support/scenario.ts";
 const CONCORD = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
 const stage = new Stage("concord-e2e-console");
 
-/** Runs the plugin of this checkout, which has to be built, until the scenario ends. @returns the address of the page */
+/** Runs this checkout's built kubectl plugin until the scenario ends, and returns the console's URL. */
 async function startConsole(cluster: string): Promise<string> {
   const plugins = mkdtempSync(join(tmpdir(), "concord-plugin-"));
   symlinkSync(CONCORD, join(plugins, "kubectl-concord"));
@@ -32,7 +32,7 @@ async function startConsole(cluster: string): Promise<string> {
   return url;
 }
 
-scenario("console: over port-forwards, also when the pods are replaced", {}, async () => {
+scenario("the console works over port-forwards, also after the pods are replaced", {}, async () => {
   const cluster = stage.cluster();
   await cluster.create({ replicas: 3, config: { extra: [{ name: "console-label", value: "production" }] } });
   await cluster.waitReady();

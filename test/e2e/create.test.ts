@@ -6,7 +6,7 @@ import { scenario, Stage } from "./support/scenario.ts";
 const stage = new Stage("concord-e2e-create");
 
 scenario(
-  "create-3, helm-install-defaults, self-signed-create, psa-restricted-namespace, no-prometheus-no-certmanager-crds",
+  "the default chart creates three members with TLS in a restricted namespace, without other operators",
   {},
   async () => {
     const cluster = stage.cluster();
@@ -18,33 +18,37 @@ scenario(
   },
 );
 
-scenario("printer-columns, conditions-and-events-story, argocd-no-drift", {}, async () => {
+scenario("the status has columns, conditions and Events, and the spec stays as applied", {}, async () => {
   const cluster = stage.cluster();
   expect(await kubectl("-n", stage.namespace, "get", "concord", cluster.name)).toContain("AsSpecified");
   const story = await kubectl("-n", stage.namespace, "get", "events", "--field-selector", "reason=Founded");
   expect(story).toContain("All 3 founding members vote");
-  // Nobody has added to what was applied.
+  // Any added field would show as drift in Argo CD.
   expect((await cluster.object()).spec).toEqual({ replicas: 3, storage: { size: "1Gi" } });
   return undefined;
 });
 
-scenario("flux-kstatus-wait-from-zero, bootstrap-seed-pod-evicted-midway", { level: "full" }, async () => {
-  const cluster = stage.cluster("seed");
-  await cluster.create({ replicas: 3 });
-  const wait = kubectl("-n", stage.namespace, "wait", "concord/seed", "--for=condition=Ready", "--timeout=180s");
-  const { clusterID, founding } = await until("the founder to be chosen", 120_000, async () => {
-    const status = await cluster.status();
-    return status.founding === undefined ? undefined : status;
-  });
-  await kubectl("-n", stage.namespace, "delete", "pod", `${founding?.member ?? ""}-0`, "--wait=false");
-  await wait;
-  expect((await cluster.status()).clusterID).toBe(clusterID);
-  expect((await cluster.status()).members).toHaveLength(3);
-  await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
-  return undefined;
-});
+scenario(
+  "a cluster becomes ready for Flux although its first pod is evicted during bootstrap",
+  { level: "full" },
+  async () => {
+    const cluster = stage.cluster("seed");
+    await cluster.create({ replicas: 3 });
+    const wait = kubectl("-n", stage.namespace, "wait", "concord/seed", "--for=condition=Ready", "--timeout=180s");
+    const { clusterID, founding } = await until("the founder to be chosen", 120_000, async () => {
+      const status = await cluster.status();
+      return status.founding === undefined ? undefined : status;
+    });
+    await kubectl("-n", stage.namespace, "delete", "pod", `${founding?.member ?? ""}-0`, "--wait=false");
+    await wait;
+    expect((await cluster.status()).clusterID).toBe(clusterID);
+    expect((await cluster.status()).members).toHaveLength(3);
+    await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
+    return undefined;
+  },
+);
 
-scenario("two-clusters-same-namespace, create-1", {}, async () => {
+scenario("a single-member cluster runs beside another cluster in one namespace", {}, async () => {
   const other = stage.cluster("other");
   await other.create({ replicas: 1 });
   await other.waitReady();
@@ -52,7 +56,7 @@ scenario("two-clusters-same-namespace, create-1", {}, async () => {
   return undefined;
 });
 
-scenario("create-5", { level: "full" }, async () => {
+scenario("a cluster starts with five members", { level: "full" }, async () => {
   const cluster = stage.cluster("five");
   await cluster.create({ replicas: 5 });
   await cluster.waitReady();
@@ -61,7 +65,7 @@ scenario("create-5", { level: "full" }, async () => {
   return figures;
 });
 
-scenario("create-with-bad-image-then-fix", { level: "full" }, async () => {
+scenario("a wrong image is reported and can be corrected", { level: "full" }, async () => {
   const cluster = stage.cluster("typo");
   await cluster.create({ replicas: 1, image: { tag: "no-such-tag" } });
   // The kubelet waits for the registry first.
@@ -75,7 +79,7 @@ scenario("create-with-bad-image-then-fix", { level: "full" }, async () => {
   return undefined;
 });
 
-scenario("create-with-misspelt-field-then-fix", {}, async () => {
+scenario("a misspelt field is reported and can be corrected", {}, async () => {
   const cluster = stage.cluster("misspelt");
   await cluster.create({ replicas: 1, podTemplate: { spec: { nodeSelectr: { disk: "fast" } } } });
   const { message } = await cluster.conditionBecomes("Stalled", "True", "ObjectRefused");
@@ -85,12 +89,12 @@ scenario("create-with-misspelt-field-then-fix", {}, async () => {
   return undefined;
 });
 
-scenario("create-missing-secret-then-supply", {}, async () => {
+scenario("a cluster waits for a missing Secret", {}, async () => {
   const cluster = stage.cluster("company");
   await cluster.create({ replicas: 1, tls: { client: { caSecretRef: { name: "company-ca" } } } });
   const missing = await cluster.conditionBecomes("CertificatesReady", "False", "UnusableSecret");
   expect(missing.message).toContain("There is no Secret company-ca");
-  // Any authority will do: that of another cluster.
+  // Any CA works, so the test borrows that of another cluster.
   const ca = await get<{ data: object } & NonNullable<Awaited<ReturnType<typeof get>>>>(
     stage.namespace,
     "secret",
@@ -104,7 +108,7 @@ scenario("create-missing-secret-then-supply", {}, async () => {
   return undefined;
 });
 
-scenario("create-no-default-storageclass", { level: "full" }, async () => {
+scenario("a cluster waits for a missing storage class", { level: "full" }, async () => {
   const cluster = stage.cluster("unplaced");
   await cluster.create({ replicas: 1, storage: { storageClassName: "concord-e2e-later" } });
   await until("its claim to wait", 60_000, async () => {
@@ -122,7 +126,7 @@ scenario("create-no-default-storageclass", { level: "full" }, async () => {
   return undefined;
 });
 
-scenario("create-invalid-spec-rejected, shrink-refused", {}, async () => {
+scenario("invalid specs and smaller volumes are rejected", {}, async () => {
   const cluster = stage.cluster();
   const rejections: readonly (readonly [spec: object, sentence: string])[] = [
     [{ replicas: 9 }, "spec.replicas"],
@@ -142,7 +146,7 @@ scenario("create-invalid-spec-rejected, shrink-refused", {}, async () => {
   return undefined;
 });
 
-scenario("deletion-protection-denies", {}, async () => {
+scenario("deletion protection rejects a deletion", {}, async () => {
   const cluster = stage.cluster();
   const remove = () => kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name, "--wait");
   await cluster.patch({ deletionProtection: true });
@@ -151,7 +155,7 @@ scenario("deletion-protection-denies", {}, async () => {
   return undefined;
 });
 
-scenario("adopt-retained-pvcs: a cluster that was deleted by mistake comes back", {}, async () => {
+scenario("a cluster that was deleted by mistake is restored from its volumes", {}, async () => {
   const cluster = stage.cluster();
   const commands = await CommandPod.start(stage.namespace, cluster.name, stage.image);
   await commands.run("put", "precious", "still here");
@@ -168,7 +172,7 @@ scenario("adopt-retained-pvcs: a cluster that was deleted by mistake comes back"
   return undefined;
 });
 
-scenario("delete-recreate-same-name-retained-pvc-refused", {}, async () => {
+scenario("a new cluster does not reuse the volumes of a deleted one with the same name", {}, async () => {
   const cluster = stage.cluster("other");
   const before = await cluster.status();
   await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name, "--wait");

@@ -2,11 +2,11 @@ import { expect } from "vitest";
 import type { TestCluster } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
 import { kubectl, list, until } from "./support/kubectl.ts";
-import { lab, numberOf } from "./support/lab.ts";
+import { inject, numberOf } from "./support/faults.ts";
 import type { Load } from "./support/load.ts";
 import { type Figures, scenario, Stage } from "./support/scenario.ts";
 
-/** What happens to pods, volumes and nodes of one cluster, under load. */
+/** These scenarios break pods, volumes and nodes of one cluster under load. */
 const stage = new Stage("concord-e2e-faults", async () => {
   await stage.cluster().create({ replicas: 3 });
   await stage.cluster().waitReady();
@@ -16,13 +16,13 @@ const cluster = stage.cluster();
 const kill = (...pods: string[]) =>
   kubectl("-n", stage.namespace, "delete", "pod", ...pods, "--grace-period=0", "--force");
 
-/** A node that has one member and nothing else that the scenario needs. */
+/** Returns a node that runs one member and nothing else that the scenario needs. */
 async function nodeOfOne(): Promise<string> {
   const nodes = (await cluster.pods()).map(({ spec }) => spec.nodeName ?? "");
   return nodes.find((name) => nodes.filter((each) => each === name).length === 1) ?? "";
 }
 
-/** Another member in the place of this one, and the same cluster. */
+/** Waits until another member has replaced this one in the same cluster. */
 async function isReplaced(before: Awaited<ReturnType<TestCluster["status"]>>, id: string | undefined): Promise<void> {
   const after = await until("another member in its place", 300_000, async () => {
     const status = await cluster.status();
@@ -33,7 +33,7 @@ async function isReplaced(before: Awaited<ReturnType<TestCluster["status"]>>, id
   await cluster.waitReady(300_000);
 }
 
-scenario("kill-leader-pod", {}, async () => {
+scenario("no write is lost when the leader's pod is killed", {}, async () => {
   const leader = await cluster.leaderPod();
   return stage.underLoad(cluster, async (load) => {
     await load.writes(200);
@@ -43,7 +43,7 @@ scenario("kill-leader-pod", {}, async () => {
   });
 });
 
-scenario("kill-follower", { level: "full" }, () =>
+scenario("no write is lost when a follower's pod is killed", { level: "full" }, () =>
   stage.underLoad(cluster, async (load) => {
     await kill(`${(await cluster.follower()).name}-0`);
     await load.writes(500);
@@ -51,7 +51,7 @@ scenario("kill-follower", { level: "full" }, () =>
   }),
 );
 
-scenario("kill-majority-then-return, quorum-loss-transient-self-heals", {}, () =>
+scenario("a cluster recovers by itself when a majority is killed and returns", {}, () =>
   stage.underLoad(cluster, async (load) => {
     const [first = "", second = ""] = (await cluster.pods()).map(({ metadata }) => metadata.name);
     await kill(first, second);
@@ -61,7 +61,7 @@ scenario("kill-majority-then-return, quorum-loss-transient-self-heals", {}, () =
   }),
 );
 
-scenario("kill-all-pods-at-once", { level: "full" }, () =>
+scenario("a cluster recovers when all pods are killed at once", { level: "full" }, () =>
   stage.underLoad(cluster, async (load) => {
     await kill(...(await cluster.pods()).map(({ metadata }) => metadata.name));
     await load.writes(200);
@@ -69,7 +69,7 @@ scenario("kill-all-pods-at-once", { level: "full" }, () =>
   }),
 );
 
-scenario("corrupt-data-dir-replaced: its volume is wiped", {}, async () => {
+scenario("a member whose volume is wiped is replaced", {}, async () => {
   const before = await cluster.status();
   const victim = await cluster.follower();
   const pod = `${victim.name}-0`;
@@ -83,7 +83,7 @@ scenario("corrupt-data-dir-replaced: its volume is wiped", {}, async () => {
   });
 });
 
-scenario("pvc-deleted-member-rebuilt", { level: "full" }, async () => {
+scenario("a member whose volume claim is deleted is replaced", { level: "full" }, async () => {
   const before = await cluster.status();
   const victim = await cluster.follower();
   return stage.underLoad(cluster, async () => {
@@ -92,7 +92,7 @@ scenario("pvc-deleted-member-rebuilt", { level: "full" }, async () => {
   });
 });
 
-scenario("container-crashloop-replaced: its log is damaged", { level: "full" }, async () => {
+scenario("a member that crashes on a damaged log is replaced", { level: "full" }, async () => {
   const before = await cluster.status();
   const victim = await cluster.follower();
   const pod = `${victim.name}-0`;
@@ -105,7 +105,7 @@ scenario("container-crashloop-replaced: its log is damaged", { level: "full" }, 
   });
 });
 
-/** Clients write from other nodes while `work` does something to this one. */
+/** Runs `work` on this node while clients write from other nodes. */
 async function withoutClientsOn(node: string, work: (load: Load) => Promise<unknown>): Promise<Figures> {
   await kubectl("cordon", node);
   try {
@@ -121,50 +121,50 @@ async function withoutClientsOn(node: string, work: (load: Load) => Promise<unkn
 
 const crash = (node: string): Promise<Figures> =>
   withoutClientsOn(node, async (load) => {
-    await lab("node", "crash", numberOf(node));
+    await inject("node", "crash", numberOf(node));
     try {
       await load.writes(500);
     } finally {
-      await lab("node", "start", numberOf(node));
+      await inject("node", "start", numberOf(node));
     }
   });
 
-scenario("node-lost-pod-terminating-stuck: a node goes and comes back", { needs: "lab" }, async () =>
+scenario("a cluster survives a node that crashes and returns", { needs: "faults" }, async () =>
   crash(await nodeOfOne()),
 );
 
-scenario("network-partition-minority-leader", { level: "full", needs: "lab" }, async () => {
+scenario("a partitioned leader is replaced", { level: "full", needs: "faults" }, async () => {
   const leader = await cluster.leaderPod();
   const node = (await cluster.pods()).find(({ metadata }) => metadata.name === leader)?.spec.nodeName ?? "";
   const others = ["1", "2", "3"].filter((each) => each !== numberOf(node));
   const figures = await withoutClientsOn(node, async (load) => {
-    await lab("partition", numberOf(node), ...others);
+    await inject("partition", numberOf(node), ...others);
     try {
       await load.writes(200);
-      await until("the old leader to be told of as unreachable", 60_000, async () =>
+      await until("the old leader to be reported as unreachable", 60_000, async () =>
         (await cluster.status()).members?.some(({ name, state }) => `${name}-0` === leader && state === "Unreachable"),
       );
     } finally {
-      await lab("heal");
+      await inject("heal");
     }
-    // Not before: the operator may be on the side of the old one.
+    // This check comes after the partition heals, since the operator may be on the old leader's side.
     await until("another leader in the status", 90_000, async () => {
-      const { leader: told } = await cluster.status();
-      return told !== undefined && `${told}-0` !== leader;
+      const { leader: current } = await cluster.status();
+      return current !== undefined && `${current}-0` !== leader;
     });
   });
   expect(figures.elections).toBeGreaterThan(0);
   return figures;
 });
 
-/** Evicts the members of one cluster, as the disruption budget lets it. */
+/** Evicts one cluster's members as far as the disruption budget allows. */
 const drain = (node: string, name: string): Promise<string> =>
   kubectl(
     ...["drain", node, "--ignore-daemonsets", "--delete-emptydir-data"],
     ...[`--pod-selector=concord.io/cluster=${name}`, "--timeout=120s"],
   );
 
-scenario("node-drain-one-by-one", { level: "full", needs: "lab" }, () =>
+scenario("nodes can be drained one by one", { level: "full", needs: "faults" }, () =>
   stage.underLoad(cluster, async (load) => {
     const nodes = await list("default", "nodes");
     const [loaded] = await list(stage.namespace, "pods", "app.kubernetes.io/name=concord-e2e");
@@ -178,7 +178,7 @@ scenario("node-drain-one-by-one", { level: "full", needs: "lab" }, () =>
   }),
 );
 
-scenario("node-drain-single-replica-not-blocked", { level: "full" }, async () => {
+scenario("a single-member cluster does not block a drain", { level: "full" }, async () => {
   const single = stage.cluster("single");
   await single.create({ replicas: 1 });
   await single.waitReady();
@@ -190,7 +190,7 @@ scenario("node-drain-single-replica-not-blocked", { level: "full" }, async () =>
   return undefined;
 });
 
-scenario("zone-loss: two of five members go at once", { level: "full", needs: "lab" }, async () => {
+scenario("a cluster survives losing two of five members at once", { level: "full", needs: "faults" }, async () => {
   await cluster.patch({ replicas: 5 });
   await cluster.waitReady(300_000);
   const nodes = (await cluster.pods()).map(({ spec }) => spec.nodeName ?? "");
@@ -200,24 +200,24 @@ scenario("zone-loss: two of five members go at once", { level: "full", needs: "l
   return figures;
 });
 
-scenario("slow-disk-member: one member stands still now and then", { level: "full", needs: "lab" }, async () => {
+scenario("a cluster tolerates a member that stalls repeatedly", { level: "full", needs: "faults" }, async () => {
   const node = await nodeOfOne();
   return withoutClientsOn(node, async (load) => {
     for (let pauses = 0; pauses < 5; pauses += 1) {
-      await lab("node", "pause", numberOf(node));
+      await inject("node", "pause", numberOf(node));
       try {
         await load.writes(100);
       } finally {
-        await lab("node", "resume", numberOf(node));
+        await inject("node", "resume", numberOf(node));
       }
       await load.writes(100);
     }
   });
 });
 
-scenario("dns-outage: the names of the members are gone for a while", { level: "full" }, () =>
+scenario("a cluster survives an outage of its members' DNS names", { level: "full" }, () =>
   stage.underLoad(cluster, async (load) => {
-    // The operator would bring them back at once.
+    // The operator would otherwise restore them immediately.
     await cluster.patch({ paused: true });
     await kubectl("-n", stage.namespace, "delete", "service", `${cluster.name}-peers`);
     await load.writes(500);
@@ -228,7 +228,7 @@ scenario("dns-outage: the names of the members are gone for a while", { level: "
   }),
 );
 
-/** For NODE_OPTIONS: the clock of each member, by its hostname, is off by so many hours. */
+/** Returns NODE_OPTIONS that shift each member's clock by the hours given for its hostname. */
 function skewedBy(hours: Readonly<Record<string, number>>): string {
   const program = `import{hostname}from"node:os";
     const by=3600000*(${JSON.stringify(hours)}[hostname()]??0),now=Date.now;Date.now=()=>now()+by;
@@ -236,7 +236,7 @@ function skewedBy(hours: Readonly<Record<string, number>>): string {
   return `--import=data:text/javascript,${encodeURIComponent(program)}`;
 }
 
-scenario("clock-skew: hours lie between the clocks of the members", { level: "full" }, async () => {
+scenario("a cluster tolerates hours of clock skew between members", { level: "full" }, async () => {
   const commands = await CommandPod.start(stage.namespace, cluster.name, stage.image);
   const [first = "", second = ""] = (await cluster.pods()).map(({ metadata }) => metadata.name);
   const env = [{ name: "NODE_OPTIONS", value: skewedBy({ [first]: 5, [second]: -5 }) }];
@@ -251,7 +251,7 @@ scenario("clock-skew: hours lie between the clocks of the members", { level: "fu
       if (name !== (await cluster.status()).leader)
         await cluster.order(`lead-${name}`, { transferLeader: { to: name } });
       await load.writes(200);
-      // Whoever leads, no time has passed but the real one.
+      // A leader with a skewed clock must not expire the key early.
       if (performance.now() - startedAt < 25_000) expect((await commands.run("get", "short")).trim()).toBe("v");
     }
     await until("the row to end", 60_000, async () => (await commands.run("get", "short", "--count")).trim() === "0");
@@ -263,7 +263,7 @@ scenario("clock-skew: hours lie between the clocks of the members", { level: "fu
   return figures;
 });
 
-scenario("quorum-loss-recover-from-survivor, quorum-loss-wrong-confirm-rejected", {}, async () => {
+scenario("a lost quorum is recovered from a survivor, and a wrong confirmation is rejected", {}, async () => {
   const before = await cluster.status();
   const confirmClusterID = before.clusterID ?? "";
   const [survivor, ...lost] = before.members ?? [];
@@ -271,7 +271,7 @@ scenario("quorum-loss-recover-from-survivor, quorum-loss-wrong-confirm-rejected"
   await load.writes(200);
   await load.stop();
   await expect(cluster.order("early", { recoverQuorum: { confirmClusterID } })).rejects.toThrow("QuorumPresent");
-  // Both at once: with time between them the operator would replace the first.
+  // Both must go at once, or the operator would replace the first in between.
   await cluster.patch({ paused: true });
   for (const { name, volumeClaimName } of lost) {
     await kubectl("-n", stage.namespace, "delete", "pvc", volumeClaimName, "--wait=false");

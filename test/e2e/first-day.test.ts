@@ -4,18 +4,18 @@ import { continuousLocation } from "../../operator/resources/shipper.ts";
 import { TestCluster } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
 import { apply, kubectl, list, until } from "./support/kubectl.ts";
-import { lab, numberOf } from "./support/lab.ts";
+import { inject, numberOf } from "./support/faults.ts";
 import type { Load } from "./support/load.ts";
 import { type Figures, scenario, Stage } from "./support/scenario.ts";
 
 /**
- * What a platform engineer tries on the first day, measured as such a person would: one client that writes ten times a second and
- * tries nothing again.
+ * These scenarios measure a platform engineer's first day, with one client that writes ten times a second and never
+ * retries.
  */
 const NAMESPACE = "concord-e2e-first-day";
 const ONE_CLIENT = { workers: 1, channels: 1, pauseMs: 100 };
 const stage = new Stage(NAMESPACE, async () => {
-  // So that all nodes have the image.
+  // This cluster warms the image on all nodes.
   const first = stage.cluster("first");
   await first.create();
   await first.waitReady();
@@ -23,7 +23,7 @@ const stage = new Stage(NAMESPACE, async () => {
 });
 const cluster = stage.cluster();
 
-/** People tell the time of a mistake in seconds. */
+/** Users give the time of a mistake in seconds. */
 const seconds = (count: number): Promise<void> => sleep(count * 1000);
 
 async function timed(work: () => Promise<unknown>): Promise<number> {
@@ -42,12 +42,12 @@ const underOneClient = async (work: (load: Load) => Promise<unknown>): Promise<F
   return { ...figures, tookMs };
 };
 
-scenario("day-one: a cluster from nothing", { level: "full" }, async () => {
+scenario("first day: create a cluster", { level: "full" }, async () => {
   await cluster.create();
   return { tookMs: await cluster.waitReady() };
 });
 
-scenario("day-one: from three members to five and back", { level: "full" }, () =>
+scenario("first day: scale from three members to five and back", { level: "full" }, () =>
   underOneClient(async () => {
     for (const replicas of [5, 3]) {
       await cluster.patch({ replicas });
@@ -56,18 +56,18 @@ scenario("day-one: from three members to five and back", { level: "full" }, () =
   }),
 );
 
-scenario("day-one: a changed setting restarts all members", { level: "full" }, () =>
+scenario("first day: change a setting that restarts all members", { level: "full" }, () =>
   underOneClient(async () => {
     await cluster.patch({ podTemplate: { metadata: { annotations: { "example.com/edit": "1" } } } });
     await cluster.waitReady(300_000);
   }),
 );
 
-scenario("day-one: both authorities get new keys", { level: "full" }, () =>
+scenario("first day: rotate both CAs", { level: "full" }, () =>
   underOneClient(() => cluster.order("rotate", { rotateCA: { overlapSeconds: 10 } })),
 );
 
-/** The load must not run where something is taken away. */
+/** The load must not run on the node that fails. */
 async function awayFromLeader(work: (node: string, load: Load) => Promise<unknown>): Promise<Figures> {
   const leader = await cluster.leaderPod();
   const node = (await cluster.pods()).find(({ metadata }) => metadata.name === leader)?.spec.nodeName ?? "";
@@ -79,7 +79,7 @@ async function awayFromLeader(work: (node: string, load: Load) => Promise<unknow
   }
 }
 
-scenario("day-one: the leader's node is drained", { level: "full", needs: "lab" }, async () => {
+scenario("first day: drain the leader's node", { level: "full", needs: "faults" }, async () => {
   const figures = await awayFromLeader((node) =>
     kubectl(
       ...["drain", node, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=120s"],
@@ -90,17 +90,17 @@ scenario("day-one: the leader's node is drained", { level: "full", needs: "lab" 
   return figures;
 });
 
-// Killed processes close their connections, so the others know at once. Of a silent node they learn by a timeout.
+// Peers notice killed processes at once, because their connections close. They notice a silent node by a timeout.
 const NODE_LOSSES = { crashes: ["crash", "start"], "falls silent": ["cut", "join"] } as const;
 
 for (const [what, [fault, repair]] of Object.entries(NODE_LOSSES)) {
-  scenario(`day-one: the leader's node ${what}`, { level: "full", needs: "lab" }, async () => {
+  scenario(`first day: the leader's node ${what}`, { level: "full", needs: "faults" }, async () => {
     const figures = await awayFromLeader(async (node, load) => {
-      await lab("node", fault, numberOf(node));
+      await inject("node", fault, numberOf(node));
       try {
         await load.writes(100);
       } finally {
-        await lab("node", repair, numberOf(node));
+        await inject("node", repair, numberOf(node));
       }
     });
     expect(figures.elections).toBeGreaterThan(0);
@@ -109,7 +109,7 @@ for (const [what, [fault, repair]] of Object.entries(NODE_LOSSES)) {
   });
 }
 
-scenario("day-one: a new cluster from the volumes of a deleted one", { level: "full" }, async () => {
+scenario("first day: restore a deleted cluster from its volumes", { level: "full" }, async () => {
   const commands = await CommandPod.start(NAMESPACE, cluster.name, stage.image);
   await commands.run("put", "kept", "here");
   await commands.stop();
@@ -126,7 +126,7 @@ scenario("day-one: a new cluster from the volumes of a deleted one", { level: "f
   return { tookMs };
 });
 
-scenario("day-one: back to a second before a mistake", { level: "full", needs: "s3" }, async () => {
+scenario("first day: restore to the second before a mistake", { level: "full", needs: "s3" }, async () => {
   const [endpoint = "", accessKey = "", secretKey = "", bucket = ""] = (process.env["CONCORD_E2E_S3"] ?? "").split(" ");
   await apply({
     ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "s3", namespace: NAMESPACE } },
@@ -143,7 +143,7 @@ scenario("day-one: back to a second before a mistake", { level: "full", needs: "
   const toTime = new Date().toISOString();
   await seconds(3);
   await commands.run("del", "precious");
-  // So much of a backup may be missing.
+  // A continuous backup can lag by this much.
   await seconds(6);
   const copy = new TestCluster(NAMESPACE, "copy");
   const path = continuousLocation(destination, { namespace: NAMESPACE, name: cluster.name }).replace(

@@ -1,11 +1,11 @@
 import { expect } from "vitest";
 import { annotated } from "./support/cluster.ts";
 import { kubectl, until } from "./support/kubectl.ts";
-import { lab } from "./support/lab.ts";
+import { inject } from "./support/faults.ts";
 import type { Load } from "./support/load.ts";
 import { type Figures, scenario, Stage } from "./support/scenario.ts";
 
-/** What the operator puts off or refuses, so that a change never costs a majority, a leader or the data. */
+/** The operator defers or rejects these changes, so that they never cost the quorum, the leader or data. */
 const stage = new Stage("concord-e2e-gates", async () => {
   await stage.cluster().create({ replicas: 3 });
   await stage.cluster().waitReady();
@@ -14,7 +14,7 @@ const cluster = stage.cluster();
 
 const names = async (): Promise<readonly string[]> => (await cluster.status()).members?.map(({ name }) => name) ?? [];
 
-/** A follower's pod finds no node while `work` runs, as after the loss of its machine. */
+/** Keeps a follower's pod unschedulable while `work` runs, as after the loss of its machine. */
 async function withoutFollower(work: (member: string, load: Load) => Promise<void>): Promise<Figures> {
   const { name: member } = await cluster.follower();
   const pod = (await cluster.pods()).find(({ metadata }) => metadata.name === `${member}-0`);
@@ -34,7 +34,7 @@ async function withoutFollower(work: (member: string, load: Load) => Promise<voi
   });
 }
 
-scenario("rolling-with-one-member-already-down", { level: "full" }, async () => {
+scenario("a rollout waits while a member is down", { level: "full" }, async () => {
   const before = await cluster.incarnations();
   const figures = await withoutFollower(async (member, load) => {
     await cluster.patch(annotated("while one is down"));
@@ -48,7 +48,7 @@ scenario("rolling-with-one-member-already-down", { level: "full" }, async () => 
   return figures;
 });
 
-scenario("scale-down-when-member-down", { level: "full" }, async () => {
+scenario("a cluster scales down while a member is down", { level: "full" }, async () => {
   await cluster.patch({ replicas: 5 });
   await cluster.waitReady(300_000);
   const figures = await withoutFollower(async (member) => {
@@ -60,7 +60,7 @@ scenario("scale-down-when-member-down", { level: "full" }, async () => {
   return figures;
 });
 
-scenario("scale-down-leader-is-victim: it stays, whichever it is", { level: "full" }, async () => {
+scenario("scaling down keeps the leader, whichever member it is", { level: "full" }, async () => {
   await cluster.patch({ replicas: 5 });
   await cluster.waitReady(300_000);
   const newest = (await names()).at(-1) ?? "";
@@ -74,7 +74,7 @@ scenario("scale-down-leader-is-victim: it stays, whichever it is", { level: "ful
   return figures;
 });
 
-scenario("cluster-id-mismatch-freezes", { level: "full" }, async () => {
+scenario("the operator stops acting on a cluster whose id does not match", { level: "full" }, async () => {
   const { clusterID } = await cluster.status();
   const record = (id: string | undefined) => {
     const status = JSON.stringify({ status: { clusterID: id } });
@@ -95,12 +95,12 @@ scenario("cluster-id-mismatch-freezes", { level: "full" }, async () => {
 });
 
 scenario(
-  "version-patch, version-minor, version-skip-minor-refused, downgrade-refused",
-  { level: "full", needs: "lab" },
+  "patch and minor upgrades work, and skipping a minor version or downgrading is rejected",
+  { level: "full", needs: "faults" },
   async () => {
     const repository = stage.image.replace(/:[^:/]*$/, "");
     const versions = ["1.4.2", "1.4.3", "1.5.0"];
-    for (const version of versions) await lab("image", `${repository}:${version}`, ".");
+    for (const version of versions) await inject("image", `${repository}:${version}`, ".");
     return stage.underLoad(cluster, async (load) => {
       for (const tag of versions) {
         await cluster.patch({ image: { tag } });

@@ -34,7 +34,7 @@ async function hub(name: string, ...command: string[]): Promise<string> {
 const conversation = (name: string): Promise<string> =>
   hub(name, "sql", "sandbox:ann", "select status, text from messages order by position");
 
-scenario("hub: scales from 2 to 4 to 2, and is upgraded under load", { needs: "s3" }, async () => {
+scenario("hubs scale from 2 to 4 to 2, and are upgraded under load", { needs: "s3" }, async () => {
   const secret = `whsec_${randomBytes(32).toString("base64")}`;
   await apply(
     object("Secret", "s3", { stringData: { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey } }),
@@ -107,7 +107,7 @@ async function ownedPartitions({ metadata }: PodObject): Promise<number> {
   return Number(/^concord_hub_owned_partitions (\d+)$/m.exec(metrics)?.[1]);
 }
 
-scenario("hub-defaults: the history and its key survive an uninstall", { level: "full" }, async () => {
+scenario("a default hub's history and key survive an uninstall", { level: "full" }, async () => {
   await uninstall();
   // The scenario above has left a cluster that belongs to its bucket.
   const values = { fullnameOverride: "single" };

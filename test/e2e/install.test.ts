@@ -6,12 +6,12 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { kubectl, run } from "./support/kubectl.ts";
 import { OPERATOR_NAMESPACE } from "./support/operator.ts";
 
-/** What installs the operator, at an API server: KUBECONFIG names it. No node is needed. */
+/** These tests need only the API server that KUBECONFIG names, and no nodes. */
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const CHART = join(ROOT, "charts/concord-operator");
 const NAMESPACE = "concord-e2e-install";
 const PLACE = ["concord-operator", CHART, "--namespace", NAMESPACE];
-/** For CRDs that something else applied: Helm 4 applies on the server side, where fields have managers. */
+/** Helm 4 uses server-side apply, so it needs these flags for CRDs that another manager applied. */
 const TAKE_OVER = ["--take-ownership", "--force-conflicts"];
 
 const dryRun = (...what: string[]): Promise<string> =>
@@ -19,7 +19,7 @@ const dryRun = (...what: string[]): Promise<string> =>
 
 describe("installing", () => {
   beforeAll(async () => {
-    // The second is that of the plain manifest: a dry run makes none.
+    // The plain manifest's namespace must exist, because a dry run does not create it.
     for (const name of [NAMESPACE, OPERATOR_NAMESPACE])
       await kubectl("create", "namespace", name).catch(() => undefined);
   });
@@ -34,13 +34,13 @@ describe("installing", () => {
     ["one namespace", [`watchNamespaces={${NAMESPACE}}`, "serviceAccount.annotations.a=b", "podAnnotations.a=b"]],
     ["a dashboard", ["monitoring.dashboard.create=true", "imagePullSecrets[0].name=s", "nodeSelector.a=b"]],
     ["no rights and no metrics", ["rbac.create=false", "serviceAccount.create=false", "metrics.service.create=false"]],
-  ])("the API server takes the chart with %s set", async (_, values) => {
+  ])("the API server accepts the chart with %s set", async (_, values) => {
     const input = await run("helm", ["template", ...PLACE, ...values.map((value) => `--set=${value}`)]);
     const args = ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "--validate=strict", "-f", "-"];
     expect(await run("kubectl", args, { input })).toContain("deployment.apps/concord-operator");
   });
 
-  test("helm-upgrade-crds: an upgrade of the chart upgrades the CRDs, and a new one comes with it", async () => {
+  test("upgrading the chart upgrades the CRDs and installs new ones", async () => {
     const older = mkdtempSync(join(tmpdir(), "concord-chart-"));
     const definition = [
       "get",
@@ -69,15 +69,15 @@ describe("installing", () => {
     }
   });
 
-  test("CRDs that were applied by hand are taken over by a release that is told to", async () => {
+  test("a release can take over CRDs that kubectl applied", async () => {
     await kubectl("apply", "--server-side", "--force-conflicts", "-f", join(ROOT, "crds"));
     await run("helm", ["install", ...PLACE, ...TAKE_OVER]);
     await run("helm", ["uninstall", "concord-operator", "--namespace", NAMESPACE]);
   });
 
-  test("kubectl-apply-manifest: with the kustomization and every example of ours", async () => {
+  test("the manifest, the kustomization and every example can be applied", async () => {
     expect(await dryRun("-k", join(ROOT, "charts"))).toContain("deployment.apps/concord-operator");
-    // As people apply it, which keeps a copy of each object in an annotation of limited size.
+    // Client-side apply keeps a copy of each object in an annotation, whose size is limited.
     const manifest = join(ROOT, "charts/concord-operator.yaml");
     expect(await kubectl("apply", "--dry-run=server", "-f", manifest)).toContain("deployment.apps/concord-operator");
     // The others need more than one namespace, or other operators.
@@ -108,7 +108,7 @@ describe("installing", () => {
       { config: { autoCompactionRetention: "1h30m", extra: [{ name: "max-key-bytes", value: 4096 }] } },
     ],
     ["{image: {repository: 'localhost:5000/concord:1.2'}}", { image: { repository: "localhost:5000/concord:1.2" } }],
-  ])("what people write is taken: %s", async (spec, expected) => {
+  ])("the API server accepts %s", async (spec, expected) => {
     expect(JSON.parse(await written(spec))).toMatchObject({ spec: expected });
   });
 
@@ -122,7 +122,7 @@ describe("installing", () => {
     ["{tls: {client: {extraSubjectAltNames: ['kv.example.com:2379']}}}", "expected a DNS name or an IP address"],
     ["{maintenanceWindows: [{schedule: 0 2 * *, durationSeconds: 3600}]}", "expected the five fields of cron"],
     ["{replicas: three}", "must be of type integer"],
-  ])("what cannot work is refused with what was expected: %s [C119]", async (spec, sentence) => {
+  ])("the API server rejects %s, and says what it expected [C119]", async (spec, sentence) => {
     await expect(written(spec)).rejects.toThrow(sentence);
   });
 });

@@ -5,20 +5,21 @@ import { apply, get, kubectl, list, until } from "./support/kubectl.ts";
 import { OPERATOR_NAMESPACE } from "./support/operator.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
-/** What others do to the objects of a cluster, and to the operator. */
+/** These scenarios interfere with a cluster's objects and with the operator itself. */
 const stage = new Stage("concord-e2e-operator", async () => {
   await stage.cluster().create({ replicas: 3 });
   await stage.cluster().waitReady();
 });
 const cluster = stage.cluster();
+const SIZED_CLASS = process.env["CONCORD_E2E_SIZED_CLASS"];
 const STEADY_SECONDS = Number(process.env["CONCORD_E2E_STEADY_SECONDS"] ?? 30);
-/** Longer than an operator's lease and its first look after it took one over. */
+/** This covers the operator's lease and its first reconciliation after a takeover. */
 const SETTLE_MS = 30_000;
 
 const killOperator = () =>
   kubectl("-n", OPERATOR_NAMESPACE, "delete", "pod", "-l", "app.kubernetes.io/name=concord-operator", "--wait=false");
 
-scenario("child-service-deleted-recreated, statefulset-deleted-orphan-readopted, sts-field-edited-reverted", {}, () =>
+scenario("a deleted Service, an orphaned pod and an edited StatefulSet are repaired", {}, () =>
   stage.underLoad(cluster, async () => {
     const set = (await cluster.status()).members?.[0]?.name ?? "";
     const services = ["demo", "demo-any"];
@@ -47,7 +48,7 @@ scenario("child-service-deleted-recreated, statefulset-deleted-orphan-readopted,
       return (await get(stage.namespace, "sts", set))?.spec?.["revisionHistoryLimit"] === 2;
     });
     await cluster.waitReady();
-    // It took its pod back.
+    // The new StatefulSet has adopted the pod.
     const pod = await get(stage.namespace, "pod", `${set}-0`);
     expect(pod?.metadata.ownerReferences?.[0]?.uid).toBe(uid);
     expect((await get(stage.namespace, "service", "demo-peers"))?.metadata).toMatchObject({
@@ -56,7 +57,7 @@ scenario("child-service-deleted-recreated, statefulset-deleted-orphan-readopted,
   }),
 );
 
-scenario("operator-kill-random, hibernate-operator-crash-midway", { level: "full" }, () =>
+scenario("changes finish although the operator is killed at random", { level: "full" }, () =>
   stage.underLoad(cluster, async () => {
     for (const replicas of [5, 0, 3]) {
       await cluster.patch({ replicas });
@@ -70,7 +71,7 @@ scenario("operator-kill-random, hibernate-operator-crash-midway", { level: "full
   }),
 );
 
-scenario("two-operators-lease-stolen-fenced, operator-leader-failover-midaction", { level: "full" }, () =>
+scenario("a standby operator takes over in the middle of a change", { level: "full" }, () =>
   stage.underLoad(cluster, async () => {
     await cluster.patch({ replicas: 5 });
     const lease = { holderIdentity: "thief", leaseDurationSeconds: 1 };
@@ -84,7 +85,7 @@ scenario("two-operators-lease-stolen-fenced, operator-leader-failover-midaction"
   }),
 );
 
-scenario("helm-uninstall-keeps-crds-and-data, delete-operator-first-then-crs", { level: "full" }, async () => {
+scenario("uninstalling the chart keeps the CRDs and the data", { level: "full" }, async () => {
   const other = stage.cluster("orphan");
   await other.create({ replicas: 1 });
   await other.waitReady();
@@ -100,12 +101,12 @@ scenario("helm-uninstall-keeps-crds-and-data, delete-operator-first-then-crs", {
   return figures;
 });
 
-scenario("operator-upgrade-zero-restarts, operator-rollback", { level: "full", needs: "next" }, async () => {
+scenario("upgrading and rolling back the operator restarts no member", { level: "full", needs: "next" }, async () => {
   const figures = await stage.underLoad(cluster, async (load) => {
     for (const image of [process.env["CONCORD_E2E_NEXT"], stage.image]) {
       await stage.installOperator(image);
       await load.writes(200);
-      // A change that the new one makes true: it is at work.
+      // Applying a change proves that the new operator is working.
       await cluster.patch({ config: { logLevel: image === stage.image ? "info" : "debug" } });
       await cluster.waitReady();
     }
@@ -114,8 +115,8 @@ scenario("operator-upgrade-zero-restarts, operator-rollback", { level: "full", n
   return figures;
 });
 
-scenario("steady-state-zero-writes", {}, async () => {
-  // The last transitions of the scenario before settle first.
+scenario("the operator writes nothing in a steady state", {}, async () => {
+  // The previous scenario's last transitions have to settle first.
   const settled = await until("two equal looks", 180_000, async () => {
     const first = await cluster.versions();
     await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
@@ -127,7 +128,7 @@ scenario("steady-state-zero-writes", {}, async () => {
   return undefined;
 });
 
-scenario("retention-delete-vs-retain, delete-cluster-delete-policy", { level: "full" }, async () => {
+scenario("deleting a cluster with the Delete policy deletes its volumes", { level: "full" }, async () => {
   const other = stage.cluster("gone");
   await other.create({ replicas: 1, storage: { retentionPolicy: { whenDeleted: "Delete" } } });
   await other.waitReady();
@@ -138,7 +139,7 @@ scenario("retention-delete-vs-retain, delete-cluster-delete-policy", { level: "f
   return undefined;
 });
 
-/** File systems too: only then does a claim tell the new capacity. */
+/** A claim reports the new capacity only after its file system has grown. */
 const haveGrown = ({ name }: TestCluster, expected: string): Promise<unknown> =>
   until(`the three volumes of ${name} to have grown`, 600_000, async () => {
     const claims = await list(stage.namespace, "persistentvolumeclaims", `concord.io/cluster=${name}`);
@@ -146,34 +147,40 @@ const haveGrown = ({ name }: TestCluster, expected: string): Promise<unknown> =>
     return sizes.length === 3 && sizes.every((size) => size === expected);
   });
 
-scenario("pvc-expand-online", { level: "full" }, () =>
-  stage.underLoad(cluster, async () => {
+scenario("volumes expand online", { level: "full" }, async ({ skip }) => {
+  const expandable = await kubectl("get", "storageclasses", "-o", "jsonpath={.items[*].allowVolumeExpansion}");
+  if (!expandable.includes("true")) skip("needs a storage class that allows expansion");
+  return stage.underLoad(cluster, async () => {
     await cluster.patch({ storage: { size: "2Gi" } });
     await haveGrown(cluster, "2Gi");
     await cluster.waitReady();
-  }),
-);
-
-/** Whether the volume grows under a running pod is the driver's affair; where it does not, the operator restarts the member. */
-scenario("pvc-expand-needs-restart", { level: "full", needs: "lab" }, async () => {
-  const sized = stage.cluster("sized");
-  await sized.create({ replicas: 3, storage: { size: "256Mi", storageClassName: "lab-sized" } });
-  await sized.waitReady();
-  const figures = await stage.underLoad(sized, async () => {
-    await sized.patch({ storage: { size: "384Mi" } });
-    await haveGrown(sized, "384Mi");
-    await sized.waitReady(300_000);
   });
-  await kubectl("-n", stage.namespace, "delete", "concordcluster", sized.name);
-  return figures;
 });
 
+/** If the driver cannot expand a mounted volume, the operator restarts the member. */
 scenario(
-  "pvc-expand-full: members that ended with a full disk start on a larger one",
-  { level: "full", needs: "lab" },
+  "volumes expand with a restart if the driver needs one",
+  { level: "full", needs: "sizedVolumes" },
+  async () => {
+    const sized = stage.cluster("sized");
+    await sized.create({ replicas: 3, storage: { size: "256Mi", storageClassName: SIZED_CLASS } });
+    await sized.waitReady();
+    const figures = await stage.underLoad(sized, async () => {
+      await sized.patch({ storage: { size: "384Mi" } });
+      await haveGrown(sized, "384Mi");
+      await sized.waitReady(300_000);
+    });
+    await kubectl("-n", stage.namespace, "delete", "concordcluster", sized.name);
+    return figures;
+  },
+);
+
+scenario(
+  "members that exited with a full disk start on a larger one",
+  { level: "full", needs: "sizedVolumes" },
   async () => {
     const full = stage.cluster("full");
-    await full.create({ replicas: 3, storage: { size: "128Mi", storageClassName: "lab-sized" } });
+    await full.create({ replicas: 3, storage: { size: "128Mi", storageClassName: SIZED_CLASS } });
     await full.waitReady();
     const { clusterID, members = [] } = await full.status();
     const fill = "cat /dev/zero > /var/lib/concord/filler; sync; kill 1";
@@ -188,27 +195,23 @@ scenario(
   },
 );
 
-scenario(
-  "disk-full-condition: a full store refuses writes, and no member fails",
-  { level: "full", needs: "lab" },
-  async () => {
-    const small = stage.cluster("small");
-    await small.create({ replicas: 1, storage: { size: "256Mi", storageClassName: "lab-sized" } });
-    await small.waitReady();
-    const before = await small.incarnations();
-    const commands = await CommandPod.start(stage.namespace, small.name, stage.image);
-    const fill = `for i in $(seq 250); do head -c 1000000 /dev/urandom >/tmp/v; concord put v/$i --file /tmp/v || exit 1; done`;
-    await expect(commands.shell(fill)).rejects.toThrow("CONCORD_NO_SPACE");
-    expect((await commands.run("get", "v/1", "--count")).trim()).toBe("1");
-    expect(await commands.run("del", "v/", "--prefix")).toContain("deleted");
-    expect((await small.condition("Available"))?.status).toBe("True");
-    expect(await small.restartedSince(before)).toEqual([]);
-    await kubectl("-n", stage.namespace, "delete", "concordcluster", small.name);
-    return undefined;
-  },
-);
+scenario("a full store rejects writes, and no member fails", { level: "full", needs: "sizedVolumes" }, async () => {
+  const small = stage.cluster("small");
+  await small.create({ replicas: 1, storage: { size: "256Mi", storageClassName: SIZED_CLASS } });
+  await small.waitReady();
+  const before = await small.incarnations();
+  const commands = await CommandPod.start(stage.namespace, small.name, stage.image);
+  const fill = `for i in $(seq 250); do head -c 1000000 /dev/urandom >/tmp/v; concord put v/$i --file /tmp/v || exit 1; done`;
+  await expect(commands.shell(fill)).rejects.toThrow("CONCORD_NO_SPACE");
+  expect((await commands.run("get", "v/1", "--count")).trim()).toBe("1");
+  expect(await commands.run("del", "v/", "--prefix")).toContain("deleted");
+  expect((await small.condition("Available"))?.status).toBe("True");
+  expect(await small.restartedSince(before)).toEqual([]);
+  await kubectl("-n", stage.namespace, "delete", "concordcluster", small.name);
+  return undefined;
+});
 
-scenario("pvc-expand-unsupported-class-reported", { level: "full" }, async () => {
+scenario("a storage class that cannot expand is reported", { level: "full" }, async () => {
   const [some] = await list("default", "storageclasses");
   const { provisioner, volumeBindingMode } = some as unknown as Record<string, unknown>;
   const name = "concord-e2e-fixed";
@@ -228,7 +231,7 @@ scenario("pvc-expand-unsupported-class-reported", { level: "full" }, async () =>
   return undefined;
 });
 
-scenario("delete-cluster-retain, delete-during-rollout", {}, async () => {
+scenario("deleting a cluster during a rollout keeps its volumes", {}, async () => {
   const claims = (await list(stage.namespace, "persistentvolumeclaims", "concord.io/cluster=demo")).length;
   await cluster.patch({ config: { snapshotEntries: 6000 } });
   await cluster.conditionBecomes("Progressing", "True", "RollingUpdate");
@@ -243,7 +246,7 @@ scenario("delete-cluster-retain, delete-during-rollout", {}, async () => {
 });
 
 scenario(
-  "crd-delete-warning-doc: clusters go with their definition, and volumes found them again",
+  "deleting the CRD deletes its clusters, which can be restored from their volumes",
   { level: "full" },
   async () => {
     const kept = stage.cluster("kept");
@@ -266,7 +269,7 @@ scenario(
   },
 );
 
-scenario("delete-namespace, namespace-delete-not-blocked", {}, async () => {
+scenario("a cluster does not block the deletion of its namespace", {}, async () => {
   const namespace = "concord-e2e-short";
   await apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } });
   const object = (kind: string, name: string, spec: object) => ({

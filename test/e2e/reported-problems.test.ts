@@ -2,15 +2,15 @@ import { expect } from "vitest";
 import type { TestCluster } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
 import { apply, kubectl, list, until } from "./support/kubectl.ts";
-import { lab, numberOf } from "./support/lab.ts";
+import { inject, numberOf } from "./support/faults.ts";
 import { OPERATOR_NAMESPACE } from "./support/operator.ts";
 import { type Figures, scenario, Stage } from "./support/scenario.ts";
 
-/** What the status says when something is wrong, and how soon. */
-const stage = new Stage("concord-e2e-told");
+/** These scenarios check what the status reports about a problem, and how soon. */
+const stage = new Stage("concord-e2e-problems");
 const REPORTED_MS_MAX = 30_000;
 
-/** Waits until `kubectl get` gives the cause. */
+/** Waits until `kubectl get` shows the cause. */
 async function reported(cluster: TestCluster, cause: RegExp, sinceMs: number, timeoutMs = 90_000): Promise<Figures> {
   let last = "";
   const message = await until(`the status to say ${String(cause)}`, timeoutMs, async () => {
@@ -20,10 +20,10 @@ async function reported(cluster: TestCluster, cause: RegExp, sinceMs: number, ti
   }).catch((error: unknown) => {
     throw new Error(`It says: ${last}`, { cause: error });
   });
-  return { told: message, toldAfterMs: Date.now() - sinceMs };
+  return { reported: message, reportedAfterMs: Date.now() - sinceMs };
 }
 
-/** One mistake each, as people make them. */
+/** Each spec has one common mistake. */
 const MISTAKES: readonly (readonly [name: string, spec: object, cause: RegExp])[] = [
   ["a storage class that does not exist", { storage: { storageClassName: "fats" } }, /m1: \w+: .*"fats" not found/],
   [
@@ -50,19 +50,19 @@ const MISTAKES: readonly (readonly [name: string, spec: object, cause: RegExp])[
 ];
 
 for (const [at, [name, spec, cause]] of MISTAKES.entries()) {
-  scenario(`told: ${name}`, {}, async () => {
+  scenario(`the status reports ${name}`, {}, async () => {
     const cluster = stage.cluster(`mistake-${at}`);
     const sinceMs = Date.now();
     await cluster.create({ replicas: 1, ...spec });
     const figures = await reported(cluster, cause, sinceMs);
-    expect(figures.toldAfterMs).toBeLessThan(REPORTED_MS_MAX);
-    expect(figures.told, "the next step names a field").toMatch(/ spec\.\w+/);
+    expect(figures.reportedAfterMs).toBeLessThan(REPORTED_MS_MAX);
+    expect(figures.reported, "the next step names a field").toMatch(/ spec\.\w+/);
     await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
     return figures;
   });
 }
 
-scenario("told: a quota that forbids the pods", {}, async () => {
+scenario("the status reports a quota that forbids the pods", {}, async () => {
   const quota = { apiVersion: "v1", kind: "ResourceQuota", metadata: { name: "none", namespace: stage.namespace } };
   await apply({ ...quota, spec: { hard: { "count/pods": "0" } } });
   const cluster = stage.cluster("quota");
@@ -75,7 +75,7 @@ scenario("told: a quota that forbids the pods", {}, async () => {
   return figures;
 });
 
-scenario("told: a full store, which opens again once it may be larger", {}, async () => {
+scenario("the status reports a full store, which recovers when its quota is raised", {}, async () => {
   const cluster = stage.cluster("full");
   await cluster.create({ replicas: 1, config: { quotaBackendBytes: 16_777_216 } });
   await cluster.waitReady();
@@ -90,7 +90,7 @@ scenario("told: a full store, which opens again once it may be larger", {}, asyn
   return figures;
 });
 
-scenario("required-affinity-corrected: five members for three nodes", {}, async () => {
+scenario("an affinity that needs five nodes is reported and can be corrected", {}, async () => {
   const cluster = stage.cluster("five");
   await cluster.create({ replicas: 3, scheduling: { antiAffinity: "Required" } });
   await cluster.waitReady();
@@ -104,7 +104,7 @@ scenario("required-affinity-corrected: five members for three nodes", {}, async 
   return figures;
 });
 
-scenario("told: how many zones may fail", { level: "full", needs: "lab" }, async () => {
+scenario("the status reports how many zones may fail", { level: "full", needs: "faults" }, async () => {
   const label = "topology.kubernetes.io/zone";
   const cluster = stage.cluster("zones");
   await cluster.create({ replicas: 3, scheduling: { antiAffinity: "Required" } });
@@ -125,7 +125,7 @@ scenario("told: how many zones may fail", { level: "full", needs: "lab" }, async
     await tolerates(["a", "b", "a"], 0);
     const message = (await cluster.condition("Degraded"))?.message ?? "";
     expect(message).toContain("If zone a fails");
-    return { told: message, toldAfterMs: Date.now() - sinceMs };
+    return { reported: message, reportedAfterMs: Date.now() - sinceMs };
   } finally {
     await kubectl("label", "node", ...nodes, `${label}-`);
     await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
@@ -137,25 +137,29 @@ const nodeOf = async (namespace: string, selector: string): Promise<string> => {
   return (pod?.spec as { nodeName?: string } | undefined)?.nodeName ?? "";
 };
 
-scenario("told: the node of the operator dies, and a member with it", { level: "full", needs: "lab" }, async () => {
-  const cluster = stage.cluster("seen");
-  await cluster.create({ replicas: 3 });
-  await cluster.waitReady();
-  const node = await nodeOf(OPERATOR_NAMESPACE, "app.kubernetes.io/name=concord-operator");
-  const sinceMs = Date.now();
-  await lab("node", "crash", numberOf(node));
-  try {
-    return await reported(cluster, /NodeNotReady: .*does not answer/, sinceMs, 180_000);
-  } finally {
-    await lab("node", "start", numberOf(node));
-    await cluster.waitReady(300_000);
-    await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
-  }
-});
+scenario(
+  "the status reports a member whose node died together with the operator",
+  { level: "full", needs: "faults" },
+  async () => {
+    const cluster = stage.cluster("seen");
+    await cluster.create({ replicas: 3 });
+    await cluster.waitReady();
+    const node = await nodeOf(OPERATOR_NAMESPACE, "app.kubernetes.io/name=concord-operator");
+    const sinceMs = Date.now();
+    await inject("node", "crash", numberOf(node));
+    try {
+      return await reported(cluster, /NodeNotReady: .*does not answer/, sinceMs, 180_000);
+    } finally {
+      await inject("node", "start", numberOf(node));
+      await cluster.waitReady(300_000);
+      await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
+    }
+  },
+);
 
 scenario(
-  "node-lost-for-good: another member takes its place, and a new node gets one",
-  { level: "full", needs: "lab" },
+  "a member on a permanently lost node is replaced, and a new node gets a member",
+  { level: "full", needs: "faults" },
   async () => {
     const cluster = stage.cluster("lost");
     await cluster.create({ replicas: 3, recovery: { memberReplacement: { unreachableSeconds: 60 } } });
@@ -169,12 +173,12 @@ scenario(
     try {
       const load = await stage.underLoad(cluster, async (writes) => {
         const sinceMs = Date.now();
-        await lab("node", "crash", numberOf(node));
+        await inject("node", "crash", numberOf(node));
         figures = await reported(cluster, new RegExp(`NodeNotReady: .*node ${node} does not answer`), sinceMs);
         await cluster.waitReady(300_000);
         const shared = await cluster.condition("Degraded");
         expect(shared).toMatchObject({ status: "True", reason: "SharedNode" });
-        await lab("node", "add");
+        await inject("node", "add");
         added =
           (await list("default", "nodes")).map(({ metadata }) => metadata.name).find((name) => !nodes.includes(name)) ??
           "";
@@ -196,19 +200,19 @@ scenario(
       );
       return { ...load, ...figures };
     } finally {
-      await lab("node", "start", numberOf(node));
+      await inject("node", "start", numberOf(node));
       await kubectl("uncordon", node);
       await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
-      // The other scenarios count on three nodes.
+      // The other scenarios expect three nodes.
       if (added !== "") {
-        await lab("node", "crash", numberOf(added));
+        await inject("node", "crash", numberOf(added));
         await kubectl("delete", "node", added);
       }
     }
   },
 );
 
-scenario("storage-class-corrected: before anything was founded", {}, async () => {
+scenario("the storage class can be corrected before bootstrap", {}, async () => {
   const cluster = stage.cluster("typo");
   await cluster.create({ replicas: 1, storage: { storageClassName: "fats" } });
   await reported(cluster, /"fats" not found/, Date.now());
@@ -220,7 +224,7 @@ scenario("storage-class-corrected: before anything was founded", {}, async () =>
   return undefined;
 });
 
-scenario("namespace-admin: sees clusters and changes them, in their own namespace", {}, async () => {
+scenario("a namespace's admin can see and change only its own clusters", {}, async () => {
   const binding = { apiVersion: "rbac.authorization.k8s.io/v1", kind: "RoleBinding" };
   const who = { apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "ada" };
   await apply({
@@ -238,12 +242,12 @@ scenario("namespace-admin: sees clusters and changes them, in their own namespac
   return undefined;
 });
 
-scenario("status-with-a-client-certificate, options-before-the-command", {}, async () => {
+scenario("concord status works with a client certificate, and with options before the command", {}, async () => {
   const cluster = stage.cluster("asked");
   await cluster.create({ replicas: 1 });
   await cluster.waitReady();
   const commands = await CommandPod.start(stage.namespace, cluster.name, stage.image);
-  // It ends with 1 when something is wrong, such as a machine that is too busy.
+  // The command exits with 1 if the cluster is degraded, which a busy machine can cause.
   expect(await commands.shell("concord status || [ $? = 1 ]")).toContain("asked-m1");
   expect(await commands.run("members", "list")).toContain("asked-m1");
   await commands.run("--endpoints=https://asked:2379", "put", "a", "b");

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";
 
-/** `npm run e2e -- [--level full] [what vitest takes]`: the scenarios on a real Kubernetes (support/scenario.ts). */
+/** Runs the end-to-end tests. It handles `--level full` and passes all other arguments to vitest. */
 const { values, tokens } = parseArgs({ options: { level: { type: "string" } }, strict: false, tokens: true });
 const taken = new Set(
   tokens.flatMap((token) =>

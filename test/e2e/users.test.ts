@@ -5,7 +5,7 @@ import { scenario, Stage } from "./support/scenario.ts";
 
 const MINIMAL = new URL("../../operator/examples/minimal.yaml", import.meta.url).pathname;
 
-// As the README does it, with an empty spec.
+// The spec is empty, as in the README.
 const stage: Stage = new Stage("concord-e2e-users", async () => {
   await here("apply", "-f", MINIMAL);
   await here("wait", "concordcluster/demo", "--for=condition=Ready", "--timeout=5m");
@@ -27,20 +27,20 @@ const applyUser = (spec: object): Promise<void> =>
 const currentToken = (): Promise<string> =>
   here("get", "secret/web-concord", "-o", "go-template={{.data.token | base64decode}}");
 
-scenario("users: auth is on, and a token is rotated under load", { level: "full" }, async () => {
+scenario("auth is on by default, and a token is rotated under load", { level: "full" }, async () => {
   await expect(applyUser({ permissions: [{ access: ["Read"] }] })).rejects.toThrow("exactly one of prefix, key, range");
   await applyUser({});
   expect(await cluster.status()).toMatchObject({ access: { mode: "On" }, machineVersion: 2 });
   await here("wait", "concorduser/web", "--for=condition=Ready", "--timeout=60s");
 
   const commands = await CommandPod.start(stage.namespace, cluster.name, stage.image);
-  // The client of the README: this address, and the certificate in demo-client-tls.
+  // The README's client uses this address and the certificate in demo-client-tls.
   await commands.run("put", "private", "by certificate", `--endpoints=${ADDRESS}`);
   expect(await commands.run("get", "private", `--endpoints=${ADDRESS}`)).toContain("by certificate");
   await expect(commands.shell("unset CONCORD_CERT CONCORD_KEY; concord get private")).rejects.toThrow(
     "CONCORD_CREDENTIALS_MISSING",
   );
-  /** What a client with only this token is told. */
+  /** Returns the response for a client that has only this token. */
   const respond = (token: string, key: string): Promise<string> =>
     commands.shell(
       `unset CONCORD_CERT CONCORD_KEY; echo ${token} >/tmp/token; concord get ${key} --count --token-file /tmp/token 2>&1 || true`,
@@ -73,66 +73,62 @@ scenario("users: auth is on, and a token is rotated under load", { level: "full"
   return figures;
 });
 
-scenario(
-  "users-of-a-tenant: a ServiceAccount of another namespace writes up to the limit",
-  { level: "full" },
-  async () => {
-    const namespace = `${stage.namespace}-shop`;
-    const apiVersion = "concord.io/v1alpha1";
-    const applyTenant = (spec: object): Promise<void> =>
-      apply({
-        apiVersion,
-        kind: "ConcordTenant",
-        metadata: { name: "shop", namespace: stage.namespace },
-        spec: { clusterRef: { name: "demo" }, prefix: "shop/", limits: { keys: 1, bytes: "1Mi" }, ...spec },
-      });
-    const reaches = (condition: string): Promise<string> =>
-      kubectl("-n", namespace, "wait", "concorduser/web", `--for=condition=${condition}`, "--timeout=60s");
-    // A run before this one may still be deleting it.
-    await kubectl("delete", "namespace", namespace, "--ignore-not-found");
-    await apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } });
-    onTestFinished(async () => {
-      await kubectl("delete", "namespace", namespace, "--wait=false");
+scenario("a tenant's ServiceAccount in another namespace writes up to the limit", { level: "full" }, async () => {
+  const namespace = `${stage.namespace}-shop`;
+  const apiVersion = "concord.io/v1alpha1";
+  const applyTenant = (spec: object): Promise<void> =>
+    apply({
+      apiVersion,
+      kind: "ConcordTenant",
+      metadata: { name: "shop", namespace: stage.namespace },
+      spec: { clusterRef: { name: "demo" }, prefix: "shop/", limits: { keys: 1, bytes: "1Mi" }, ...spec },
     });
-    await applyTenant({ namespaces: [namespace] });
-    await expect(applyTenant({ prefix: "other/" })).rejects.toThrow("prefix cannot be changed");
-    await expect(applyTenant({ limits: { bytes: "1MB" } })).rejects.toThrow("limits.bytes");
-    await apply(
-      { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: "default", namespace } },
-      {
-        apiVersion,
-        kind: "ConcordUser",
-        metadata: { name: "web", namespace },
-        spec: {
-          clusterRef: { name: "demo", namespace: stage.namespace },
-          tenant: "shop",
-          permissions: [{ prefix: "shop/", access: ["Read", "Write"] }],
-          serviceAccounts: ["default"],
-          token: { enabled: false },
-        },
+  const reaches = (condition: string): Promise<string> =>
+    kubectl("-n", namespace, "wait", "concorduser/web", `--for=condition=${condition}`, "--timeout=60s");
+  // A previous run may still be deleting the namespace.
+  await kubectl("delete", "namespace", namespace, "--ignore-not-found");
+  await apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } });
+  onTestFinished(async () => {
+    await kubectl("delete", "namespace", namespace, "--wait=false");
+  });
+  await applyTenant({ namespaces: [namespace] });
+  await expect(applyTenant({ prefix: "other/" })).rejects.toThrow("prefix cannot be changed");
+  await expect(applyTenant({ limits: { bytes: "1MB" } })).rejects.toThrow("limits.bytes");
+  await apply(
+    { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: "default", namespace } },
+    {
+      apiVersion,
+      kind: "ConcordUser",
+      metadata: { name: "web", namespace },
+      spec: {
+        clusterRef: { name: "demo", namespace: stage.namespace },
+        tenant: "shop",
+        permissions: [{ prefix: "shop/", access: ["Read", "Write"] }],
+        serviceAccounts: ["default"],
+        token: { enabled: false },
       },
-    );
-    await reaches("Ready");
+    },
+  );
+  await reaches("Ready");
 
-    const sources = [
-      { serviceAccountToken: { audience: ADDRESS, path: "token" } },
-      { secret: { name: "web-concord", items: [{ key: "ca.crt", path: "ca.crt" }] } },
-    ];
-    const pod = await CommandPod.start(namespace, cluster.name, stage.image, {
-      env: { CONCORD_ENDPOINTS: ADDRESS, CONCORD_CACERT: "/tls/ca.crt", CONCORD_TOKEN_FILE: "/tls/token" },
-      volume: { projected: { sources } },
-      readableKey: "shop/1",
-    });
-    await pod.run("put", "shop/1", "v");
-    await expect(pod.run("put", "shop/2", "v")).rejects.toThrow("CONCORD_TENANT_FULL");
-    await expect(pod.run("get", "private")).rejects.toThrow("CONCORD_PERMISSION_DENIED");
+  const sources = [
+    { serviceAccountToken: { audience: ADDRESS, path: "token" } },
+    { secret: { name: "web-concord", items: [{ key: "ca.crt", path: "ca.crt" }] } },
+  ];
+  const pod = await CommandPod.start(namespace, cluster.name, stage.image, {
+    env: { CONCORD_ENDPOINTS: ADDRESS, CONCORD_CACERT: "/tls/ca.crt", CONCORD_TOKEN_FILE: "/tls/token" },
+    volume: { projected: { sources } },
+    readableKey: "shop/1",
+  });
+  await pod.run("put", "shop/1", "v");
+  await expect(pod.run("put", "shop/2", "v")).rejects.toThrow("CONCORD_TENANT_FULL");
+  await expect(pod.run("get", "private")).rejects.toThrow("CONCORD_PERMISSION_DENIED");
 
-    await applyTenant({ namespaces: [] });
-    await until("the token to be refused", 60_000, async () =>
-      (await pod.shell("concord get shop/1 2>&1 || true")).includes("CONCORD_TOKEN_INVALID"),
-    );
-    await reaches("Ready=False");
-    await here("wait", "concordtenant/shop", "--for=jsonpath={.status.usage.keys}=1", "--timeout=60s");
-    return {};
-  },
-);
+  await applyTenant({ namespaces: [] });
+  await until("the token to be refused", 60_000, async () =>
+    (await pod.shell("concord get shop/1 2>&1 || true")).includes("CONCORD_TOKEN_INVALID"),
+  );
+  await reaches("Ready=False");
+  await here("wait", "concordtenant/shop", "--for=jsonpath={.status.usage.keys}=1", "--timeout=60s");
+  return {};
+});

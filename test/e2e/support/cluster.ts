@@ -38,16 +38,15 @@ export interface PodObject extends KubeObject {
 
 const CLUSTER_LABEL = "concord.io/cluster";
 
-/** A change of the spec: another template without another behaviour. */
+/** Returns a spec patch that changes the pod template without changing behaviour. */
 export const annotated = (value: string) => ({
   podTemplate: { metadata: { annotations: { "example.com/edit": value } } },
 });
 
-/** What a pod of Concord says of itself. */
 export const metricsOf = (namespace: string, pod: string): Promise<string> =>
   kubectl("get", "--raw", `/api/v1/namespaces/${namespace}/pods/${pod}:${METRICS_PORT}/proxy/metrics`);
 
-/** One ConcordCluster, and what belongs to it. */
+/** A ConcordCluster and the objects that belong to it. */
 export class TestCluster {
   readonly namespace: string;
   readonly name: string;
@@ -89,7 +88,7 @@ export class TestCluster {
     return (await this.object()).status ?? {};
   }
 
-  /** Ready for the spec that is there now. @returns milliseconds it took */
+  /** Waits until the cluster is Ready for its current spec, and returns the elapsed milliseconds. */
   async waitReady(timeoutMs = 180_000): Promise<number> {
     const startedMs = Date.now();
     let last = "";
@@ -120,7 +119,7 @@ export class TestCluster {
     });
   }
 
-  /** Orders something, and waits for its end. @returns its message @throws Error when it failed */
+  /** Runs a ConcordOperation and returns its message. Throws if it fails. */
   async order(name: string, task: object, timeoutMs = 300_000): Promise<string> {
     await apply({
       ...{ apiVersion: "concord.io/v1alpha1", kind: "ConcordOperation" },
@@ -135,7 +134,7 @@ export class TestCluster {
         return last !== undefined && last.status !== "Unknown";
       });
     } catch (error) {
-      throw new Error(`${name} stands at ${JSON.stringify(last)}`, { cause: error });
+      throw new Error(`${name} is still ${JSON.stringify(last)}`, { cause: error });
     }
     if (last?.status !== "True") throw new Error(`${last?.reason ?? ""}: ${last?.message ?? ""}`);
     return last.message;
@@ -145,7 +144,7 @@ export class TestCluster {
     return list<PodObject>(this.namespace, "pods", `${CLUSTER_LABEL}=${this.name}`);
   }
 
-  /** UID and restarts of each pod by name: equal before and after means that nothing was restarted. */
+  /** Returns each pod's UID and restart count, which stay equal unless the pod restarts. */
   async incarnations(): Promise<Readonly<Record<string, string>>> {
     const entries = (await this.pods()).map((pod) => {
       const restarts = (pod.status.containerStatuses ?? []).map(({ restartCount }) => restartCount).join(",");
@@ -154,13 +153,13 @@ export class TestCluster {
     return Object.fromEntries(entries);
   }
 
-  /** Names of pods that are others than before. */
+  /** Returns the pods that were restarted or replaced since `before`. */
   async restartedSince(before: Readonly<Record<string, string>>): Promise<readonly string[]> {
     const now = await this.incarnations();
     return Object.keys(now).filter((pod) => now[pod] !== before[pod]);
   }
 
-  /** Pod of the leading member, by what the members say: the status tells of another leader up to a minute later. */
+  /** Reads the members' metrics, because the status can name a former leader for up to a minute. */
   async leaderPod(): Promise<string> {
     return until("one member to lead", 30_000, async () => {
       const names = (await this.pods()).map(({ metadata }) => metadata.name);
@@ -170,7 +169,6 @@ export class TestCluster {
     });
   }
 
-  /** A member that does not lead. */
   async follower(): Promise<MemberStatus> {
     const leader = await this.leaderPod();
     const follower = (await this.status()).members?.find(({ name }) => `${name}-0` !== leader);
@@ -178,13 +176,13 @@ export class TestCluster {
     return follower;
   }
 
-  /** @returns false too when its metrics do not answer */
+  /** Returns false if the pod's metrics are unreachable. */
   async #isLeader(pod: string): Promise<boolean> {
     const metrics = await metricsOf(this.namespace, pod).catch(() => "");
     return /^concord_raft_is_leader 1$/m.test(metrics);
   }
 
-  /** Versions of everything the operator writes for this cluster. */
+  /** Returns the resource versions of everything that the operator writes for this cluster. */
   async versions(): Promise<Readonly<Record<string, string>>> {
     const kinds =
       "concordclusters,statefulsets,services,serviceaccounts,secrets,persistentvolumeclaims,poddisruptionbudgets,pods";

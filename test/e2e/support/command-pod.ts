@@ -28,7 +28,7 @@ export class CommandPod {
     this.#name = name;
   }
 
-  /** @param connection - by default with the client certificate of a cluster in the same namespace */
+  /** Without `connection`, the pod uses the client certificate of a cluster in the same namespace. */
   static async start(
     namespace: string,
     cluster: string,
@@ -63,22 +63,24 @@ export class CommandPod {
       async () => (await get(namespace, "pod", name))?.status?.["phase"] === "Running",
     );
     const pod = new CommandPod(namespace, name);
-    // That a cluster is ready reaches the network of a node a moment later.
-    await until(`the Service of ${cluster} to answer`, 30_000, () => pod.run("get", connection.readableKey, "--count"));
+    // A node's network learns of a ready cluster a moment later.
+    await until(`the Service of ${cluster} to respond`, 30_000, () =>
+      pod.run("get", connection.readableKey, "--count"),
+    );
     return pod;
   }
 
-  /** @returns what `concord <argv>` prints @throws Error when it fails */
+  /** Returns the output of `concord <argv>`. Throws if it fails. */
   run(...argv: readonly string[]): Promise<string> {
     return kubectl("-n", this.#namespace, "exec", this.#name, "--", "concord", ...argv);
   }
 
-  /** The same for a script that may call `concord`. */
+  /** Runs a script that may call `concord`. */
   shell(script: string): Promise<string> {
     return kubectl("-n", this.#namespace, "exec", this.#name, "--", "sh", "-c", script);
   }
 
-  /** Certificates of another cluster of the same name need another pod. */
+  /** A new cluster with the same name has new certificates, and so needs a new pod. */
   async stop(): Promise<void> {
     await kubectl("-n", this.#namespace, "delete", "pod", this.#name, "--wait");
   }

@@ -9,9 +9,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 export interface HubLoadResult {
   /** Messages that got a 202. */
   readonly acknowledged: number;
-  /** Those that reached the channel. */
+  /** Messages that reached the channel. */
   readonly delivered: number;
-  /** Those that the channel or the history lacks. */
+  /** Messages that are missing from the channel or the history. */
   readonly lost: number;
   /** Further copies at the channel or in the history. */
   readonly duplicates: number;

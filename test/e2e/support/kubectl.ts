@@ -9,7 +9,7 @@ export interface RunOptions {
   readonly timeoutMs?: number;
 }
 
-/** Runs a program; its standard output. @throws Error with the output of a program that failed */
+/** Runs a program and returns its standard output. If it fails, the error includes its output. */
 export async function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<string> {
   const child = execute(program, [...args], { maxBuffer: OUTPUT_BYTES_MAX, timeout: options.timeoutMs ?? 120_000 });
   child.child.stdin?.end(options.input ?? "");
@@ -30,7 +30,7 @@ export async function apply(...objects: object[]): Promise<void> {
   await run("kubectl", ["apply", "--server-side", "--force-conflicts", "--field-manager=e2e", "-f", "-"], { input });
 }
 
-/** A Kubernetes object as these tests read it. */
+/** The fields of a Kubernetes object that these tests read. */
 export interface KubeObject {
   readonly apiVersion: string;
   readonly kind: string;
@@ -48,7 +48,7 @@ export interface KubeObject {
   readonly status?: Readonly<Record<string, unknown>>;
 }
 
-/** @returns undefined when there is none */
+/** Returns undefined if the object does not exist. */
 export async function get<T extends KubeObject = KubeObject>(
   namespace: string,
   kind: string,
@@ -68,7 +68,7 @@ export async function list<T extends KubeObject = KubeObject>(
   return (JSON.parse(text) as { items: T[] }).items;
 }
 
-/** Asks again until the answer is not undefined or false. @throws Error that names what was waited for */
+/** Polls until the result is neither undefined nor false. */
 export async function until<T>(
   what: string,
   timeoutMs: number,
@@ -85,7 +85,8 @@ export async function until<T>(
     } catch (error) {
       problem = error;
     }
-    if (Date.now() > deadlineMs) throw new Error(`Waited ${timeoutMs} ms in vain for: ${what}`, { cause: problem });
+    if (Date.now() > deadlineMs)
+      throw new Error(`Timed out after ${timeoutMs} ms waiting for ${what}`, { cause: problem });
     await new Promise((resolve) => setTimeout(resolve, everyMs));
   }
 }

@@ -1,12 +1,8 @@
 /**
- * Runs inside a pod of the image under test: writes unique keys through the client Service until told to stop, then
- * reads everything back. Prints JSON lines; the last one is the result.
+ * Runs in a pod of the image under test. It writes unique keys through the client Service until /tmp/stop exists, then
+ * reads them all back. It prints JSON lines, the last of which is the result.
  *
- *     node load-generator.mjs <host:port> <workers> <channels> <pause>
- *
- * The pause, in milliseconds, is what each worker waits after a write.
- *
- * Stops when the file /tmp/stop appears.
+ * Usage: node load-generator.mjs <host:port> <workers> <channels> <milliseconds to wait after each write>
  */
 import { existsSync, readFileSync } from "node:fs";
 import { type ClientHttp2Session, connect, constants, type IncomingHttpHeaders } from "node:http2";
@@ -55,7 +51,7 @@ const read = (name: string): Buffer => readFileSync(`/tls/${name}`);
 const hasToken = existsSync("/tls/token");
 const tls = { ca: read("ca.crt"), ...(hasToken ? {} : { key: read("tls.key"), cert: read("tls.crt") }) };
 
-/** google.rpc.Code */
+/** These are values of google.rpc.Code. */
 const DEADLINE_EXCEEDED = 4;
 const UNAVAILABLE = 14;
 const PREFIX_BYTES = 5;
@@ -69,7 +65,9 @@ class CallError extends Error {
   }
 }
 
-/** As much of a gRPC client as a pod without one needs: unary calls over one connection, made anew when it is gone. */
+/**
+ * A minimal gRPC client, since the image has none: unary calls over one connection, which is reopened when it closes.
+ */
 class Channel {
   #session: ClientHttp2Session | undefined;
 
@@ -98,7 +96,7 @@ class Channel {
       let failure = new CallError(UNAVAILABLE, "the connection was lost");
       const deadline = setTimeout(() => {
         failure = new CallError(DEADLINE_EXCEEDED, "no answer in time");
-        // Whoever does not answer is left, as a client with keepalive leaves it.
+        // A client with keepalive would also drop a server that does not respond.
         session.destroy();
       }, REQUEST_MS);
       stream.on("response", (headers: IncomingHttpHeaders) => (last = headers));
@@ -108,7 +106,7 @@ class Channel {
       stream.on("close", () => {
         clearTimeout(deadline);
         const status = last["grpc-status"];
-        // A server that goes away says so of calls that it did not begin, and every gRPC library sends them again.
+        // A stopping server refuses the streams that it has not started, and every gRPC library retries those.
         if (stream.rstCode === constants.NGHTTP2_REFUSED_STREAM) {
           this.#exchange(path, frame).then(resolve, reject);
           return;

@@ -2,12 +2,12 @@ import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 import { apply, get, kubectl, until } from "./kubectl.ts";
 
-/** What the generator measured, from the first write on. */
+/** The generator's measurements since its first write. */
 export interface LoadFigures {
   readonly acknowledged: number;
   /** Requests that were not acknowledged. */
   readonly failed: number;
-  /** Those of them that may have happened all the same. */
+  /** Failed requests that may have been applied. */
   readonly unknown: number;
   /** Longest time between two acknowledgements of any worker. */
   readonly longestGapMs: number;
@@ -25,7 +25,7 @@ export interface LoadResult extends LoadFigures {
   readonly p99Ms: number;
 }
 
-/** With the packages that it uses, which the image does not have. */
+/** Bundles a script with its packages, which the image does not have. */
 async function bundledScript(file: string): Promise<string> {
   const input = fileURLToPath(new URL(file, import.meta.url));
   const { output } = await build({ input, platform: "node", write: false, output: { format: "esm", minify: true } });
@@ -52,7 +52,7 @@ export class Load<Result = LoadResult> {
     this.#pod = pod;
   }
 
-  /** Starts it and waits for the first acknowledged writes. */
+  /** Starts the load, and waits for its first acknowledged writes. */
   static start(
     namespace: string,
     cluster: string,
@@ -119,13 +119,13 @@ export class Load<Result = LoadResult> {
     return load;
   }
 
-  /** So far. */
+  /** Returns the figures so far. */
   async figures(): Promise<LoadFigures> {
     const text = await kubectl("-n", this.#namespace, "logs", this.#pod, "--tail=1");
     return JSON.parse(text.trim()) as LoadFigures;
   }
 
-  /** Waits until so many more writes were acknowledged. */
+  /** Waits until `count` more writes are acknowledged. */
   async writes(count: number): Promise<void> {
     const before = (await this.figures()).acknowledged;
     await until(`${count} more acknowledged writes`, 120_000, async () => {
@@ -133,7 +133,7 @@ export class Load<Result = LoadResult> {
     });
   }
 
-  /** Ends the writing, reads everything back and takes the pod away. */
+  /** Stops writing, reads everything back and deletes the pod. */
   async stop(): Promise<Result> {
     const write = "require('node:fs').writeFileSync('/tmp/stop', '')";
     await kubectl("-n", this.#namespace, "exec", this.#pod, "--", "node", "-e", write);

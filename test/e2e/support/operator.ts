@@ -20,8 +20,8 @@ export interface InstalledOperator {
 }
 
 /**
- * Installs the operator with its chart. CONCORD_E2E_OPERATOR=process runs it from the sources here instead, against the
- * same KUBECONFIG: quicker while developing, where pods are reachable from this machine.
+ * Installs the operator's chart. With CONCORD_E2E_OPERATOR=process, it runs this checkout's operator locally instead,
+ * which is quicker but needs pods that are reachable from this machine.
  */
 export async function installOperator(image = imageUnderTest()): Promise<InstalledOperator> {
   return process.env["CONCORD_E2E_OPERATOR"] === "process" ? runHere() : helmInstall(image);
@@ -61,7 +61,7 @@ async function runHere(): Promise<InstalledOperator> {
   const log = createWriteStream(process.env["CONCORD_E2E_OPERATOR_LOG"] ?? "/dev/null");
   let child: ChildProcess;
   let stopping = false;
-  // As a Deployment does: an operator that lost its lease ends and comes again.
+  // An operator that loses its lease exits, so it is restarted as a Deployment would do.
   const start = (): void => {
     child = spawn(
       process.execPath,

@@ -12,7 +12,7 @@ const POLICY = "concord-e2e-workload-identity";
 export interface PrivateStore extends AsyncDisposable {
   readonly endpoint: string;
   readonly caSecretRef: { readonly name: string };
-  /** The only one whose pods get credentials. */
+  /** Only the pods of this ServiceAccount get credentials. */
   readonly serviceAccountName: string;
 }
 

@@ -1,41 +1,34 @@
-import { afterAll, beforeAll, test } from "vitest";
+import { afterAll, beforeAll, test, type TestContext } from "vitest";
 import { TestCluster } from "./cluster.ts";
 import { apply, kubectl } from "./kubectl.ts";
 import { Load } from "./load.ts";
 import { imageUnderTest, installOperator, type InstalledOperator } from "./operator.ts";
 
-/**
- * KUBECONFIG names the Kubernetes cluster, CONCORD_IMAGE the image, which its nodes must be able to run; and
- *
- * CONCORD_E2E_LEVEL     "full" runs all scenarios, `npm run e2e -- --level full` too; else those without a level
- * CONCORD_E2E_OPERATOR  "process" runs the operator from the sources here instead of installing the chart
- * CONCORD_E2E_S3        endpoint, access key, secret key and bucket of an object store that pods reach, with spaces between
- * CONCORD_E2E_NEXT      the image once more, under another tag, to upgrade to
- * LAB                   a program with `node crash K`, `node start K` and the like, for the loss of nodes
- */
 const IS_FULL = process.env["CONCORD_E2E_LEVEL"] === "full";
+
+/** Optional parts of the environment, with the variable that provides each. test/e2e/README.md describes them. */
 const NEEDS = {
-  lab: process.env["LAB"],
-  s3: process.env["CONCORD_E2E_S3"],
-  next: process.env["CONCORD_E2E_NEXT"],
+  faults: "CONCORD_E2E_FAULTS",
+  s3: "CONCORD_E2E_S3",
+  next: "CONCORD_E2E_NEXT",
+  sizedVolumes: "CONCORD_E2E_SIZED_CLASS",
 };
 
-/** What a scenario cost the clients of the cluster. */
+/** A scenario's effect on the clients of the cluster. */
 export interface Figures {
   /** Acknowledged writes that were not read back. */
   readonly lostWrites?: number;
   readonly writes?: number;
-  /** Requests that ended without success, the client's own repetitions aside. */
+  /** Requests that failed after the client's own retries. */
   readonly failed?: number;
   readonly longestGapMs?: number;
-  /** Terms that began. */
   readonly elections?: number;
-  /** Pods of members that are others than before. */
+  /** Member pods that were restarted or replaced. */
   readonly restarts?: number;
-  /** What the status said, and how long after the cause. */
-  readonly told?: string;
-  readonly toldAfterMs?: number;
-  /** How long it took that the scenario is about. */
+  /** The message in the status, and how long after its cause it appeared. */
+  readonly reported?: string;
+  readonly reportedAfterMs?: number;
+  /** Duration of the step that the scenario measures. */
   readonly tookMs?: number;
 }
 
@@ -44,30 +37,41 @@ interface ScenarioOptions {
   readonly needs?: keyof typeof NEEDS;
 }
 
-/** One test by the name it has in the list of scenarios; what it returns gets into the table at the end of the run. */
-export function scenario(name: string, options: ScenarioOptions, play: () => Promise<Figures | undefined>): void {
-  const { level, needs } = options;
-  const isLeftOut = (level === "full" && !IS_FULL) || (needs !== undefined && NEEDS[needs] === undefined);
-  test.skipIf(isLeftOut)(name, async ({ task }) => {
-    Object.assign(task.meta, { figures: (await play()) ?? {} });
+declare module "vitest" {
+  interface TaskMeta {
+    skipReason?: string;
+    figures?: Figures;
+  }
+}
+
+/** Defines a test whose returned figures appear in the table at the end of the run. */
+export function scenario(
+  name: string,
+  { level, needs }: ScenarioOptions,
+  play: (context: TestContext) => Promise<Figures | undefined>,
+): void {
+  const isMissing = needs !== undefined && (process.env[NEEDS[needs]] ?? "") === "";
+  const skipReason = level === "full" && !IS_FULL ? "needs --level full" : isMissing ? `needs ${NEEDS[needs]}` : "";
+  test(name, { skip: skipReason !== "", meta: { skipReason } }, async (context) => {
+    context.task.meta.figures = (await play(context)) ?? {};
   });
 }
 
-/** A namespace with an operator beside it, for the scenarios of one file. */
+/** A namespace and an installed operator, shared by the scenarios of one file. */
 export class Stage {
   readonly namespace: string;
   #image = "";
   #operator: InstalledOperator | undefined;
 
-  /** @param prepare - once, when the operator is there */
+  /** @param prepare - runs once, after the operator is installed */
   constructor(namespace: string, prepare: () => Promise<void> = () => Promise.resolve()) {
     this.namespace = namespace;
     beforeAll(async () => {
       this.#image = imageUnderTest();
       this.#operator = await installOperator();
-      // A run before this one may have left it, or may still be deleting it.
+      // A previous run may have left the namespace, or may still be deleting it.
       await kubectl("delete", "namespace", namespace, "--wait", "--ignore-not-found", "--timeout=100s");
-      // As strict as a namespace can be: everything in these tests has to fit.
+      // Every pod in these tests must pass the strictest Pod Security level.
       const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
       await apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace, labels } });
       await prepare();
@@ -78,13 +82,13 @@ export class Stage {
     });
   }
 
-  /** Installs it anew, or another version of it. */
+  /** Reinstalls the operator, optionally with another image. */
   async installOperator(image?: string): Promise<void> {
     this.#operator = await installOperator(image);
   }
 
   operator(): InstalledOperator {
-    if (this.#operator === undefined) throw new Error("There is no operator yet");
+    if (this.#operator === undefined) throw new Error("The operator is not installed yet");
     return this.#operator;
   }
 
@@ -100,7 +104,7 @@ export class Stage {
     return Load.start(this.namespace, cluster.name, this.#image, options);
   }
 
-  /** Clients write all the time while `work` is done. @throws Error when something acknowledged is lost */
+  /** Runs `work` while clients write continuously. Throws if an acknowledged write is lost. */
   async underLoad(
     cluster: TestCluster,
     work: (load: Load) => Promise<unknown>,

@@ -3,17 +3,19 @@ import type { Figures } from "./scenario.ts";
 
 const COLUMNS = [
   ...["lostWrites", "writes", "failed", "longestGapMs", "elections", "restarts"],
-  ...["tookMs", "toldAfterMs", "told"],
+  ...["tookMs", "reportedAfterMs", "reported"],
 ] as const satisfies readonly (keyof Figures)[];
 
-/** Prints what each scenario came to, and what it cost the clients of the cluster. */
+/** Prints each scenario's result and its effect on the cluster's clients. */
 export default class ScenarioTable implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     const rows = modules.flatMap((module) =>
       [...module.children.allTests()].map((each) => {
-        const { figures = {} } = each.meta() as { readonly figures?: Figures };
+        const { figures = {}, skipReason = "" } = each.meta();
+        const result = each.result();
+        const state = result.state === "skipped" ? `skipped ${result.note ?? skipReason}` : result.state;
         const seconds = ((each.diagnostic()?.duration ?? 0) / 1000).toFixed(0);
-        return [each.name, each.result().state, seconds, ...COLUMNS.map((column) => String(figures[column] ?? ""))];
+        return [each.name, state, seconds, ...COLUMNS.map((column) => String(figures[column] ?? ""))];
       }),
     );
     const table = [["scenario", "result", "seconds", ...COLUMNS], ...rows];
