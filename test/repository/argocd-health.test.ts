@@ -5,7 +5,7 @@ import { NOW, newCluster, runningCluster } from "../support/operator-observed.ts
 import { plan } from "../../operator/plan/plan.ts";
 import type { Observed } from "../../operator/plan/observed.ts";
 
-/** Lua in JavaScript, which has no types: what is used of it. */
+/** Fengari, a Lua interpreter, has no type declarations. */
 const { lauxlib, lua, lualib, to_luastring } = createRequire(import.meta.url)("fengari") as {
   readonly lauxlib: { luaL_newstate(): object; luaL_dostring(state: object, text: Uint8Array): boolean };
   readonly lua: { lua_tojsstring(state: object, at: number): string };
@@ -15,7 +15,7 @@ const { lauxlib, lua, lualib, to_luastring } = createRequire(import.meta.url)("f
 
 const SCRIPT = readFileSync(new URL("../../operator/gitops/argocd-health.lua", import.meta.url), "utf8");
 
-/** A value as a Lua expression. */
+/** Formats a value as a Lua expression. */
 function literal(value: unknown): string {
   if (Array.isArray(value)) return `{${value.map(literal).join(",")}}`;
   if (typeof value !== "object" || value === null) return value === undefined ? "nil" : JSON.stringify(value);
@@ -23,7 +23,7 @@ function literal(value: unknown): string {
   return `{${fields.join(",")}}`;
 }
 
-/** What Argo CD makes of an object. */
+/** Returns the health that Argo CD would show for an object. */
 function healthOf(object: object): string {
   const state = lauxlib.luaL_newstate();
   lualib.luaL_openlibs(state);
@@ -42,13 +42,13 @@ const planned = (observed: Observed): object => {
 const unready = { pod: { ready: false } };
 
 it.each([
-  ["that nobody has looked at", { metadata: { generation: 1 }, status: { observedGeneration: -1 } }, "Progressing"],
-  ["that is being founded", planned(newCluster()), "Progressing"],
-  ["at rest", planned(runningCluster({ replicas: 3 }, [1, 2, 3])), "Healthy"],
-  ["that grows", planned(runningCluster({ replicas: 5 }, [1, 2, 3])), "Progressing"],
-  ["that sleeps", planned({ ...runningCluster({ replicas: 0 }, [1, 2, 3]), pods: [], reports: [] }), "Healthy"],
+  ["that is not reconciled yet", { metadata: { generation: 1 }, status: { observedGeneration: -1 } }, "Progressing"],
+  ["that is bootstrapping", planned(newCluster()), "Progressing"],
+  ["in a steady state", planned(runningCluster({ replicas: 3 }, [1, 2, 3])), "Healthy"],
+  ["that is scaling up", planned(runningCluster({ replicas: 5 }, [1, 2, 3])), "Progressing"],
+  ["that is hibernating", planned({ ...runningCluster({ replicas: 0 }, [1, 2, 3]), pods: [], reports: [] }), "Healthy"],
   ["that is paused", planned(runningCluster({ replicas: 3, paused: true }, [1, 2, 3])), "Suspended"],
   ["without a quorum", planned(runningCluster({ replicas: 3 }, [1, 2, 3], { 1: unready, 2: unready })), "Degraded"],
-])("argocd-health-lua-states: a cluster %s", (_, object, health) => {
+])("Argo CD shows the health of a cluster %s", (_, object, health) => {
   expect(healthOf(object)).toBe(health);
 });

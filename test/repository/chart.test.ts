@@ -26,7 +26,7 @@ const { values, render } = chart;
 const isCrd = ({ kind }: Rendered): boolean => kind === "CustomResourceDefinition";
 
 describe("values", () => {
-  it("have defaults that fit their schema", () => {
+  it("have defaults that match their schema", () => {
     const validate = new Ajv({ strict: false }).compile(valuesSchema());
     expect(validate(values), JSON.stringify(validate.errors)).toBe(true);
   });
@@ -44,7 +44,7 @@ describe("values", () => {
 const AWAY = ["not-ready", "unreachable"].map(
   (state) => expect.objectContaining({ key: `node.kubernetes.io/${state}`, tolerationSeconds: 30 }) as unknown,
 );
-/** Every value of values.yaml: one that is not the default, and where it shows. */
+/** Each value of values.yaml has a non-default example here, and the place where it must appear. */
 const OPTIONS: Readonly<Record<string, Option>> = {
   ...commonOptions("concord-operator"),
   replicaCount: { value: 2, shown: (o) => o.at("Deployment", "spec.replicas") },
@@ -132,7 +132,7 @@ const OPTIONS: Readonly<Record<string, Option>> = {
 describeOptions(chart, OPTIONS);
 
 describe.skipIf(helm === undefined)("the chart", () => {
-  it("renders what the plain manifest holds", () => {
+  it("renders the same objects as the plain manifest", () => {
     const withoutHelm = (object: Rendered) => ({ ...object, metadata: { ...object.metadata, labels: {} } });
     const key = ({ kind, metadata }: Rendered) => `${kind} ${metadata.name}`;
     const rendered = new Map(render("--set=crds.keep=false").map((object) => [key(object), withoutHelm(object)]));
@@ -142,7 +142,7 @@ describe.skipIf(helm === undefined)("the chart", () => {
     expect(rendered.size).toBe(buildManifest().length - 1);
   });
 
-  it("needs no cluster-wide rights for given namespaces", () => {
+  it("needs no cluster-wide permissions for given namespaces", () => {
     const kinds = render("--set=watchNamespaces={a,b}").map(
       ({ kind, metadata }) => `${kind} ${metadata.namespace ?? ""}`,
     );
@@ -150,7 +150,7 @@ describe.skipIf(helm === undefined)("the chart", () => {
     expect(kinds).toEqual(expect.arrayContaining(["Role a", "Role b", "RoleBinding a", "RoleBinding b"]));
   });
 
-  it("brings its CRDs with every upgrade, and leaves them when it goes", () => {
+  it("upgrades its CRDs, and keeps them when it is uninstalled", () => {
     const crds = render("--is-upgrade").filter(isCrd);
     expect(crds.map(({ metadata }) => metadata.name)).toEqual(
       buildCrds().map(({ metadata }) => (metadata as { name: string }).name),
@@ -160,7 +160,7 @@ describe.skipIf(helm === undefined)("the chart", () => {
       expect(metadata.annotations).toBeUndefined();
   });
 
-  it("lets the operator's metrics keep the namespaces that they are about", () => {
+  it("preserves the namespace labels of the operator's metrics", () => {
     const [endpoint] = new Objects(render("--set=metrics.serviceMonitor.create=true")).at(
       "ServiceMonitor",
       "spec.endpoints",
@@ -168,14 +168,14 @@ describe.skipIf(helm === undefined)("the chart", () => {
     expect(endpoint).toMatchObject({ honorLabels: true });
   });
 
-  it("leaves a node that does not answer as late as a person wants", () => {
+  it("lets the user choose when the pod leaves an unresponsive node", () => {
     const [, unreachable] = AWAY;
     const patient = { key: "node.kubernetes.io/not-ready", operator: "Exists", tolerationSeconds: 600 };
     const rendered = render(`--set-json=tolerations=${JSON.stringify([patient])}`);
     expect(new Objects(rendered).pod("tolerations")).toEqual([unreachable, patient]);
   });
 
-  it("takes the registry of all charts before its own", () => {
+  it("prefers the global registry to its own", () => {
     const [image] = render("--set=global.imageRegistry=all.example,image.registry=own.example")
       .filter(({ kind }) => kind === "Deployment")
       .map((deployment) => new Objects([deployment]).container("image"));

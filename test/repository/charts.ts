@@ -37,7 +37,7 @@ export function openChart(name: string, ...always: string[]) {
   return { path, render, values: load(readFileSync(join(path, "values.yaml"), "utf8")) as Json };
 }
 
-/** What a test reads of the rendered objects. */
+/** Looks up fields of the rendered objects. */
 export class Objects {
   readonly #all: readonly Rendered[];
   constructor(all: readonly Rendered[]) {
@@ -80,7 +80,7 @@ const DIGEST = `sha256:${"0".repeat(64)}`;
 
 export interface Option {
   readonly value: unknown;
-  /** Further values that it needs to have an effect. */
+  /** Other values that the option needs to have an effect. */
   readonly with?: readonly string[];
   readonly shown: (objects: Objects) => unknown;
   /** @default the value itself */
@@ -152,7 +152,7 @@ export const commonOptions = (chart: string): Readonly<Record<string, Option>> =
   },
 });
 
-/** Paths of values.yaml that have no others below them. */
+/** Returns the paths of the leaves in values.yaml. */
 const leaves = (value: unknown, path = ""): readonly string[] =>
   typeof value === "object" && value !== null && !Array.isArray(value) && Object.keys(value).length > 0
     ? Object.entries(value).flatMap(([key, field]) => leaves(field, path === "" ? key : `${path}.${key}`))
@@ -163,7 +163,7 @@ export function describeOptions(
   options: Readonly<Record<string, Option>>,
 ): void {
   describe("an option of the chart", () => {
-    it("has its test", () => {
+    it("has a test", () => {
       expect(Object.keys(options).toSorted()).toEqual(leaves(values).toSorted());
     });
 

@@ -20,7 +20,7 @@ import {
 } from "./documents.ts";
 import { allCommands } from "../../tools/generate/reference.ts";
 
-// What the documents say is tried here: their examples compile and run, their commands, links and paths exist.
+// These tests check the documents: their examples compile and run, and their commands, links and paths exist.
 
 const PACKAGE = JSON.parse(textOf("package.json")) as {
   readonly name: string;
@@ -55,7 +55,7 @@ test("the entry points have sources", () => {
   expect(ENTRIES.filter(({ source }) => !FILES.includes(source))).toEqual([]);
 });
 
-test("every example is a fenced block of TypeScript that begins with what it imports", () => {
+test("every example is a fenced TypeScript block that starts with its imports", () => {
   expect(EXAMPLES.filter(({ code }) => !/^import (type )?\{/.test(code)).map(titleOf)).toEqual([]);
   expect(EXAMPLES.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "node/index.ts"]));
 });
@@ -93,12 +93,12 @@ function typeErrors(examples: readonly Example[]): readonly string[] {
 }
 
 test("examples compile", () => {
-  // One that is wrong shows that the compiler looks. It goes with the others: reading the sources takes seconds.
+  // A wrong example proves that errors are detected. It shares the run, because reading the sources takes seconds.
   const wrong = { path: "README.md", line: 1, code: 'import { Concord } from "concord-kv";\nawait Concord.open(7);\n' };
   expect(typeErrors([...EXAMPLES, wrong])).toEqual([expect.stringContaining("README.md:2 ")]);
 });
 
-/** A program's folder, with the package installed: its entry points lead to the bundled library. */
+/** Creates a program's folder with an installed package whose entry points resolve to the bundled library. */
 function programDirectory(name: string): string {
   const program = join(directory, name);
   const installed = join(program, "node_modules", PACKAGE.name);
@@ -135,7 +135,7 @@ function run(cwd: string, args: readonly string[]): Promise<Run> {
 
 const RUNNABLE = EXAMPLES.filter((example) => expectedOutput(example).length > 0);
 
-test("the examples of the README and of the entry point say what they print", () => {
+test("the examples in the README and the entry point state their output", () => {
   expect(RUNNABLE.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "node/index.ts"]));
 });
 
@@ -152,7 +152,7 @@ test.each([
 });
 
 test.each(RUNNABLE.map((example, at) => [titleOf(example), example, at] as const))(
-  "%s runs to its end and prints what it says",
+  "%s exits cleanly and prints the stated output",
   async (_, example, at) => {
     const program = programDirectory(String(at));
     writeFileSync(join(program, "example.mts"), example.code);
@@ -184,7 +184,7 @@ test("commands and flags of the executable that documents name exist", () => {
   const unknown = named.flatMap(({ path, line }) => {
     const at = `${path}: ${line}`;
     const found = commands.find((each) => `${line} `.startsWith(`concord ${each.path} `));
-    // One may be named that only holds others.
+    // A document may name a command group, such as `concord snapshot`.
     if (found === undefined) return commands.some((each) => `concord ${each.path}`.startsWith(`${line} `)) ? [] : [at];
     const flags = new Set(["--help", ...found.command.options.map(({ long }) => long)]);
     const missing = (line.match(/(?<= )--[a-z-]+/g) ?? []).filter((flag) => !flags.has(flag));
@@ -193,7 +193,7 @@ test("commands and flags of the executable that documents name exist", () => {
   expect(unknown).toEqual([]);
 });
 
-test("helm finds the same release by every document", () => {
+test("all documents use the same Helm release and namespace", () => {
   const notes = "charts/concord-operator/templates/NOTES.txt";
   const lines = [...DOCUMENTS, notes].flatMap((path) => commandLines(path).map((line) => ({ path, line })));
   const releases = lines.filter(({ line }) => /^helm (install|upgrade|uninstall|rollback) /.test(line));
@@ -207,7 +207,7 @@ test("helm finds the same release by every document", () => {
   ).toEqual([]);
 });
 
-test("links lead to a file, and to a heading of it", () => {
+test("links resolve to a file and a heading", () => {
   const broken = DOCUMENTS.flatMap((path) =>
     links(path)
       .filter(({ to, heading }) => {

@@ -3,7 +3,6 @@ import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** What the documents of this repository claim, taken out of them so that tests can try it. */
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 export const FILES: readonly string[] = execFileSync(
@@ -28,7 +27,7 @@ export interface Example {
   readonly code: string;
 }
 
-/** The fenced `ts` blocks of a document. */
+/** Returns the fenced `ts` blocks of a document. */
 export const fencedExamples = (path: string): readonly Example[] => fencedBlocks(path, "ts");
 
 export function fencedBlocks(path: string, language: string): readonly Example[] {
@@ -40,7 +39,7 @@ export function fencedBlocks(path: string, language: string): readonly Example[]
   }));
 }
 
-/** The TSDoc `@example` blocks of a source file. One without a fence is an example with no code. */
+/** Returns the TSDoc `@example` blocks of a source file. A block without a fence has no code. */
 export function commentExamples(path: string): readonly Example[] {
   const text = textOf(path);
   return [...text.matchAll(/^ *\* @example\b.*\n((?: *\*(?!\/).*\n)*)/gm)].map((match) => {
@@ -51,14 +50,14 @@ export function commentExamples(path: string): readonly Example[] {
 
 const lineAt = (text: string, index: number): number => text.slice(0, index).split("\n").length;
 
-/** What an example says it prints: the comment behind each `console.log`, up to a colon with a remark. */
+/** Returns an example's stated output: the comment after each `console.log`, without a remark after a colon. */
 export function expectedOutput(example: Example): readonly string[] {
   return [...example.code.matchAll(/console\.log\(.*\); \/\/ (.+)$/gm)].map(([, comment = ""]) =>
     comment.replace(/: .*$/, ""),
   );
 }
 
-/** Commands of a document, a line each: in code spans, in fenced blocks and in indented ones. */
+/** Returns the commands in a document's code spans, fenced blocks and indented blocks. */
 export function commandLines(path: string): readonly string[] {
   const text = textOf(path).replace(/\\\n\s*/g, " ");
   const blocks = [...text.matchAll(/^```(?:sh|text)\n([\s\S]*?)^```$/gm)].map(([, block = ""]) => block);
@@ -70,7 +69,7 @@ export function commandLines(path: string): readonly string[] {
     .filter((line) => line !== "");
 }
 
-/** Links of a document to other files, or to headings, as repository path and heading. */
+/** Returns a document's relative links, as repository path and heading. */
 export function links(path: string): readonly { readonly to: string; readonly heading: string | undefined }[] {
   return [...textOf(path).matchAll(/\]\(([^)\s]+)\)/g)]
     .map(([, link = ""]) => link)
@@ -81,7 +80,7 @@ export function links(path: string): readonly { readonly to: string; readonly he
     });
 }
 
-/** The names under which GitHub links to the headings of a document. */
+/** Returns the anchors that GitHub generates for a document's headings. */
 export function headings(path: string): readonly string[] {
   return [...textOf(path).matchAll(/^#+ (.+)$/gm)].map(([, title = ""]) =>
     title
@@ -91,7 +90,7 @@ export function headings(path: string): readonly string[] {
   );
 }
 
-/** Paths of this repository that a document names in code, from the top or from the document's own folder. */
+/** Returns the repository paths in a document's code, relative to the root or to the document's folder. */
 export function namedPaths(path: string): readonly string[] {
   const named = commandLines(path).flatMap(
     (line) => line.match(/(?<![\w./@-])(?:node|operator|hub|charts|crds|docs|test|tools)\/[\w./-]*[\w/]/g) ?? [],

@@ -11,7 +11,7 @@ const root = new URL("../..", import.meta.url).pathname;
 const CRD_BYTES_MAX = 100 * 1024;
 
 describe("generated files", () => {
-  it.each(generatedFiles())("%s is fresh (`npm run generate`)", (path, text) => {
+  it.each(generatedFiles())("%s is up to date (`npm run generate`)", (path, text) => {
     expect(readFileSync(join(root, path), "utf8")).toBe(text);
   });
 
@@ -56,7 +56,7 @@ describe("examples", () => {
   it.each(examples)("%s has only fields and values that exist", (_, { apiVersion, kind, spec }) => {
     const isOurs = apiVersion.startsWith("concord.io/");
     const validate = isOurs ? validators.get(`${apiVersion} ${kind}`) : validateValues;
-    // Of others' kinds, the values that they give to the chart.
+    // For other projects' kinds, the test checks the values that they pass to the chart.
     const evaluated = isOurs ? spec : (spec?.values ?? spec?.source?.helm?.valuesObject ?? {});
     expect(validate?.(evaluated), JSON.stringify(validate?.errors)).toBe(true);
   });
@@ -83,7 +83,7 @@ interface Example {
   };
 }
 
-/** The schema without room for misspelt fields, which the API server would silently drop. */
+/** Forbids unknown fields, since the API server would silently drop a misspelt one. */
 function closed(schema: object): object {
   return JSON.parse(JSON.stringify(schema), (_, value: unknown) => {
     if (typeof value !== "object" || value === null || !("properties" in value) || !("type" in value)) return value;

@@ -35,7 +35,7 @@ describe.skipIf(kubectl === undefined)("the kustomization", () => {
     expect(sorted(build(CHARTS))).toEqual(sorted(buildManifest() as unknown as Installed[]));
   });
 
-  it("is a base: namespace and image are an overlay's to say", () => {
+  it("is a base whose namespace and image an overlay can set", () => {
     const overlay = mkdtempSync(join(tmpdir(), "concord-overlay-"));
     try {
       const [name = ""] = IMAGE.split(":");
@@ -65,7 +65,7 @@ describe("the bundle of the Operator Lifecycle Manager", () => {
     spec: { customresourcedefinitions: { owned: { name: string; kind: string; description: string }[] } };
   };
 
-  it("owns every kind, says what it is and has an example of it", () => {
+  it("owns every kind, with a description and an example", () => {
     const { owned } = spec.customresourcedefinitions;
     const examples = JSON.parse(metadata.annotations["alm-examples"] ?? "") as { kind: string }[];
     expect(owned.map(({ name }) => name)).toEqual(buildCrds().map((crd) => (crd["metadata"] as { name: string }).name));
@@ -73,7 +73,7 @@ describe("the bundle of the Operator Lifecycle Manager", () => {
     expect(examples.map(({ kind }) => kind)).toEqual(owned.map(({ kind }) => kind));
   });
 
-  it("lets the operator make the policy that it cannot carry, and no other", () => {
+  it("lets the operator create only the policy that a bundle cannot contain", () => {
     const { clusterPermissions, deployments } = (spec as unknown as { install: { spec: Install } }).install.spec;
     const [policy, binding] = buildDeletionProtection() as { metadata: { name: string } }[];
     expect(clusterPermissions[0]?.rules).toHaveLength(1);
@@ -82,7 +82,7 @@ describe("the bundle of the Operator Lifecycle Manager", () => {
     expect(JSON.stringify(deployments)).toContain("CONCORD_OPERATOR_APPLY_DELETION_PROTECTION");
   });
 
-  it("has an icon that is SVG", () => {
+  it("has an SVG icon", () => {
     expect(readFileSync(join(CHARTS, "icon.svg"), "utf8")).toMatch(
       /^<svg xmlns="http:\/\/www.w3.org\/2000\/svg" .*<\/svg>\n$/,
     );

@@ -6,11 +6,11 @@ import { Concord, op, when } from "../../node/index.ts";
 import { textOf } from "./documents.ts";
 import { collectWarnings } from "../support/warnings.ts";
 
-// docs/develop/javascript.md is written by hand. This finds what it leaves out.
+// docs/develop/javascript.md is not generated, so these tests find what it omits.
 
 const PAGE = textOf("docs/develop/javascript.md");
 
-/** Names in code, whatever stands beside them there. */
+/** The identifiers that appear in the page's code. */
 const NAMED = new Set(
   [...PAGE.matchAll(/^```ts\n[\s\S]*?^```$|`[^`\n]+`/gm)].flatMap(([code]) => code.match(/[A-Za-z]\w*/g) ?? []),
 );

@@ -4,7 +4,7 @@ import { SETTING_NAMES } from "../../node/config/schema.ts";
 import { metricDescriptions } from "../../tools/generate/reference.ts";
 import { LIMITS } from "../../tools/generate/limits.ts";
 
-test("every limit has metrics and settings that exist, and errors too", () => {
+test("every limit names metrics, settings and errors that exist", () => {
   const names = new Set(metricDescriptions().map(({ name }) => name));
   for (const { what, bound, beyond, metrics } of LIMITS) {
     expect(metrics.length, what).toBeGreaterThan(0);

@@ -5,11 +5,11 @@ import { OperatorMetrics } from "../../operator/runtime/metrics.ts";
 import { buildDashboard } from "../../tools/generate/dashboard.ts";
 import { metricDescriptions } from "../../tools/generate/reference.ts";
 
-/** Labels of the target, which replace those of a metric. */
+/** Prometheus adds these target labels, which would override those of a metric. */
 const OF_PROMETHEUS = ["namespace", "pod", "container", "endpoint", "service", "job", "instance", "concord_cluster"];
 const RULES = new URL("../../charts/concord-operator/files/rules.yaml", import.meta.url);
 
-/** What alerts and dashboard ask for has to be there, or they stay silent for ever. */
+/** An alert on a metric that does not exist would never fire. */
 async function metricNames(): Promise<ReadonlySet<string>> {
   const ofMembers = metricDescriptions().map(({ name }) => name);
   const ofOperator = (await new OperatorMetrics().registry.getMetricsAsJSON()).map(({ name }) => name);
@@ -25,14 +25,14 @@ describe("monitoring", () => {
   it.each([
     ["alerts", () => readFileSync(RULES, "utf8").replace(/^ +(summary|description):.*$/gm, "")],
     ["dashboard", () => JSON.stringify(buildDashboard())],
-  ])("dashboards-queries-valid, metrics-names-stable: %s ask for metrics that exist", async (_, text) => {
+  ])("%s query only metrics that exist", async (_, text) => {
     const names = await metricNames();
     const requested = used(text());
     expect(requested.length).toBeGreaterThan(5);
     expect(requested.filter((name) => !names.has(name))).toEqual([]);
   });
 
-  it("no metric has a label that Prometheus writes itself, but for the namespace of the operator's", () => {
+  it("no metric has a target label, except for the operator's namespace", () => {
     const ofOperator = new OperatorMetrics().registry.getMetricsAsArray() as { labelNames?: string[] }[];
     const labels = new Set(ofOperator.flatMap(({ labelNames = [] }) => labelNames));
     expect([...labels].filter((label) => OF_PROMETHEUS.includes(label))).toEqual(["namespace"]);
@@ -41,7 +41,7 @@ describe("monitoring", () => {
     expect([...ofMembers].filter((label) => OF_PROMETHEUS.includes(label))).toEqual([]);
   });
 
-  it("prometheus-rules-unit: every alert has its unit test", () => {
+  it("every alert has a unit test", () => {
     const { groups } = load(readFileSync(RULES, "utf8")) as { groups: { rules: { alert: string }[] }[] };
     const tests = readFileSync(new URL("rules.test.yaml", import.meta.url), "utf8");
     const alerts = groups.flatMap(({ rules }) => rules.map(({ alert }) => alert));

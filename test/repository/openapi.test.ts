@@ -21,7 +21,7 @@ test("the document is OpenAPI 3.1", async () => {
   expect(document.info.version).toBe("1.2.3");
 });
 
-test("every reference leads somewhere", () => {
+test("every reference resolves", () => {
   const lookUp = (reference: string): unknown =>
     reference
       .slice(2)
@@ -32,7 +32,7 @@ test("every reference leads somewhere", () => {
   expect(references.filter((to) => !to.startsWith("#/") || lookUp(to) === undefined)).toEqual([]);
 });
 
-test("every endpoint is there once, under its own name and place", () => {
+test("every endpoint appears once, with its own id and path", () => {
   const ids = endpoints.map(({ id }) => id);
   expect(new Set(ids).size).toBe(ids.length);
   const described = Object.entries(document.paths).flatMap(([path, methods]) =>
@@ -43,7 +43,7 @@ test("every endpoint is there once, under its own name and place", () => {
   expect(described.sort()).toEqual(endpoints.map(({ method, path }) => `${method} ${path}`).sort());
 });
 
-test("a path leads to its own endpoints, whatever stands before them", () => {
+test("a path resolves to its own endpoints, whichever routes precede them", () => {
   const router = new Router(ENDPOINT_GROUPS);
   for (const endpoint of endpoints) {
     const path = endpoint.path.replaceAll(/\{\w+\}/g, "0000000000000001");
@@ -54,7 +54,7 @@ test("a path leads to its own endpoints, whatever stands before them", () => {
   expect(router.find("/api/v1")).toBeUndefined();
 });
 
-test("failures are problems with codes of the table, each at its status", () => {
+test("errors are problems with codes from the error table, each under its status", () => {
   const { components } = document as unknown as {
     components: { responses: Record<string, { content: object; "x-error-codes": (keyof typeof ERROR_TABLE)[] }> };
   };

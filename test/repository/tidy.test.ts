@@ -3,16 +3,17 @@ import { existsSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { importedPath, mayImport } from "../../tools/lint/import-rule.ts";
 import { MUTANTS as ACCESS_MUTANTS } from "../model/access/mutants.ts";
 import { MUTANTS as QUERY_MUTANTS } from "../model/query/mutants.ts";
 import { MUTANTS } from "../simulation/mutants.ts";
 import { DOCUMENTS, fencedExamples } from "./documents.ts";
-import { importedPath, mayImport, MODULES } from "../../tools/lint/import-table.ts";
+import { MODULES } from "../../tools/lint/import-table.ts";
 import { STARTED_FILE } from "../../tools/build/bundle.ts";
 
-/** The rules of this repository that no compiler knows. Each failure lists the offenders. */
+/** These tests enforce the repository's rules that no compiler checks. Each failure lists the offending files. */
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const FOLDERS = ["node", "operator", "hub", "charts", "crds", "docs", "test", "tools", ".ci"];
+const FOLDERS = ["node", "operator", "hub", "charts", "crds", "docs", "test", "tools", ".ci", ".github"];
 const listed = (...flags: string[]): string[] =>
   execFileSync("git", ["ls-files", ...flags], { cwd: ROOT })
     .toString()
@@ -32,7 +33,7 @@ const isTest = (path: string): boolean => path.endsWith(".test.ts") || path.star
 const CODE = FILES.filter((path) => /\.(tsx?|js)$/.test(path));
 const SOURCES = CODE.filter((path) => !isTest(path) && !path.startsWith("tools/"));
 
-/** What a file imports, at once or when it is needed: repository paths as they are, packages by name. */
+/** Returns a file's static and dynamic imports, as repository paths and package names. */
 function imports(path: string): { readonly to: string; readonly typeOnly: boolean; readonly later: boolean }[] {
   const from = (to: string): string => importedPath(path, to);
   const found = text(path).matchAll(/^(?:import|export)\s+(type\s+)?([^"';]*?from\s+)?"([^"]+)"/gm);
@@ -48,7 +49,7 @@ function imports(path: string): { readonly to: string; readonly typeOnly: boolea
   ];
 }
 
-test("the top level is the architecture, and nothing else", () => {
+test("the top level has only the expected folders and files", () => {
   const top = new Set(FILES.map((path) => path.split("/")[0]));
   const files = [
     "package.json",
@@ -58,12 +59,14 @@ test("the top level is the architecture, and nothing else", () => {
     "README.md",
     "LICENSE",
     "CHANGELOG.md",
+    "CONTRIBUTING.md",
+    "SECURITY.md",
   ];
-  const tools = [".gitignore", ".dockerignore", ".prettierignore"];
+  const tools = [".gitignore", ".dockerignore", ".prettierignore", ".editorconfig"];
   expect([...top].sort()).toEqual([...FOLDERS, ...files, ...tools].sort());
 });
 
-test("imports go where the import table lets them", () => {
+test("imports follow the import table", () => {
   const wrong = SOURCES.filter((path) => !path.endsWith(".js")).flatMap((path) =>
     imports(path)
       .filter(({ to }) => !mayImport(path, to))
@@ -72,7 +75,7 @@ test("imports go where the import table lets them", () => {
   expect(wrong).toEqual([]);
 });
 
-test("the import table refuses what goes up, and packages that a room does not name", () => {
+test("the import table rejects upward imports, and packages that a module does not list", () => {
   expect(mayImport("node/raft/core.ts", "node/machine/machine.ts")).toBe(false);
   expect(mayImport("node/runtime/replica/replica.ts", "node/runtime/member/member.ts")).toBe(false);
   expect(mayImport("node/runtime/replica/replica.ts", "node/storage/wal/open.ts")).toBe(false);
@@ -85,12 +88,12 @@ test("the import table refuses what goes up, and packages that a room does not n
   expect(mayImport("hub/api/server.ts", "node/runtime/node.ts")).toBe(false);
 });
 
-test("every room of the import table has files", () => {
+test("every module of the import table has files", () => {
   expect(MODULES.filter(({ folder }) => !SOURCES.some((path) => path.startsWith(folder)))).toEqual([]);
 });
 
-test("no file imports itself by way of others", () => {
-  // Types are gone at run time: files that only name each other's types cannot meet half made.
+test("there are no import cycles", () => {
+  // Type-only imports are erased, so they cannot cause a cycle at run time.
   const graph = new Map(
     SOURCES.map((path) => [path, imports(path).flatMap(({ to, typeOnly }) => (typeOnly ? [] : [to]))]),
   );
@@ -106,7 +109,7 @@ test("no file imports itself by way of others", () => {
   expect(cycles).toEqual([]);
 });
 
-test("the libraries of tracing are loaded by nobody who did not switch it on", () => {
+test("tracing libraries are loaded only when tracing is on", () => {
   const tracing = [
     "node/observability/span-sender.ts",
     "node/observability/tracing.ts",
@@ -122,7 +125,7 @@ test("the libraries of tracing are loaded by nobody who did not switch it on", (
   expect(wrong).toEqual([]);
 });
 
-test("express is loaded by what serves web pages or metrics, once it does", () => {
+test("express is loaded only on demand, by code that serves pages or metrics", () => {
   // The hub's API is loaded only by `concord hub`, which always serves it.
   const wrong = SOURCES.filter((path) => !path.startsWith("hub/api/")).filter((path) =>
     imports(path).some(
@@ -150,7 +153,7 @@ test("every source file is used", () => {
   expect(SOURCES.filter((path) => !used.has(path) && !roots.includes(path))).toEqual([]);
 });
 
-test("every mutant of the simulator and the models finds the place that it breaks", () => {
+test("every mutant of the simulator and the models matches its source exactly once", () => {
   const mutants = [...MUTANTS, ...QUERY_MUTANTS, ...Object.values(ACCESS_MUTANTS).flat()];
   const places = mutants.map(({ name, file, find }) => [name, text(file).split(find).length - 1]);
   expect(places.filter(([, count]) => count !== 1)).toEqual([]);
@@ -165,11 +168,11 @@ test("no source file is longer than 450 lines", () => {
   expect(SOURCES.filter((path) => text(path).split("\n").length > 450)).toEqual([]);
 });
 
-test("nothing stands in for something that is missing, or silences a check without a reason", () => {
+test("no code has placeholders, focused tests or unexplained suppressions", () => {
   const banned = [
     /\b(?:TO[D]O|FIX[M]E|X[X]X|HA[C]K)\b/,
     /@ts-(?:ignore|nocheck)/,
-    // A type assertion, but not "the same as any other".
+    // This matches a type assertion, but not "the same as any other".
     /\bas an[y]\b(?! (?!as\b)[a-z])/,
     /eslint-disable(?!.*--)/,
     /\b(?:it|test|describe)\.only\b/,
@@ -188,14 +191,14 @@ const TOOLS: Readonly<Record<string, string>> = {
   "@types/node": "types of Node.js",
   "@types/ws": "types of ws",
   "@types/yauzl": "types of yauzl",
-  "@vitest/coverage-v8": "measures the coverage of the history",
+  "@vitest/coverage-v8": "measures the coverage of the hub",
   node: "runs the scripts on Node.js 24 whatever is installed",
-  typescript: "for ESLint, and what reads TypeScript in tests",
+  typescript: "for ESLint, and for tests that parse TypeScript",
   "typescript-7": "builds and checks, in a fifth of the time",
   eslint: "lints",
   prettier: "formats",
-  rolldown: "puts the executable into few files",
-  "swagger-ui-dist": "the build takes its files over",
+  rolldown: "bundles the executable and the library",
+  "swagger-ui-dist": "the build copies its files",
 };
 
 test("every dependency is used", () => {

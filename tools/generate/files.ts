@@ -9,7 +9,7 @@ import { buildCrds } from "../../operator/api/v1alpha1/crd.ts";
 import { buildDeletionProtection } from "../../operator/api/v1alpha1/deletion-protection.ts";
 import { buildDowngradeWarning } from "../../operator/api/v1alpha1/downgrade-warning.ts";
 import { CASES } from "../../test/security/catalogue.ts";
-import { mapOf } from "../lint/import-table.ts";
+import { mapOf } from "./module-map.ts";
 import { ANNOTATIONS, buildServiceVersion, bundleDockerfile } from "./olm.ts";
 import { casesPage, taggedTests } from "./cases.ts";
 import { buildDashboard } from "./dashboard.ts";

@@ -1,8 +1,9 @@
 import js from "@eslint/js";
 import tseslint from "typescript-eslint";
-import { importTable, ROOMS } from "./import-table.ts";
+import { importTable } from "./import-rule.ts";
+import { MODULES } from "./import-table.ts";
 
-const PURE = ROOMS.filter(({ pure }) => pure).map(({ folder }) => `${folder}**`);
+const PURE = MODULES.filter(({ pure }) => pure).map(({ folder }) => `${folder}**`);
 const CLOCK_AND_IO = [
   "process",
   "setTimeout",
@@ -14,10 +15,10 @@ const CLOCK_AND_IO = [
   "performance",
   "crypto",
   "Date",
-].map((name) => ({ name, message: "Pure folder: time, randomness and I/O are inputs here." }));
+].map((name) => ({ name, message: "A pure module takes time, randomness and I/O as inputs." }));
 const ASYNC = [
-  { selector: ":function[async=true]", message: "Pure folder: synchronous code only." },
-  { selector: "AwaitExpression", message: "Pure folder: synchronous code only." },
+  { selector: ":function[async=true]", message: "A pure module must be synchronous." },
+  { selector: "AwaitExpression", message: "A pure module must be synchronous." },
 ];
 const EVERYWHERE = [
   { selector: "TSEnumDeclaration", message: "Use an `as const` object." },
@@ -41,7 +42,7 @@ export default tseslint.config(
       "@typescript-eslint/no-confusing-void-expression": ["error", { ignoreArrowShorthand: true }],
       "@typescript-eslint/switch-exhaustiveness-check": ["error", { considerDefaultExhaustiveForUnions: true }],
       "@typescript-eslint/consistent-type-imports": ["error", { fixStyle: "inline-type-imports" }],
-      // An import of nothing but inline types stays an import when the types are gone, and loads what nobody needs.
+      // An import with only inline types survives type stripping, and would load the module needlessly.
       "@typescript-eslint/no-import-type-side-effects": "error",
       "@typescript-eslint/unbound-method": ["error", { ignoreStatic: true }],
       "@typescript-eslint/no-unused-vars": ["error", { ignoreUsingDeclarations: true, ignoreRestSiblings: true }],
@@ -61,7 +62,7 @@ export default tseslint.config(
       "no-restricted-globals": ["error", ...CLOCK_AND_IO],
       "no-restricted-properties": [
         "error",
-        { object: "Math", property: "random", message: "Randomness is an input here." },
+        { object: "Math", property: "random", message: "A pure module takes randomness as an input." },
       ],
       "no-restricted-syntax": ["error", ...EVERYWHERE, ...ASYNC],
     },

@@ -5,9 +5,9 @@ import { buildConsole } from "../build/console.ts";
 import { buildLibrary, buildProgram } from "../build/bundle.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const SOURCES = ["node", "operator", "hub", "package-lock.json", "tools/build/bundle.ts", "tools/build/console.ts"];
+const SOURCES = ["node", "operator", "hub", "tools/build", "package-lock.json"];
 
-/** Before the tests: the executable, the library and the console that they use are those of the sources. */
+/** Rebuilds the executable, the library and the console if they are older than the sources. */
 export async function setup(): Promise<void> {
   const changed = Math.max(...SOURCES.map(newest));
   if (changed > modifiedAt("dist/program/hub.js")) await buildProgram();

@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 
-/** Takes away what the tests of the operator leave for the one of its rights. */
+/** Removes the requests that the operator's tests record for `operator-rbac.test.ts`. */
 export const teardown = (): void => {
   rmSync(process.env["CONCORD_TEST_RBAC"] ?? "", { recursive: true, force: true });
 };

@@ -1,11 +1,11 @@
 import { defineConfig } from "vitest/config";
 
-// Clients of etcd as their users have them. Each file starts clusters of processes, so they run one after the other.
+// These tests use etcd's real clients. Each file starts clusters of processes, so the files run one at a time.
 export default defineConfig({
   test: {
     root: new URL("../..", import.meta.url).pathname,
     include: ["test/compat/**/*.test.ts"],
-    // For what hangs: a busy machine may take ten times as long.
+    // The timeouts only catch hangs, since a busy machine can be ten times slower.
     testTimeout: 300_000,
     hookTimeout: 300_000,
     pool: "forks",

@@ -2,35 +2,39 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { defineConfig, type ViteUserConfig } from "vitest/config";
 
-/** Judges what the other tests did, and so runs after them. */
+/** This test checks the requests that the other tests recorded, so it runs last. */
 const LAST = "test/integration/operator-rbac.test.ts";
 const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
 const permissions = join(tmpdir(), `concord-rbac-${process.pid}`);
 process.env["CONCORD_TEST_RBAC"] = permissions;
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;
 
-/** No test finds credentials of whoever runs it, or asks the instance that it runs on for some. */
+/**
+ * These variables keep tests from finding the developer's AWS credentials or querying the instance metadata service.
+ */
 const WITHOUT_AWS = {
   AWS_EC2_METADATA_DISABLED: "true",
   AWS_CONFIG_FILE: "/dev/null",
   AWS_SHARED_CREDENTIALS_FILE: "/dev/null",
 };
 
-/** Threads and processes that run the sources would each strip the same types again, which doubles the time of many tests. */
+/**
+ * Without the cache, each thread and process would strip the same types again, which doubles the time of many tests.
+ */
 const NODE_COMPILE_CACHE = tool("../../node_modules/.cache/compiled");
 
-/** For tests of any depth. */
+/** Settings shared by the normal, deep, console and coverage runs. */
 export const SHARED = {
   root: new URL("../..", import.meta.url).pathname,
-  // For what hangs. How fast something is, is for the benchmarks: a busy machine may take ten times as long.
+  // The timeouts only catch hangs, since a busy machine can be ten times slower. Benchmarks measure speed.
   testTimeout: 300_000,
   hookTimeout: 300_000,
   expect: { poll: { timeout: 60_000 } },
   pool: "forks",
-  // Many tests wait for members, more than they compute.
+  // Many tests spend most of their time waiting for members.
   maxWorkers: availableParallelism() + 3,
-  // Node.js runs the sources as they are, and a file finds the modules that the files before it have loaded: a third of the time.
-  // No test mocks a module, so the loader that would parse every test file for `vi.mock` is off.
+  // Node.js runs the sources directly, and test files share loaded modules, which cuts the time to a third. No test
+  // mocks a module, so the loader that would parse every test file for `vi.mock` is off.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   isolate: false,
   env: { CONCORD_TEST_RBAC: permissions, NODE_COMPILE_CACHE, ...WITHOUT_AWS },
@@ -48,7 +52,7 @@ export default defineConfig({
           name: "all",
           include: ["node/**/*.test.ts", "operator/**/*.test.ts", "hub/**/*.test.ts", "test/**/*.test.ts"],
           exclude: [...ELSEWHERE, LAST],
-          // Not 0: with a single worker, files of that group run behind all others.
+          // With order 0 and a single worker, vitest would run this group after all others.
           sequence: { groupOrder: 1 },
         },
       },

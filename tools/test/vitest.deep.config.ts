@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { SHARED } from "./vitest.config.ts";
 
-// The tests that have a deep size, at that size: more seeds, more faults, more kills.
+// Tests that import `support/depth.ts` run here with more seeds, faults and kills.
 const include = globSync("test/**/*.test.ts", { cwd: SHARED.root }).filter((path) =>
   readFileSync(join(SHARED.root, path), "utf8").includes("support/depth.ts"),
 );
@@ -12,7 +12,7 @@ const include = globSync("test/**/*.test.ts", { cwd: SHARED.root }).filter((path
 const ALONE = "test/hub/scale/chaos.test.ts";
 
 export default defineConfig({
-  // The longest takes minutes.
+  // The longest test takes several minutes.
   test: {
     ...SHARED,
     testTimeout: 1_800_000,

@@ -4,8 +4,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 
-// `npm run test:pauses`: the tests, while all of their processes stand still for ten seconds now and then, as on a machine that
-// is paused, moved, or far too busy. Everything behind `--` goes to vitest.
+// Runs the tests while periodically stopping all of their processes for ten seconds, as happens on a machine that is
+// paused, migrated or overloaded. Arguments after `--` go to vitest.
 
 const PAUSE_MS = 10_000;
 const { values, positionals } = parseArgs({
@@ -18,7 +18,7 @@ const { values, positionals } = parseArgs({
 
 const vitest = fileURLToPath(new URL("../../node_modules/vitest/vitest.mjs", import.meta.url));
 const config = fileURLToPath(new URL("vitest.config.ts", import.meta.url));
-// A group of its own: a signal to the group reaches every process that the tests start.
+// The child leads its own process group, so that one signal reaches every process that the tests start.
 const child = spawn(process.execPath, [vitest, "run", "--config", config, ...positionals], {
   stdio: "inherit",
   detached: true,

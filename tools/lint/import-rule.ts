@@ -1,0 +1,49 @@
+import { posix } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Rule } from "eslint";
+import { type Module, MODULES } from "./import-table.ts";
+
+/** Returns the innermost module that contains a source file. */
+const moduleOf = (path: string): Module | undefined =>
+  MODULES.filter(({ folder }) => path.startsWith(folder)).sort((a, b) => b.folder.length - a.folder.length)[0];
+
+/** @param to - a path from the repository root, or the name of a package */
+export function mayImport(from: string, to: string): boolean {
+  const module = moduleOf(from);
+  if (module === undefined) return true;
+  if (!/^(node|operator|hub|test|tools)\//.test(to)) return module.packages.some((name) => to.startsWith(name));
+  return [module.folder, ...module.imports].some((allowed) =>
+    allowed.endsWith("/*") ? `${posix.dirname(to)}/*` === allowed : to.startsWith(allowed),
+  );
+}
+
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+
+/** Resolves a relative import to a path from the repository root. A package keeps its name. */
+export const importedPath = (from: string, source: string): string =>
+  source.startsWith(".") ? posix.join(posix.dirname(from), source) : source;
+
+/** An ESLint rule for the import table, so that editors flag a forbidden import as it is typed. */
+export const importTable: Rule.RuleModule = {
+  meta: {
+    type: "problem",
+    schema: [],
+    messages: { wrong: "{{folder}} may not import {{to}}. See tools/lint/import-table.ts" },
+  },
+  create(context) {
+    const from = context.filename.replace(ROOT, "");
+    const check = (node: Rule.Node & { readonly source?: unknown }): void => {
+      const source = (node.source as { readonly value?: unknown } | null | undefined)?.value;
+      if (typeof source !== "string") return;
+      const to = importedPath(from, source);
+      if (!mayImport(from, to))
+        context.report({ node, messageId: "wrong", data: { folder: moduleOf(from)?.folder ?? "", to } });
+    };
+    return {
+      ImportDeclaration: check,
+      ExportNamedDeclaration: check,
+      ExportAllDeclaration: check,
+      ImportExpression: check,
+    };
+  },
+};
