@@ -58,7 +58,7 @@ export async function carryOut(request: SessionRequest, options: CallSettings, c
   const { level = "strong" } = options;
   const { services, principal } = context;
   if (options.valueBytesMax !== undefined && !TRUNCATABLE_READS.includes(request.type))
-    throw invalidArgument(`A ${request.type} takes no valueBytesMax`);
+    throw invalidArgument(`A ${request.type} request does not accept valueBytesMax; remove it`);
   switch (request.type) {
     case "range":
       checkKeys(request);
@@ -171,7 +171,7 @@ async function acquireCall(
   const options = { timeoutMs, signal };
   if ((idempotencyKey ?? sessionWrite) !== undefined && request.type !== "proclaim")
     throw invalidArgument(
-      `A ${request.type} takes no idempotency key; with a lease the request can be sent again as it is`,
+      `A ${request.type} request does not accept an idempotency key; with a lease, it is safe to retry unchanged`,
     );
   switch (request.type) {
     case "lock": {
@@ -213,32 +213,31 @@ async function acquireCall(
 /** @throws ConcordError if the name is empty, or too long for the keys under it. */
 function queueName({ type, name }: AcquireRequest): Uint8Array {
   const what = type === "lock" || type === "unlock" ? "lock" : "election";
-  if (name === "") throw new ConcordError("CONCORD_KEY_EMPTY", `The name of the ${what} is empty`);
+  if (name === "") throw new ConcordError("CONCORD_KEY_EMPTY", `The ${what} name is empty`);
   const bytes = Buffer.from(name, "utf8");
   if (bytes.length <= QUEUE_NAME_BYTES_MAX) return bytes;
-  throw invalidArgument(
-    `The name of the ${what} has ${bytes.length} bytes, at most ${QUEUE_NAME_BYTES_MAX} are allowed`,
-  );
+  throw invalidArgument(`The ${what} name has ${bytes.length} bytes; the limit is ${QUEUE_NAME_BYTES_MAX}`);
 }
 
 function contention(
   { lease, ttlSeconds, waitMs, keepPlace }: Contention,
   name: Uint8Array,
 ): Omit<ServiceContention, "value"> {
-  if ((lease === 0n) === (ttlSeconds === 0)) throw invalidArgument("Expected either a lease or ttlSeconds");
+  if ((lease === 0n) === (ttlSeconds === 0))
+    throw invalidArgument("Specify either a lease or ttlSeconds, but not both");
   if (waitMs > LOCK_WAIT_MAX_MS) throw invalidArgument(`waitMs is ${waitMs}, expected 0 to ${LOCK_WAIT_MAX_MS}`);
   return { name, lease: lease === 0n ? { ttlSeconds } : { id: lease }, waitMs, keepPlace };
 }
 
 function holder({ lease }: { readonly lease: bigint }): bigint {
   if (lease !== 0n) return lease;
-  throw invalidArgument("Expected the lease of the holder");
+  throw invalidArgument("The lock holder's lease is required");
 }
 
 function tokenOf({ fencingToken }: { readonly fencingToken: number }): number {
   // A create revision of 0 would match a key that does not exist.
   if (fencingToken > 0) return fencingToken;
-  throw invalidArgument("Expected the fencing token of the leader");
+  throw invalidArgument("The leader's fencing token is required");
 }
 
 /** Returns this member's status for clients. */
@@ -288,13 +287,12 @@ export function checkRange({ key, rangeEnd }: KeyRange): void {
 
 /** @param name - the field's name, for the error message */
 function checkLength(name: string, bytes: Uint8Array, bytesMax: number): void {
-  if (bytes.length > bytesMax)
-    throw invalidArgument(`${name} has ${bytes.length} bytes, at most ${bytesMax} are allowed`);
+  if (bytes.length > bytesMax) throw invalidArgument(`${name} has ${bytes.length} bytes; the limit is ${bytesMax}`);
 }
 
 function operationReply(reply: Reply): OperationReply {
   if (isOperationReply(reply)) return reply;
-  throw new ConcordError("CONCORD_INTERNAL", `An operation was answered with a ${reply.type}`);
+  throw new ConcordError("CONCORD_INTERNAL", `An operation returned an unexpected ${reply.type} reply`);
 }
 
 function isOperationReply(reply: Reply): reply is Reply & OperationReply {
@@ -315,7 +313,7 @@ function isOperationReply(reply: Reply): reply is Reply & OperationReply {
 /** @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` if the rows exceed the response size limit. */
 export function checkSize<T extends { readonly reply: SessionReply | Reply }>(done: T): T {
   if (bytesOf(done.reply) <= RESPONSE_BYTES_MAX) return done;
-  const message = `The answer is larger than ${RESPONSE_BYTES_MAX} bytes; ask for fewer rows at a time`;
+  const message = `The response is larger than ${RESPONSE_BYTES_MAX} bytes; request fewer keys at a time`;
   throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
 }
 

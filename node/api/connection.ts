@@ -35,7 +35,7 @@ export function inspectConnection(
   // A resumed session without a certificate counts as authorized, so this check must come first.
   if (certificate === undefined)
     return certificates === "required" && !isWaived
-      ? { refused: "a client certificate is required, and none was shown" }
+      ? { refused: "a client certificate is required, but none was presented" }
       : {};
   if (!socket.authorized) {
     const whose = `the client certificate "${certificate.subject.replaceAll("\n", ", ")}"`;

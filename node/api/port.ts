@@ -163,7 +163,10 @@ export class Port {
   #makeSpace(): boolean {
     const stranger = this.#connections.oldestUnauthenticated(this.#options.isAuthOn());
     if (stranger === undefined) return false;
-    this.#rejections.refused(stranger, "too many connections: this one had no user, and gave way to a new one");
+    this.#rejections.refused(
+      stranger,
+      "too many connections: this unauthenticated connection was closed to admit a new one",
+    );
     this.#connections.cut(stranger);
     return true;
   }
@@ -232,12 +235,12 @@ export class Port {
         (isPreface ? http2 : http1)(socket);
         return;
       }
-      const reason = "this address speaks TLS, and the client does not: use https";
+      const reason = "the client sent plain text to a TLS address: use https";
       this.#rejections.refused(socket, reason);
       rejectConnection(socket, new ConcordError("CONCORD_INVALID_ARGUMENT", reason));
       return;
     }
-    if (speaksTls) this.#rejections.refused(socket, "the client speaks TLS, and this address does not: use http");
+    if (speaksTls) this.#rejections.refused(socket, "the client started TLS on a plain-text address: use http");
     (isPreface ? http2 : http1)(socket);
   }
 }
@@ -249,5 +252,8 @@ function urlOf({ secure, host, path }: ListenAddress, port: number): string {
 
 function requireTls(tls: TlsSource | undefined): TlsSource {
   if (tls !== undefined) return tls;
-  throw new ConcordError("CONCORD_CONFIGURATION_INVALID", "An https address needs a certificate");
+  throw new ConcordError(
+    "CONCORD_CONFIGURATION_INVALID",
+    "An https address requires a certificate; set --cert-file and --key-file",
+  );
 }

@@ -54,5 +54,5 @@ it.each([
 
 it("a capability of a later version is not overlooked", () => {
   const bytes = new ByteWriter().u32(1).u8(0).string("r").u32(64).u32(0).finish();
-  expect(() => readObjects(new ByteReader(bytes))).toThrow("Has the unknown rights 64");
+  expect(() => readObjects(new ByteReader(bytes))).toThrow("Has unknown permission bits 64");
 });

@@ -26,7 +26,7 @@ export function writeObjects(writer: ByteWriter, objects: readonly AccessObject[
 export function readObjects(reader: ByteReader): AccessObject[] {
   return readList(reader, () => {
     const object = readObject(reader);
-    return object.kind === "loginKeys" ? reader.fail("a change puts login keys") : object;
+    return object.kind === "loginKeys" ? reader.fail("a change writes login keys") : object;
   });
 }
 
@@ -60,7 +60,7 @@ export function readActor(reader: ByteReader): Actor {
   if (kind === "certificate") return { kind, user: rest };
   if (kind === "subject") return { kind, user: rest, subject: reader.string(), issuerEpoch: reader.u53() };
   if (kind === "token") return { kind, id: rest };
-  if (kind !== "login") throw new CodecError("Actor is of an unknown kind");
+  if (kind !== "login") throw new CodecError("Actor has an unknown kind");
   const [loginId, user] = split(rest);
   return { kind, user, loginId };
 }

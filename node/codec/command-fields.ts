@@ -10,7 +10,7 @@ export function readList<T>(reader: ByteReader, readOne: (reader: ByteReader) =>
   const count = reader.u32();
   if (count > max || count > reader.remaining)
     throw new CodecError(
-      `List of ${count} elements, ${reader.remaining} bytes are left and at most ${max} are allowed`,
+      `List has ${count} elements, but ${reader.remaining} bytes remain and the limit is ${max} elements`,
     );
   const list: T[] = [];
   for (let i = 0; i < count; i += 1) list.push(readOne(reader));
@@ -19,7 +19,7 @@ export function readList<T>(reader: ByteReader, readOne: (reader: ByteReader) =>
 
 /** Writes a safe integer as 64-bit two's complement. Clients may send negative values. */
 export function writeInteger(writer: ByteWriter, value: number): void {
-  if (!Number.isSafeInteger(value)) throw new CodecError(`${value} is not a whole number below 2^53`);
+  if (!Number.isSafeInteger(value)) throw new CodecError(`${value} is not an integer below 2^53`);
   const high = Math.floor(value / TWO_32);
   writer.u32(value - high * TWO_32).u32(high >>> 0);
 }
@@ -27,14 +27,15 @@ export function writeInteger(writer: ByteWriter, value: number): void {
 export function readInteger(reader: ByteReader): number {
   const low = reader.u32();
   const value = (reader.u32() | 0) * TWO_32 + low;
-  if (!Number.isSafeInteger(value)) throw new CodecError(`Number at byte ${reader.offset - 8} is beyond 2^53`);
+  if (!Number.isSafeInteger(value)) throw new CodecError(`Number at byte ${reader.offset - 8} exceeds 2^53`);
   return value;
 }
 
 /** Reads a byte of flags. Unknown flags are rejected, since they could mean anything. */
 export function readFlags(reader: ByteReader, known: number): number {
   const flags = reader.u8();
-  if ((flags & ~known) !== 0) throw new CodecError(`Flags ${flags} at byte ${reader.offset - 1}, known are ${known}`);
+  if ((flags & ~known) !== 0)
+    throw new CodecError(`Unknown flags ${flags} at byte ${reader.offset - 1}; the known flags are ${known}`);
   return flags;
 }
 
@@ -43,6 +44,6 @@ export function readCode<T>(reader: ByteReader, codes: readonly T[]): T {
   const code = reader.u8();
   const value = codes[code];
   if (value === undefined)
-    throw new CodecError(`Code ${code} at byte ${reader.offset - 1}, known are 0 to ${codes.length - 1}`);
+    throw new CodecError(`Unknown code ${code} at byte ${reader.offset - 1}, expected 0 to ${codes.length - 1}`);
   return value;
 }

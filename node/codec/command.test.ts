@@ -304,27 +304,25 @@ describe("command codec", () => {
       nested = { type: "txn", compares: [], success: [nested], failure: [] };
     expect(decodeCommand(encodeCommand(nested))).toEqual(nested);
     const tooDeep: Operation = { type: "txn", compares: [], success: [nested], failure: [] };
-    expect(() => encodeCommand(tooDeep)).toThrow(`Txn is nested deeper than ${TXN_DEPTH_MAX}`);
+    expect(() => encodeCommand(tooDeep)).toThrow(`Txn is nested more than ${TXN_DEPTH_MAX} levels deep`);
     const writer = new ByteWriter();
     for (let depth = 0; depth <= TXN_DEPTH_MAX; depth += 1) writer.u8(4).u32(0).u32(1);
-    expect(() => decodeCommand(writer.finish())).toThrow(`Txn is nested deeper than ${TXN_DEPTH_MAX}`);
+    expect(() => decodeCommand(writer.finish())).toThrow(`Txn is nested more than ${TXN_DEPTH_MAX} levels deep`);
   });
 
   it.each([
-    ["an unknown command", [77], "Command has type 77, this member knows 1 to 22"],
+    ["an unknown command", [77], "Command has type 77; this member supports 1 to 22"],
     ["a change of login keys", [19, ...new Uint8Array(12), 1, 0, 0, 0, 4, 0, 0, 0, 0], "A change deletes login keys"],
-    ["an unknown flag", [1, 128], "Flags 128 at byte 1, known are 127"],
-    ["an unknown code", [2, 0, 9], "Code 9 at byte 2, known are 0 to 4"],
-    ["a list longer than its bytes", [4, 255, 255, 255, 255], "List of 4294967295 elements, 0 bytes are left"],
+    ["an unknown flag", [1, 128], "Unknown flags 128 at byte 1; the known flags are 127"],
+    ["an unknown code", [2, 0, 9], "Unknown code 9 at byte 2, expected 0 to 4"],
+    ["a list longer than its bytes", [4, 255, 255, 255, 255], "List has 4294967295 elements, but 0 bytes remain"],
   ])("refuses %s [C117]", (_name, content, message) => {
     expect(() => decodeCommand(new Uint8Array(content))).toThrow(message);
   });
 
   it("refuses numbers it could not give back", () => {
-    expect(() => encodeCommand({ type: "compact", revision: 2 ** 53 })).toThrow(
-      "9007199254740992 is not a whole number",
-    );
+    expect(() => encodeCommand({ type: "compact", revision: 2 ** 53 })).toThrow("9007199254740992 is not an integer");
     const writer = new ByteWriter().u8(5).u32(0).u32(0x20_0000);
-    expect(() => decodeCommand(writer.finish())).toThrow("Number at byte 1 is beyond 2^53");
+    expect(() => decodeCommand(writer.finish())).toThrow("Number at byte 1 exceeds 2^53");
   });
 });

@@ -179,7 +179,7 @@ export function readCommand(reader: ByteReader): Command {
     case EXPIRE_ROWS:
       return { type: "expireRows", rows: readList(reader, (from) => ({ key: from.bytes(), endMs: from.u53() })) };
     default:
-      throw new CodecError(`Command has type ${type}, this member knows 1 to ${ADD}`);
+      throw new CodecError(`Command has type ${type}; this member supports 1 to ${ADD}`);
   }
 }
 
@@ -254,7 +254,7 @@ function readOperationOf(reader: ByteReader, type: number, depth: number): Opera
     case TOUCH:
       return { type: "touch", key: reader.bytes(), ttlMs: reader.u53() };
     default:
-      throw new CodecError(`Operation has type ${type}, this member knows 1 to ${TXN}, ${TOUCH} and ${ADD}`);
+      throw new CodecError(`Operation has type ${type}; this member supports 1 to ${TXN}, ${TOUCH} and ${ADD}`);
   }
 }
 
@@ -288,7 +288,7 @@ function readPut(reader: ByteReader): PutOperation {
   const key = reader.bytes();
   const value = reader.bytes();
   if ((flags & PUT_COMPRESSED) !== 0 && value.length <= PLAIN_LENGTH_BYTES)
-    throw new CodecError(`A compressed value has ${value.length} bytes`);
+    throw new CodecError(`A compressed value has an invalid length of ${value.length} bytes`);
   const put: { -readonly [Field in keyof PutOperation]: PutOperation[Field] } = {
     type: "put",
     key,
@@ -351,7 +351,7 @@ function readDelete(reader: ByteReader): DeleteOperation {
 }
 
 function writeTxn(writer: ByteWriter, txn: TxnOperation, depth: number): void {
-  if (depth >= TXN_DEPTH_MAX) throw new CodecError(`Txn is nested deeper than ${TXN_DEPTH_MAX}`);
+  if (depth >= TXN_DEPTH_MAX) throw new CodecError(`Txn is nested more than ${TXN_DEPTH_MAX} levels deep`);
   writer.u8(TXN).u32(txn.compares.length);
   for (const compare of txn.compares) writeCompare(writer, compare);
   for (const branch of [txn.success, txn.failure]) {
@@ -361,7 +361,7 @@ function writeTxn(writer: ByteWriter, txn: TxnOperation, depth: number): void {
 }
 
 function readTxn(reader: ByteReader, depth: number): TxnOperation {
-  if (depth >= TXN_DEPTH_MAX) throw new CodecError(`Txn is nested deeper than ${TXN_DEPTH_MAX}`);
+  if (depth >= TXN_DEPTH_MAX) throw new CodecError(`Txn is nested more than ${TXN_DEPTH_MAX} levels deep`);
   const compares = readList(reader, readCompare);
   const readBranchOperation = (from: ByteReader): Operation => readOperationOf(from, from.u8(), depth + 1);
   return {

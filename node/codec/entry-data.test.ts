@@ -67,16 +67,16 @@ describe("entry header", () => {
     }
     const kind = encodeEntry({ ...PLAIN, idempotency: IDEMPOTENCY }, COMMAND);
     kind[PRESENCE_OFFSET + 2] = 3;
-    expect(() => decodeEntry(kind)).toThrow("Idempotency has kind 3, this member knows 1 and 2");
+    expect(() => decodeEntry(kind)).toThrow("Idempotency has kind 3; this member supports 1 and 2");
   });
 
   it("refuses fields it could not give back", () => {
     expect(() => encodeEntry({ ...PLAIN, trace: new Uint8Array(16) }, COMMAND)).toThrow(
-      "Trace context has 16 bytes, wanted 24",
+      "Trace context has 16 bytes, expected 24",
     );
     const short = { ...IDEMPOTENCY, key: new Uint8Array(15) };
     expect(() => encodeEntry({ ...PLAIN, idempotency: short }, COMMAND)).toThrow(
-      "Digests of 15 and 8 bytes, wanted 16 and 8",
+      "Digests have 15 and 8 bytes, expected 16 and 8",
     );
   });
 });

@@ -103,14 +103,14 @@ export function decodeEntry(bytes: Uint8Array): { readonly header: EntryHeader; 
 function readHead(reader: ByteReader): EntryHeader & { readonly presence: number } {
   const version = reader.u8();
   if (version !== ENTRY_FORMAT_VERSION)
-    throw new NewerFormatError(`Entry has format version ${version}, this member reads ${ENTRY_FORMAT_VERSION}`);
+    throw new NewerFormatError(`Entry has format version ${version}; this member supports ${ENTRY_FORMAT_VERSION}`);
   const groupId = reader.u32();
   const machineVersion = reader.u32();
   const clusterTimeMs = reader.u53();
   const wallTimeMs = reader.u53();
   const presence = reader.u16();
   if ((presence & ~KNOWN) !== 0)
-    throw new NewerFormatError(`Entry has presence bits ${presence}, this member knows ${KNOWN}`);
+    throw new NewerFormatError(`Entry has presence bits ${presence}; this member supports ${KNOWN}`);
   return { groupId, machineVersion, clusterTimeMs, wallTimeMs, presence };
 }
 
@@ -132,7 +132,7 @@ function writeOptional(writer: ByteWriter, header: EntryHeader): void {
   if (header.idempotency !== undefined) writeIdempotency(writer, header.idempotency);
   if (header.trace !== undefined) {
     if (header.trace.length !== TRACE_BYTES)
-      throw new CodecError(`Trace context has ${header.trace.length} bytes, wanted ${TRACE_BYTES}`);
+      throw new CodecError(`Trace context has ${header.trace.length} bytes, expected ${TRACE_BYTES}`);
     writer.raw(header.trace);
   }
 }

@@ -31,7 +31,7 @@ export function readEntry(reader: ByteReader): Entry {
   const term = reader.u53();
   const index = reader.u53();
   if (index === 0 || term === 0)
-    throw new CodecError(`Entry at byte ${at} has index ${index} and term ${term}, both count from 1`);
+    throw new CodecError(`Entry at byte ${at} has index ${index} and term ${term}; both must be at least 1`);
   if (type === TYPE_NORMAL) return { type: "normal", index, term, data: reader.bytes() };
   const change = readChange(reader);
   return { type: "configuration", index, term, data: reader.bytes(), change };

@@ -167,7 +167,7 @@ export const FORWARD_FORMATS: ForwardFormats = {
 function readDeadline(reader: ByteReader): number {
   const deadlineMs = reader.u32();
   if (deadlineMs > FORWARD_DEADLINE_MS_MAX)
-    throw new CodecError(`Deadline of ${deadlineMs} ms, at most ${FORWARD_DEADLINE_MS_MAX} are allowed`);
+    throw new CodecError(`Deadline is ${deadlineMs} ms; the limit is ${FORWARD_DEADLINE_MS_MAX}`);
   return deadlineMs;
 }
 

@@ -59,15 +59,15 @@ describe("hello", () => {
     const bytes = encodeHello(HELLO);
     for (let length = 0; length < bytes.length; length += 1)
       expect(() => decodeHello(bytes.subarray(0, length))).toThrow(/^Ends at byte/);
-    expect(() => decodeHello(Buffer.concat([bytes, Buffer.of(0)]))).toThrow("1 bytes behind the end");
+    expect(() => decodeHello(Buffer.concat([bytes, Buffer.of(0)]))).toThrow("1 unexpected bytes after the end");
   });
 
   it.each([
-    [{ protocolVersion: 9, minimumVersion: 5 }, "Peer speaks protocol versions 5 to 9, wanted 1 to 4"],
-    [{ protocolVersion: 0, minimumVersion: 0 }, "Peer speaks protocol versions 0 to 0, wanted 1 to 4"],
-    [{ from: { id: "", name: "m1" } }, "Hello names no sender"],
-    [{ from: { id: "0000000000000001", name: "x".repeat(257) } }, "Field of 257 bytes, at most 256 are allowed"],
-    [{ tokenHash: new Uint8Array(65) }, "Field of 65 bytes, at most 64 are allowed"],
+    [{ protocolVersion: 9, minimumVersion: 5 }, "Peer speaks protocol versions 5 to 9, expected 1 to 4"],
+    [{ protocolVersion: 0, minimumVersion: 0 }, "Peer speaks protocol versions 0 to 0, expected 1 to 4"],
+    [{ from: { id: "", name: "m1" } }, "Hello has no sender id"],
+    [{ from: { id: "0000000000000001", name: "x".repeat(257) } }, "Field has 257 bytes; the limit is 256"],
+    [{ tokenHash: new Uint8Array(65) }, "Field has 65 bytes; the limit is 64"],
   ])("with %j is refused", (fields, message) => {
     expect(() => decodeHello(encodeHello({ ...HELLO, ...fields }))).toThrow(message);
   });
@@ -91,7 +91,7 @@ describe("answer", () => {
   });
 
   it("of an unknown type is refused", () => {
-    expect(() => decodeHelloResponse(Buffer.of(9))).toThrow("Unknown answer to a hello: 9");
+    expect(() => decodeHelloResponse(Buffer.of(9))).toThrow("Unknown hello response: 9");
   });
 
   it("is bounded: long reasons and lists are cut by the writer", () => {

@@ -118,7 +118,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const minimumVersion = reader.u16();
   if (minimumVersion > PROTOCOL_VERSION || protocolVersion < PROTOCOL_VERSION_MIN || protocolVersion < minimumVersion)
     throw new CodecError(
-      `${VERSION_REJECTION} ${minimumVersion} to ${protocolVersion}, wanted ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`,
+      `${VERSION_REJECTION} ${minimumVersion} to ${protocolVersion}, expected ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`,
     );
   const hello = {
     protocolVersion,
@@ -127,13 +127,13 @@ export function decodeHello(bytes: Uint8Array): Hello {
     clusterId: reader.id(),
     from: readMember(reader),
     to: readMember(reader),
-    kind: readOne(reader, KINDS, "kind of hello"),
+    kind: readOne(reader, KINDS, "hello kind"),
     tokenHash: reader.bytes(HASH_BYTES_MAX).slice(),
     bootstrapListHash: reader.bytes(HASH_BYTES_MAX).slice(),
     givenId: minimumVersion >= GIVEN_ID_VERSION ? reader.id() : "",
   };
   reader.end();
-  if (hello.from.id === "") throw new CodecError("Hello names no sender");
+  if (hello.from.id === "") throw new CodecError("Hello has no sender id");
   return hello;
 }
 
@@ -163,7 +163,7 @@ export function decodeHelloResponse(bytes: Uint8Array): HelloResponse {
 }
 
 function readResponse(reader: ByteReader): HelloResponse {
-  const type = readOne(reader, RESPONSES, "answer to a hello");
+  const type = readOne(reader, RESPONSES, "hello response");
   switch (type) {
     case "accepted": {
       const protocolVersion = reader.u16();
@@ -196,12 +196,13 @@ function writeReply(writer: ByteWriter, reply: ProbeReply): void {
 }
 
 function readReply(reader: ByteReader): ProbeReply {
-  const state = readOne(reader, STATES, "state of a probed member");
+  const state = readOne(reader, STATES, "probed member state");
   const { id: memberId, name: memberName } = readMember(reader);
   const clusterId = reader.id();
   const formerId = reader.id();
   const count = reader.u16();
-  if (count > PROBE_MEMBERS_MAX) throw new CodecError(`${count} members in a probe, at most ${PROBE_MEMBERS_MAX}`);
+  if (count > PROBE_MEMBERS_MAX)
+    throw new CodecError(`Probe lists ${count} members; the limit is ${PROBE_MEMBERS_MAX}`);
   const members = Array.from({ length: count }, () => ({ ...readMember(reader), joined: readFlag(reader) }));
   return { state, memberId, memberName, clusterId, formerId, members, reason: reader.string(REJECTION_BYTES_MAX) };
 }
@@ -216,7 +217,7 @@ function readMember(reader: ByteReader): MemberName {
 
 function readFlag(reader: ByteReader): boolean {
   const value = reader.u8();
-  if (value > 1) throw new CodecError(`Flag is ${value}, wanted 0 or 1`);
+  if (value > 1) throw new CodecError(`Flag is ${value}, expected 0 or 1`);
   return value === 1;
 }
 

@@ -15,7 +15,7 @@ export function writeIdempotency(writer: ByteWriter, idempotency: Idempotency): 
   const { key, request, inSession, ttlMs, budgetBytes } = idempotency;
   if (key.length !== KEY_DIGEST_BYTES || request.length !== REQUEST_DIGEST_BYTES)
     throw new CodecError(
-      `Digests of ${key.length} and ${request.length} bytes, wanted ${KEY_DIGEST_BYTES} and ${REQUEST_DIGEST_BYTES}`,
+      `Digests have ${key.length} and ${request.length} bytes, expected ${KEY_DIGEST_BYTES} and ${REQUEST_DIGEST_BYTES}`,
     );
   writer.u8(inSession === undefined ? KIND_KEY : KIND_SESSION);
   writer.raw(key).raw(request).u53(ttlMs).u53(budgetBytes);
@@ -26,7 +26,7 @@ export function writeIdempotency(writer: ByteWriter, idempotency: Idempotency): 
 export function readIdempotency(reader: ByteReader): Idempotency {
   const kind = reader.u8();
   if (kind !== KIND_KEY && kind !== KIND_SESSION)
-    throw new CodecError(`Idempotency has kind ${kind}, this member knows ${KIND_SESSION} and ${KIND_KEY}`);
+    throw new CodecError(`Idempotency has kind ${kind}; this member supports ${KIND_SESSION} and ${KIND_KEY}`);
   const key = reader.raw(KEY_DIGEST_BYTES);
   const request = reader.raw(REQUEST_DIGEST_BYTES);
   const idempotency = { key, request, ttlMs: reader.u53(), budgetBytes: reader.u53() };

@@ -42,7 +42,7 @@ describe("a stream of the log", () => {
 
   it("finds every end that came early, and every byte that is wrong", () => {
     for (const length of [0, 10, 40, STREAM.length - 30, STREAM.length - 1])
-      expect(() => read(STREAM.subarray(0, length))).toThrow(/ends early/);
+      expect(() => read(STREAM.subarray(0, length))).toThrow(/is truncated/);
     for (let at = 0; at < STREAM.length; at += at < 200 ? 1 : 997) {
       const damaged = Buffer.from(STREAM);
       damaged[at] = (damaged[at] ?? 0) ^ 1;
@@ -52,10 +52,10 @@ describe("a stream of the log", () => {
 
   it("has no entry twice and none missing", () => {
     const stream = (...parts: Uint8Array[]) => Buffer.concat([encodeLogHeader(HEADER), ...parts]);
-    expect(() => read(stream(encodeLogEntries([entry(8)])))).toThrow("entry 8 behind entry 6");
-    expect(() => read(stream(encodeLogEntries([entry(7), entry(7)])))).toThrow("entry 7 behind entry 7");
-    expect(() => read(stream(encodeLogMark(MARK)))).toThrow("the mark of entry 9 behind entry 6");
-    expect(() => read(stream(encodeLogEntries([entry(7)])))).toThrow("ends early, after entry 7");
+    expect(() => read(stream(encodeLogEntries([entry(8)])))).toThrow("entry 8 after entry 6");
+    expect(() => read(stream(encodeLogEntries([entry(7), entry(7)])))).toThrow("entry 7 after entry 7");
+    expect(() => read(stream(encodeLogMark(MARK)))).toThrow("the marker for entry 9 after entry 6");
+    expect(() => read(stream(encodeLogEntries([entry(7)])))).toThrow("is truncated after entry 7");
     expect(read(stream(encodeLogMark({ ...MARK, index: 6 }))).records).toHaveLength(1);
   });
 });

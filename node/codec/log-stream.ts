@@ -94,9 +94,9 @@ export class LogStreamDecoder {
       if (length === undefined || available.length < length + CRC_BYTES) return records;
       const record = copyBytes(available.subarray(0, length + CRC_BYTES));
       this.#queue.drop(record.length);
-      const what = this.#header === undefined ? "header" : `record behind entry ${this.#lastIndex}`;
+      const what = this.#header === undefined ? "header" : `record after entry ${this.#lastIndex}`;
       if (new ByteReader(record.subarray(length)).u32() !== crc32(record.subarray(0, length)))
-        throw new CodecError(`Log is damaged: checksum of the ${what} does not hold`);
+        throw new CodecError(`Log is damaged: checksum mismatch in the ${what}`);
       if (this.#header === undefined) this.#readHeader(record);
       else records.push(record[0] === MARK_TAG ? this.#readMark(record) : this.#readEntries(record));
     }
@@ -110,7 +110,7 @@ export class LogStreamDecoder {
    */
   finish(): LogMark {
     if (this.#mark?.index !== this.#lastIndex || this.#queue.bytes.length > 0)
-      throw new CodecError(`Log ends early, after entry ${this.#lastIndex}`);
+      throw new CodecError(`Log is truncated after entry ${this.#lastIndex}`);
     return this.#mark;
   }
 
@@ -126,7 +126,7 @@ export class LogStreamDecoder {
     while (reader.remaining > 0) {
       const entry = readEntry(reader);
       if (entry.index !== this.#lastIndex + 1)
-        throw new CodecError(`Log has entry ${entry.index} behind entry ${this.#lastIndex}`);
+        throw new CodecError(`Log has entry ${entry.index} after entry ${this.#lastIndex}`);
       this.#lastIndex = entry.index;
       entries.push(entry);
     }
@@ -137,7 +137,7 @@ export class LogStreamDecoder {
     const reader = new ByteReader(bytes.subarray(1));
     const mark = { index: reader.u53(), revision: reader.u53(), wallTimeMs: reader.u53() };
     if (mark.index !== this.#lastIndex)
-      throw new CodecError(`Log has the mark of entry ${mark.index} behind entry ${this.#lastIndex}`);
+      throw new CodecError(`Log has the marker for entry ${mark.index} after entry ${this.#lastIndex}`);
     this.#mark = mark;
     return { type: "mark", mark, bytes };
   }
@@ -151,10 +151,10 @@ function sealed(writer: ByteWriter): Uint8Array {
 /** Returns the header's length without its checksum, after validating the bytes received so far. */
 function headerLength(bytes: Uint8Array): number | undefined {
   const seen = Math.min(bytes.length, MAGIC.length);
-  for (let i = 0; i < seen; i += 1) if (bytes[i] !== MAGIC[i]) throw new CodecError("Not a log of Concord");
+  for (let i = 0; i < seen; i += 1) if (bytes[i] !== MAGIC[i]) throw new CodecError("Not a Concord log");
   const version = bytes[MAGIC.length];
   if (version !== undefined && version !== LOG_STREAM_VERSION)
-    throw new CodecError(`Log has format version ${version}, wanted ${LOG_STREAM_VERSION}`);
+    throw new CodecError(`Log has format version ${version}, expected ${LOG_STREAM_VERSION}`);
   return HEADER_BYTES;
 }
 
@@ -165,7 +165,6 @@ function recordLength(bytes: Uint8Array): number | undefined {
   if (tag !== ENTRIES_TAG) throw new CodecError(`Log is damaged: unknown record ${tag}`);
   if (bytes.length < ENTRIES_HEAD_BYTES) return undefined;
   const length = new ByteReader(bytes.subarray(1)).u32();
-  if (length > ENTRIES_BYTES_MAX)
-    throw new CodecError(`Record of ${length} bytes, at most ${ENTRIES_BYTES_MAX} are allowed`);
+  if (length > ENTRIES_BYTES_MAX) throw new CodecError(`Record has ${length} bytes; the limit is ${ENTRIES_BYTES_MAX}`);
   return ENTRIES_HEAD_BYTES + length;
 }

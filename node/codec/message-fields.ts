@@ -27,7 +27,7 @@ export function writeFlag(writer: ByteWriter, value: boolean): void {
 /** Rejects anything but 0 and 1, since a later version may give other values a meaning. */
 export function readFlag(reader: ByteReader): boolean {
   const value = reader.u8();
-  if (value > 1) throw new CodecError(`Flag is ${value}, wanted 0 or 1`);
+  if (value > 1) throw new CodecError(`Flag is ${value}, expected 0 or 1`);
   return value === 1;
 }
 
@@ -51,9 +51,9 @@ export function readId(reader: ByteReader): MemberId {
 /** Reads a count of items of at least `bytesMin` bytes each, checking it against the remaining bytes. */
 export function readCount(reader: ByteReader, bytesMin: number, max = Number.MAX_SAFE_INTEGER): number {
   const count = reader.u32();
-  if (count > max) throw new CodecError(`List of ${count}, at most ${max} are allowed`);
+  if (count > max) throw new CodecError(`List has ${count} elements; the limit is ${max}`);
   if (count * bytesMin > reader.remaining)
-    throw new CodecError(`List of ${count} does not fit into ${reader.remaining} bytes`);
+    throw new CodecError(`List of ${count} elements does not fit in ${reader.remaining} bytes`);
   return count;
 }
 
@@ -80,7 +80,7 @@ export function readSnapshotMeta(reader: ByteReader): SnapshotMeta {
   const term = reader.u53();
   const configuration: Configuration = { voters: readIds(reader), learners: readIds(reader) };
   const all = [...configuration.voters, ...configuration.learners];
-  if (new Set(all).size !== all.length) throw new CodecError("Configuration names a member twice");
+  if (new Set(all).size !== all.length) throw new CodecError("Configuration lists a member twice");
   return { index, term, configuration };
 }
 

@@ -194,10 +194,10 @@ describe("messages between members", () => {
   });
 
   it.each([
-    ["an unknown version", [MESSAGE_VERSION + 1, 0, 0, 0, 0, 7], "format version 2, wanted 1"],
+    ["an unknown version", [MESSAGE_VERSION + 1, 0, 0, 0, 0, 7], "format version 2, expected 1"],
     ["an unknown type", [MESSAGE_VERSION, 0, 0, 0, 0, 63], "unknown type 63"],
     ["a type beyond the table", [MESSAGE_VERSION, 0, 0, 0, 0, 255], "unknown type 255"],
-    ["a flag of two", [MESSAGE_VERSION, 0, 0, 0, 0, 6, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0], "Flag is 2, wanted 0 or 1"],
+    ["a flag of two", [MESSAGE_VERSION, 0, 0, 0, 0, 6, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0], "Flag is 2, expected 0 or 1"],
   ])("names %s", (_, head, text) => {
     expect(() => decodeMessage(Uint8Array.from(head))).toThrow(text);
   });
@@ -207,8 +207,8 @@ describe("messages between members", () => {
     const request = (entries: Entry[]): PeerMessage => {
       return { type: "appendRequest", term: 3, previousIndex: 4, previousTerm: 2, commit: 4, entries };
     };
-    expect(() => decodeMessage(payload(0, request([entry(5, 3), entry(7, 3)])))).toThrow("place of entry 6");
-    expect(() => decodeMessage(payload(0, request([entry(5, 4)])))).toThrow("is of term 4");
+    expect(() => decodeMessage(payload(0, request([entry(5, 3), entry(7, 3)])))).toThrow("index 7, expected 6");
+    expect(() => decodeMessage(payload(0, request([entry(5, 4)])))).toThrow("has term 4");
   });
 
   it("cuts the text of an error that is too long for its receiver", () => {

@@ -50,11 +50,11 @@ export function decodeMessage(bytes: Uint8Array): { readonly groupId: number; re
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   if (version !== MESSAGE_VERSION)
-    throw new CodecError(`Message has format version ${version}, wanted ${MESSAGE_VERSION}`);
+    throw new CodecError(`Message has format version ${version}, expected ${MESSAGE_VERSION}`);
   const groupId = reader.u32();
   const code = reader.u8();
   const format = FORMAT_BY_CODE[code];
-  if (format === undefined) throw new CodecError(`Message has the unknown type ${code}`);
+  if (format === undefined) throw new CodecError(`Message has unknown type ${code}`);
   const message = format.read(reader);
   reader.end();
   return { groupId, message };
@@ -196,7 +196,7 @@ const RAFT_FORMATS: RaftFormats = {
       type: "snapshotResponse",
       term: reader.u53(),
       transfer: reader.u53(),
-      status: readTag(reader, STATUS_TAGS, "status of a snapshot transfer"),
+      status: readTag(reader, STATUS_TAGS, "snapshot transfer status"),
       sequence: reader.u53(),
     }),
   },
@@ -212,7 +212,7 @@ const FORMAT_BY_CODE = byCode(Object.values(FORMATS));
 function byCode(formats: readonly MessageFormat<PeerMessage>[]): readonly (MessageFormat<PeerMessage> | undefined)[] {
   const table: (MessageFormat<PeerMessage> | undefined)[] = [];
   for (const format of formats) {
-    if (table[format.code] !== undefined) throw new Error(`Two messages have the number ${format.code}`);
+    if (table[format.code] !== undefined) throw new Error(`Two message types have the code ${format.code}`);
     table[format.code] = format;
   }
   return table;
@@ -244,8 +244,9 @@ function readAppendRequest(reader: ByteReader): AppendRequest {
   for (let i = 0; i < count; i += 1) {
     const entry = readEntry(own);
     const index = previousIndex + 1 + i;
-    if (entry.index !== index) throw new CodecError(`Entry ${entry.index} stands at the place of entry ${index}`);
-    if (entry.term > term) throw new CodecError(`Entry ${entry.index} is of term ${entry.term}, its leader of ${term}`);
+    if (entry.index !== index) throw new CodecError(`Entry has index ${entry.index}, expected ${index}`);
+    if (entry.term > term)
+      throw new CodecError(`Entry ${entry.index} has term ${entry.term}, higher than its leader's term ${term}`);
     entries.push(entry);
   }
   own.end();

@@ -101,7 +101,7 @@ export function writeOutcome(writer: ByteWriter, outcome: Outcome): void {
 export function readOutcome(reader: ByteReader): Outcome {
   const tag = reader.u8();
   if (tag !== APPLIED && tag !== REJECTED && tag !== REPLAYED)
-    throw new CodecError(`Outcome has tag ${tag}, known are 0 to 2`);
+    throw new CodecError(`Outcome has tag ${tag}, expected 0 to 2`);
   const revision = reader.u53();
   if (tag === APPLIED) return { ok: true, revision, reply: readReply(reader, 0) };
   if (tag === REPLAYED) return { ok: true, revision, reply: readReply(reader, 0), replayed: true };
@@ -136,7 +136,7 @@ function writeReply(writer: ByteWriter, reply: Reply, depth: number): void {
         return;
       }
     case "txn":
-      if (depth >= TXN_DEPTH_MAX) throw new CodecError(`Txn is nested deeper than ${TXN_DEPTH_MAX}`);
+      if (depth >= TXN_DEPTH_MAX) throw new CodecError(`Txn is nested more than ${TXN_DEPTH_MAX} levels deep`);
       writer.u8(Number(reply.succeeded)).u32(reply.replies.length);
       for (const inner of reply.replies) writeReply(writer, inner, depth + 1);
       return;
@@ -181,7 +181,7 @@ function readReply(reader: ByteReader, depth: number): Reply {
     case "delete":
       return { type, deleted: reader.u53(), previous: readList(reader, readRow) };
     case "txn":
-      if (depth >= TXN_DEPTH_MAX) throw new CodecError(`Txn is nested deeper than ${TXN_DEPTH_MAX}`);
+      if (depth >= TXN_DEPTH_MAX) throw new CodecError(`Txn is nested more than ${TXN_DEPTH_MAX} levels deep`);
       return {
         type,
         succeeded: readFlags(reader, 1) !== 0,
@@ -242,7 +242,7 @@ function readRow(reader: ByteReader): KeyValue {
   };
   if (flags === 0) return row;
   if ((flags & ROW_COMPRESSED) !== 0 && row.value.length <= PLAIN_LENGTH_BYTES)
-    throw new CodecError(`A compressed value has ${row.value.length} bytes`);
+    throw new CodecError(`A compressed value has an invalid length of ${row.value.length} bytes`);
   return {
     ...row,
     ...(flags & ROW_TTL ? { ttlMs: reader.u53() } : {}),

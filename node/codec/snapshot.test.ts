@@ -118,20 +118,22 @@ describe("snapshot stream", () => {
 
   it("stays refused after the first damage", () => {
     const decoder = new SnapshotDecoder();
-    expect(() => decoder.push(new TextEncoder().encode("something"))).toThrow("Not a snapshot of Concord");
-    expect(() => decoder.push(new Uint8Array(0))).toThrow("Not a snapshot of Concord");
-    expect(() => decoder.finish()).toThrow("Not a snapshot of Concord");
+    expect(() => decoder.push(new TextEncoder().encode("something"))).toThrow("Not a Concord snapshot");
+    expect(() => decoder.push(new Uint8Array(0))).toThrow("Not a Concord snapshot");
+    expect(() => decoder.finish()).toThrow("Not a Concord snapshot");
   });
 
   it("says what it wanted of a newer format, of a page beyond the limit, and behind the end [C100]", () => {
     const whole = join(encode([{ number: 2 ** 40, bytes: new Uint8Array(1) }]));
-    expect(() => new SnapshotDecoder().push(whole.with(8, 2))).toThrow("format version 2, wanted 1");
+    expect(() => new SnapshotDecoder().push(whole.with(8, 2))).toThrow("format version 2, expected 1");
     const header = join(encode([])).length - 29;
     const lying = whole.slice();
     new DataView(lying.buffer).setUint32(header + 9, SNAPSHOT_PAGE_BYTES_MAX + 1, true);
-    expect(() => new SnapshotDecoder().push(lying)).toThrow(`Page of ${SNAPSHOT_PAGE_BYTES_MAX + 1} bytes`);
-    expect(() => new SnapshotDecoder().push(join([whole, Uint8Array.of(1)]))).toThrow("1 bytes behind the end");
-    expect(() => decode([whole.slice(0, -1)])).toThrow("ends early, after 1 pages");
+    expect(() => new SnapshotDecoder().push(lying)).toThrow(`Page has ${SNAPSHOT_PAGE_BYTES_MAX + 1} bytes`);
+    expect(() => new SnapshotDecoder().push(join([whole, Uint8Array.of(1)]))).toThrow(
+      "1 unexpected bytes after the end",
+    );
+    expect(() => decode([whole.slice(0, -1)])).toThrow("it ends after 1 pages");
   });
 
   it("makes full chunks of 256 KiB by default and passes large pages", () => {

@@ -228,7 +228,7 @@ export class SnapshotDecoder {
   finish(): SnapshotHeader {
     if (this.#failure !== undefined) throw this.#failure;
     if (!this.#ended || this.#header === undefined)
-      throw new CodecError(`Snapshot ends early, after ${this.#pages} pages and without a trailer`);
+      throw new CodecError(`Snapshot is truncated: it ends after ${this.#pages} pages, without a trailer`);
     return this.#header;
   }
 
@@ -237,7 +237,7 @@ export class SnapshotDecoder {
     const available = this.#queue.bytes;
     if (this.#ended) {
       if (available.length > this.#restBytesMax)
-        throw new CodecError(`${available.length} bytes behind the end of the snapshot`);
+        throw new CodecError(`${available.length} unexpected bytes after the end of the snapshot`);
       return false;
     }
     if (this.#long !== undefined) return this.#advanceLong(this.#long.record, this.#long.splitter, pages);
@@ -284,8 +284,8 @@ export class SnapshotDecoder {
 
   #checkCrc(stored: Uint8Array): void {
     if (new ByteReader(stored).u32() === this.#crc) return;
-    const what = this.#header === undefined ? "header" : `record behind page ${this.#pages}`;
-    throw new CodecError(`Snapshot is damaged: checksum of the ${what} does not hold`);
+    const what = this.#header === undefined ? "header" : `record after page ${this.#pages}`;
+    throw new CodecError(`Snapshot is damaged: checksum mismatch in the ${what}`);
   }
 
   #count(page: PageFingerprint): void {
@@ -306,9 +306,9 @@ export class SnapshotDecoder {
     const [pages, bytes, hash] = [reader.u53(), reader.u53(), reader.u64()];
     if (pages !== this.#pages || bytes !== this.#bytes)
       throw new CodecError(
-        `Snapshot has ${this.#pages} pages of ${this.#bytes} bytes, its trailer says ${pages} of ${bytes}`,
+        `Snapshot has ${this.#pages} pages and ${this.#bytes} bytes, but its trailer declares ${pages} and ${bytes}`,
       );
-    if (hash !== this.#sum.value) throw new CodecError("Snapshot is damaged: hash over all pages does not hold");
+    if (hash !== this.#sum.value) throw new CodecError("Snapshot is damaged: the hash of all pages does not match");
     this.#ended = true;
   }
 }
@@ -316,14 +316,14 @@ export class SnapshotDecoder {
 /** Returns the header's length without its checksum, or undefined if more bytes are needed. */
 function headerLength(bytes: Uint8Array): number | undefined {
   const seen = Math.min(bytes.length, MAGIC.length);
-  for (let i = 0; i < seen; i += 1) if (bytes[i] !== MAGIC[i]) throw new CodecError("Not a snapshot of Concord");
+  for (let i = 0; i < seen; i += 1) if (bytes[i] !== MAGIC[i]) throw new CodecError("Not a Concord snapshot");
   const version = bytes[MAGIC.length];
   if (version !== undefined && version !== SNAPSHOT_VERSION)
-    throw new CodecError(`Snapshot has format version ${version}, wanted ${SNAPSHOT_VERSION}`);
+    throw new CodecError(`Snapshot has format version ${version}, expected ${SNAPSHOT_VERSION}`);
   if (bytes.length < PREFIX_BYTES) return undefined;
   const body = new ByteReader(bytes.subarray(MAGIC.length + 1)).u32();
   if (body > SNAPSHOT_HEADER_BYTES_MAX)
-    throw new CodecError(`Snapshot header of ${body} bytes, at most ${SNAPSHOT_HEADER_BYTES_MAX} are allowed`);
+    throw new CodecError(`Snapshot header has ${body} bytes; the limit is ${SNAPSHOT_HEADER_BYTES_MAX}`);
   return PREFIX_BYTES + body;
 }
 
@@ -336,7 +336,7 @@ function recordLength(bytes: Uint8Array): number | undefined {
   if (bytes.length < PAGE_HEAD_BYTES) return undefined;
   const length = new ByteReader(bytes.subarray(1 + 8)).u32();
   if (length > SNAPSHOT_PAGE_BYTES_MAX)
-    throw new CodecError(`Page of ${length} bytes, at most ${SNAPSHOT_PAGE_BYTES_MAX} are allowed`);
+    throw new CodecError(`Page has ${length} bytes; the limit is ${SNAPSHOT_PAGE_BYTES_MAX}`);
   return PAGE_HEAD_BYTES + length;
 }
 

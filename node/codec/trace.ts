@@ -14,7 +14,7 @@ interface Trace {
 export function encodeTrace({ traceId, spanId }: Trace): Uint8Array {
   const digits = traceId + spanId;
   if (traceId.length !== TRACE_ID_DIGITS || !/^[0-9a-f]{48}$/.test(digits))
-    throw new CodecError("A trace context is 32 and 16 hex digits");
+    throw new CodecError("A trace context needs a trace id of 32 hex digits and a span id of 16");
   return Uint8Array.from({ length: TRACE_BYTES }, (_, at) => Number.parseInt(digits.slice(2 * at, 2 * at + 2), 16));
 }
 

@@ -61,5 +61,5 @@ function addFirstUsers(access: AccessTable, { initial }: BootstrapCommand): void
   if (initial === undefined || initial.access.length === 0) return;
   const change = { puts: initial.access, deletes: [] };
   const rejected = violationOf(change) ?? applyChange(access, change);
-  invariant(rejected === undefined && initial.version >= ACCESS_VERSION, "The first users of a cluster are refused");
+  invariant(rejected === undefined && initial.version >= ACCESS_VERSION, "The cluster's initial users were rejected");
 }

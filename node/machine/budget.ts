@@ -43,7 +43,7 @@ export type Sliced<T> = Generator<undefined, T, undefined>;
 /** Runs work with an unlimited budget to completion. */
 export function atOnce<T>(work: Sliced<T>): T {
   const { done, value } = work.next();
-  invariant(done === true, "Short work was cut into slices");
+  invariant(done === true, "Work that must finish in one slice yielded");
   return value;
 }
 

@@ -57,7 +57,7 @@ export class ChangeHistory {
 
   /** Position of the first change at or after a revision, which must not be compacted. */
   positionOf(revision: number): number {
-    invariant(revision >= this.#store.compactRevision, "Changes were asked for that are compacted");
+    invariant(revision >= this.#store.compactRevision, "The requested changes are compacted");
     return Math.min(this.#store.changes.firstAt(revision), this.end);
   }
 
@@ -102,7 +102,7 @@ export class ChangeHistory {
     const store = this.#store;
     const { changes, versions } = store;
     const { end } = this;
-    invariant(from >= changes.start, "Changes were asked for that are gone");
+    invariant(from >= changes.start, "The requested changes were already swept");
     const events: ChangeEvent[] = [];
     const previousRows: (KeyValue | undefined)[] = [];
     const budget = new Budget();

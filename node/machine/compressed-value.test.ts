@@ -128,7 +128,7 @@ describe("a machine with compressed values", () => {
     expect(load(pages, frozen.meta).revision).toBe(3);
     const loader = Machine.loader({ ...OPTIONS, checkValues: true });
     for (const { number, bytes: page } of pages) loader.page(number, page);
-    expect(() => loader.finish(frozen.meta)).toThrow("has a compressed value that gives no plain one");
+    expect(() => loader.finish(frozen.meta)).toThrow("has a value that cannot be decompressed");
     frozen.close();
   });
 });

@@ -22,7 +22,7 @@ export function checkAdd(store: Store, version: number, delta: bigint): Rejectio
 /** Returns the sum. `checkAdd` must have passed. */
 export function sumOf(store: Store, version: number, delta: bigint): bigint {
   const counter = counterIn(store, version);
-  if (counter === undefined) throw new InvariantError("The row of an add is no counter");
+  if (counter === undefined) throw new InvariantError("The target of an add is not a counter");
   return counter + delta;
 }
 

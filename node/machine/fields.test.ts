@@ -51,15 +51,22 @@ describe("fields", () => {
   it("that are cut off anywhere are refused, and none is read beyond the end", () => {
     const whole = write(new FieldWriter(256)).finish();
     for (let length = 0; length < whole.length; length += 1)
-      expect(() => read(new Reader(whole.subarray(0, length)))).toThrow(/^ends at byte \d+, wanted \d+ bytes at \d+$/);
-    expect(() => new Reader(whole).end()).toThrow(`${whole.length} bytes behind the end`);
+      expect(() => read(new Reader(whole.subarray(0, length)))).toThrow(
+        /^ends at byte \d+, expected \d+ bytes at offset \d+$/,
+      );
+    expect(() => new Reader(whole).end()).toThrow(`${whole.length} unexpected bytes after the end`);
   });
 
   it.each<[string, (writer: FieldWriter) => FieldWriter, (reader: FieldReader) => unknown, string]>([
-    ["-1 where none is meant", (w) => w.u53(-1), (r) => r.u53(), "number at byte 0 is out of range, wanted 0 to"],
-    ["a number below -1", (w) => w.i64(-2n), (r) => r.u53(-1), "number at byte 0 is out of range, wanted -1 to"],
+    ["-1 where none is meant", (w) => w.u53(-1), (r) => r.u53(), "number at byte 0 is out of range, expected 0 to"],
+    ["a number below -1", (w) => w.i64(-2n), (r) => r.u53(-1), "number at byte 0 is out of range, expected -1 to"],
     ["a number beyond 2^53", (w) => w.u64(2n ** 53n), (r) => r.u53(), "number at byte 0 is out of range"],
-    ["bytes over their limit", (w) => w.bytes(new Uint8Array(5)), (r) => r.bytes(4), "field of 5 bytes, at most 4"],
+    [
+      "bytes over their limit",
+      (w) => w.bytes(new Uint8Array(5)),
+      (r) => r.bytes(4),
+      "field has 5 bytes; the limit is 4",
+    ],
     ["text that is not UTF-8", (w) => w.bytes(Uint8Array.of(0xff)), (r) => r.string(), "text is not valid UTF-8"],
   ])("%s is refused", (_what, given, taken, message) => {
     expect(() => taken(new Reader(given(new FieldWriter(16)).finish()))).toThrow(message);

@@ -158,7 +158,7 @@ export abstract class FieldReader {
     const at = this.#take(8);
     const value = this.#int32At(at + 4) * TWO_32 + (this.#int32At(at) >>> 0);
     if (value < min || value > Number.MAX_SAFE_INTEGER)
-      this.fail(`number at byte ${at} is out of range, wanted ${min} to 2^53 - 1`);
+      this.fail(`number at byte ${at} is out of range, expected ${min} to 2^53 - 1`);
     return value;
   }
 
@@ -182,7 +182,7 @@ export abstract class FieldReader {
   /** Reads a 4-byte length and returns a view of that many bytes. `max` guards against corrupt lengths. */
   bytes(max = Number.MAX_SAFE_INTEGER): Uint8Array {
     const length = this.u32();
-    if (length > max) this.fail(`field of ${length} bytes, at most ${max} are allowed`);
+    if (length > max) this.fail(`field has ${length} bytes; the limit is ${max}`);
     return this.raw(length);
   }
 
@@ -197,7 +197,7 @@ export abstract class FieldReader {
 
   /** Fails if any bytes remain. */
   end(): void {
-    if (this.remaining !== 0) this.fail(`${this.remaining} bytes behind the end`);
+    if (this.remaining !== 0) this.fail(`${this.remaining} unexpected bytes after the end`);
   }
 
   /** Called instead of `fail` when a read goes past the end. */
@@ -219,7 +219,7 @@ export abstract class FieldReader {
   #take(length: number): number {
     const at = this.#offset;
     if (at + length > this.#bytes.length)
-      this.truncated(`ends at byte ${this.#bytes.length}, wanted ${length} bytes at ${at}`);
+      this.truncated(`ends at byte ${this.#bytes.length}, expected ${length} bytes at offset ${at}`);
     this.#offset = at + length;
     return at;
   }

@@ -45,7 +45,7 @@ export function checkLimits(limits: MachineLimits): void {
   for (const name of ["keyBytesMax", "valueBytesMax", "operationsMax", "nestingMax"] as const) {
     const limit = limits[name];
     if (!Number.isSafeInteger(limit) || limit < 1 || limit > LIMIT_CEILINGS[name])
-      throw new InvariantError(`Limit ${name} is ${limit}, wanted 1 to ${LIMIT_CEILINGS[name]}`);
+      throw new InvariantError(`Limit ${name} is ${limit}, expected 1 to ${LIMIT_CEILINGS[name]}`);
   }
 }
 

@@ -93,9 +93,9 @@ describe("applying", () => {
     const { machine } = new Fixture();
     machine.applyEmpty(7);
     expect(machine.appliedIndex).toBe(7);
-    expect(() => machine.applyEmpty(7)).toThrow("Entry was applied before");
+    expect(() => machine.applyEmpty(7)).toThrow("The entry was already applied");
     expect(() => machine.apply({ index: 7, clusterTimeMs: 0, wallTimeMs: 0 }, put("a", "1"))).toThrow(
-      "Entry was applied before",
+      "The entry was already applied",
     );
   });
 
@@ -107,8 +107,10 @@ describe("applying", () => {
     expect(at.machine.revision).toBe(2);
     expect(plain(at.machine.get(bytes("a")))).toMatchObject({ revision: 2, reply: { rows: [{ value: "1" }] } });
     expect(at.read(range("\0", "\0"))).toMatchObject({ count: 1 });
-    expect(() => at.apply(put("c", "1"))).toThrow("Machine has met a bug and is halted");
-    expect(() => at.machine.freeze({ onlyDirty: true })).toThrow("Machine has met a bug and is halted");
+    expect(() => at.apply(put("c", "1"))).toThrow("The state machine has halted after an internal error");
+    expect(() => at.machine.freeze({ onlyDirty: true })).toThrow(
+      "The state machine has halted after an internal error",
+    );
   });
 
   it("halts rather than run a machine version it does not know [C117]", () => {
@@ -243,7 +245,7 @@ describe("changes", () => {
     expect(at.machine.sweep(1e6)).toBe(false);
     const read = (from: number): unknown => plain(changes.read(ALL, from, { previous: false, units: 9, bytes: 9e9 }));
     expect(read(1)).toMatchObject({ events: [{ row: { value: "2" } }, { row: { value: "3" } }] });
-    expect(() => read(0)).toThrow("Changes were asked for that are gone");
+    expect(() => read(0)).toThrow("The requested changes were already swept");
     held.release();
     at.sweepAll();
     expect(changes.start).toBe(2);
@@ -274,7 +276,7 @@ describe("changes", () => {
     at.machine.checkInvariants();
     expect(changed(at.machine, 5)).toEqual(expected);
     expect(changed(at.machine, 6)).toEqual(expected.slice(3));
-    expect(() => changesFrom(at.machine, 4)).toThrow("Changes were asked for that are compacted");
+    expect(() => changesFrom(at.machine, 4)).toThrow("The requested changes are compacted");
     at.apply({ type: "compact", revision: 6 });
     at.sweepAll();
     at.machine.checkInvariants();

@@ -69,7 +69,7 @@ export class Machine {
 
   constructor(options: MachineOptions) {
     checkLimits(options.limits);
-    invariant(options.quotaBytes > 0, "Quota is not positive");
+    invariant(options.quotaBytes > 0, "The quota must be positive");
     this.#options = options;
     this.#store = new Store(options.decompress, options.pageBytesMax);
   }
@@ -112,9 +112,9 @@ export class Machine {
    * state before it until it is finished. A throw means a bug: nothing of the entry is visible then.
    */
   start(context: EntryContext, command: Command): void {
-    invariant(!this.#broken, "Machine has met a bug and is halted");
+    invariant(!this.#broken, "The state machine has halted after an internal error");
     invariant(this.#current === undefined, "Another command is being applied");
-    invariant(context.index > this.#appliedIndex, "Entry was applied before");
+    invariant(context.index > this.#appliedIndex, "The entry was already applied");
     this.#current = { context, command, work: undefined };
   }
 
@@ -122,7 +122,7 @@ export class Machine {
   advance(units: number): Outcome | undefined {
     const current = this.#current;
     if (this.#broken || current === undefined) throw new InvariantError("No command is being applied");
-    invariant(units > 0, "Units are not positive");
+    invariant(units > 0, "Units must be positive");
     this.#budget.fill(units);
     try {
       current.work ??= this.#begin(current.command, current.context);
@@ -147,9 +147,9 @@ export class Machine {
 
   /** An entry without a command: moves the applied index. */
   applyEmpty(index: number): void {
-    invariant(!this.#broken, "Machine has met a bug and is halted");
+    invariant(!this.#broken, "The state machine has halted after an internal error");
     invariant(this.#current === undefined, "Another command is being applied");
-    invariant(index > this.#appliedIndex, "Entry was applied before");
+    invariant(index > this.#appliedIndex, "The entry was already applied");
     this.#appliedIndex = index;
   }
 
@@ -244,7 +244,7 @@ export class Machine {
 
   /** Any range, a txn without writes, or the history of a key, in slices. For `valueBytesMax` see `View`. */
   read(operation: ReadOperation, valueBytesMax?: number, meter?: ReplyMeter, arena?: ByteArena): ReadTask {
-    invariant(operation.type === "history" || isReadOnly(operation), "Only reads may be read");
+    invariant(operation.type === "history" || isReadOnly(operation), "A read must not contain writes");
     return readTask(this.#store, operation, checkRead(operation, this.#options.limits), valueBytesMax, meter, arena);
   }
 
@@ -295,13 +295,13 @@ export class Machine {
   hash(revision = 0, { history = true } = {}): HashTask {
     const { revision: current, compactRevision } = this.#store;
     const requested = revision === 0 ? current : revision;
-    invariant(requested >= compactRevision && requested <= current, "Hash of a revision that is not there");
+    invariant(requested >= compactRevision && requested <= current, "The revision to hash is not retained");
     return hashTask(this.#store, { revision: requested, compactRevision: history ? compactRevision : requested });
   }
 
   /** The state as of the last finished command, to be paged out while further commands are applied. */
   freeze(options: { readonly onlyDirty: boolean }): FrozenState {
-    invariant(!this.#broken, "Machine has met a bug and is halted");
+    invariant(!this.#broken, "The state machine has halted after an internal error");
     const meta = {
       appliedIndex: this.#appliedIndex,
       clusterTimeMs: this.#clusterTimeMs,
@@ -315,7 +315,7 @@ export class Machine {
   /** Marks a frozen state's changes as clean once all of its pages are durable. */
   checkpointed(frozen: FrozenState): void {
     if (!(frozen instanceof FrozenStore && frozen.isOf(this.#store)))
-      throw new InvariantError("Frozen state is not of this machine");
+      throw new InvariantError("The frozen state belongs to another state machine");
     frozen.committed();
     this.#checkpointed = laterEpochs(this.#checkpointed, frozen.epochs);
   }
@@ -431,7 +431,7 @@ export class Machine {
     // Rejecting a command that other members accept would make this member diverge, so it stops instead.
     if (version > Machine.versionMax)
       throw new InvariantError(
-        `Cluster runs machine version ${version}, this member runs up to ${Machine.versionMax}: upgrade it`,
+        `The cluster runs machine version ${version}, but this member supports only up to ${Machine.versionMax}; upgrade it`,
       );
     this.#version = Math.max(this.#version, version);
     return this.#ok({ type: "ok" });

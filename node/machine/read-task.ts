@@ -128,7 +128,7 @@ export function readReason(reason: RejectionReason): ReadReason {
       return reason;
     default:
       // A compare operand that exceeds the value size limit can never match, so the txn is malformed.
-      invariant(reason === "valueTooLong", () => `Read was refused with ${reason}`);
+      invariant(reason === "valueTooLong", () => `A read was rejected with ${reason}`);
       return "keyTooLong";
   }
 }

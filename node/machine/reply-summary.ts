@@ -64,7 +64,7 @@ function writeSummary(writer: FieldWriter, reply: Reply): void {
     case "leaseKeepAlive":
     case "leaseTimeToLive":
     case "ok":
-      throw new InvariantError("A reply has no facts to keep");
+      throw new InvariantError("This reply type has no summary");
     default:
       unreachable(reply);
   }

@@ -213,7 +213,7 @@ describe("shape and limits", () => {
   });
 
   it("have to be positive and below their ceilings", () => {
-    expect(() => checkLimits({ ...limits, nestingMax: 17 })).toThrow("Limit nestingMax is 17, wanted 1 to 16");
+    expect(() => checkLimits({ ...limits, nestingMax: 17 })).toThrow("Limit nestingMax is 17, expected 1 to 16");
     expect(() => checkLimits({ ...limits, keyBytesMax: 0 })).toThrow("Limit keyBytesMax is 0");
   });
 });

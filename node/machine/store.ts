@@ -152,13 +152,13 @@ export class Store {
    * before any reader can run: inserting a key then avoids copying its path, which is several kilobytes.
    */
   begin(atOnce = false): void {
-    invariant(this.#writerEpoch === 0, "Another writer is at work");
+    invariant(this.#writerEpoch === 0, "Another write is in progress");
     this.#writerEpoch = atOnce ? this.tree.epoch : this.tree.nextEpoch();
   }
 
   /** Commits the writer's changes as the next revision. Without changes, no revision is created. */
   commit(): void {
-    invariant(this.#writerEpoch !== 0, "No writer is at work");
+    invariant(this.#writerEpoch !== 0, "No write is in progress");
     if (this.#sub > 0) this.#setCommitted(viewOf(this.tree.root, this.revision + 1));
     this.ends.commit();
     this.access.ledger.commit();
@@ -232,7 +232,7 @@ export class Store {
 
   /** Sets a live row's expiry (0 for never) without creating a version or revision. Returns whether the key is live. */
   touch(key: Bytes, endMs: number): boolean {
-    invariant(this.#writerEpoch !== 0, "No writer is at work");
+    invariant(this.#writerEpoch !== 0, "No write is in progress");
     const slot = this.tree.seek(key);
     if (slot === 0 || !this.isLive(slot)) return false;
     this.ends.stage(slot, endMs);
@@ -313,7 +313,7 @@ export class Store {
   }
 
   compact(revision: number): void {
-    invariant(revision > this.#compactRevision && revision <= this.revision, "Revision cannot be compacted");
+    invariant(revision > this.#compactRevision && revision <= this.revision, "The revision to compact is out of range");
     this.#compactRevision = revision;
     this.changes.compact(revision);
   }
@@ -343,7 +343,7 @@ export class Store {
   }
 
   #nextRevision(): number {
-    if (this.#writerEpoch === 0) throw new InvariantError("No writer is at work");
+    if (this.#writerEpoch === 0) throw new InvariantError("No write is in progress");
     return this.revision + 1;
   }
 

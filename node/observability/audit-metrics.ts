@@ -8,7 +8,7 @@ export interface AuditSnapshot {
 
 const COUNTERS = [
   ["written", "concord_audit_written_total", "Lines written to the audit log"],
-  ["dropped", "concord_audit_dropped_total", "Requests that are missing from the audit log because it fell behind"],
+  ["dropped", "concord_audit_dropped_total", "Requests missing from the audit log because it fell behind"],
 ] as const;
 
 export function addAuditMetrics(registers: readonly Registry[], now: () => AuditSnapshot | undefined): void {

@@ -14,7 +14,7 @@ export interface AuthSnapshot {
 }
 
 export function addAuthMetrics(registers: readonly Registry[], now: () => AuthSnapshot): void {
-  const help = "1 for the mode of auth in this cluster (off, observe or on), 0 for the others";
+  const help = "1 for the cluster's current auth mode (off, observe or on), 0 for the others";
   addSeries(registers, { name: "concord_auth_mode", help, type: "gauge", labelNames: ["mode"] }, () =>
     MODES.map((mode) => ({ labels: { mode }, value: Number(mode === now().mode) })),
   );
@@ -22,7 +22,7 @@ export function addAuthMetrics(registers: readonly Registry[], now: () => AuthSn
     registers,
     {
       name: "concord_auth_denied_total",
-      help: "Requests that this member refused for lack of a valid credential or of a right",
+      help: "Requests that this member rejected for lack of a valid credential or permission",
       type: "counter",
     },
     () => [{ value: now().denied }],
@@ -31,7 +31,7 @@ export function addAuthMetrics(registers: readonly Registry[], now: () => AuthSn
     registers,
     {
       name: "concord_auth_would_deny_total",
-      help: "Requests that this member allowed in the mode observe, and would refuse with auth on",
+      help: "Requests that this member allowed in dry-run mode (observe) and would reject with auth on",
       type: "counter",
     },
     () => [{ value: now().wouldDeny }],
@@ -40,7 +40,7 @@ export function addAuthMetrics(registers: readonly Registry[], now: () => AuthSn
     registers,
     {
       name: "concord_issuer_refresh_failures",
-      help: "Consecutive failures of this member to refresh the keys of an issuer",
+      help: "Consecutive failures of this member to refresh an issuer's keys",
       type: "gauge",
       labelNames: ["issuer"],
     },
@@ -50,7 +50,7 @@ export function addAuthMetrics(registers: readonly Registry[], now: () => AuthSn
     registers,
     {
       name: "concord_issuer_refresh_timestamp_seconds",
-      help: "When this member last refreshed the keys of an issuer; 0 if it has not since its start",
+      help: "Unix time at which this member last refreshed an issuer's keys; 0 if it has not since it started",
       type: "gauge",
       labelNames: ["issuer"],
     },

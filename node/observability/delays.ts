@@ -52,7 +52,7 @@ export class Delays {
     this.#minute.syncMs = Math.max(this.#minute.syncMs, Math.round(durationMs));
     if (durationMs < SLOW_SYNC_MS || this.#now() - this.#reportedAt < MINUTE_MS) return;
     this.#reportedAt = this.#now();
-    this.#logger.warn("The disk is slow: every write of the cluster waits for the disks of a majority", {
+    this.#logger.warn("The disk is slow, which can delay writes: each one waits for the disks of a majority", {
       code: "slowDisk",
       syncMs: Math.round(durationMs),
     });

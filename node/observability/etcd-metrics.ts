@@ -49,7 +49,7 @@ const GAUGES: readonly Row[] = [
   ["etcd_debugging_mvcc_watch_stream_total", "Open watch streams over gRPC", (now) => now.watchStreams],
   [
     "etcd_debugging_mvcc_slow_watcher_total",
-    "Watches that have not sent all changes yet",
+    "Watches that have not yet caught up",
     (now) => now.activity.laggingWatches,
   ],
 ];
@@ -65,8 +65,8 @@ const COUNTERS: readonly Row[] = [
     "Deletes that this member has applied, including those in transactions",
     (now) => now.activity.deletes,
   ],
-  ["etcd_mvcc_range_total", "Reads at this member, including those in transactions", (now) => now.activity.ranges],
-  ["etcd_mvcc_txn_total", "Transactions at this member with more than one operation", (now) => now.activity.txns],
+  ["etcd_mvcc_range_total", "Reads on this member, including those in transactions", (now) => now.activity.ranges],
+  ["etcd_mvcc_txn_total", "Transactions on this member with more than one operation", (now) => now.activity.txns],
   ["etcd_debugging_mvcc_events_total", "Changes sent to watches", (now) => now.activity.watchedEvents],
   [
     "etcd_debugging_mvcc_db_compaction_keys_total",
@@ -76,12 +76,12 @@ const COUNTERS: readonly Row[] = [
   ["etcd_server_slow_apply_total", "Writes that took longer than 100 ms to apply", (now) => now.activity.slowApplies],
   [
     "etcd_server_heartbeat_send_failures_total",
-    "Heartbeats that this member, as leader, sent later than twice their interval",
+    "Heartbeats that this member, as leader, sent after more than twice the heartbeat interval",
     (now) => now.activity.lateHeartbeats,
   ],
   [
     "etcd_server_slow_read_indexes_total",
-    "Linearizable reads that the leader did not confirm at the first attempt",
+    "Linearizable reads that the leader did not confirm on the first attempt",
     (now) => now.activity.repeatedReads,
   ],
   [
@@ -110,13 +110,13 @@ const INFO: readonly [
 ][] = [
   [
     "etcd_server_version",
-    "Version of etcd's API that this member has",
+    "Version of the etcd API that this member implements",
     ["server_version"],
     ({ etcdVersion }) => [{ server_version: etcdVersion }],
   ],
   [
     "etcd_cluster_version",
-    "Version of etcd's API without the patch level",
+    "Version of the etcd API, without the patch level",
     ["cluster_version"],
     ({ etcdVersion }) => [{ cluster_version: etcdVersion.slice(0, etcdVersion.lastIndexOf(".")) }],
   ],
@@ -162,7 +162,7 @@ const PAIRS: readonly [
   [
     "etcd_network_disconnected_peers_total",
     "counter",
-    "How often the last connection with this member ended",
+    "Number of times that the last connection to the peer closed",
     (peer) => peer.disconnections,
   ],
 ];
@@ -220,12 +220,12 @@ export function addEtcdMetrics(
 function countConsensus(registers: Registry[], node: NodeHandle): (() => void)[] {
   const leaderChanges = new Counter({
     name: "etcd_server_leader_changes_seen_total",
-    help: "How often this member saw a new leader, itself included",
+    help: "Leader changes seen by this member, including its own elections",
     registers,
   });
   const failed = new Counter({
     name: "etcd_server_proposals_failed_total",
-    help: "Writes that failed or have an unknown outcome; what the store refuses does not count",
+    help: "Writes that failed or have an unknown outcome, excluding those that the store rejected",
     registers,
   });
   return [
@@ -276,10 +276,10 @@ function timeDisk(registers: Registry[], node: NodeHandle): (() => void)[] {
   const histograms: readonly [name: string, help: string, tally: Tally][] = [
     [
       "concord_log_sync_seconds",
-      "Duration of a write to the log with its fdatasync; every client's write waits for it",
+      "Duration of a log write, including fdatasync; every client write waits for it",
       syncs,
     ],
-    ["concord_checkpoint_commit_seconds", "Duration of the last, atomic write of a checkpoint", commits],
+    ["concord_checkpoint_commit_seconds", "Duration of a checkpoint's final, atomic write", commits],
     ["etcd_disk_wal_fsync_duration_seconds", "Same as concord_log_sync_seconds", syncs],
     ["etcd_disk_backend_commit_duration_seconds", "Same as concord_checkpoint_commit_seconds", commits],
     ["etcd_debugging_snap_save_total_duration_seconds", "Duration of a complete checkpoint", checkpoints],
@@ -307,7 +307,7 @@ function timePeers(registers: Registry[], node: NodeHandle, peers: () => readonl
     registers,
     {
       name: "etcd_network_peer_round_trip_time_seconds",
-      help: "Round-trip time of pings, over each connection with another member",
+      help: "Round-trip time of pings on each peer connection",
       labelNames: ["To"],
     },
     () => {

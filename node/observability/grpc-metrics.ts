@@ -74,14 +74,14 @@ export function addGrpcMetrics(
     );
   const ofMethod = (method: GrpcTraffic): readonly Operation[] =>
     operations().filter(({ service, name }) => service === method.service && name === method.name);
-  counter("grpc_server_started_total", "Started calls of etcd's methods, over gRPC or the JSON gateway", (method) =>
+  counter("grpc_server_started_total", "Started etcd API calls, over gRPC or the JSON gateway", (method) =>
     sum(ofMethod(method), ({ started }) => started),
   );
   addSeries(
     registers,
     {
       name: "grpc_server_handled_total",
-      help: "Finished calls of etcd's methods, by code",
+      help: "Completed etcd API calls, by code",
       type: "counter",
       labelNames: [...LABEL_NAMES, "grpc_code"],
     },
@@ -94,13 +94,13 @@ export function addGrpcMetrics(
         }));
       }),
   );
-  counter("grpc_server_msg_received_total", "Messages from gRPC clients", (method) => method.receivedMessages);
-  counter("grpc_server_msg_sent_total", "Messages to gRPC clients", (method) => method.sentMessages);
+  counter("grpc_server_msg_received_total", "Messages received from gRPC clients", (method) => method.receivedMessages);
+  counter("grpc_server_msg_sent_total", "Messages sent to gRPC clients", (method) => method.sentMessages);
   addTallies(
     registers,
     {
       name: "grpc_server_handling_seconds",
-      help: "Duration of calls of etcd's methods, over gRPC or the JSON gateway",
+      help: "Duration of etcd API calls, over gRPC or the JSON gateway",
       labelNames: LABEL_NAMES,
     },
     () =>
@@ -113,8 +113,8 @@ export function addGrpcMetrics(
       }),
   );
   for (const [name, help, bytes] of [
-    ["received", "Bytes of messages from gRPC clients", (method: GrpcTraffic) => method.receivedBytes],
-    ["sent", "Bytes of messages to gRPC clients", (method: GrpcTraffic) => method.sentBytes],
+    ["received", "Bytes of messages received from gRPC clients", (method: GrpcTraffic) => method.receivedBytes],
+    ["sent", "Bytes of messages sent to gRPC clients", (method: GrpcTraffic) => method.sentBytes],
   ] as const)
     addSeries(registers, { name: `etcd_network_client_grpc_${name}_bytes_total`, help, type: "counter" }, () => [
       { value: sum(traffic(), bytes) },

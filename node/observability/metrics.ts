@@ -78,11 +78,15 @@ const LOOP_DELAY_RESOLUTION_MS = 20;
 
 const GAUGES: readonly [name: string, help: string, value: (now: NodeSnapshot) => number][] = [
   ["concord_raft_term", "Current Raft term", (now) => now.term],
-  ["concord_raft_commit_index", "Last committed log entry that this member knows", (now) => now.commitIndex],
-  ["concord_raft_applied_index", "Last log entry that this member has applied", (now) => now.appliedIndex],
+  [
+    "concord_raft_commit_index",
+    "Index of the last log entry that this member knows to be committed",
+    (now) => now.commitIndex,
+  ],
+  ["concord_raft_applied_index", "Index of the last log entry that this member has applied", (now) => now.appliedIndex],
   ["concord_raft_is_leader", "1 if this member is the leader", (now) => Number(now.isLeader)],
-  ["concord_raft_has_leader", "1 if this member knows a leader", (now) => Number(now.hasLeader)],
-  ["concord_raft_is_learner", "1 if this member has no vote", (now) => Number(now.isLearner)],
+  ["concord_raft_has_leader", "1 if this member has a leader", (now) => Number(now.hasLeader)],
+  ["concord_raft_is_learner", "1 if this member is a learner", (now) => Number(now.isLearner)],
   ["concord_store_revision", "Current revision of the store", (now) => now.revision],
   ["concord_store_compact_revision", "Revision before which history was discarded", (now) => now.compactRevision],
   [
@@ -91,46 +95,38 @@ const GAUGES: readonly [name: string, help: string, value: (now: NodeSnapshot) =
     (now) => now.databaseBytes,
   ],
   ["concord_store_in_use_bytes", "Size of the data without history", (now) => now.databaseBytesInUse],
-  ["concord_store_quota_bytes", "Quota; beyond it writes are refused", (now) => now.quotaBytes],
+  ["concord_store_quota_bytes", "Storage quota; writes are rejected above it", (now) => now.quotaBytes],
   ["concord_store_compressed_values", "Number of compressed values, including history", (now) => now.compressedValues],
-  ["concord_store_saved_bytes", "Bytes that the compression of values saves", (now) => now.savedBytes],
+  ["concord_store_saved_bytes", "Bytes saved by value compression", (now) => now.savedBytes],
   ["concord_store_keys", "Number of keys", (now) => now.keys],
   ["concord_store_leases", "Number of leases", (now) => now.leases],
   ["concord_store_rows_with_end", "Number of keys with a time to live", (now) => now.rowsWithEnd],
-  [
-    "concord_writes_pending",
-    "Writes that this member received and that have no result yet",
-    (now) => now.pendingWrites,
-  ],
-  ["concord_idempotency_keys", "Number of remembered idempotency keys", (now) => now.idempotencyKeys],
-  ["concord_idempotency_sessions", "Number of remembered write sessions of clients", (now) => now.writeSessions],
+  ["concord_writes_pending", "Writes that this member has received and not yet completed", (now) => now.pendingWrites],
+  ["concord_idempotency_keys", "Number of retained idempotency keys", (now) => now.idempotencyKeys],
+  ["concord_idempotency_sessions", "Number of retained client write sessions", (now) => now.writeSessions],
   [
     "concord_idempotency_bytes",
-    "Size of idempotency keys and write sessions; it counts towards the quota too",
+    "Size of idempotency keys and write sessions; it also counts towards the quota",
     (now) => now.idempotencyBytes,
   ],
   [
     "concord_idempotency_bytes_max",
-    "Most that concord_idempotency_bytes may reach; then new ones are refused",
+    "Limit of concord_idempotency_bytes; new keys and sessions are rejected above it",
     (now) => now.idempotencyBytesMax,
   ],
-  ["concord_cluster_voters", "Members with a vote", (now) => now.voters],
-  ["concord_cluster_learners", "Members without a vote", (now) => now.learners],
+  ["concord_cluster_voters", "Number of voting members", (now) => now.voters],
+  ["concord_cluster_learners", "Number of learners", (now) => now.learners],
   [
     "concord_cluster_machine_version",
     "Version of the commands and formats that the cluster uses",
     (now) => now.machineVersion,
   ],
   ["concord_alarms_active", "Number of active alarms", (now) => now.alarms],
-  ["concord_watches_open", "Open watches at this member", (now) => now.watches],
+  ["concord_watches_open", "Open watches on this member", (now) => now.watches],
   ["concord_connections_open", "Open client connections", (now) => now.connections],
   ["concord_sessions_open", "Open sessions (WebSocket)", (now) => now.sessions],
-  ["concord_session_requests_in_flight", "Unanswered requests of sessions", (now) => now.sessionRequests],
-  [
-    "concord_session_buffered_bytes",
-    "Bytes that wait for clients of sessions to read them",
-    (now) => now.sessionBufferedBytes,
-  ],
+  ["concord_session_requests_in_flight", "Session requests awaiting a response", (now) => now.sessionRequests],
+  ["concord_session_buffered_bytes", "Bytes buffered for session clients to read", (now) => now.sessionBufferedBytes],
   [
     "concord_request_memory_bytes",
     "Estimated memory of large requests and responses in progress",
@@ -138,7 +134,7 @@ const GAUGES: readonly [name: string, help: string, value: (now: NodeSnapshot) =
   ],
   [
     "concord_config_rejected",
-    "1 if the newest configuration file was rejected; the log has the reason",
+    "1 if the latest configuration file was rejected; see the log for the reason",
     (now) => Number(now.isConfigurationRejected),
   ],
   [
@@ -182,7 +178,7 @@ export class NodeMetrics {
     }
     new Counter({
       name: "concord_session_limit_hits_total",
-      help: "How often sessions reached a limit: sessions, frame, requests, watches or buffer",
+      help: "Number of times that a session limit was reached: sessions, frame, requests, watches or buffer",
       labelNames: ["limit"],
       registers,
       collect() {
@@ -241,7 +237,7 @@ export class NodeMetrics {
     let longest = 0;
     new Gauge({
       name: "concord_event_loop_delay_seconds",
-      help: "Delay of the event loop since the last scrape, 99th percentile",
+      help: "99th percentile of the event loop delay since the last scrape",
       registers,
       collect() {
         this.set(beyondResolution(delay.percentile(99)));
@@ -251,7 +247,7 @@ export class NodeMetrics {
     });
     new Gauge({
       name: "concord_event_loop_delay_max_seconds",
-      help: "Longest delay of the event loop since the last scrape",
+      help: "Maximum event loop delay since the last scrape",
       registers,
       // This is collected after the percentile gauge, which records the maximum before resetting the histogram.
       collect() {
@@ -265,7 +261,7 @@ export class NodeMetrics {
 function countRejections(registers: Registry[], node: NodeHandle): () => void {
   const rejections = new Counter({
     name: "concord_writes_not_done_total",
-    help: "Writes at this member that were refused, failed or have an unknown outcome, by reason or error code",
+    help: "Writes on this member that were rejected, failed or have an unknown outcome, by reason or error code",
     labelNames: ["reason"],
     registers,
   });

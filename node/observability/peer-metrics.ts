@@ -19,16 +19,16 @@ export interface PeerSnapshot {
 type Row = readonly [name: string, help: string, value: (peer: PeerSnapshot) => number];
 
 const GAUGES: readonly Row[] = [
-  ["concord_peer_connected", "1 if messages can be sent to this member", (peer) => Number(peer.connected)],
-  ["concord_peer_buffered_bytes", "Bytes that wait to be sent to this member", (peer) => peer.bufferedBytes],
+  ["concord_peer_connected", "1 if messages can be sent to the peer", (peer) => Number(peer.connected)],
+  ["concord_peer_buffered_bytes", "Bytes buffered for sending to the peer", (peer) => peer.bufferedBytes],
 ];
 
 const COUNTERS: readonly Row[] = [
-  ["concord_peer_connections_total", "Connections made with this member, by either side", (p) => p.connections],
-  ["concord_peer_sent_frames_total", "Frames sent to this member", (peer) => peer.sentFrames],
-  ["concord_peer_sent_bytes_total", "Bytes of frames sent to this member", (peer) => peer.sentBytes],
-  ["concord_peer_received_frames_total", "Frames received from this member", (peer) => peer.receivedFrames],
-  ["concord_peer_received_bytes_total", "Bytes of frames received from this member", (peer) => peer.receivedBytes],
+  ["concord_peer_connections_total", "Connections established with the peer, by either side", (p) => p.connections],
+  ["concord_peer_sent_frames_total", "Frames sent to the peer", (peer) => peer.sentFrames],
+  ["concord_peer_sent_bytes_total", "Bytes of frames sent to the peer", (peer) => peer.sentBytes],
+  ["concord_peer_received_frames_total", "Frames received from the peer", (peer) => peer.receivedFrames],
+  ["concord_peer_received_bytes_total", "Bytes of frames received from the peer", (peer) => peer.receivedBytes],
 ];
 
 /** Adds traffic metrics with one series per peer. A removed peer's series disappear. */
@@ -59,7 +59,7 @@ export function addPeerMetrics(registers: Registry[], peers: () => readonly Peer
   }
   new Counter({
     name: "concord_peer_dropped_frames_total",
-    help: "Frames dropped before they were sent: disconnected, full (too much was waiting) or tooLarge",
+    help: "Frames dropped before they were sent: disconnected, full (the send buffer) or tooLarge",
     labelNames: ["peer", "reason"],
     registers,
     collect() {

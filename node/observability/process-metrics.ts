@@ -32,7 +32,8 @@ export function addProcessMetrics(registers: Registry[]): void {
   series("process_start_time_seconds", "Unix time at which the process started", () => performance.timeOrigin / 1000);
   series("process_virtual_memory_bytes", "Virtual memory of the process", virtualBytes);
   for (const name of ["process_open_fds", "os_fd_used"]) series(name, "Open file descriptors", openFiles);
-  for (const name of ["process_max_fds", "os_fd_limit"]) series(name, "Limit of open file descriptors", filesMax);
+  for (const name of ["process_max_fds", "os_fd_limit"])
+    series(name, "Maximum number of open file descriptors", filesMax);
 }
 
 function valuesOf(value: number | undefined): SeriesValue[] {

@@ -15,15 +15,20 @@ export interface QuerySnapshot {
 }
 
 const OF_MEMBER = [
-  ["looked", "counter", "concord_query_rows_looked_total", "Rows that queries and diffs have looked at"],
-  ["unread", "counter", "concord_query_unread_total", "Rows that queries, diffs and watches could not judge"],
-  ["waiting", "gauge", "concord_reads_waiting", "Long reads and indexes that wait for their next turn"],
+  ["looked", "counter", "concord_query_rows_looked_total", "Keys examined by queries and diffs"],
+  [
+    "unread",
+    "counter",
+    "concord_query_unread_total",
+    "Keys that queries, diffs and watches skipped because the filter could not be evaluated",
+  ],
+  ["waiting", "gauge", "concord_reads_waiting", "Long reads and index builds waiting for their next time slice"],
 ] as const;
 
 const OF_INDEX = [
   ["entries", "concord_index_entries", "Number of entries in an index"],
-  ["bytes", "concord_index_bytes", "Size of an index; all together may have a tenth of the quota"],
-  ["lag", "concord_index_lag_changes", "Changes that an index has not read yet"],
+  ["bytes", "concord_index_bytes", "Size of an index; all indexes together may use 10% of the quota"],
+  ["lag", "concord_index_lag_changes", "Changes that an index has not processed yet"],
 ] as const;
 
 export function addQueryMetrics(registers: readonly Registry[], now: () => QuerySnapshot | undefined): void {

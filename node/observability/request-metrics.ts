@@ -40,7 +40,7 @@ export function addRequestMetrics(
   };
   new Counter({
     name: "concord_requests_total",
-    help: "Finished requests, by API (door), operation and status (gRPC code or HTTP status)",
+    help: "Completed requests, by API (door), operation and status (gRPC code or HTTP status)",
     labelNames: ["door", "operation", "status"],
     registers,
     collect() {

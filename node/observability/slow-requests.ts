@@ -30,7 +30,7 @@ export function logSlowRequests(
       const { door, operation } = request;
       const waited = !hasLeader() || performance.now() - durationMs < ledSince;
       if (waited || WAITING_OPERATIONS.has(operation)) return;
-      logger.warn("A request took long", { door, operation, status, durationMs, ...traceFields(request) });
+      logger.warn("Slow request", { door, operation, status, durationMs, ...traceFields(request) });
     }),
   ];
   return () => {

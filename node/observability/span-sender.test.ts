@@ -123,7 +123,7 @@ test("every exporter of a list gets the spans, and what is not understood is a w
     await expect.poll(() => receiver.spans.map(({ name }) => name)).toEqual(["one"]);
     expect(printed.mock.calls).toMatchObject([[{ name: "one" }, {}]]);
     expect(warnings).toEqual([
-      'OTEL_TRACES_EXPORTER has "jaeger", which is ignored: use one of otlp, console, zipkin, none',
+      'OTEL_TRACES_EXPORTER contains "jaeger", which is ignored; use one of otlp, console, zipkin, none',
       expect.stringContaining("OTEL_BSP_SCHEDULE_DELAY"),
     ]);
   } finally {
@@ -136,7 +136,7 @@ test.each([
   [{ EXPORTER_OTLP_ENDPOINT: "xds:///collector", EXPORTER_OTLP_PROTOCOL: "grpc" }, "which grpc cannot send traces to"],
   [
     { EXPORTER_OTLP_ENDPOINT: "127.0.0.1:1", EXPORTER_OTLP_PROTOCOL: "grpc", EXPORTER_OTLP_HEADERS: "a=%0a" },
-    "No traces are sent",
+    "Tracing is disabled",
   ],
 ])("%o turns traces off with a warning", (env, reason) => {
   setVariables(env);

@@ -46,7 +46,7 @@ export class SpanSender {
   readonly #sdk: NodeSDK | undefined;
 
   constructor(options: SpanSenderOptions) {
-    const warn = (reason: string): void => options.logger.warn("A setting needs attention", { reason });
+    const warn = (reason: string): void => options.logger.warn("Tracing configuration warning", { reason });
     const variables = traceVariables(options.endpoint, process.env);
     for (const reason of variables.warnings) warn(reason);
     // The SDK has one global provider. If members share a process, each gets its tracer before the next starts.
@@ -56,7 +56,7 @@ export class SpanSender {
       using _warnings = forwardWarnings(warn);
       if (variables.exporters.length > 0) this.#sdk = startSdk(options, variables);
     } catch (error) {
-      warn(`No traces are sent (${String(error)}): correct the variables that begin with OTEL_`);
+      warn(`Tracing is disabled (${String(error)}); correct the OTEL_* environment variables`);
     }
     this.tracer = trace.getTracer("concord", options.version);
   }
@@ -97,7 +97,7 @@ function startSdk(options: SpanSenderOptions, variables: TraceVariables): NodeSD
   let lastFailure = "";
   setGlobalErrorHandler((error) => {
     const reason = typeof error === "string" ? error : (error.message ?? "");
-    if (!isOtlpOnly && reason !== lastFailure) logger.warn("Traces cannot be sent", { reason });
+    if (!isOtlpOnly && reason !== lastFailure) logger.warn("Cannot export traces", { reason });
     lastFailure = reason;
   });
   const sdk = new NodeSDK(configuration);
@@ -163,8 +163,8 @@ function exporterOf({ protocol, url }: TraceVariables, logger: SpanSenderOptions
     export: (spans, done) =>
       inner.export(spans, (result) => {
         const fails = result.error !== undefined;
-        if (fails && !failing) logger.warn("Traces cannot be sent", { endpoint, reason: String(result.error) });
-        if (!fails && failing) logger.info("Traces are sent again", { endpoint });
+        if (fails && !failing) logger.warn("Cannot export traces", { endpoint, reason: String(result.error) });
+        if (!fails && failing) logger.info("Trace export has recovered", { endpoint });
         failing = fails;
         done(result);
       }),

@@ -31,7 +31,7 @@ export function traceVariables(endpoint: string, env: Variables): TraceVariables
     (env[name] ?? "").split(",").flatMap((given) => {
       const value = given.trim().toLowerCase();
       if (known.includes(value)) return value;
-      if (value !== "") warnings.push(`${name} has "${given}", which is ignored: use one of ${known.join(", ")}`);
+      if (value !== "") warnings.push(`${name} contains "${given}", which is ignored; use one of ${known.join(", ")}`);
       return [];
     });
   const otlpOption = (name: string, known: readonly string[]): string | undefined =>

@@ -31,8 +31,8 @@ export function addTransferMetrics(
   const sent = new Map<string, Transfers>();
   const received = new Map<string, Transfers>();
   for (const [name, help, label, all] of [
-    ["send", "sent to this member", "To", sent],
-    ["receive", "received from this member", "From", received],
+    ["send", "sent to the peer", "To", sent],
+    ["receive", "received from the peer", "From", received],
   ] as const) {
     const counter = (what: string, meaning: string, value: (transfers: Transfers) => number): void =>
       addSeries(
@@ -41,7 +41,8 @@ export function addTransferMetrics(
         () => [...all].map(([id, transfers]) => ({ labels: { [label]: peerName(id) }, value: value(transfers) })),
       );
     counter("success", `Snapshots ${help}`, ({ done }) => done);
-    if (label === "From") counter("failures", "Snapshots from this member that were given up", ({ failed }) => failed);
+    if (label === "From")
+      counter("failures", "Snapshot transfers from the peer that were abandoned", ({ failed }) => failed);
     addTallies(
       registers,
       {

@@ -52,12 +52,12 @@ export class JsonDocument {
   static ofArgument(bytes: Uint8Array, name: string, bytesMax: number): JsonDocument {
     const code = "CONCORD_INVALID_ARGUMENT";
     if (bytes.length > bytesMax)
-      throw new ConcordError(code, `${name} has ${bytes.length} bytes, at most ${bytesMax} are allowed`);
+      throw new ConcordError(code, `${name} has ${bytes.length} bytes; the limit is ${bytesMax}`);
     const document = JsonDocument.of(bytes);
     if (document === "tooLarge") throw new ConcordError(code, `${name} ${TOO_LARGE}`);
     if (document !== undefined) return document;
     if (isUtf8(bytes)) parseJson(new TextDecoder().decode(bytes), name, code);
-    throw new ConcordError(code, `${name} is not JSON in UTF-8`);
+    throw new ConcordError(code, `${name} is not valid UTF-8 JSON`);
   }
 
   /** Names and values in the whole document. */

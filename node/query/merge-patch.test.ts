@@ -23,10 +23,10 @@ test.each([
 
 test.each([
   ["The value is not JSON", "text", "{}"],
-  ["The value has more than 10000 members", WIDE, "{}"],
-  ["The patch has more than 10000 members", "{}", WIDE],
+  ["The value has more than 10000 fields", WIDE, "{}"],
+  ["The patch has more than 10000 fields", "{}", WIDE],
   ["The patch is not JSON in line 1, column 8", "{}", '{"a":1,}'],
-  ['The patch has the member "a" twice', "{}", '{"a":1,"a":2}'],
+  ['The patch has the field "a" twice', "{}", '{"a":1,"a":2}'],
   ['The patch is a JSON Patch ("op": "replace")', "{}", '\ufeff [{"op":"replace","path":"/a","value":2}]'],
   ['The patch is a JSON Patch ("op": "remove")', "[1]", '[{"op":"set","path":"a"},{"\\u006fp":"remove","path":"/0"}]'],
   ["The patch is nested more than 64 levels", "{}", `${'{"a":'.repeat(65)}1${"}".repeat(65)}`],

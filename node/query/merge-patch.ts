@@ -15,13 +15,13 @@ export function parsePatch(bytes: Uint8Array): Patch {
   if (document.kindOf(ROOT) === "array") rejectJsonPatch(bytes);
   const invalid = (problem: string): ConcordError =>
     new ConcordError("CONCORD_INVALID_ARGUMENT", `The patch ${problem}`);
-  const membersOf = memberReader(document, () => invalid(`has more than ${MEMBERS_MAX} members`));
+  const membersOf = memberReader(document, () => invalid(`has more than ${MEMBERS_MAX} fields`));
   const parse = (token: Token, level: number): Patch => {
     if (document.kindOf(token) !== "object") return document.source(token);
     if (level > LEVELS_MAX) throw invalid(`is nested more than ${LEVELS_MAX} levels deep`);
     const members = new Map<string, Patch>();
     for (const [name, value] of membersOf(token)) {
-      if (members.has(name)) throw invalid(`has the member ${JSON.stringify(name.slice(0, 100))} twice`);
+      if (members.has(name)) throw invalid(`has the field ${JSON.stringify(name.slice(0, 100))} twice`);
       members.set(name, parse(value, level + 1));
     }
     return members;
@@ -40,7 +40,7 @@ export function applyPatch(value: Uint8Array | undefined, patch: Patch): Uint8Ar
   if (document === "tooLarge") throw mismatch(TOO_LARGE);
   if (document === undefined) throw mismatch("is not JSON");
   const membersOf = memberReader(document, () =>
-    mismatch(`has more than ${MEMBERS_MAX} members where the patch applies`),
+    mismatch(`has more than ${MEMBERS_MAX} fields where the patch applies`),
   );
   const merge = (token: Token | undefined, change: Patch): string => {
     if (typeof change === "string") return change;

@@ -32,8 +32,8 @@ export function parsePointer(text: string, what: string): Pointer {
 function problemOf(text: string): string | undefined {
   if (Buffer.byteLength(text) > POINTER_BYTES_MAX) return `is longer than ${POINTER_BYTES_MAX} bytes`;
   if (text !== "" && !text.startsWith("/"))
-    return 'is no JSON Pointer: it must begin with a slash, as in "/spec/image"';
-  return /~(?![01])/.test(text) ? 'is no JSON Pointer: in a name, write "~" as "~0" and "/" as "~1"' : undefined;
+    return 'is not a JSON Pointer: it must start with a slash, as in "/spec/image"';
+  return /~(?![01])/.test(text) ? 'is not a JSON Pointer: in a name, write "~" as "~0" and "/" as "~1"' : undefined;
 }
 
 function stepOf(name: string): Step {

@@ -58,13 +58,14 @@ class Parser {
     if (name === "and" || name === "or")
       return { type: name, of: this.#elements(part, "a list of objects").map((each) => this.object(each, level + 1)) };
     this.#tests += 1;
-    if (this.#tests > TESTS_MAX) throw invalid(part, `is one test too many, at most ${TESTS_MAX} are allowed`);
+    if (this.#tests > TESTS_MAX) throw invalid(part, `exceeds the limit of ${TESTS_MAX} conditions`);
     return this.#test(fieldOf(name, part), part);
   }
 
   #test(field: Field, part: Part): Condition {
     const kind = this.#json.kindOf(part.token);
-    if (kind === "array") throw this.#unexpected(part, 'a scalar or operators; for one of several use {"in": […]}');
+    if (kind === "array")
+      throw this.#unexpected(part, 'a scalar or operators; to match any of several values, use {"in": […]}');
     const operators = kind === "object" ? this.#members(part) : new Map([["eq", part]]);
     if (operators.size === 0) throw invalid(part, `has no operator, expected ${OPERATORS}`);
     const exists = operators.get("exists");
@@ -101,13 +102,14 @@ class Parser {
     const type = typeof this.#json.scalar(first[1].token);
     for (const [, part] of others)
       if (typeof this.#json.scalar(part.token) !== type)
-        throw this.#unexpected(part, `a ${type} like ${first[0]}: no value is both a number and a string`);
+        throw this.#unexpected(part, `a ${type}, as in ${first[0]}: a value cannot be both a number and a string`);
   }
 
   #interval(field: Field, operator: string, part: Part): Interval {
     if (operator === "eq") return only(this.#encoded(field, part));
     if (operator === "startsWith") return beginningWith(encodeScalar(this.#text(field, part)));
-    if (!BOUNDS.includes(operator)) throw invalid(part, `is no operator, expected ${OPERATORS}${hintFor(operator)}`);
+    if (!BOUNDS.includes(operator))
+      throw invalid(part, `is not an operator, expected ${OPERATORS}${hintFor(operator)}`);
     const bound = this.#scalar(field, part);
     if (typeof bound !== "number" && typeof bound !== "string") throw this.#unexpected(part, "a number or a string");
     const itself = only(this.#json.encoded(part.token));
@@ -119,7 +121,7 @@ class Parser {
   #among(field: Field, part: Part): Set<Encoded> {
     const values = this.#elements(part, "a list of scalars");
     if (values.length > IN_VALUES_MAX)
-      throw invalid(part, `has ${values.length} values, at most ${IN_VALUES_MAX} are allowed`);
+      throw invalid(part, `has ${values.length} values; the limit is ${IN_VALUES_MAX}`);
     return new Set(values.map((each) => this.#encoded(field, each)));
   }
 
@@ -128,15 +130,15 @@ class Parser {
     if (this.#patternSize > PATTERN_SIZE_MAX)
       throw invalid(
         part,
-        `is too large: with their repetitions written out, the patterns of a where may have ${PATTERN_SIZE_MAX} parts`,
+        `is too large: with repetitions expanded, the patterns in a where may have at most ${PATTERN_SIZE_MAX} elements`,
       );
     const pattern = compilePattern(source);
-    if (typeof pattern === "string") throw invalid(part, `is no pattern in RE2 syntax: ${pattern}`);
+    if (typeof pattern === "string") throw invalid(part, `is not a valid RE2 pattern: ${pattern}`);
     return pattern;
   }
 
   #text(field: Field, part: Part): string {
-    if (typeOf(field) === "number") throw invalid(part, "tests a string, and this field is a number");
+    if (typeOf(field) === "number") throw invalid(part, "applies only to strings, but this field is a number");
     const text = this.#scalar(field, part);
     if (typeof text !== "string") throw this.#unexpected(part, "a string");
     return text;
@@ -161,7 +163,7 @@ class Parser {
     for (const [name, value] of this.#json.members(token)) {
       const part = { token: value, at: /^[a-z$]+$/i.test(name) ? `${at}.${name}` : `${at}[${JSON.stringify(name)}]` };
       // JSON.parse would keep the last one, and a delete would then select more rows than its author meant.
-      if (members.has(name)) throw invalid(part, 'occurs twice; put both tests into one object, or into "and"');
+      if (members.has(name)) throw invalid(part, 'occurs twice; put both conditions in one object, or in "and"');
       members.set(name, part);
     }
     return members;
@@ -192,7 +194,7 @@ function fieldOf(name: string, part: Part): Field {
   const path = name.startsWith("$") ? "/env" : `/${name.replaceAll(".", "/")}`;
   throw invalid(
     part,
-    `is not known, expected a path such as ${JSON.stringify(path)}, or one of and, or, not, ${FIELDS.join(", ")}`,
+    `is not a known field, expected a path such as ${JSON.stringify(path)}, or one of and, or, not, ${FIELDS.join(", ")}`,
   );
 }
 
@@ -204,8 +206,8 @@ function typeOf(place: Field): "string" | "number" | undefined {
 
 /** Gives hints for operators from other databases. */
 function hintFor(operator: string): string {
-  if (/^\$?(ne|neq|nin|not)$/.test(operator)) return '; to negate a test, write {"not": {"/env": "prod"}}';
-  return operator.startsWith("$") ? '; operators have no "$"' : "";
+  if (/^\$?(ne|neq|nin|not)$/.test(operator)) return '; to negate a condition, write {"not": {"/env": "prod"}}';
+  return operator.startsWith("$") ? '; write operators without "$"' : "";
 }
 
 function invalid({ at }: Part, problem: string): ConcordError {

@@ -78,11 +78,11 @@ const HEARTBEATS_PER_ELECTION_MIN = 3;
 /** Validates the options and the constraints between them. */
 export function checkOptions(options: CoreOptions): void {
   const { electionTimeoutTicks, heartbeatTicks } = options;
-  invariant(options.id !== "", "A member needs an id");
+  invariant(options.id !== "", "id must not be empty");
   invariant(Number.isSafeInteger(heartbeatTicks) && heartbeatTicks >= 1, "heartbeatTicks must be at least 1");
   invariant(
     Number.isSafeInteger(electionTimeoutTicks) && electionTimeoutTicks >= HEARTBEATS_PER_ELECTION_MIN * heartbeatTicks,
-    "electionTimeoutTicks must be at least 3 heartbeatTicks",
+    "electionTimeoutTicks must be at least 3 times heartbeatTicks",
   );
   invariant(options.appendBytesMax >= 1, "appendBytesMax must be at least 1");
   invariant(options.inflightMessagesMax >= 1, "inflightMessagesMax must be at least 1");

@@ -256,7 +256,7 @@ export class RaftCore {
   checkInvariants(): void {
     checkState(this.#state);
     const durable = this.#pendingHardStates.length === 0 && !this.#hardStateChanged();
-    invariant(!durable || this.#state.hardStateIsDurable(), "Hard state is neither durable nor on its way");
+    invariant(!durable || this.#state.hardStateIsDurable(), "Hard state is neither durable nor being persisted");
   }
 
   #tick(): void {
@@ -359,7 +359,7 @@ export class RaftCore {
 
   #persisted(ready: number): void {
     const state = this.#state;
-    invariant(ready <= this.#lastReady, "A ready was reported durable before it was handed out");
+    invariant(ready <= this.#lastReady, "A Ready was reported durable before it was issued");
     state.log.persisted(ready);
     while ((this.#pendingHardStates[0]?.ready ?? Infinity) <= ready) {
       const hardState = this.#pendingHardStates.shift();

@@ -75,7 +75,7 @@ export class RaftLog {
     this.#applied = applied;
     this.#durable = this.#lastIndex;
     this.#handed = this.#lastIndex;
-    invariant(applied >= base.index && applied <= this.#lastIndex, "Recovered applied index lies outside the log");
+    invariant(applied >= base.index && applied <= this.#lastIndex, "Recovered applied index is outside the log");
     for (const [i, entry] of entries.entries()) {
       invariant(entry.index === base.index + 1 + i, "Recovered entries have a gap");
     }
@@ -128,7 +128,7 @@ export class RaftLog {
     let bytes = 0;
     for (let index = from; index <= to && entries.length < countMax; index += 1) {
       const entry = this.entryAt(index);
-      invariant(entry !== undefined, "Log has a hole");
+      invariant(entry !== undefined, "Log has a gap");
       bytes += entryBytes(entry);
       if (bytes > bytesMax && index > from) break;
       entries.push(entry);
@@ -148,8 +148,8 @@ export class RaftLog {
 
   /** Appends at the end. The entry's index must be the next one. */
   push(entry: Entry): void {
-    invariant(entry.index === this.#lastIndex + 1, "Appended entry is not the next one");
-    invariant(entry.term >= this.#lastTerm, "Appended entry has a lower term than the log's end");
+    invariant(entry.index === this.#lastIndex + 1, "Appended entry does not have the next index");
+    invariant(entry.term >= this.#lastTerm, "Appended entry has a lower term than the last entry");
     this.#slots.push(entry);
     this.#lastIndex = entry.index;
     this.#lastTerm = entry.term;
@@ -192,7 +192,7 @@ export class RaftLog {
   /** @returns whether the commit index moved */
   commitTo(index: Index): boolean {
     if (index <= this.#commit) return false;
-    invariant(index <= this.#lastIndex, "Commit index lies behind the log's end");
+    invariant(index <= this.#lastIndex, "Commit index is past the end of the log");
     this.#commit = index;
     return true;
   }
@@ -259,7 +259,7 @@ export class RaftLog {
   /** Moves the applied index. `onConfiguration` sees the configuration entries passed on the way, in order. */
   appliedTo(index: Index, onConfiguration: (entry: Entry) => void): void {
     if (index <= this.#applied) return;
-    invariant(index <= this.#applying, "Applied index lies behind what was handed out");
+    invariant(index <= this.#applying, "Applied index is past the entries issued for applying");
     this.#applied = index;
     while ((this.#configurations[0] ?? Infinity) <= index) {
       const entry = this.entryAt(this.#configurations.shift() ?? 0);
@@ -316,28 +316,31 @@ export class RaftLog {
 
   checkInvariants(): void {
     invariant(this.#slots.length - this.#head === this.#lastIndex - this.#packedTo, "Log length and indexes disagree");
-    invariant(this.#base <= this.#packedTo && this.#packedTo <= this.#commit, "Packed entries are not committed ones");
-    invariant(this.#base <= this.#applied, "Log is compacted behind the applied index");
-    invariant(this.#applied <= this.#applying, "Applied index is above what was handed out");
-    invariant(this.#applying <= this.#commit, "Uncommitted entries were handed out");
-    invariant(this.#commit <= this.#lastIndex, "Commit index lies behind the log's end");
+    invariant(this.#base <= this.#packedTo && this.#packedTo <= this.#commit, "Packed entries are not all committed");
+    invariant(this.#base <= this.#applied, "Log is compacted past the applied index");
+    invariant(this.#applied <= this.#applying, "Applied index is past the entries issued for applying");
+    invariant(this.#applying <= this.#commit, "Uncommitted entries were issued for applying");
+    invariant(this.#commit <= this.#lastIndex, "Commit index is past the end of the log");
     invariant(this.#durableCommit <= this.#commit, "Durable commit index is ahead of the commit index");
     invariant(
       this.#configurations.every((index) => index > this.#applying || index <= this.#durableCommit),
-      "A configuration was handed out before its commit was durable",
+      "A configuration was issued for applying before its commit was durable",
     );
-    invariant(this.#durable <= this.#handed && this.#handed <= this.#lastIndex, "Durable, handed, last out of order");
+    invariant(
+      this.#durable <= this.#handed && this.#handed <= this.#lastIndex,
+      "The durable, issued and last indexes are out of order",
+    );
     let term = this.#baseTerm;
     let configurations = 0;
     for (let index = this.#base + 1; index <= this.#lastIndex; index += 1) {
       const entry = this.entryAt(index);
       invariant(entry?.index === index, "Log entry has the wrong index");
-      invariant(entry.term >= term, "Terms descend along the log");
+      invariant(entry.term >= term, "Terms decrease along the log");
       term = entry.term;
       if (entry.type === "configuration" && index > this.#applied) configurations += 1;
     }
     invariant(term === this.#lastTerm, "Last term is wrong");
-    invariant(configurations === this.#configurations.length, "Configuration entries are miscounted");
+    invariant(configurations === this.#configurations.length, "The configuration entry count is wrong");
   }
 
   // A configuration is applied only once its commit is durable. Otherwise a crash could revert the member to the
@@ -351,7 +354,7 @@ export class RaftLog {
   #packTo(index: Index): void {
     for (; this.#packedTo < index; this.#packedTo += 1, this.#head += 1) {
       const entry = this.#slots[this.#head];
-      invariant(entry !== undefined, "Log has a hole");
+      invariant(entry !== undefined, "Log has a gap");
       this.#packed.push(entry);
       this.#slots[this.#head] = undefined;
     }
@@ -362,9 +365,9 @@ export class RaftLog {
   }
 
   #cutFrom(index: Index): void {
-    invariant(index > this.#commit, "A committed entry would be cut");
+    invariant(index > this.#commit, "A committed entry would be truncated");
     const term = this.termAt(index - 1);
-    invariant(term !== undefined, "The log is cut before its beginning");
+    invariant(term !== undefined, "The log would be truncated before its first entry");
     this.#slots.length = this.#head + index - this.#packedTo - 1;
     this.#lastIndex = index - 1;
     this.#lastTerm = term;

@@ -20,6 +20,6 @@ test.each([4, 5, 6, 8, 10])("returns every entry after %i unchanged when the ear
     expect(packed.entryAt(entry.index)).toEqual(entry);
     expect(packed.termAt(entry.index)).toBe(entry.term);
   }
-  expect(() => packed.entryAt(dropped === 5 ? 4 : dropped)).toThrow("not among the packed");
-  expect(() => packed.entryAt(11)).toThrow("not among the packed");
+  expect(() => packed.entryAt(dropped === 5 ? 4 : dropped)).toThrow("is not packed");
+  expect(() => packed.entryAt(11)).toThrow("is not packed");
 });

@@ -36,7 +36,7 @@ export class PackedEntries {
   entryAt(index: Index): Entry {
     const { firstIndex, term, change, buffer, spans } = this.#runOf(index);
     const at = 2 * (index - firstIndex);
-    invariant(at < spans.length, "Entry is not among the packed ones");
+    invariant(at < spans.length, "Entry is not packed");
     const data = new Uint8Array(buffer, spans[at], spans[at + 1]);
     return change === undefined
       ? { type: "normal", index, term, data }
@@ -60,7 +60,7 @@ export class PackedEntries {
       else high = middle - 1;
     }
     const run = this.#runs[low];
-    invariant(run !== undefined && run.firstIndex <= index, "Entry is not among the packed ones");
+    invariant(run !== undefined && run.firstIndex <= index, "Entry is not packed");
     return run;
   }
 }

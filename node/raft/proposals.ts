@@ -7,7 +7,7 @@ import { type ConfigurationChange, type MemberId, NONE, type ProposeResult, type
 
 /** Appends normal entries at the leader, all or none. */
 export function proposeEntries(state: CoreState, data: readonly Uint8Array[]): ProposeResult {
-  invariant(data.length > 0, "A proposal has no entry");
+  invariant(data.length > 0, "A proposal has no entries");
   const { leadership, log, term } = state;
   if (leadership === undefined) return { ok: false, reason: "notLeader" };
   if (leadership.transferee !== NONE) return { ok: false, reason: "transferring" };

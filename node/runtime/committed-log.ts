@@ -53,7 +53,10 @@ export async function* committedLog(replica: Replica, after: Index): AsyncGenera
 export async function* fullLog({ core, environment, machine }: Replica, after: Index): AsyncGenerator<Uint8Array> {
   const { leader, lastIndex } = core.status();
   if (leader !== NONE)
-    throw new ConcordError("CONCORD_INVALID_ARGUMENT", "This member has a leader: its cluster is not lost");
+    throw new ConcordError(
+      "CONCORD_INVALID_ARGUMENT",
+      "This member has a leader, so its cluster is not lost; request only committed entries",
+    );
   yield encodeLogHeader({ groupId: GROUP_ID, clusterId: machine.clusterId, after });
   for (let index = after; index < lastIndex;) {
     const entries = core.entries(index + 1, lastIndex, SLICE_BYTES);
@@ -71,7 +74,7 @@ function rejectCompacted({ core, machine }: Replica, after: Index): void {
 }
 
 function compacted(after: Index): ConcordError {
-  return new ConcordError("CONCORD_COMPACTED", `The log behind entry ${after} is no longer there`);
+  return new ConcordError("CONCORD_COMPACTED", `The log after entry ${after} has been compacted; take a new snapshot`);
 }
 
 /** Returns a time (unix ms) such that every write acknowledged before it has been applied here. */

@@ -20,7 +20,7 @@ function whyNot(info: NodeInfo): string {
   const others = alarms.filter(({ member }) => member !== memberId);
   if (others.length === alarms.length) {
     const names = others.map(({ member }) => members.find(({ id }) => id === member)?.name ?? member);
-    return `Writes are refused (NOSPACE): no room at ${names.join(", ")}. This tells what to do: concord status`;
+    return `Writes are rejected (NOSPACE): ${names.join(", ")} ran out of space. For the next steps, run: concord status`;
   }
   const historyBytes = databaseBytes - databaseBytesInUse - idempotencyBytes;
   const use = { name, databaseBytes, historyBytes, quotaBytes, autoCompaction };

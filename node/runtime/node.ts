@@ -89,7 +89,7 @@ export class ConcordNode implements NodeApi {
     if (this.#replica().machine.version < Machine.versionMax) {
       await this.#membership({ type: "raiseVersion", version: Machine.versionMax }, options);
       await this.barrier(options).catch((cause: unknown) => {
-        const message = "The machine version is raised, but this member has not applied that yet";
+        const message = "The machine version was raised, but this member has not applied the change yet";
         throw new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause });
       });
     }
@@ -116,9 +116,13 @@ export class ConcordNode implements NodeApi {
       return reply instanceof Promise ? { ...outcome, reply: await reply } : outcome;
     } catch (cause) {
       if (!ConcordError.is(cause)) throw cause;
-      throw new ConcordError("CONCORD_OUTCOME_UNKNOWN", `The write is done, its answer is lost: ${cause.message}`, {
-        cause,
-      });
+      throw new ConcordError(
+        "CONCORD_OUTCOME_UNKNOWN",
+        `The write was applied, but its response was lost: ${cause.message}`,
+        {
+          cause,
+        },
+      );
     }
   }
 
@@ -264,7 +268,8 @@ export class ConcordNode implements NodeApi {
     while (!replica.betweenEntries) await this.#turn();
     const { machine, core } = replica;
     const term = core.termAt(machine.appliedIndex);
-    if (term === undefined) throw new ConcordError("CONCORD_UNHEALTHY", "This member has no whole state yet");
+    if (term === undefined)
+      throw new ConcordError("CONCORD_UNHEALTHY", "This member does not have a complete state yet; retry later");
     replica.events.snapshot("taken", "", machine.appliedIndex);
     yield* backupChunks(replica, term);
   }
@@ -300,7 +305,7 @@ export class ConcordNode implements NodeApi {
       const triedMs = Math.min(TRANSFER_TRY_MS, deadline - environment.now());
       await this.transfer("", { timeoutMs: Math.max(1, triedMs) }).catch((error: unknown) => (reason = error));
     }
-    if (core.role === "leader") logger.warn("Leadership was not handed over", { error: String(reason) });
+    if (core.role === "leader") logger.warn("Leadership was not transferred", { error: String(reason) });
   }
 
   async ready(options: RequestOptions = {}): Promise<void> {
@@ -312,14 +317,17 @@ export class ConcordNode implements NodeApi {
           await this.barrier({ ...options, timeoutMs: Math.max(1, deadline - environment.now()) });
           if (isListed(this.#replica(), this.#member.options)) return;
           if (environment.now() >= deadline)
-            throw new ConcordError("CONCORD_TIMEOUT", "The member list lacks this member's name or client URLs so far");
+            throw new ConcordError(
+              "CONCORD_TIMEOUT",
+              "This member's name or client URLs are not in the member list yet",
+            );
         } catch (error) {
           // The read fails immediately without a majority, but one may form before the deadline.
           if (!ConcordError.is(error) || error.code !== "CONCORD_NO_LEADER" || environment.now() >= deadline)
             throw error;
         }
       } else if (environment.now() >= deadline)
-        throw new ConcordError("CONCORD_TIMEOUT", `The member is ${this.#member.state}`);
+        throw new ConcordError("CONCORD_TIMEOUT", `Timed out while the member's state is ${this.#member.state}`);
       if (options.signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
       await new Promise<void>((resolve) => environment.timer(20, resolve));
     }

@@ -154,13 +154,11 @@ function isOperation(command: Command): command is Command & Operation {
 }
 
 function responseTooLarge(bytesMax: number): ConcordError {
-  return tooLarge(`The response would take more than ${bytesMax} bytes; read fewer keys at a time`);
+  return tooLarge(`The response would exceed ${bytesMax} bytes; read fewer keys at a time`);
 }
 
 function tooManyVisits(visitsMax: number): ConcordError {
-  return tooLarge(
-    `The ranges of the transaction cover more than ${visitsMax} keys together; use fewer or narrower ranges`,
-  );
+  return tooLarge(`The transaction's ranges cover more than ${visitsMax} keys in total; use fewer or narrower ranges`);
 }
 
 function tooLarge(message: string): ConcordError {

@@ -28,7 +28,7 @@ export async function restoredMachine(
     return restorer.finish();
   } catch (cause) {
     if (!(cause instanceof CodecError || cause instanceof CorruptPageError)) throw cause;
-    throw new ConcordError("CONCORD_INVALID_ARGUMENT", `This is no whole backup of Concord: ${cause.message}`, {
+    throw new ConcordError("CONCORD_INVALID_ARGUMENT", `This is not a complete Concord backup: ${cause.message}`, {
       cause,
     });
   }

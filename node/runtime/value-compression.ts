@@ -61,7 +61,7 @@ export class ValueCompression {
     const bytes = compressedBytes(reply, valueBytesMax);
     if (bytes === 0) return reply;
     if (bytes <= PLAIN_BYTES_MAX) return this.#plain(reply, valueBytesMax) as Promise<R>;
-    const message = `The answer is larger than ${PLAIN_BYTES_MAX} bytes; ask for fewer rows at a time`;
+    const message = `The response is larger than ${PLAIN_BYTES_MAX} bytes; request fewer keys at a time`;
     throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
   }
 

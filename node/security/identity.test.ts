@@ -47,14 +47,14 @@ describe("the owner of a certificate", () => {
   ])("is refused as %s [C25]", async (uri) => {
     expect(await identityOf(uri)).toEqual({
       ok: false,
-      reason: `the certificate names no member or role: ${JSON.stringify(uri)}`,
+      reason: `the certificate's URI does not identify a member or role: ${JSON.stringify(uri)}`,
     });
   });
 
   it("is refused when there are several", async () => {
     expect(await identityOf(memberUri("u", "m1"), memberUri("u", "m2"))).toEqual({
       ok: false,
-      reason: "the certificate names 2 owners, wanted one",
+      reason: "the certificate has 2 identity URIs, expected one",
     });
   });
 

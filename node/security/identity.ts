@@ -35,10 +35,13 @@ export function certificateIdentity(
     .map((name) => name.value);
   const [uri] = uris;
   if (uri === undefined) return { ok: true, identity: undefined };
-  if (uris.length > 1) return { ok: false, reason: `the certificate names ${uris.length} owners, wanted one` };
+  if (uris.length > 1) return { ok: false, reason: `the certificate has ${uris.length} identity URIs, expected one` };
   const identity = parseIdentity(uri);
   if (identity === undefined)
-    return { ok: false, reason: `the certificate names no member or role: ${JSON.stringify(uri.slice(0, 512))}` };
+    return {
+      ok: false,
+      reason: `the certificate's URI does not identify a member or role: ${JSON.stringify(uri.slice(0, 512))}`,
+    };
   return { ok: true, identity };
 }
 

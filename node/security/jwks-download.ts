@@ -27,7 +27,7 @@ export interface DownloadOptions {
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` */
 export function keysIn(document: unknown, source: string): readonly unknown[] {
   if (isObject(document) && Array.isArray(document["keys"])) return document["keys"];
-  throw invalidArgument(`${source} is no JSON Web Key Set, expected {"keys": [{"kty": …}]}`);
+  throw invalidArgument(`${source} is not a JSON Web Key Set, expected {"keys": [{"kty": …}]}`);
 }
 
 /** Returns the first URL that a download requests. @throws ConcordError `CONCORD_INVALID_ARGUMENT` */
@@ -47,9 +47,8 @@ async function discover(address: URL, url: string, options: DownloadOptions): Pr
   const found = await download(address, options);
   const { issuer, jwks_uri: keysUrl } = isObject(found) ? found : {};
   if (typeof issuer !== "string" || typeof keysUrl !== "string")
-    throw invalidArgument(`${address.href} lacks issuer or jwks_uri. Give the address of the keys with --keys-url`);
-  if (issuer !== url)
-    throw invalidArgument(`The provider calls itself ${quoted(issuer)}, and --url must be exactly the same`);
+    throw invalidArgument(`${address.href} has no issuer or jwks_uri. Specify the key set's URL with --keys-url`);
+  if (issuer !== url) throw invalidArgument(`The provider's issuer is ${quoted(issuer)}; --url must match it exactly`);
   // A remote provider must not make a member request its own loopback ports.
   return secureUrl(keysUrl, LOOPBACK.test(address.hostname));
 }
@@ -59,7 +58,7 @@ function secureUrl(address: string, allowsLoopback: boolean): URL {
   if (url?.protocol === "https:") return url;
   if (url?.protocol === "http:" && allowsLoopback && LOOPBACK.test(url.hostname)) return url;
   throw invalidArgument(
-    `Keys are fetched only over https://, not from ${quoted(address)}. Give them with --keys-url or --keys-file`,
+    `Keys are fetched only over https://, not from ${quoted(address)}. Provide them with --keys-url or --keys-file`,
   );
 }
 
@@ -73,7 +72,7 @@ async function download(url: URL, options: DownloadOptions): Promise<unknown> {
     throw new Error(status < 400 ? `a redirect to ${quoted(headers.location)} is not followed` : `status ${status}`);
   } catch (error) {
     const address = `${url.origin}${url.pathname}`;
-    throw new ConcordError("CONCORD_ISSUER_UNREACHABLE", `${address} cannot be read: ${reasonOf(error)}`);
+    throw new ConcordError("CONCORD_ISSUER_UNREACHABLE", `Cannot fetch ${address}: ${reasonOf(error)}`);
   }
 }
 
@@ -124,7 +123,7 @@ async function textOf(response: IncomingMessage): Promise<string> {
   let bytes = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > DOCUMENT_BYTES_MAX) throw new Error(`it has more than ${DOCUMENT_BYTES_MAX} bytes`);
+    if (bytes > DOCUMENT_BYTES_MAX) throw new Error(`the response is larger than ${DOCUMENT_BYTES_MAX} bytes`);
     chunks.push(chunk);
   }
   return new TextDecoder().decode(Buffer.concat(chunks));

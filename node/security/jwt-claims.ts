@@ -73,7 +73,7 @@ function checkAudience({ audiences, audienceClaim = "aud" }: IssuerRequest, clai
   if (found.some((each) => audiences.includes(each))) return undefined;
   const expected = audiences.join(" or ");
   if (found.length > 0)
-    return `The JWT is for another audience than ${expected}: ${quoted(found.join(", "))}. Check the issuer's --audiences`;
+    return `The JWT's audience is ${quoted(found.join(", "))}, expected ${expected}. Check the issuer's --audiences`;
   return `The JWT has no audience: its ${audienceClaim} claim is missing. Request a token for ${expected}, or set the issuer's --audience-claim`;
 }
 
@@ -89,7 +89,7 @@ function missingSubject(name: string, claims: JsonObject): string {
   if (claimOf(claims["_claim_names"], name) !== undefined)
     return `The provider left the ${name} claim out of the JWT because it is too large. Have it send fewer values`;
   const present = quoted(Object.keys(claims).join(", "));
-  return `The JWT has no text in the claim ${name}; its claims are ${present}. Check the issuer's --subject-claim`;
+  return `The JWT's ${name} claim is missing or not a string; its claims are ${present}. Check the issuer's --subject-claim`;
 }
 
 /**

@@ -59,12 +59,15 @@ export function verifyingKeys(jwks: readonly unknown[], allowed = ALL): Verifyin
 export function keysToStore(jwks: readonly unknown[], allowed = ALL): Jwk[] {
   const secret = jwks.findIndex(isPrivateKey);
   if (secret >= 0)
-    throw new ConcordError("CONCORD_INVALID_ARGUMENT", `/keys/${secret} is a secret key, expected only public ones`);
+    throw new ConcordError(
+      "CONCORD_INVALID_ARGUMENT",
+      `/keys/${secret} is a private or symmetric key; provide only public keys`,
+    );
   const keys = verifyingKeys(jwks, allowed);
   if (keys.length > 0) return keys.map(({ jwk }) => jwk);
   throw new ConcordError(
     "CONCORD_INVALID_ARGUMENT",
-    `No key is for signatures with one of ${allowed.join(", ")}. RSA needs ${RSA_BITS.min} to ${RSA_BITS.max} bits`,
+    `No key can verify signatures with any of ${allowed.join(", ")}. RSA keys need ${RSA_BITS.min} to ${RSA_BITS.max} bits`,
   );
 }
 

@@ -105,8 +105,8 @@ test("only public keys that are fit for signatures are stored", () => {
     { kty: "future" },
   ];
   expect(keysToStore([...useless, jwkOf(rsa.publicKey, { x5c: ["…"] })])).toEqual([jwkOf(rsa.publicKey)]);
-  expect(() => keysToStore(useless)).toThrow("No key is for signatures");
-  expect(() => keysToStore([jwkOf(rsa.privateKey)])).toThrow("/keys/0 is a secret key");
+  expect(() => keysToStore(useless)).toThrow("No key can verify signatures");
+  expect(() => keysToStore([jwkOf(rsa.privateKey)])).toThrow("/keys/0 is a private or symmetric key");
 });
 
 test.each<[string, string, object]>([

@@ -70,7 +70,7 @@ export function load(contents: Contents, files: TlsFiles, protocol: TlsProtocol 
   const pairOf = (certificate: PemSource | undefined, key: PemSource | undefined) =>
     certificate && key && readPair(certificate, key);
   const server = pairOf(source("certificateFile"), source("privateKeyFile"));
-  if (server === undefined) throw invalidConfiguration("TLS needs a certificate and its key");
+  if (server === undefined) throw invalidConfiguration("TLS requires a certificate and its private key");
   const own = server.chain[0] as X509Certificate;
   const trusted = source("trustedCaFile");
   const authorities = trusted === undefined ? [] : readCertificates(trusted);
@@ -98,7 +98,10 @@ export function load(contents: Contents, files: TlsFiles, protocol: TlsProtocol 
     context = createSecureContext(material);
     if (client !== server) createSecureContext(clientMaterial);
   } catch (cause) {
-    throw invalidConfiguration(`"${files.certificateFile}" and the files beside it are not accepted by OpenSSL`, cause);
+    throw invalidConfiguration(
+      `OpenSSL rejected "${files.certificateFile}" or the TLS files configured with it`,
+      cause,
+    );
   }
   const { fingerprint, notAfter, subject } = certificateInfo(own);
   return {

@@ -27,7 +27,7 @@ export async function verifyPassword(password: string, hash: string): Promise<bo
 /** Keyboards compose "é" in two ways, so the text is normalized first (RFC 8265). */
 async function derive(password: string, nonce: Buffer): Promise<Buffer> {
   if (!Object.hasOwn(crypto, "argon2"))
-    throw new ConcordError("CONCORD_UNIMPLEMENTED", `Passwords need Node.js 24.7 or newer, not ${process.version}`);
+    throw new ConcordError("CONCORD_UNIMPLEMENTED", `Passwords require Node.js 24.7 or newer, not ${process.version}`);
   const parameters = { ...COST, message: password.normalize("NFC"), nonce, tagLength: HASH_BYTES };
   return promisify(crypto.argon2)("argon2id", parameters);
 }

@@ -28,20 +28,29 @@ export function checkPeer(
   const theirs = found.identity;
   if (own === undefined && theirs === undefined) return checkPlain(certificate, role, host);
   if (own?.type !== "member")
-    return { ok: false, reason: "the peer's certificate names its owner, the own one names no member" };
-  if (theirs?.type !== "member") return { ok: false, reason: "the certificate names no member" };
+    return {
+      ok: false,
+      reason: "the peer's certificate has an identity URI, but this member's certificate does not identify a member",
+    };
+  if (theirs?.type !== "member") return { ok: false, reason: "the certificate does not identify a member" };
   if (theirs.clusterUid !== own.clusterUid)
-    return { ok: false, reason: `the certificate is of cluster "${theirs.clusterUid}", wanted "${own.clusterUid}"` };
+    return {
+      ok: false,
+      reason: `the certificate belongs to cluster "${theirs.clusterUid}", expected "${own.clusterUid}"`,
+    };
   const usages = certificateInfo(certificate).usages;
   const missing = Object.entries(CERTIFICATE_USAGES).filter(([, oid]) => !usages.includes(oid));
   if (missing.length > 0)
-    return { ok: false, reason: `the certificate lacks the usage ${missing.map(([name]) => name).join(" and ")}` };
+    return {
+      ok: false,
+      reason: `the certificate lacks the extended key usage ${missing.map(([name]) => name).join(" and ")}`,
+    };
   return { ok: true, memberName: theirs.name };
 }
 
 function checkPlain(certificate: X509Certificate, role: "client" | "server", host: string): CertificateDecision {
   if (role === "client" || isFor(certificate, host)) return { ok: true, memberName: undefined };
-  return { ok: false, reason: `the certificate is not for the host "${host}"` };
+  return { ok: false, reason: `the certificate is not valid for the host "${host}"` };
 }
 
 /** @returns why the certificate's names are not allowed, or undefined if they are */
@@ -49,10 +58,10 @@ export function checkNames(certificate: X509Certificate, allowed: AllowedNames |
   const { commonNames = [], hostnames = [] } = allowed ?? {};
   if (commonNames.length > 0) {
     const name = commonName(certificate);
-    if (!commonNames.includes(name)) return `the common name "${name}" of the certificate is not an allowed one`;
+    if (!commonNames.includes(name)) return `the certificate's common name "${name}" is not allowed`;
   }
   if (hostnames.length === 0 || hostnames.some((host) => isFor(certificate, host))) return undefined;
-  return "the certificate is for none of the allowed hosts";
+  return "the certificate is not valid for any of the allowed hosts";
 }
 
 /** @returns the reason if the certificate or one of its issuers has been revoked */
@@ -60,7 +69,7 @@ export function revokedReason(certificate: X509Certificate, revocations: Revocat
   if (revocations === undefined) return undefined;
   let each: X509Certificate | undefined = certificate;
   for (let depth = 0; each !== undefined && depth < CHAIN_MAX; depth += 1, each = each.issuerCertificate)
-    if (revocations.has(each)) return `the certificate with the serial number ${each.serialNumber} has been revoked`;
+    if (revocations.has(each)) return `the certificate with serial number ${each.serialNumber} has been revoked`;
   return undefined;
 }
 

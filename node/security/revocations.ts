@@ -24,7 +24,7 @@ export function readRevocations(source: PemSource): Revocations {
       if (list.nextUpdate !== undefined) updates.push(list.nextUpdate);
     } catch (cause) {
       const { name, code = "CONCORD_INVALID_ARGUMENT" } = source;
-      throw new ConcordError(code, `${name} holds a list of revoked certificates that cannot be read`, { cause });
+      throw new ConcordError(code, `${name} contains a certificate revocation list that cannot be parsed`, { cause });
     }
   }
   return {

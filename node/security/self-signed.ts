@@ -32,5 +32,7 @@ export async function keepSelfSigned(options: SelfSignedOptions, logger: TlsLogg
   // Write the key first, so that a reader that sees the certificate finds both.
   writeFileSync(privateKeyFile, pair.privateKey, { mode: 0o600 });
   writeFileSync(certificateFile, pair.certificate);
-  logger.warn("Made a self-signed certificate: connections are encrypted, and nobody is verified", { certificateFile });
+  logger.warn("Generated a self-signed certificate: connections are encrypted, but not authenticated", {
+    certificateFile,
+  });
 }

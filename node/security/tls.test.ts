@@ -69,7 +69,7 @@ describe("content", () => {
   });
 
   it.each([
-    ["a missing file", () => rmSync(files.privateKeyFile), /tls\.key" cannot be read: ENOENT/],
+    ["a missing file", () => rmSync(files.privateKeyFile), /Cannot read ".*tls\.key": ENOENT/],
     ["no certificate", () => writeFileSync(files.certificateFile, "hello"), /tls\.crt" holds no PEM certificate/],
     [
       "a key of another certificate",
@@ -89,8 +89,8 @@ describe("content", () => {
     start();
     expect(log).toEqual([
       "Private key is readable by other users",
-      "Certificate has ended",
-      "Certificate is not signed by a trusted authority",
+      "Certificate has expired",
+      "Certificate is not signed by a trusted CA",
     ]);
   });
 });
@@ -171,7 +171,7 @@ describe("a change", () => {
     const rejected = once(source, "rejected") as Promise<[Error]>;
     write(await leaf(undefined, 1, new Date(Date.now() - 2 * 86_400_000)));
     await source.check();
-    expect((await rejected)[0].message).toContain("ended at");
+    expect((await rejected)[0].message).toContain("expired at");
     expect(source.status.certificate).toBe(fingerprint(first));
   });
 });
@@ -186,10 +186,10 @@ describe("judgement of peers", () => {
       memberName: "m2",
     });
     for (const [uris, reason] of [
-      [[memberUri("v", "m2")], 'the certificate is of cluster "v", wanted "u"'],
-      [[roleUri("u", "admin")], "the certificate names no member"],
-      [[], "the certificate names no member"],
-      [["concord://u/member/*"], 'the certificate names no member or role: "concord://u/member/*"'],
+      [[memberUri("v", "m2")], 'the certificate belongs to cluster "v", expected "u"'],
+      [[roleUri("u", "admin")], "the certificate does not identify a member"],
+      [[], "the certificate does not identify a member"],
+      [["concord://u/member/*"], `the certificate's URI does not identify a member or role: "concord://u/member/*"`],
     ] as const)
       expect(source.checkPeer(read(await leaf([...uris])), "client", "")).toEqual({ ok: false, reason });
   });
@@ -201,13 +201,13 @@ describe("judgement of peers", () => {
     expect(source.checkPeer(plain, "server", "m1.example")).toEqual({ ok: true, memberName: undefined });
     expect(source.checkPeer(plain, "server", "m2.example")).toEqual({
       ok: false,
-      reason: 'the certificate is not for the host "m2.example"',
+      reason: 'the certificate is not valid for the host "m2.example"',
     });
     expect(source.checkPeer(plain, "server", "127.0.0.1").ok).toBe(false);
     expect(source.checkPeer(plain, "client", "")).toEqual({ ok: true, memberName: undefined });
     expect(source.checkPeer(read(first), "client", "")).toEqual({
       ok: false,
-      reason: "the peer's certificate names its owner, the own one names no member",
+      reason: "the peer's certificate has an identity URI, but this member's certificate does not identify a member",
     });
   });
 });

@@ -75,7 +75,7 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
     this.#warnOfDoubts(this.#loaded);
     const { logger, pollIntervalMs } = this.#options;
     const onUnwatched = (directory: string, reason: string): void =>
-      logger.info("Directory of TLS files cannot be watched", { directory, reason });
+      logger.info("Cannot watch the directory of the TLS files", { directory, reason });
     this.#watched = new WatchedFiles(
       entries(this.#files).map(([, path]) => path),
       () => void this.check(),
@@ -200,7 +200,10 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
       if (digest === this.#rejectedDigest) return;
       this.#rejectedDigest = digest;
       const reason = error instanceof Error ? error : new Error(String(error));
-      this.#options.logger.warn("New TLS files were not taken", { ...this.#files, reason: reason.message });
+      this.#options.logger.warn("Cannot reload the TLS files; the previous ones remain in use", {
+        ...this.#files,
+        reason: reason.message,
+      });
       this.emit("rejected", reason);
     }
   }
@@ -209,10 +212,10 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
     const now = Date.now();
     if (loaded.notAfter.getTime() <= now && this.#present().notAfter.getTime() > now)
       throw invalidConfiguration(
-        `The certificate in "${this.#files.certificateFile}" ended at ${loaded.notAfter.toISOString()}`,
+        `The certificate in "${this.#files.certificateFile}" expired at ${loaded.notAfter.toISOString()}`,
       );
     this.#loaded = loaded;
-    this.#options.logger.info("TLS files were reloaded", {
+    this.#options.logger.info("Reloaded the TLS files", {
       certificateFile: this.#files.certificateFile,
       notAfter: loaded.notAfter.toISOString(),
       ...loaded.status,
@@ -226,11 +229,11 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
     const { logger } = this.#options;
     const now = new Date();
     if (isReadableByOthers(privateKeyFile)) logger.warn("Private key is readable by other users", { privateKeyFile });
-    if (notAfter <= now) logger.warn("Certificate has ended", { certificateFile, notAfter: notAfter.toISOString() });
-    if (!isTrusted) logger.warn("Certificate is not signed by a trusted authority", { certificateFile });
+    if (notAfter <= now) logger.warn("Certificate has expired", { certificateFile, notAfter: notAfter.toISOString() });
+    if (!isTrusted) logger.warn("Certificate is not signed by a trusted CA", { certificateFile });
     const nextUpdate = revocations?.nextUpdate;
     if (nextUpdate !== undefined && nextUpdate <= now)
-      logger.warn("List of revoked certificates is out of date", {
+      logger.warn("Certificate revocation list is out of date", {
         revocationsFile,
         nextUpdate: nextUpdate.toISOString(),
       });
@@ -246,12 +249,12 @@ function entries(files: TlsFiles): readonly (readonly [string, string])[] {
 
 function readNow(path: string): Buffer {
   // Key material must not appear in an error message.
-  if (looksLikePem(path)) throw invalidConfiguration("A TLS setting holds the text of a PEM file, expected its path");
+  if (looksLikePem(path)) throw invalidConfiguration("A TLS setting contains PEM text, expected the path of a file");
   try {
     return readFileSync(path);
   } catch (cause) {
     throw invalidConfiguration(
-      `"${path}" cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`,
+      `Cannot read "${path}": ${cause instanceof Error ? cause.message : String(cause)}`,
       cause,
     );
   }

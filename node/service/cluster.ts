@@ -76,14 +76,14 @@ export class ClusterService {
     if (request.memberName !== this.#ownName || request.memberId !== memberId) {
       throw new ConcordError(
         "CONCORD_INVALID_ARGUMENT",
-        `The backup is for "${request.memberName}" with id ${request.memberId}, but this member is "${this.#ownName}" with id ${memberId}`,
+        `The restore request is for "${request.memberName}" with id ${request.memberId}, but this member is "${this.#ownName}" with id ${memberId}`,
       );
     }
     const { clusterId: cluster, newCredentials = false, size } = request;
     if (newCredentials && size > 1 && principal.kind !== "admin") {
       throw new ConcordError(
         "CONCORD_INVALID_ARGUMENT",
-        `With new credentials, root would get its token only when ${size} members vote, and could not add them without it. Found with the size 1, or with an administrator's certificate`,
+        `With new credentials, root gets its token only once ${size} members vote, but needs that token to add them. Restore with size 1, or use an administrator's certificate`,
       );
     }
     await this.#authorizer.audit.admin(principal, "restore", { cluster, newCredentials }, () =>
@@ -144,7 +144,8 @@ export class ClusterService {
       return this.#authorizer.audit.admin(principal, "updateMember", { member: id, peerUrls }, () =>
         this.#node.expectAt(id, peerUrls, options),
       );
-    if (!known.joined) throw new ConcordError("CONCORD_CHANGE_IN_PROGRESS", "the member is only just joining");
+    if (!known.joined)
+      throw new ConcordError("CONCORD_CHANGE_IN_PROGRESS", "the member is still joining; retry shortly");
     const { name, clientUrls } = known;
     const command = { type: "publish", member: id, name, peerUrls, clientUrls } as const;
     const outcome = await this.#authorizer.writing(principal, command, ({ actor }) =>

@@ -96,15 +96,15 @@ function nameOf(
 ): Pick<Idempotency, "key" | "inSession"> | undefined {
   if (sessionWrite === undefined) return idempotencyKey === undefined ? undefined : { key: keyDigest(idempotencyKey) };
   if (idempotencyKey !== undefined)
-    throw invalidArgument("The write has an idempotency key and a write session, expected one");
+    throw invalidArgument("The write has both an idempotency key and a write session; use only one");
   const { session, sequence, acknowledgedBelow } = sessionWrite;
   if (session.length !== SESSION_ID_BYTES)
-    throw invalidArgument(`The id of the write session has ${session.length} bytes, expected ${SESSION_ID_BYTES}`);
-  if (sequence < 1) throw invalidArgument("The number of the write is 0, expected 1 or more");
+    throw invalidArgument(`The write session id has ${session.length} bytes, expected ${SESSION_ID_BYTES}`);
+  if (sequence < 1) throw invalidArgument("The write's sequence number is 0, expected at least 1");
   const ahead = sequence - acknowledgedBelow;
   if (ahead < 0 || ahead >= SESSION_WINDOW)
     throw invalidArgument(
-      `The write has number ${sequence} and acknowledges those below ${acknowledgedBelow}, expected 0 to ${SESSION_WINDOW - 1} between`,
+      `The write has sequence number ${sequence} and acknowledges those below ${acknowledgedBelow}; the difference must be 0 to ${SESSION_WINDOW - 1}`,
     );
   return { key: digest(KEY_DIGEST_BYTES, session), inSession: { sequence, acknowledgedBelow } };
 }

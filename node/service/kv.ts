@@ -98,7 +98,10 @@ export class KvService {
   ): Promise<AppliedReply<"txn">> {
     if (!isReadOnly(operation)) {
       if (options?.valueBytesMax !== undefined)
-        throw new ConcordError("CONCORD_INVALID_ARGUMENT", "valueBytesMax is for reads, and this txn can write");
+        throw new ConcordError(
+          "CONCORD_INVALID_ARGUMENT",
+          "valueBytesMax applies only to reads, but this txn contains writes; remove it",
+        );
       return this.#written(await this.#write(principal, operation, options), "txn");
     }
     // Validate the idempotency key here too, so that behaviour does not depend on whether the txn can write.

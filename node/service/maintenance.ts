@@ -84,7 +84,7 @@ export class MaintenanceService {
       const { leaderId, appliedIndex, commitIndex } = this.#node.info();
       // The whole log includes entries that are not applied yet, and one of them may have turned auth on.
       if (options.uncommitted && leaderId === "" && appliedIndex < commitIndex)
-        throw new ConcordError("CONCORD_UNHEALTHY", "This member has not applied its log yet");
+        throw new ConcordError("CONCORD_UNHEALTHY", "This member has not applied its log yet; retry later");
       return this.#node.log(after, options);
     });
     let log: BackupReads["log"];

@@ -58,8 +58,8 @@ const MESSAGE_OF_REASON: Readonly<Partial<Record<RejectionReason, string>>> = {
     `The request has too many operations: the limit is ${BULK_ITEMS_MAX} in a transaction, including nested ones, ` +
     "unless --max-txn-ops is higher. Split it",
   nestedTooDeep: "The transaction is nested too deeply. Split it, or combine its conditions",
-  ttlProvided: "The put has both keepTtl and a time to live, expected one of them",
-  notCounter: "Cannot add to a value that is not a 64-bit decimal integer such as 42 or -7; put one, or delete the row",
+  ttlProvided: "The put has both keepTtl and a TTL; use only one",
+  notCounter: "Cannot add to a value that is not a 64-bit decimal integer such as 42 or -7; put one, or delete the key",
   counterOverflow: "The sum would not fit in a signed 64-bit integer; add a smaller amount, or reset the counter",
   unknownVersion:
     "The request needs a newer machine version than the cluster runs; upgrade all members, then run `concord raise-version`",
@@ -93,7 +93,7 @@ export function responseOf<T extends ReadReply["type"]>(
     throw refusalOf(result.reason, { revision, compactRevision });
   }
   if (!isReply(result.reply, type)) {
-    throw new ConcordError("CONCORD_INTERNAL", `The reply to a ${type} is a ${result.reply.type}`);
+    throw new ConcordError("CONCORD_INTERNAL", `A ${type} returned an unexpected ${result.reply.type} reply`);
   }
   const freshness = "freshness" in result ? result.freshness : undefined;
   return { revision: result.revision, reply: result.reply, replayed: "replayed" in result, freshness };

@@ -147,7 +147,7 @@ export class WaitQueue {
     const [mine, holder] = reply.replies;
     const firstRevision = holder?.type === "range" ? holder.rows[0]?.createRevision : undefined;
     if (mine?.type !== "put" || firstRevision === undefined)
-      throw new ConcordError("CONCORD_INTERNAL", "The place in a queue is not in the answer that took it");
+      throw new ConcordError("CONCORD_INTERNAL", "The response to joining a queue does not contain the queue entry");
     const isNew = mine.previous === undefined;
     return { createRevision: mine.previous?.createRevision ?? revision, firstRevision, isNew };
   }
@@ -237,7 +237,7 @@ export class WaitQueue {
     const waited = `the wait for the ${this.#kind} ${quotedBytes(name)}`;
     throw new ConcordError(
       "CONCORD_LEASE_NOT_FOUND",
-      `The lease ended, or its key was deleted, during ${waited}. Try again`,
+      `The lease expired or was revoked, or its key was deleted, during ${waited}. Try again`,
     );
   }
 }

@@ -41,7 +41,7 @@ describe("data directory", () => {
     mkdirSync(join(root, "member/wal"), { recursive: true });
     await expect(openDataDirectory(root)).rejects.toMatchObject({
       code: "CONCORD_CONFIGURATION_INVALID",
-      message: expect.stringContaining("holds the data of etcd") as string,
+      message: expect.stringContaining("contains etcd data") as string,
     });
     expect(readdirSync(root)).toEqual(["member"]);
     // A directory that a member already uses must still open.
@@ -61,7 +61,7 @@ describe("data directory", () => {
     chmodSync(root, 0o755);
     const directory = await openDataDirectory(root);
     expect(statSync(root).mode & 0o777).toBe(0o700);
-    expect(directory.warnings).toEqual([`Data directory "${root}" had mode 0755, it is 0700 now`]);
+    expect(directory.warnings).toEqual([`Data directory "${root}" had mode 0755; changed it to 0700`]);
     directory.close();
   });
 

@@ -74,7 +74,7 @@ export async function openDataDirectory(path: string): Promise<DataDirectory> {
 function rejectDataOfEtcd(directory: string): void {
   const isOfEtcd = ["wal", "snap"].some((name) => existsSync(join(directory, "member", name)));
   if (!isOfEtcd || existsSync(join(directory, LOG_NAME))) return;
-  const message = `The data directory "${directory}" holds the data of etcd, which cannot be read here. Save it from the running etcd with "concord migrate save <file>", and restore that with "concord snapshot restore <file>" into an empty directory`;
+  const message = `The data directory "${directory}" contains etcd data, which Concord cannot read. Export it from the running etcd with "concord migrate save <file>", then restore it into an empty directory with "concord snapshot restore <file>"`;
   throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message, { details: { path: directory } });
 }
 
@@ -93,7 +93,10 @@ export async function openRestoredDirectory(path: string): Promise<RestoredDirec
   const leftovers = (): string[] => {
     const found = disk.list(directory).filter((name) => !OF_EVERY_DIRECTORY.has(name));
     if (found.length === 0 || disk.exists(marker)) return found;
-    throw new ConcordError("CONCORD_USAGE", `The directory "${directory}" is not empty: it holds ${found[0] ?? ""}`);
+    throw new ConcordError(
+      "CONCORD_USAGE",
+      `The directory "${directory}" is not empty: it contains ${found[0] ?? ""}. Use an empty directory`,
+    );
   };
   let opened: DataDirectory | undefined;
   try {
@@ -126,7 +129,7 @@ export async function openRestoredDirectory(path: string): Promise<RestoredDirec
  */
 export function requestRootToken(path: string): string {
   if (!existsSync(join(path, LOG_NAME))) {
-    const message = `"${resolve(path)}" is not the data directory of a member, or this user may not enter it. Give the --data-dir of "concord node", as the user that runs it`;
+    const message = `"${resolve(path)}" is not a member's data directory, or this user cannot access it. Pass the --data-dir of "concord node", and run as the same user`;
     throw new ConcordError("CONCORD_USAGE", message);
   }
   const file = new RootTokenFile(path);
@@ -154,11 +157,11 @@ async function repairMode(directory: string): Promise<string[]> {
   const found = `Data directory "${directory}" had mode 0${permissions.toString(8)}`;
   try {
     await chmod(directory, MODE);
-    return [`${found}, it is 0700 now`];
+    return [`${found}; changed it to 0700`];
   } catch (error) {
     // The root of a volume may be owned by another user.
     if ((error as NodeJS.ErrnoException).code !== "EPERM") throw error;
-    return [`${found}, wanted 0700, and it belongs to another user`];
+    return [`${found}, expected 0700, but it belongs to another user and cannot be changed`];
   }
 }
 
@@ -192,7 +195,7 @@ function locked(directory: string, cause: Error): ConcordError {
   }
   const [pid = "", host = ""] = holder;
   const by = pid === "" ? "another process" : `process ${pid} on host "${host}"`;
-  return new ConcordError("CONCORD_DATA_DIR_LOCKED", `Data directory "${directory}" is used by ${by}`, {
+  return new ConcordError("CONCORD_DATA_DIR_LOCKED", `Data directory "${directory}" is in use by ${by}`, {
     cause,
     details: { path: directory, pid: pid === "" ? undefined : Number(pid) },
   });

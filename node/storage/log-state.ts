@@ -40,24 +40,30 @@ export class LogState {
     }
     if (hardState !== undefined) {
       const { term, vote, commit } = this.hardState;
-      invariant(hardState.term >= term, "The term of a log never goes back");
-      invariant(hardState.term > term || vote === NONE || hardState.vote === vote, "A member votes once in a term");
-      invariant(hardState.commit >= commit, "The commit index of a log never goes back");
+      invariant(hardState.term >= term, "The log's term must not decrease");
+      invariant(
+        hardState.term > term || vote === NONE || hardState.vote === vote,
+        "A member must not vote twice in a term",
+      );
+      invariant(hardState.commit >= commit, "The log's commit index must not decrease");
     }
-    invariant(checkpoint !== undefined || !resetLog, "A log is reset to a checkpoint only");
+    invariant(checkpoint !== undefined || !resetLog, "Resetting the log requires a checkpoint");
     if (checkpoint !== undefined) {
-      invariant(checkpoint.meta.index >= this.checkpoint.meta.index, "The checkpoint of a log never goes back");
-      invariant(resetLog || checkpoint.meta.index <= this.lastIndex, "A checkpoint never passes its log");
+      invariant(checkpoint.meta.index >= this.checkpoint.meta.index, "The log's checkpoint index must not decrease");
+      invariant(
+        resetLog || checkpoint.meta.index <= this.lastIndex,
+        "A checkpoint must not be past the end of the log",
+      );
     }
     const compacted = (checkpoint ?? this.checkpoint).meta.index;
-    invariant((entries[0]?.index ?? Infinity) > compacted, "Entries in the checkpoint are never overwritten");
+    invariant((entries[0]?.index ?? Infinity) > compacted, "Entries in the checkpoint must not be overwritten");
     const last = resetLog ? compacted : this.lastIndex;
     const term = hardState?.term ?? this.hardState.term;
     const wrong = entriesFault(entries, last, term);
     invariant(wrong === undefined, () => wrong ?? "");
     const { commit } = hardState ?? this.hardState;
-    invariant(commit <= last, "The commit index never passes what was appended before");
-    invariant((entries[0]?.index ?? Infinity) > commit, "Committed entries are never overwritten");
+    invariant(commit <= last, "The commit index must not be past the entries already appended");
+    invariant((entries[0]?.index ?? Infinity) > commit, "Committed entries must not be overwritten");
   }
 
   apply(group: LogGroup): void {
@@ -84,27 +90,28 @@ export class LogState {
 export function entriesFault(entries: readonly Entry[], lastIndex: Index, termMax: Term): string | undefined {
   const first = entries[0];
   if (first === undefined) return undefined;
-  if (first.index > lastIndex + 1) return `Entry ${first.index} would leave a gap behind entry ${lastIndex}`;
+  if (first.index > lastIndex + 1) return `Entry ${first.index} would leave a gap after entry ${lastIndex}`;
   let previous = first;
   let expected = first.index;
   for (const entry of entries) {
     if (entry.index !== expected++) return `Entry ${entry.index} follows entry ${previous.index}`;
-    if (entry.term < previous.term) return `Entry ${entry.index} has term ${entry.term}, less than the one before it`;
+    if (entry.term < previous.term)
+      return `Entry ${entry.index} has term ${entry.term}, lower than the previous entry's`;
     previous = entry;
   }
   return previous.term > termMax
-    ? `Entry ${previous.index} has term ${previous.term}, the log is at ${termMax}`
+    ? `Entry ${previous.index} has term ${previous.term}, higher than the log's term ${termMax}`
     : undefined;
 }
 
 /** Returns why `next` cannot replace `identity`, or undefined if it can. */
 export function identityFault(identity: LogIdentity, next: LogIdentity): string | undefined {
-  if (next.groupId !== identity.groupId) return `Group id ${next.groupId} replaces ${identity.groupId}`;
+  if (next.groupId !== identity.groupId) return `Group id changes from ${identity.groupId} to ${next.groupId}`;
   // The generated member id becomes final on joining a cluster, which may assign a different one.
   const joins = identity.clusterId === "" && next.clusterId !== "";
   if (next.memberId !== identity.memberId && !joins)
-    return `Member id "${next.memberId}" replaces "${identity.memberId}"`;
+    return `Member id changes from "${identity.memberId}" to "${next.memberId}"`;
   if (identity.clusterId !== "" && next.clusterId !== identity.clusterId)
-    return `Cluster id "${next.clusterId}" replaces "${identity.clusterId}"`;
+    return `Cluster id changes from "${identity.clusterId}" to "${next.clusterId}"`;
   return undefined;
 }

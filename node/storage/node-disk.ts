@@ -168,7 +168,7 @@ function writeAll(descriptor: number, chunks: readonly Uint8Array[], position: n
     if (error !== null) done(error);
     else if (written === bytes.length && rest.length === 0) done(undefined);
     else if (written === bytes.length) writeAll(descriptor, rest, position + written, done);
-    else if (written === 0) done(new Error(`Disk took no byte of ${bytes.length} at position ${position}`));
+    else if (written === 0) done(new Error(`The disk wrote 0 of ${bytes.length} bytes at position ${position}`));
     else writeAll(descriptor, [bytes.subarray(written), ...rest], position + written, done);
   });
 }
@@ -176,7 +176,7 @@ function writeAll(descriptor: number, chunks: readonly Uint8Array[], position: n
 function writeFully(descriptor: number, bytes: Uint8Array, position: number): void {
   for (let at = 0; at < bytes.length;) {
     const written = writeSync(descriptor, bytes, at, bytes.length - at, position + at);
-    if (written === 0) throw new Error(`Disk took no byte of ${bytes.length - at} at position ${position + at}`);
+    if (written === 0) throw new Error(`The disk wrote 0 of ${bytes.length - at} bytes at position ${position + at}`);
     at += written;
   }
 }

@@ -11,8 +11,8 @@ export class WriterCalls {
   }
 
   enter(call: "put" | "remove" | "commit"): void {
-    invariant(!this.#ended, "Checkpoint writer was used after its end");
-    invariant(!this.#busy, "Checkpoint writer was called before its last call was done");
+    invariant(!this.#ended, "Checkpoint writer was used after commit or abort");
+    invariant(!this.#busy, "Checkpoint writer was called before its previous call completed");
     this.#busy = true;
     this.#committing = call === "commit";
   }

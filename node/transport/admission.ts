@@ -30,7 +30,7 @@ export function probeHello(identity: TransportIdentity, minimumVersion = PROTOCO
 export function requireSameMember(identity: TransportIdentity, next: TransportIdentity): void {
   const isSettled = identity.clusterId !== "";
   if (next.groupId !== identity.groupId || (isSettled && next.memberId !== identity.memberId))
-    throw new InvariantError("A running transport keeps its group and its member id");
+    throw new InvariantError("A running transport cannot change its group or member id");
 }
 
 /**
@@ -56,7 +56,7 @@ export function respondToHello(
   const adopted = identity.clusterId === "";
   const memberId = requested.givenId === "" ? identity.memberId : requested.givenId;
   if (adopted && !handler.onAdopt(requested.clusterId, requested.from, memberId))
-    return { type: "refused", reason: "the waiting member does not want to be adopted by this cluster" };
+    return { type: "refused", reason: "the waiting member declined to join this cluster" };
   return {
     type: "accepted",
     protocolVersion: Math.min(PROTOCOL_VERSION, requested.protocolVersion),
@@ -97,11 +97,11 @@ export function checkResponse(
       // A response about another cluster or member says nothing about this one.
       return response.clusterId === identity.clusterId && response.member === identity.memberId
         ? { type: "removed" }
-        : rejected("the answer is about another member or another cluster");
+        : rejected("the response is from another member or cluster");
     case "refused":
       return rejected(response.reason);
     case "probed":
-      return rejected("the peer answered a probe that was not sent");
+      return rejected("the peer responded to a probe that was not sent");
   }
 }
 
@@ -111,14 +111,14 @@ function rejectForeignMember(
   certificateName: string | undefined,
 ): string | undefined {
   if (requested.groupId !== identity.groupId)
-    return `group ID mismatch: peer has ${requested.groupId}, this member ${identity.groupId}`;
+    return `group ID mismatch: peer has ${requested.groupId}, this member has ${identity.groupId}`;
   if (certificateName !== undefined && certificateName !== requested.from.name)
     return certificateMismatch(certificateName, requested.from.name);
   return undefined;
 }
 
 function rejectSession(identity: TransportIdentity, requested: Hello): string | undefined {
-  if (requested.clusterId === "") return "the peer belongs to no cluster yet";
+  if (requested.clusterId === "") return "the peer does not belong to a cluster yet";
   if (identity.clusterId === "" && !hasToken(identity, requested)) return TOKEN_MISMATCH;
   if (identity.clusterId !== "" && requested.clusterId !== identity.clusterId)
     return clusterMismatch(requested.clusterId, identity.clusterId);
@@ -127,7 +127,7 @@ function rejectSession(identity: TransportIdentity, requested: Hello): string | 
   if (expected !== identity.memberId) return idMismatch(identity.memberId, expected);
   if (requested.to.name !== "" && requested.to.name !== identity.memberName)
     return nameMismatch(identity.memberName, requested.to.name);
-  if (requested.from.id === identity.memberId) return "the peer has the member ID of this member";
+  if (requested.from.id === identity.memberId) return "the peer has the same member ID as this member";
   return undefined;
 }
 
@@ -157,7 +157,7 @@ function rejectProbe(identity: TransportIdentity, requested: Hello): string | un
   if (bootstrapped || list.length === 0 || requested.bootstrapListHash.length === 0) return undefined;
   return sameHash(requested.bootstrapListHash, list)
     ? undefined
-    : "initial cluster mismatch: the founding lists differ";
+    : "initial cluster mismatch: the --initial-cluster lists differ";
 }
 
 /** The token keeps bootstrapping clusters apart. A joining member needs none, since it was added by address. */
@@ -173,12 +173,12 @@ function isTooOld(identity: TransportIdentity, peer: Pick<Hello, "protocolVersio
 const TOKEN_MISMATCH = "cluster token mismatch";
 
 const tooOld = (name: string) => `member "${name}" runs a release that is too old for this cluster: upgrade it`;
-const clusterMismatch = (peer: string, own: string) => `cluster ID mismatch: peer has ${peer}, this member ${own}`;
-const idMismatch = (found: string, requested: string) => `member ID mismatch: found ${found}, wanted ${requested}`;
+const clusterMismatch = (peer: string, own: string) => `cluster ID mismatch: peer has ${peer}, this member has ${own}`;
+const idMismatch = (found: string, requested: string) => `member ID mismatch: found ${found}, expected ${requested}`;
 const nameMismatch = (found: string, requested: string) =>
-  `member name mismatch: found "${found}", wanted "${requested}"`;
+  `member name mismatch: found "${found}", expected "${requested}"`;
 const certificateMismatch = (certificate: string, handshake: string) =>
-  `certificate mismatch: the certificate is of member "${certificate}", the handshake of "${handshake}"`;
+  `certificate mismatch: the certificate is for member "${certificate}", but the handshake is from "${handshake}"`;
 
 function hello(identity: TransportIdentity, kind: Hello["kind"], to: MemberName, minimumVersion: number): Hello {
   return {

@@ -48,7 +48,7 @@ export class PeerQuestions implements Peers {
   }
 
   answer<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R | Promise<R>): void {
-    if (this.#answerers.has(question.kind)) throw new InvariantError(`"${question.kind}" is answered twice`);
+    if (this.#answerers.has(question.kind)) throw new InvariantError(`"${question.kind}" already has a handler`);
     this.#answerers.set(question.kind, (body) =>
       question.isQuestion(body) ? { body: reply(body) } : { failure: "unsupported" },
     );

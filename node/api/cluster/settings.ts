@@ -47,7 +47,7 @@ export function withoutSecrets(message: string): string {
   const secret = SECRET.map(flagName).find((flag) => message.includes(flag));
   return secret === undefined
     ? message.slice(0, TEXT_LENGTH_MAX)
-    : `The configuration has a problem with "${secret}"; the log of the member has the details`;
+    : `The setting "${secret}" has a problem; see the member's log for details`;
 }
 
 /** Lists each setting with its value on every member. */

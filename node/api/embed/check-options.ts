@@ -84,7 +84,7 @@ function checkCluster(name: string, value: unknown): void {
 }
 
 function texts(name: string, value: unknown): void {
-  if (!Array.isArray(value)) throw unexpected(name, value, "an array of texts");
+  if (!Array.isArray(value)) throw unexpected(name, value, "an array of strings");
   for (const [index, each] of value.entries()) textOf(`${name}[${index}]`, each as string);
 }
 

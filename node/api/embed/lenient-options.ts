@@ -78,7 +78,9 @@ function completeLogger(name: string, value: unknown): unknown {
   const present = all.filter((level) => typeof logger[level] === "function");
   if (present.length === 0) return value;
   if (present.length < all.length)
-    warnOnce(`${name} lacks some of the methods ${all.join(", ")}, so their messages are dropped. Add them`);
+    warnOnce(
+      `${name} does not implement all of ${all.join(", ")}, so some messages are dropped. Add the missing methods`,
+    );
   const methods = present.map((level) => [level, (...args: unknown[]) => logger[level]?.(...args)] as const);
   return { ...LOGGER_OFF, ...Object.fromEntries(methods) };
 }

@@ -122,22 +122,22 @@ export interface CheckedOptions extends Omit<AssemblyOptions, "logger" | "onFata
 export function checkOptions(options: OpenOptions, list: BootstrapList): CheckedOptions {
   const { cluster, memory, dataDir } = options;
   const { name, members, readyTimeoutMs } = list;
-  if (name === "") throw invalidConfiguration('name is "", expected a name');
+  if (name === "") throw invalidConfiguration("name must not be empty");
   if (options.auth === "on" && memory === true)
-    throw invalidConfiguration('auth is "on", expected a dataDir for the token of root');
+    throw invalidConfiguration('auth is "on", which requires a dataDir to store the root token');
   const heartbeatMs = options.heartbeatMs ?? 50;
   const electionTimeoutMs = options.electionTimeoutMs ?? 300;
   if (!(heartbeatMs >= 10 && electionTimeoutMs >= 3 * heartbeatMs))
     throw invalidConfiguration(
-      `heartbeatMs is ${heartbeatMs} and electionTimeoutMs ${electionTimeoutMs}, expected at least 10 and three times as much`,
+      `heartbeatMs is ${heartbeatMs} and electionTimeoutMs is ${electionTimeoutMs}; heartbeatMs must be at least 10, and electionTimeoutMs at least three times heartbeatMs`,
     );
   const peerUrls = members.find((member) => member.name === name)?.peerUrls ?? [];
   if (cluster !== undefined && peerUrls.length === 0)
-    throw invalidConfiguration(`cluster.members has no "${name}" with peer URLs, the name of this member`);
+    throw invalidConfiguration(`cluster.members must include this member, "${name}", with its peer URLs`);
   const listenPeerUrls = cluster?.listenPeerUrls ?? peerUrls;
   for (const url of [...listenPeerUrls, ...members.flatMap((member) => member.peerUrls)]) {
     if (listenAddress(url).secure && cluster?.tls === undefined)
-      throw invalidConfiguration(`${url} is https, expected cluster.tls with it`);
+      throw invalidConfiguration(`${url} uses https, which requires cluster.tls`);
   }
   const quotaBytes = options.quotaBytes ?? QUOTA_BYTES;
   return {

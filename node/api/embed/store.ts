@@ -141,10 +141,10 @@ export class Store extends KeyValueStore {
   async backup(path: string, options?: BackupOptions): Promise<SavedBackup> {
     const { sealKeyFile, overwrite } = optionsOf("backup", options, { sealKeyFile: true, overwrite: true });
     const name = textOf("path", path);
-    if (name === "") throw unexpected("path", name, "the name of a file");
+    if (name === "") throw unexpected("path", name, "a file name");
     // The value is omitted from the message because it may be the key itself.
     if (sealKeyFile !== undefined && typeof sealKeyFile !== "string")
-      throw new ConcordError("CONCORD_INVALID_ARGUMENT", "sealKeyFile is no text, expected the name of a file");
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", "sealKeyFile must be a string that names a file");
     return (await import("./backup.ts")).saveBackup(this.#node, name, sealKeyFile, overwrite === true);
   }
 
@@ -170,8 +170,8 @@ export class Store extends KeyValueStore {
    * @param registry - prom-client's `register`, or your own registry
    */
   async addMetricsTo(registry: MetricsRegistry): Promise<void> {
-    const given = objectOf("registry", registry, "a Registry of prom-client") as Partial<MetricsRegistry>;
-    if (typeof given.registerMetric !== "function") throw unexpected("registry", registry, "a Registry of prom-client");
+    const given = objectOf("registry", registry, "a prom-client Registry") as Partial<MetricsRegistry>;
+    if (typeof given.registerMetric !== "function") throw unexpected("registry", registry, "a prom-client Registry");
     (await this.#measured()).addTo(registry);
   }
 

@@ -129,5 +129,5 @@ async function hashOf(
 ): Promise<string> {
   if (password !== "") return calls.services.access.hashPassword(principal, password);
   if (hashedPassword === "") return "";
-  throw new ConcordError("CONCORD_INVALID_ARGUMENT", "hashedPassword is not supported: send the password itself");
+  throw new ConcordError("CONCORD_INVALID_ARGUMENT", "hashedPassword is not supported; send the plain password");
 }

@@ -111,14 +111,14 @@ export class EtcdCalls {
 function compressionOf(requested: string | undefined): boolean | undefined {
   if (requested === undefined) return undefined;
   if (requested === "true" || requested === "false") return requested === "true";
-  throw new ConcordError("CONCORD_INVALID_ARGUMENT", "The metadata concord-compress is neither true nor false");
+  throw new ConcordError("CONCORD_INVALID_ARGUMENT", "The concord-compress metadata must be true or false");
 }
 
 function integerHeader(name: string, value: string | readonly string[] | undefined): number | undefined {
   if (value === undefined) return undefined;
   const number = typeof value === "string" && /^\d{1,16}$/.test(value) ? Number(value) : NaN;
   if (Number.isSafeInteger(number)) return number;
-  throw new ConcordError("CONCORD_INVALID_ARGUMENT", `The metadata ${name} is no whole number`);
+  throw new ConcordError("CONCORD_INVALID_ARGUMENT", `The ${name} metadata must be a non-negative integer`);
 }
 
 export function wantsLeader({ headers }: CallInfo): boolean {

@@ -120,7 +120,7 @@ async function changeAlarms(
     return { header: calls.header(revision), alarms: [alarmMessage(member)] };
   }
   if (action !== "DEACTIVATE" || typeof alarm !== "string") {
-    const message = `Cannot ${action} the alarm ${alarm}: Concord only has NOSPACE. Use ACTIVATE or DEACTIVATE with that alarm`;
+    const message = `Cannot ${action} the alarm ${alarm}: Concord supports only NOSPACE. Use ACTIVATE or DEACTIVATE with that alarm`;
     throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
   }
   const active = alarm === "CORRUPT" ? [] : await maintenance.alarms(principal, options);

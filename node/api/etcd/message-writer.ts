@@ -129,7 +129,7 @@ export class Output {
   /** The buffer is uninitialized, so a miscalculated length must throw rather than leak memory contents. */
   finish(): Buffer {
     if (this.#at === this.#buffer.length) return this.#buffer;
-    throw new Error(`A message of ${this.#buffer.length} bytes was written as ${this.#at}`);
+    throw new Error(`A message was measured as ${this.#buffer.length} bytes, but ${this.#at} were written`);
   }
 
   #varint(value: number): void {

@@ -119,7 +119,7 @@ function operationOf(request: RequestOp, operationsMax: number, depth: number): 
 function compareOf(request: CompareRequest): Compare {
   const result = COMPARE_RESULTS[request.result];
   if (result === undefined) {
-    throw new ConcordError("CONCORD_INVALID_ARGUMENT", `Unknown result ${request.result} of a compare`);
+    throw new ConcordError("CONCORD_INVALID_ARGUMENT", `Unknown compare result ${request.result}`);
   }
   const shared = { key: request.key, rangeEnd: request.range_end, result };
   // An operand that is absent, or belongs to another target, counts as zero, as with etcd's getters.
@@ -135,7 +135,7 @@ function compareOf(request: CompareRequest): Compare {
     case "LEASE":
       return { ...shared, target: "lease", operand: BigInt(request.lease ?? 0) };
     default:
-      throw new ConcordError("CONCORD_INVALID_ARGUMENT", `Unknown target ${request.target} of a compare`);
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", `Unknown compare target ${request.target}`);
   }
 }
 

@@ -43,7 +43,7 @@ export abstract class ServerStream<Request, Response> implements StreamListener<
   ended(): void {
     const [request, another] = this.#requests;
     if (request !== undefined && another === undefined) void this.#run(request);
-    else this.call.fail({ code: STATUS.unimplemented, details: "grpc: the call takes one request message" });
+    else this.call.fail({ code: STATUS.unimplemented, details: "grpc: this method accepts only one request message" });
   }
 
   drained(): void {

@@ -62,12 +62,12 @@ describe("reading", () => {
     "[1]",
     `1${"0".repeat(100_000)}1`,
   ])("%s is no 64-bit number", (json) => {
-    expect(rejection("LeaseGrantRequest", `{"ID":${json}}`)).toMatch(/^ID is .*, expected a whole number of 64 bits$/);
+    expect(rejection("LeaseGrantRequest", `{"ID":${json}}`)).toMatch(/^ID is .*, expected a 64-bit integer$/);
   });
 
   test("uint64 has no sign", () => {
     expect(read("MemberRemoveRequest", '{"ID":"18446744073709551615"}')).toEqual({ ID: "18446744073709551615" });
-    expect(rejection("MemberRemoveRequest", '{"ID":-1}')).toContain("not negative");
+    expect(rejection("MemberRemoveRequest", '{"ID":-1}')).toContain("unsigned");
   });
 
   test.each([
@@ -83,7 +83,7 @@ describe("reading", () => {
   });
 
   test.each(["Zg=", "Z", "Zm9v!", "_+8=", "====", "Zg==Zg==", "Zm 9v", "é"])("%j is no base64", (text) => {
-    expect(rejection("PutRequest", `{"key":"${text}"}`)).toContain("expected bytes in base64");
+    expect(rejection("PutRequest", `{"key":"${text}"}`)).toContain("expected a base64 string");
   });
 
   test("enums by name or number; names that are not known are passed over, as etcd does", () => {
@@ -108,15 +108,15 @@ describe("reading", () => {
   });
 
   test("a field given twice, under any of its names, is refused", () => {
-    expect(rejection("RangeRequest", '{"key":"Zm9v","key":"Zm9w"}')).toBe("key is given twice");
-    expect(rejection("RangeRequest", '{"rangeEnd":"Zm9w","range_end":null}')).toBe("range_end is given twice");
+    expect(rejection("RangeRequest", '{"key":"Zm9v","key":"Zm9w"}')).toBe("key is specified more than once");
+    expect(rejection("RangeRequest", '{"rangeEnd":"Zm9w","range_end":null}')).toBe(
+      "range_end is specified more than once",
+    );
   });
 
   test("of a oneof there is one, and an empty one counts", () => {
     const two = '{"success":[{"request_put":{"key":"Zm9v"},"requestRange":{}}]}';
-    expect(rejection("TxnRequest", two)).toBe(
-      "success[0].requestRange is given together with request_put, of which only one may be",
-    );
+    expect(rejection("TxnRequest", two)).toBe("success[0].requestRange and request_put are mutually exclusive");
     expect(read("RequestOp", '{"request_put":null,"request_range":{}}')).toEqual({ request_range: {} });
     expect(read("Compare", '{"target":"VALUE","value":""}')).toEqual({ target: 3, value: Buffer.alloc(0) });
   });
@@ -132,7 +132,7 @@ describe("reading", () => {
       cancel_request: { watch_id: "1" },
     });
     expect(read("RequestOp", '{"Request":null}')).toEqual({});
-    expect(rejection("RequestOp", '{"request_put":{},"Request":{"request_range":{}}}')).toContain("only one");
+    expect(rejection("RequestOp", '{"request_put":{},"Request":{"request_range":{}}}')).toContain("mutually exclusive");
   });
 
   test.each([
@@ -144,7 +144,7 @@ describe("reading", () => {
       '{"success":[{"request_put":{"prev_kv":"true"}}]}',
       'success[0].request_put.prev_kv is "true", expected true or false',
     ],
-    ['{"compare":[{"key":1}]}', "compare[0].key is 1, expected bytes in base64"],
+    ['{"compare":[{"key":1}]}', "compare[0].key is 1, expected a base64 string"],
   ])("%s: the sentence names the field", (json, sentence) => {
     expect(rejection("TxnRequest", json)).toBe(sentence);
   });
@@ -179,8 +179,8 @@ describe("reading", () => {
   test("nesting has a limit", () => {
     const nested = (levels: number): string => `{"x":${"[".repeat(levels - 1)}${"]".repeat(levels - 1)}}`;
     expect(read("TxnRequest", nested(JSON_NESTING_MAX))).toEqual({});
-    expect(rejection("TxnRequest", nested(JSON_NESTING_MAX + 1))).toContain("nested too deep");
-    expect(rejection("TxnRequest", `{"x":${"[".repeat(1_000_000)}`)).toContain("nested too deep");
+    expect(rejection("TxnRequest", nested(JSON_NESTING_MAX + 1))).toContain("nested too deeply");
+    expect(rejection("TxnRequest", `{"x":${"[".repeat(1_000_000)}`)).toContain("nested too deeply");
   });
 });
 

@@ -36,7 +36,7 @@ function readMembers(schema: MessageSchema, object: JsonObject, path: string, re
       if (name === schema.wrapper && value instanceof JsonObject) readMembers(schema, value, at, reading);
       continue;
     }
-    if (given.has(field)) throw invalidArgument(`${at} is given twice`);
+    if (given.has(field)) throw invalidArgument(`${at} is specified more than once`);
     given.add(field);
     if (value === null) continue;
     if (field.inOneof) rejectSecond(schema, message, at);
@@ -48,8 +48,7 @@ function readMembers(schema: MessageSchema, object: JsonObject, path: string, re
 /** Only one field of a oneof may be set. */
 function rejectSecond(schema: MessageSchema, message: Message, at: string): void {
   const first = schema.fields.find(({ inOneof, name }) => inOneof && Object.hasOwn(message, name));
-  if (first !== undefined)
-    throw invalidArgument(`${at} is given together with ${first.name}, of which only one may be`);
+  if (first !== undefined) throw invalidArgument(`${at} and ${first.name} are mutually exclusive`);
 }
 
 function readItems(type: FieldType, value: JsonValue, path: string): unknown[] {
@@ -88,11 +87,11 @@ interface Range {
   readonly name: string;
 }
 
-const INT32: Range = { from: -(2n ** 31n), to: 2n ** 31n - 1n, name: "the name of a choice, or its number" };
+const INT32: Range = { from: -(2n ** 31n), to: 2n ** 31n - 1n, name: "an enum name or number" };
 const RANGES: Readonly<Record<"int64" | "uint64" | "uint32", Range>> = {
-  int64: { from: -(2n ** 63n), to: 2n ** 63n - 1n, name: "a whole number of 64 bits" },
-  uint64: { from: 0n, to: 2n ** 64n - 1n, name: "a whole number of 64 bits that is not negative" },
-  uint32: { from: 0n, to: 2n ** 32n - 1n, name: "a whole number of 32 bits that is not negative" },
+  int64: { from: -(2n ** 63n), to: 2n ** 63n - 1n, name: "a 64-bit integer" },
+  uint64: { from: 0n, to: 2n ** 64n - 1n, name: "an unsigned 64-bit integer" },
+  uint32: { from: 0n, to: 2n ** 32n - 1n, name: "an unsigned 32-bit integer" },
 };
 
 const DECIMAL = /^(-?)(0|[1-9][0-9]*)(?:\.([0-9]+))?(?:[eE]([+-]?[0-9]+))?$/;
@@ -126,19 +125,19 @@ const URL_SAFE = /^[A-Za-z0-9_-]*={0,2}$/;
 
 /** Padding is optional. Line breaks are ignored, because some encoders insert them. */
 function readBytes(value: JsonValue, path: string): Buffer {
-  if (typeof value !== "string") throw rejected(path, "bytes in base64", value);
+  if (typeof value !== "string") throw rejected(path, "a base64 string", value);
   const bytes = Buffer.from(value, "base64");
   // Node.js skips invalid characters. Encoding again proves the usual form valid, faster than the patterns do.
   if (bytes.toString("base64") === value) return bytes;
   const text = /[\r\n]/.test(value) ? value.replace(/[\r\n]/g, "") : value;
   const padded = text.endsWith("=");
   const rightLength = padded ? text.length % 4 === 0 : text.length % 4 !== 1;
-  if (!rightLength || !(STANDARD.test(text) || URL_SAFE.test(text))) throw rejected(path, "bytes in base64", value);
+  if (!rightLength || !(STANDARD.test(text) || URL_SAFE.test(text))) throw rejected(path, "a base64 string", value);
   return Buffer.from(text, "base64");
 }
 
 function rejected(path: string, expected: string, value: JsonValue): Error {
   // A password of digits that lacks its quotes, or a login that was encoded twice, must not end up in the client's log.
   const isSecret = /password/i.test(path) || (typeof value === "string" && value.includes('"password"'));
-  return invalidArgument(`${path} is ${isSecret ? "of another type" : format(value)}, expected ${expected}`);
+  return invalidArgument(`${path} is ${isSecret ? "of the wrong type" : format(value)}, expected ${expected}`);
 }

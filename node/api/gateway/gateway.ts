@@ -127,7 +127,8 @@ export class Gateway {
   }
 
   #statusOf(error: unknown): GrpcStatus {
-    if (!ConcordError.is(error)) this.#options.logger.error("Request failed by a bug", { route: "gateway", error });
+    if (!ConcordError.is(error))
+      this.#options.logger.error("Request failed with an internal error", { route: "gateway", error });
     return grpcStatus(error);
   }
 
@@ -172,7 +173,9 @@ class GatewayCall implements CallInfo {
     const value = request.headers["grpc-timeout"]?.toString();
     const timeoutMs = parseTimeout(value);
     if (timeoutMs === undefined) {
-      throw invalidArgument(`The header Grpc-Timeout is "${printable(value ?? "")}", expected for example 500m or 5S`);
+      throw invalidArgument(
+        `The Grpc-Timeout header is "${printable(value ?? "")}", expected a value such as 500m or 5S`,
+      );
     }
     this.headers = metadataOf(request.headers);
     this.connection = requestInfo(request, "gateway");

@@ -40,7 +40,7 @@ export class JsonSplitter {
       const byte = chunk[at] ?? 0;
       if (this.#depth === 0) {
         if (WHITE_SPACE.has(byte)) continue;
-        if (byte !== 0x7b) throw invalidArgument("The body is not as expected: JSON objects, one behind the other");
+        if (byte !== 0x7b) throw invalidArgument("The body must be a sequence of JSON objects");
         from = at;
       }
       this.#step(byte);

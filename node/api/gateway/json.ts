@@ -85,7 +85,7 @@ class Reader {
   /** Throws unless only white space remains. */
   end(): void {
     this.#skipWhiteSpace();
-    if (this.#at < this.#text.length) throw this.#unexpected("the end");
+    if (this.#at < this.#text.length) throw this.#unexpected("the end of the input");
   }
 
   #object(depth: number): JsonObject {
@@ -94,7 +94,7 @@ class Reader {
     if (this.#takes("}")) return new JsonObject(members);
     do {
       this.#skipWhiteSpace();
-      if (this.#text[this.#at] !== '"') throw this.#unexpected("a name in quotes");
+      if (this.#text[this.#at] !== '"') throw this.#unexpected("a quoted field name");
       const name = this.#string();
       if (!this.#takes(":")) throw this.#unexpected("a colon");
       members.push([name, this.value(depth)]);
@@ -119,7 +119,7 @@ class Reader {
     let to = from;
     do {
       to = this.#text.indexOf('"', to + 1);
-      if (to < 0) throw invalidArgument("The body is not valid JSON: a string does not end");
+      if (to < 0) throw invalidArgument("The body is not valid JSON: unterminated string");
     } while (this.#isEscaped(to, from));
     this.#at = to + 1;
     const literal = this.#text.slice(from, this.#at);
@@ -128,10 +128,11 @@ class Reader {
       text = JSON.parse(literal) as string;
     } catch {
       throw invalidArgument(
-        `The body is not valid JSON: the string at ${from} has a character or escape that it must not have`,
+        `The body is not valid JSON: the string at position ${from} contains an invalid character or escape`,
       );
     }
-    if (LONE_SURROGATE.test(text)) throw invalidArgument(`The body has half a surrogate pair in the string at ${from}`);
+    if (LONE_SURROGATE.test(text))
+      throw invalidArgument(`The body contains an unpaired surrogate in the string at position ${from}`);
     return text;
   }
 
@@ -170,12 +171,14 @@ class Reader {
 
   #unexpected(expected: string): Error {
     const found = this.#text[this.#at];
-    const what = found === undefined ? "it ends" : `"${printable(found)}" is`;
-    return invalidArgument(`The body is not valid JSON: ${what} at ${this.#at} where ${expected} was expected`);
+    const what = found === undefined ? "end of input" : `"${printable(found)}"`;
+    return invalidArgument(
+      `The body is not valid JSON: unexpected ${what} at position ${this.#at}, expected ${expected}`,
+    );
   }
 }
 
 function deeper(depth: number): number {
   if (depth < JSON_NESTING_MAX) return depth + 1;
-  throw invalidArgument(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
+  throw invalidArgument(`The body is nested too deeply; the limit is ${JSON_NESTING_MAX} levels`);
 }

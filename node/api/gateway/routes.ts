@@ -85,7 +85,7 @@ export function gatewayRoute(requested: string): GatewayRoute | undefined {
   if (known !== undefined || !Object.hasOwn(PATHS, path)) return known;
   const [service, name] = PATHS[path] ?? ["KV", ""];
   const definition = loadEtcdServices()[service][name];
-  if (definition === undefined) throw new InvariantError(`${path} leads to no method`);
+  if (definition === undefined) throw new InvariantError(`${path} does not map to a method`);
   const route = {
     method: definition.path,
     request: schemaOf(definition.requestType),

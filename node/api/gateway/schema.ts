@@ -69,7 +69,8 @@ function fieldType({ type, resolvedType }: protobuf.Field): FieldType {
     return { kind: "enum", numbers: new Map(values), names: new Map(values.map(([name, number]) => [number, name])) };
   }
   const kind = SCALARS.find((each) => each === type);
-  if (kind === undefined) throw new TypeError(`rpc.proto has a field of ${type}, which JSON is not made from here`);
+  if (kind === undefined)
+    throw new TypeError(`rpc.proto has a field of type ${type}, which the gateway cannot convert to JSON`);
   return { kind };
 }
 

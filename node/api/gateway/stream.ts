@@ -219,7 +219,7 @@ export class GatewayStream implements MessageStream<object> {
     this.#input = "ended";
     const { route, statusOf } = this.#options;
     if (this.#splitter.midway) {
-      this.fail(statusOf(invalidArgument("The body ends within a JSON object")));
+      this.fail(statusOf(invalidArgument("The body ends in the middle of a JSON object")));
       return;
     }
     // For a method with a single request, an empty body is an empty message.
@@ -227,7 +227,7 @@ export class GatewayStream implements MessageStream<object> {
     if (!route.outlivesBody) this.#listener?.ended();
     // No watch was created, so the stream would stay silent forever.
     else if (this.#responseCount === 0) {
-      this.fail(statusOf(invalidArgument("The body asks for no watch, expected create_request in a JSON object")));
+      this.fail(statusOf(invalidArgument("The body does not create a watch; send a JSON object with create_request")));
     }
   }
 

@@ -214,7 +214,7 @@ abstract class Call implements CallInfo, Receiver {
   #endOfInput(): void {
     this.#input = "ended";
     if (this.#reader.midway)
-      this.conclude({ code: STATUS.internal, details: "grpc: the request ends within a message" });
+      this.conclude({ code: STATUS.internal, details: "grpc: the request ended in the middle of a message" });
     else this.halfClosed();
   }
 
@@ -368,7 +368,10 @@ export class StreamCall<Request, Response> extends Call implements MessageStream
   }
 }
 
-const UNREADABLE: GrpcStatus = { code: STATUS.internal, details: "grpc: the request is no message of this method" };
+const UNREADABLE: GrpcStatus = {
+  code: STATUS.internal,
+  details: "grpc: the request is not a valid message for this method",
+};
 
 function decode<Request>(read: (bytes: Buffer) => Request, bytes: Buffer): { readonly message: Request } | undefined {
   try {

@@ -63,9 +63,9 @@ const grant = endpoint({
   id: "grant",
   method: "POST",
   path: "/admin/v1/grant",
-  summary: "Founds the cluster on this member; works only once",
+  summary: "Bootstraps the cluster on this member; works only once",
   body: jsonBody(GrantRequest),
-  answers: [json("Founded; returns the status", MemberStatus)],
+  answers: [json("Bootstrapped; returns the status", MemberStatus)],
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_ALREADY_FOUNDED", "CONCORD_STOPPED"],
   async handle(exchange, { body }, context) {
     await exchange.services.cluster.grant(exchange.principal(), await body());
@@ -88,7 +88,7 @@ const restore = endpoint({
   id: "restore",
   method: "POST",
   path: "/admin/v1/restore",
-  summary: "Founds a cluster on this member from a backup; works only once",
+  summary: "Bootstraps a cluster on this member from a backup; works only once",
   query: {
     memberId: { ...hexId("Raft id that this member reports"), required: true },
     memberName: { ...text("Name of this member"), required: true },
@@ -104,10 +104,10 @@ const restore = endpoint({
         maximum: REVISION_BUMP_MAX,
       },
     ),
-    newCredentials: flag("Drops all API tokens and passwords of the backup"),
+    newCredentials: flag("Discards all API tokens and passwords in the backup"),
   },
   body: SNAPSHOT_BODY,
-  answers: [json("Founded; returns the status, and counts the credentials that came back", RestoreAnswer)],
+  answers: [json("Bootstrapped; returns the status and the number of restored credentials", RestoreAnswer)],
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_ALREADY_FOUNDED", "CONCORD_STOPPED"],
   async handle(exchange, { query, body }, context) {
     const { memberId = "", memberName = "", clusterId = "", clusterUid = "", size = 1, revisionBump = 0 } = query;
@@ -242,7 +242,7 @@ const snapshot = endpoint({
   id: "getSnapshot",
   method: "GET",
   path: "/admin/v1/snapshot",
-  summary: "Downloads a snapshot of the whole store at one revision",
+  summary: "Downloads a snapshot of the entire store at one revision",
   answers: [{ description: "The pages of the snapshot", content: { "application/octet-stream": BYTES } }],
   problems: PROBLEMS_OF_CLUSTER,
   handle: (exchange) => sendStream(exchange, exchange.services.maintenance.snapshot(exchange.principal())),
@@ -257,8 +257,8 @@ const log = endpoint({
   query: {
     after: integerParameter("Start after the entry with this index; default: 0"),
     uncommitted: flag(
-      "Includes entries not known to be committed, and stops at the end of the log. For a member whose cluster is " +
-        "lost; a member that has a leader rejects it",
+      "Includes entries not known to be committed, and stops at the end of the log. Intended for disaster recovery: " +
+        "a member that has a leader rejects it",
     ),
   },
   answers: [{ description: "Log entries and progress markers", content: { "application/octet-stream": BYTES } }],
@@ -279,7 +279,7 @@ const log = endpoint({
 export const ADMIN: EndpointGroup = {
   name: "admin",
   description:
-    "Cluster administration. Requires the capability `monitor`, `backup` or `operate`. While auth is not on: " +
+    "Cluster administration. Requires the `monitor`, `backup` or `operate` capability. Unless auth is on, requires " +
     "a certificate with the admin role or, without TLS, a local connection",
   endpoints: [
     status,

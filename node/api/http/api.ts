@@ -283,7 +283,7 @@ export class HttpApi {
       if (request.complete || exchange.bodyStaysOpen) return;
       // Only over HTTP/1.1 does a late body end the whole connection.
       if (!(response instanceof ServerResponse)) sendProblem(response, new ConcordError("CONCORD_REQUEST_TOO_SLOW"));
-      else this.#rejections.refuse(Object.assign(new Error("The body is late"), LATE), request.socket);
+      else this.#rejections.refuse(Object.assign(new Error("The request body timed out"), LATE), request.socket);
     }, this.#options.bodyTimeoutMs ?? BODY_TIMEOUT_MS);
     timer.unref();
     request.once("close", () => clearTimeout(timer));
@@ -292,7 +292,7 @@ export class HttpApi {
   #fail(exchange: Exchange, route: string, error: unknown): void {
     const isClientGone = exchange.request.errored !== null || exchange.request.socket.destroyed;
     if (!ConcordError.is(error) && !isClientGone) {
-      this.#options.logger.error("Request failed by a bug", { route, error });
+      this.#options.logger.error("Request failed with an internal error", { route, error });
     }
     // The unread rest of the body would be parsed as the next request.
     if (!exchange.request.complete && !exchange.response.headersSent)

@@ -6,15 +6,17 @@ const page = endpoint({
   id: "getAudit",
   method: "GET",
   path: "/admin/v1/audit",
-  summary: "Returns a page of a member's audit log, about 512 KiB at most",
+  summary: "Returns a page of a member's audit log, up to about 512 KiB",
   query: {
     memberId: text("The member whose log is returned; default: this one. Each member has its own cursors"),
-    cursor: text("The field next of the page before; default: from the oldest line; backward, from the newest"),
-    backward: flag("Each page is older than the one before it"),
+    cursor: text("The previous page's `next`; default: start at the oldest line, or at the newest with `backward`"),
+    backward: flag("Returns pages from newest to oldest"),
     sinceMs: integerParameter(
-      "Leaves out the files that ended before this time (unix ms); some older lines still come",
+      "Skips files that ended before this time (Unix milliseconds); some older lines may still be returned",
     ),
-    untilMs: integerParameter("Leaves out the files that began after this time (unix ms); some newer lines still come"),
+    untilMs: integerParameter(
+      "Skips files that began after this time (Unix milliseconds); some newer lines may still be returned",
+    ),
   },
   answers: [json("The lines", AuditPage)],
   problems: [
@@ -36,6 +38,6 @@ const page = endpoint({
 
 export const AUDIT: EndpointGroup = {
   name: "audit",
-  description: "Who did what at each member. Requires the capability audit",
+  description: "Each member's audit log. Requires the `audit` capability",
   endpoints: [page],
 };

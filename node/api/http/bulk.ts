@@ -44,7 +44,7 @@ const get = endpoint({
   id: "getKeys",
   method: "POST",
   path: "/api/v1/bulk/get",
-  summary: "Reads many keys; returns the rows in request order, with null for a missing key",
+  summary: "Reads many keys; returns the entries in request order, with null for a missing key",
   body: jsonBody(BulkGet, "value"),
   answers: [json("Rows", BulkRows, READ_HEADERS)],
   problems: [...PROBLEMS_OF_KEYS, ...PROBLEMS_OF_READS],
@@ -55,7 +55,8 @@ const get = endpoint({
     );
     const { revision, replies } = await carryOut(exchange, operations, { level, options });
     const items = replies.map((reply) => {
-      if (reply.type !== "range") throw new ConcordError("CONCORD_INTERNAL", `A get was answered with a ${reply.type}`);
+      if (reply.type !== "range")
+        throw new ConcordError("CONCORD_INTERNAL", `A get returned an unexpected ${reply.type} reply`);
       const [row] = reply.rows;
       return rowsJson(row === undefined ? [] : [row], false)[0] ?? null;
     });
@@ -92,7 +93,7 @@ const touch = endpoint({
   id: "touchKeys",
   method: "POST",
   path: "/api/v1/bulk/touch",
-  summary: "Sets the TTLs of many rows, counted from now",
+  summary: "Sets the TTLs of many keys, counted from now",
   description: "Creates no revision and no watch event.",
   headers: ["Idempotency-Key"],
   body: jsonBody(BulkTouch, "value"),

@@ -25,7 +25,11 @@ export interface ConsoleContext {
   readonly configuration: ConsoleConfiguration;
 }
 
-const NOT_MODIFIED: EndpointResponse = { status: 304, description: "The browser has this file already", content: {} };
+const NOT_MODIFIED: EndpointResponse = {
+  status: 304,
+  description: "The browser's cached copy is current",
+  content: {},
+};
 
 const redirect = (id: string, path: "/" | "/console"): Endpoint =>
   endpoint({
@@ -56,8 +60,8 @@ const about = endpoint({
   id: "getConsoleAbout",
   method: "GET",
   path: "/console/about.json",
-  summary: "What the web console shows before anybody has signed in",
-  answers: [json("The name of the cluster, and what this member offers", About)],
+  summary: "Returns the information that the web console shows before sign-in",
+  answers: [json("The cluster name and this member's features", About)],
   handle(exchange, _input, context) {
     // This is served even if the console is disabled, because `concord console` brings its own pages.
     const { configuration } = context.console;
@@ -96,12 +100,15 @@ async function sendFile(exchange: Exchange, name: string, context: ApiContext): 
 
 function enabled(context: ApiContext): ConsoleContext {
   if (context.console.configuration.enableConsole) return context.console;
-  throw new ConcordError("CONCORD_NOT_FOUND", "This member serves no console: --enable-console is false");
+  throw new ConcordError(
+    "CONCORD_NOT_FOUND",
+    "The console is disabled on this member; restart it with --enable-console",
+  );
 }
 
 export const CONSOLE: EndpointGroup = {
   name: "console",
-  description: "The web console. Its files hold no data: the page uses this API with the rights of its user",
+  description: "The web console. Its files contain no data: the page calls this API with its user's permissions",
   isPublic: true,
   endpoints: [redirect("getRoot", "/"), redirect("getConsoleWithoutSlash", "/console"), page, about, file],
 };

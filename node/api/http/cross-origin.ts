@@ -30,7 +30,7 @@ export function admitListedOrigin({ request, response, path }: Exchange, pages: 
   if (isPreflight(request) || (request.method === "POST" && site !== "same-origin"))
     throw new ConcordError(
       "CONCORD_PERMISSION_DENIED",
-      "Pages of other origins may use only /api/v1/, except /api/v1/cluster. Send this request from a server",
+      "Cross-origin requests are allowed only for /api/v1/, except /api/v1/cluster. Send this request from a server",
     );
   return false;
 }

@@ -23,7 +23,7 @@ const campaign = endpoint({
   ...ELECTION_PATH,
   summary: "Campaigns in an election; responds when the caller is elected",
   description:
-    "Give `leaseId` to use an existing lease, or `ttlSeconds` to have one granted. Either way, you must renew the " +
+    "Pass `leaseId` to use an existing lease, or `ttlSeconds` to have one granted. Either way, you must renew the " +
     "lease. Idempotency-Key is not accepted: a request with a `leaseId` is safe to retry unchanged.",
   body: jsonBody(Campaign, "value"),
   answers: [json("The caller is the leader", WonElection)],
@@ -53,7 +53,7 @@ const leader = endpoint({
   ...ELECTION_PATH,
   summary: "Returns the current leader",
   description: "To observe an election, watch the leader's key until it is deleted, then repeat this request.",
-  answers: [json("The leader's row; its create revision is the fencing token", RowRead)],
+  answers: [json("The leader's entry; its create revision is the fencing token", RowRead)],
   problems: ["CONCORD_KEY_EMPTY", "CONCORD_ELECTION_NO_LEADER", ...PROBLEMS_OF_CLUSTER],
   async handle(exchange, { path }) {
     const name = Buffer.from(queueName("election", path.name), "utf8");
@@ -89,7 +89,7 @@ const resign = endpoint({
   id: "resign",
   method: "DELETE",
   ...LEADER_PATH,
-  summary: "Resigns the leadership, and keeps its lease",
+  summary: "Resigns the leadership but keeps the lease",
   description: "Deletes nothing if the caller is not the leader.",
   query: {
     fencingToken: { ...integerParameter("The token from the campaign's response", { minimum: 1 }), required: true },
@@ -105,7 +105,7 @@ const resign = endpoint({
 /** These elections are compatible with those of etcd's clients. */
 export const ELECTION: EndpointGroup = {
   name: "election",
-  description: "Elections on leases, with fencing tokens",
+  description: "Lease-based elections with fencing tokens",
   endpoints: [campaign, leader, proclaim, resign],
 };
 
@@ -117,7 +117,7 @@ function leading(
   path: { readonly name: Buffer; readonly leaseId: Buffer },
   fencingToken: number | undefined,
 ): ReturnType<typeof queueEntryOf> {
-  if (fencingToken === undefined) throw invalidArgument("Expected the fencingToken of the leader");
+  if (fencingToken === undefined) throw invalidArgument("The leader's fencingToken is required");
   const name = Buffer.from(queueName("election", path.name), "utf8");
   return queueEntryOf(name, leaseId("The lease id", path.leaseId.toString("latin1")), fencingToken);
 }

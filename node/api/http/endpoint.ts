@@ -162,7 +162,7 @@ export function jsonBody<S extends TSchema>(schema: S, size: "small" | "value" =
     contentType: "application/json",
     schema,
     async read(exchange, { configuration: { maxRequestBytes } }) {
-      const tooLarge = (): ConcordError => requestTooLarge("What the request holds", maxRequestBytes);
+      const tooLarge = (): ConcordError => requestTooLarge("The data in the request", maxRequestBytes);
       const body =
         size === "small" ? exchange.jsonBytes() : exchange.jsonBytes(jsonBytesMax(maxRequestBytes), tooLarge);
       const parsed = readJson(schema, await body);
@@ -230,7 +230,7 @@ export type ResponseHeader = keyof typeof RESPONSE_HEADERS;
 
 export const RESPONSE_HEADERS = {
   ETag: {
-    description: "In quotes: the mod revision of a row, or the epoch of a user, role or token",
+    description: "In quotes: the mod revision of a key, or the epoch of a user, role or token",
     schema: Type.String({ pattern: '^"[0-9]+"$' }),
   },
   "Concord-Revision": {

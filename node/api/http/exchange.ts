@@ -55,17 +55,14 @@ export class Exchange {
   checkLimits(): void {
     const { url = "", rawHeaders } = this.request;
     if (url.length > URL_BYTES_MAX) {
-      throw new ConcordError(
-        "CONCORD_URI_TOO_LONG",
-        `The address has ${url.length} bytes, at most ${URL_BYTES_MAX} are allowed`,
-      );
+      throw new ConcordError("CONCORD_URI_TOO_LONG", `The URL has ${url.length} bytes; the limit is ${URL_BYTES_MAX}`);
     }
     if (!url.startsWith("/")) throw invalidArgument("The request target must begin with a slash");
     const bytes = rawHeaders.reduce((sum, each) => sum + each.length + 2, 0);
     if (bytes > HEADER_BYTES_MAX || rawHeaders.length > 2 * HEADERS_MAX) {
       throw new ConcordError(
         "CONCORD_HEADERS_TOO_LARGE",
-        `The headers are larger than ${HEADER_BYTES_MAX} bytes or more than ${HEADERS_MAX}`,
+        `The headers exceed the limit of ${HEADER_BYTES_MAX} bytes or ${HEADERS_MAX} fields`,
       );
     }
   }
@@ -152,7 +149,7 @@ export class Exchange {
     this.response.setHeader("allow", methods.join(", "));
     return new ConcordError(
       "CONCORD_METHOD_NOT_ALLOWED",
-      `${this.method} is not allowed here, expected ${methods.join(" or ")}`,
+      `${this.method} is not allowed for this path, expected ${methods.join(" or ")}`,
     );
   }
 
@@ -178,7 +175,7 @@ export class Exchange {
         const expected = names.length === 0 ? "none" : names.join(", ");
         throw invalidArgument(`Unknown query parameter "${printable(name)}", expected ${expected}`);
       }
-      if (found.has(name)) throw invalidArgument(`The query parameter "${name}" is given twice`);
+      if (found.has(name)) throw invalidArgument(`The query parameter "${name}" is specified more than once`);
       const text = equalsAt < 0 ? "" : pair.slice(equalsAt + 1);
       if (known[name]?.plusIsSpace !== true && text.includes("+")) {
         const advice = "Write a plus sign as %2B and a space as %20";

@@ -38,7 +38,7 @@ const live = endpoint({
   id: "livez",
   method: "GET",
   path: "/livez",
-  summary: "Whether the process responds",
+  summary: "Checks that the process responds",
   // Liveness never depends on the quorum, because restarting a member does not restore it.
   description: "Does not check the cluster.",
   query: PROBE_QUERY,
@@ -50,7 +50,7 @@ const started = endpoint({
   id: "startupz",
   method: "GET",
   path: "/startupz",
-  summary: "Whether the data directory is open and the state loaded",
+  summary: "Checks that the data directory is open and the state is loaded",
   description: "A member that is waiting for its cluster counts as started.",
   query: PROBE_QUERY,
   answers: CHECKS,
@@ -61,7 +61,7 @@ const ready = endpoint({
   id: "readyz",
   method: "GET",
   path: "/readyz",
-  summary: "Whether this member can serve linearizable reads and the cluster is fully founded",
+  summary: "Checks that this member can serve linearizable reads and that the cluster is fully bootstrapped",
   query: PROBE_QUERY,
   answers: CHECKS,
   handle: async (exchange, { query }) => sendChecks(exchange, query, await readiness(exchange, excludedBy(query))),
@@ -87,7 +87,7 @@ const version = endpoint({
   id: "version",
   method: "GET",
   path: "/version",
-  summary: "The etcd API version that this member implements",
+  summary: "Returns the etcd API version that this member implements",
   answers: [json("The version", EtcdVersion)],
   handle: (exchange, _input, { etcdVersion }) =>
     exchange.send({ etcdserver: etcdVersion, etcdcluster: etcdVersion, storage: etcdVersion }),
@@ -97,7 +97,7 @@ const metrics = endpoint({
   id: "metrics",
   method: "GET",
   path: "/metrics",
-  summary: "Metrics in the Prometheus text format",
+  summary: "Returns metrics in the Prometheus text format",
   answers: [{ description: "The metrics", content: PLAIN }],
   async handle(exchange, _input, context) {
     const { text: body, contentType } = await context.metrics();
@@ -126,7 +126,7 @@ async function readiness(exchange: Exchange, excluded: ReadonlySet<string>): Pro
   const info = exchange.services.info();
   const checks: Check[] = [
     { name: "running", failure: info.state === "running" ? undefined : `the member is ${info.state}` },
-    { name: "staying", failure: exchange.services.leaving ? "the member was told to stop" : undefined },
+    { name: "staying", failure: exchange.services.leaving ? "the member is shutting down" : undefined },
   ];
   if (!excluded.has(LINEARIZABLE_READ)) checks.push(...(await quorumChecks(exchange, info)));
   return checks.filter(({ name }) => !excluded.has(name));

@@ -23,7 +23,7 @@ const show = endpoint({
   summary: "Lists the changes to a key since the last compaction, newest first",
   description:
     "`from` and `to` are inclusive mod revisions; a compacted revision is rejected. Omit them to cover all " +
-    "retained history, in which the oldest item is the row as it was at the compaction. A key that never existed " +
+    "retained history, in which the oldest item is the entry as it was at the compaction. A key that never existed " +
     "has no items.",
   parameters: { key: KEY_PARAMETER },
   query: {

@@ -66,7 +66,7 @@ export function checkSyntax({ method = "", url = "", headers }: Http2Request): v
     throw invalidArgument(
       `The path "${printable(url)}" contains a space or a byte that is not ASCII; percent-encode it`,
     );
-  if (headers.host === undefined) throw invalidArgument("The request names no host; send :authority");
+  if (headers.host === undefined) throw invalidArgument("The request has no host; send :authority");
   for (const [name, value] of Object.entries(headers)) {
     if (!HEADER_VALUE.test(String(value)))
       throw invalidArgument(`The header ${printable(name)} contains a control character; remove it`);

@@ -8,7 +8,7 @@ const show = endpoint({
   id: "getIdempotencyKey",
   method: "GET",
   path: "/api/v1/idempotency/{key}",
-  summary: "Looks up the outcome of a write by its idempotency key, for when the response was lost",
+  summary: "Looks up the outcome of a write by its idempotency key, for example after a lost response",
   description:
     "404 means that the write has not been applied yet, or that its key is no longer retained. A write still in " +
     "flight may be applied later. For a definite outcome, retry the write with the same key instead.",
@@ -25,7 +25,10 @@ const show = endpoint({
   async handle(exchange, { path }) {
     const revision = await exchange.services.kv.writeRevision(exchange.principal(), path.key);
     if (revision === undefined)
-      throw new ConcordError("CONCORD_NOT_FOUND", "No write with this idempotency key was applied, or it is forgotten");
+      throw new ConcordError(
+        "CONCORD_NOT_FOUND",
+        "No write with this idempotency key was applied, or its record has expired",
+      );
     exchange.send({ revision } satisfies Written, { "concord-revision": String(revision) });
   },
 });

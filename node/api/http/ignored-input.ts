@@ -76,17 +76,17 @@ export async function checkUnusedBody(endpoint: Endpoint, exchange: Exchange, ur
       FILTERS.find((name) => name in query && text.includes(name)) ??
       added.find((name) => method !== "GET" && Object.hasOwn(query, name));
     if (parameter !== undefined)
-      throw invalidArgument(`The body contains "${parameter}", expected it in the address: ?${parameter}=…`);
+      throw invalidArgument(`The body contains "${parameter}", which belongs in the query string: ?${parameter}=…`);
     const selectsKeys = method !== "GET" && "where" in query;
     const field = added.find((name) => /^dry_?run$/i.test(name) || (selectsKeys && SELECTING_FIELD.test(name)));
     if (field !== undefined)
       throw invalidArgument(
-        `${nameOf(endpoint)} takes no body and would ignore "${printable(field)}". ${adviceFor(endpoint)}`,
+        `${nameOf(endpoint)} does not accept a body and would ignore "${printable(field)}". ${adviceFor(endpoint)}`,
       );
   }
   // Other bodies are not read, so only their length can show that they are more than `{}`.
   else if (Number(exchange.request.headers["content-length"] ?? 0) <= "{}".length) return;
-  exchange.warn("The request body was ignored: this endpoint takes none");
+  exchange.warn("The request body was ignored: this endpoint does not accept one");
 }
 
 /** Reads a JSON object, a JSON array or a form. Any other text becomes one field without a value. */
@@ -112,5 +112,5 @@ const nameOf = ({ method, path }: Endpoint): string => `${method} ${path}`;
 function adviceFor({ headers, query }: Endpoint): string {
   if ("where" in query) return "Put the condition in ?where=…, or use POST /api/v1/txn";
   if (headers.includes("If-Match")) return "Use If-Match with the ETag";
-  return "Leave it out; for a conditional write of keys, use compare in POST /api/v1/txn";
+  return "Remove it; for a conditional write to keys, use compare in POST /api/v1/txn";
 }

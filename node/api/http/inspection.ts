@@ -31,7 +31,7 @@ const PAGE_QUERY = {
     minimum: 1,
     maximum: LIST_LIMIT_MAX,
   }),
-  cursor: text("The cursor of the page before"),
+  cursor: text("The previous page's cursor"),
   ...READ_QUERY,
 };
 
@@ -39,13 +39,13 @@ const lookUp = endpoint({
   id: "lookUpChanges",
   method: "POST",
   path: "/api/v1/changes/lookup",
-  summary: "Tells when and by whom keys were changed",
+  summary: "Returns when and by whom keys were changed",
   description:
-    "Give each key with a mod revision or a create revision that it has or had. The member answers from its memory, " +
-    "which begins at `oldest`, and needs no majority unless it has not reached `minRevision`.",
+    "Pass each key with one of its current or past mod or create revisions. The member responds from its in-memory record, " +
+    "which begins at `oldest`, and does not need a quorum unless it has not reached `minRevision`.",
   query: { minRevision: READ_QUERY.minRevision },
   body: jsonBody(ChangeLookup, "value"),
-  answers: [json("What is known of each change", ChangeOrigins)],
+  answers: [json("The known details of each change", ChangeOrigins)],
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_READS],
   async handle(exchange, { query, body }) {
     const changes = (await body()).changes.map((each, at) => ({
@@ -62,7 +62,7 @@ const lookUpTime = endpoint({
   id: "lookUpTime",
   method: "GET",
   path: "/api/v1/changes/at",
-  summary: "Finds the revision that the store had at a time",
+  summary: "Finds the store's revision at a point in time",
   description:
     "Members record times to the second, and only from `oldest` on, so the response is an interval of revisions. " +
     "The read is linearizable.",
@@ -80,11 +80,11 @@ const queues = endpoint({
   id: "listQueues",
   method: "GET",
   path: "/api/v1/queues",
-  summary: "Lists locks and elections by name, with their holders and those who wait",
+  summary: "Lists locks and elections by name, with their holders and waiters",
   description: "Requires `read` on all keys with the prefix. A page may have fewer items than the limit.",
   query: {
-    prefix: bytes("Start of `<name>/`", 0, KEY_BYTES_MAX),
-    keysOnly: flag("Leaves the values out"),
+    prefix: bytes("Prefix of `<name>/`", 0, KEY_BYTES_MAX),
+    keysOnly: flag("Omits the values"),
     ...PAGE_QUERY,
   },
   answers: [json("The queues", QueuePage, READ_HEADERS)],
@@ -92,7 +92,8 @@ const queues = endpoint({
   async handle(exchange, { query }, context) {
     const { prefix = NO_BYTES, keysOnly = false, limit = LIST_LIMIT_DEFAULT, cursor = "" } = query;
     const from = Buffer.from(cursor, "base64url");
-    if (from.toString("base64url") !== cursor) throw invalidArgument("The cursor is not one of a page of queues");
+    if (from.toString("base64url") !== cursor)
+      throw invalidArgument("The cursor is invalid; send the cursor from the previous page of queues");
     const { inspection } = exchange.services;
     const { revision, reply, freshness } = await inspection.queues(
       exchange.principal(),
@@ -127,8 +128,8 @@ const leases = endpoint({
   summary: "Lists leases with their TTLs, renewals and keys",
   description:
     "Requires `read` on all keys; with `id`, on the keys of that lease. " +
-    "The order has no meaning, and is the same at all members.",
-  query: { id: { ...LEASE_QUERY, description: "Only the lease with this id, if it exists" }, ...PAGE_QUERY },
+    "The order is arbitrary, but the same on all members.",
+  query: { id: { ...LEASE_QUERY, description: "Returns only the lease with this id, if it exists" }, ...PAGE_QUERY },
   answers: [json("The leases", LeasePage, READ_HEADERS)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query }, context) {
@@ -152,7 +153,7 @@ const leases = endpoint({
 
 export const INSPECTION: EndpointGroup = {
   name: "inspection",
-  description: "Who changed a key, who holds a lock, and who renews a lease",
+  description: "Inspection of key changes, lock holders and lease renewals",
   endpoints: [lookUp, lookUpTime, queues, leases],
 };
 

@@ -43,7 +43,7 @@ describe("a large body is checked", () => {
 test("a field that is given twice is rejected, unless both values are the same", () => {
   const compare = '"compare":[{"keyText":"k","target":"version","version":1}]';
   expect(rejection(`{"success":[{"txn":{${compare},"compare":[]}}]}`)).toBe(
-    "The body has /success/0/txn/compare twice, with different values; give it once",
+    "The body contains /success/0/txn/compare twice, with different values; specify it once",
   );
   expect(rejection(`{${compare},${compare}}`)).toBeUndefined();
 });

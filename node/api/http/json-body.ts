@@ -33,7 +33,7 @@ export function readSecretJson<T extends TSchema>(schema: T, body: Buffer): Stat
     try {
       return JSON.parse(text);
     } catch {
-      throw invalidArgument("The body is not JSON");
+      throw invalidArgument("The body is not valid JSON");
     }
   });
   return checked(schema, parsed, (value) => (typeof value === "object" ? format(value) : `a ${typeof value}`));
@@ -44,12 +44,12 @@ function parse(body: Buffer, parseText: (text: string) => unknown): unknown {
   // Validating or walking the value is recursive, so the depth is checked first.
   const { values, names, depth } = measureJson(body, FIELDS_MAX);
   if (depth > JSON_NESTING_MAX)
-    throw invalidArgument(`The body is nested too deep, at most ${JSON_NESTING_MAX} levels are allowed`);
+    throw invalidArgument(`The body is nested too deeply; the limit is ${JSON_NESTING_MAX} levels`);
   if (values > FIELDS_MAX) throw tooManyFields(FIELDS_MAX);
   const parsed = parseText(text);
   const conflict = conflictingField(text, parsed, names);
   if (conflict === undefined) return parsed;
-  throw invalidArgument(`The body has ${printable(conflict)} twice, with different values; give it once`);
+  throw invalidArgument(`The body contains ${printable(conflict)} twice, with different values; specify it once`);
 }
 
 function checked<T extends TSchema>(schema: T, parsed: unknown, show: typeof format): Static<T> {

@@ -47,7 +47,7 @@ const WRITTEN_HEADERS = ["Concord-Revision", "Concord-Replayed"] as const;
 const PROBLEMS_OF_KEY_WRITES = ["CONCORD_KEY_EMPTY", "CONCORD_CONDITION_FAILED", ...PROBLEMS_OF_WRITES] as const;
 const GET_QUERY = {
   revision: REVISION_QUERY,
-  where: whereParameter("A row that does not fit is not found"),
+  where: whereParameter("An entry that does not match is reported as not found"),
   ...TRUNCATE_QUERY,
   ...READ_QUERY,
 };
@@ -62,7 +62,7 @@ const get = endpoint({
   query: GET_QUERY,
   answers: [
     {
-      description: "The row",
+      description: "The entry",
       content: { "application/json": RowRead, "*/*": BYTES },
       headers: ["ETag", "Concord-Revision", ...READ_HEADERS],
     },
@@ -71,7 +71,7 @@ const get = endpoint({
   async handle(exchange, { path, query }) {
     const isRaw = exchange.request.headers.accept === OCTET_STREAM;
     if (isRaw && query.valueBytesMax !== undefined)
-      throw invalidArgument("valueBytesMax needs an answer in JSON: a raw value could not tell that it is cut");
+      throw invalidArgument("valueBytesMax requires a JSON response, because a raw value cannot indicate truncation");
     const read = query.where === undefined ? plainRow : matchingRow;
     const { revision, row } = await read(exchange, pathKey(path.key), query);
     const headers = { etag: `"${row.modRevision}"`, "concord-revision": String(revision) };
@@ -94,12 +94,14 @@ const put = endpoint({
     "to store JSON, serialize it and set `contentType` to `application/json`.",
   query: {
     lease: LEASE_QUERY,
-    ttlSeconds: seconds("The row is deleted this many seconds after the write; default: never", { minimum: 0.001 }),
-    where: whereParameter("Writes only if the row exists and fits; not with If-Match or If-None-Match"),
-    previous: flag("Returns the row as it was before"),
+    ttlSeconds: seconds("The key expires this many seconds after the write; default: never", { minimum: 0.001 }),
+    where: whereParameter(
+      "Writes only if the key exists and matches; cannot be combined with If-Match or If-None-Match",
+    ),
+    previous: flag("Returns the previous entry"),
     keepValue: flag("Keeps the current value; send an empty body"),
-    keepLease: flag("Keeps the current lease; do not give a lease"),
-    keepTtl: flag("Keeps the current TTL; do not give ttlSeconds"),
+    keepLease: flag("Keeps the current lease; omit lease"),
+    keepTtl: flag("Keeps the current TTL; omit ttlSeconds"),
     contentType: text("Stored in place of the Content-Type, even if it is a generic type"),
     ...WRITE_QUERY,
   },
@@ -140,8 +142,8 @@ const touch = endpoint({
   id: "touchKey",
   method: "PATCH",
   ...KEY_PATH,
-  summary: "Sets a row's TTL, counted from now",
-  description: "Creates no revision and no watch event. Takes no body: to change fields of the value, use a merge.",
+  summary: "Sets a key's TTL, counted from now",
+  description: "Creates no revision and no watch event. Accepts no body: to change fields of the value, use a merge.",
   query: { ttlSeconds: { ...seconds("The new TTL; 0: never expires", { minimum: 0 }), required: true } },
   headers: WRITE_HEADERS,
   answers: [json("Touched", Touched, WRITTEN_HEADERS)],
@@ -166,10 +168,12 @@ const remove = endpoint({
   ...KEY_PATH,
   summary: "Deletes a key; a missing key is not an error",
   query: {
-    where: whereParameter("Deletes the row only if it fits; not with If-Match, If-None-Match or Idempotency-Key"),
+    where: whereParameter(
+      "Deletes the key only if it matches; cannot be combined with If-Match, If-None-Match or Idempotency-Key",
+    ),
   },
   headers: WRITE_HEADERS,
-  answers: [json("Deleted, or the key did not exist or fit", DeletedPage, WRITTEN_HEADERS)],
+  answers: [json("Deleted, or the key did not exist or did not match", DeletedPage, WRITTEN_HEADERS)],
   problems: PROBLEMS_OF_KEY_WRITES,
   async handle(exchange, { path, query: { where } }) {
     const key = pathKey(path.key);
@@ -187,16 +191,18 @@ const removeRange = endpoint({
   path: "/api/v1/kv",
   summary: "Deletes all keys with a prefix or in a range, at one revision",
   description:
-    "With `where`, the rows are deleted page by page, in several revisions: continue as long as there is a `cursor`. " +
-    "That is safe to repeat, and takes no Idempotency-Key.",
-  query: { ...RANGE_QUERY, where: whereParameter("Deletes only the rows that fit"), ...PAGES_QUERY },
+    "With `where`, keys are deleted page by page, in several revisions: continue while the response has a `cursor`. " +
+    "Such a delete is safe to retry, and does not accept an Idempotency-Key.",
+  query: { ...RANGE_QUERY, where: whereParameter("Deletes only the keys that match"), ...PAGES_QUERY },
   headers: ["Idempotency-Key"],
   answers: [json("Deleted; `deleted` is the number of keys", DeletedPage, WRITTEN_HEADERS)],
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { query }) {
     const { where, cursor, timeoutMs } = query;
     if (where === undefined && (cursor ?? timeoutMs) !== undefined)
-      throw invalidArgument("cursor and timeoutMs are for a delete with where; send the where with every page");
+      throw invalidArgument(
+        "cursor and timeoutMs apply only to a delete with where; send the same where with every page",
+      );
     const range = queriedRange(query);
     const page = await (where === undefined ? deleteAll(exchange, range) : deleteWhere(exchange, range, where, query));
     exchange.send(page, { "concord-revision": String(page.revision) });
@@ -272,14 +278,20 @@ async function write(
   const txn = { type: "txn", compares: [compare], success: [command], failure: [] } as const;
   const { revision, reply } = exchange.written(await kv.txn(principal, txn, "strong", options));
   const [done] = reply.replies;
-  if (!reply.succeeded || done === undefined) throw new ConcordError("CONCORD_CONDITION_FAILED");
+  if (!reply.succeeded || done === undefined) throw conditionFailed(compare);
   return { revision, reply: done };
+}
+/** Explains the failure of a compare that `condition` returned. */
+function conditionFailed({ target, result, operand }: Compare): ConcordError {
+  const existence = result === "equal" ? "already exists" : "does not exist";
+  const state = target === "mod" ? `is not at revision ${String(operand)}; read it again` : existence;
+  return new ConcordError("CONCORD_CONDITION_FAILED", `The key ${state}`);
 }
 
 function condition(exchange: Exchange, key: Buffer): Compare | undefined {
   const { "if-match": ifMatch, "if-none-match": ifNoneMatch } = exchange.request.headers;
   if (ifMatch !== undefined && ifNoneMatch !== undefined)
-    throw invalidArgument("If-Match and If-None-Match exclude each other");
+    throw invalidArgument("If-Match and If-None-Match are mutually exclusive");
   const shared = { key, rangeEnd: NO_BYTES } as const;
   if (ifNoneMatch !== undefined) {
     if (ifNoneMatch !== "*") throw invalidArgument(`If-None-Match is "${printable(ifNoneMatch)}", expected *`);

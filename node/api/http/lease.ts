@@ -12,7 +12,7 @@ const grant = endpoint({
   id: "grantLease",
   method: "POST",
   path: "/api/v1/leases",
-  summary: "Grants a lease; the id is generated unless you give one",
+  summary: "Grants a lease; the id is generated unless you specify one",
   headers: ["Idempotency-Key"],
   body: jsonBody(GrantLease),
   answers: [json("Granted", GrantedLease, ["Concord-Replayed"])],
@@ -100,7 +100,7 @@ const revoke = endpoint({
 
 export const LEASE: EndpointGroup = {
   name: "lease",
-  description: "Leases: when a lease ends, the keys attached to it are deleted",
+  description: "Leases: when a lease expires or is revoked, its keys are deleted",
   endpoints: [grant, list, show, renew, revoke],
 };
 

@@ -13,7 +13,7 @@ const acquire = endpoint({
   path: "/api/v1/locks/{name}",
   summary: "Acquires a lock",
   description:
-    "Give `leaseId` to use an existing lease, or `ttlSeconds` to have one granted. Either way, you must renew the " +
+    "Pass `leaseId` to use an existing lease, or `ttlSeconds` to have one granted. Either way, you must renew the " +
     "lease. Idempotency-Key is not accepted: a request with a `leaseId` is safe to retry unchanged.",
   parameters: { name: NAME_PARAMETER },
   body: jsonBody(AcquireLock),
@@ -42,7 +42,7 @@ const release = endpoint({
   id: "releaseLock",
   method: "DELETE",
   path: "/api/v1/locks/{name}/{leaseId}",
-  summary: "Releases a lock, and keeps its lease",
+  summary: "Releases a lock but keeps the lease",
   description: "Deletes nothing if that lease neither holds the lock nor is waiting for it.",
   parameters: { name: NAME_PARAMETER, leaseId: LEASE_PARAMETER },
   answers: [json("Released, or not held", Deleted)],
@@ -57,6 +57,6 @@ const release = endpoint({
 /** These locks are compatible with `etcdctl lock`. */
 export const LOCK: EndpointGroup = {
   name: "lock",
-  description: "Locks on leases, with fencing tokens",
+  description: "Lease-based locks with fencing tokens",
   endpoints: [acquire, release],
 };

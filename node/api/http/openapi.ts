@@ -33,7 +33,7 @@ const DESCRIPTION = [
   "Proxies and browsers rewrite paths, which can turn one key or name into another. To be safe, write `-` in the path",
   "and send the key or name in the query: `/api/v1/kv/-?key=%2Fconfig%2Fa`, `/api/v1/locks/-?name=jobs%2Fnightly`.",
   "",
-  "While auth is on, send a token, or connect with a certificate that the client certificate authority has signed.",
+  "While auth is on, send a token, or connect with a certificate signed by the client CA.",
   "",
   "Errors are `application/problem+json` with a `code`: branch on it, never on the text. With `outcome: unknown`, a",
   "write may have been applied; retry it with the same Idempotency-Key.",
@@ -70,8 +70,8 @@ export function openApiDocument(groups: readonly EndpointGroup[], version: strin
         Object.entries(RESPONSE_HEADERS).map(([name, header]) => [name, headerObject(header)]),
       ),
       securitySchemes: {
-        bearer: { type: "http", scheme: "bearer", description: "An API token, or the token of a login" },
-        apiKey: { type: "apiKey", in: "header", name: "X-API-Key", description: "The same tokens as with bearer" },
+        bearer: { type: "http", scheme: "bearer", description: "An API token or a login token" },
+        apiKey: { type: "apiKey", in: "header", name: "X-API-Key", description: "Accepts the same tokens as bearer" },
       },
     },
   };

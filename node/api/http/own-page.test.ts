@@ -62,14 +62,14 @@ describe("a request without an origin", () => {
     ["300.1.1.1", "http://300.1.1.1 may"],
     ["1.2.3", "http://1.2.3 may"],
     [".", "http://. may"],
-    ["", "Expected one header Host"],
-    [":2379", "Expected one header Host"],
-    ["localhost:port", "Expected one header Host"],
-    ["localhost@pages.example", "Expected one header Host"],
-    ["localhost, pages.example", "Expected one header Host"],
-    ["::1", "Expected one header Host"],
-    ["[::1", "Expected one header Host"],
-    ["[localhost.example]", "Expected one header Host"],
+    ["", "exactly one Host header"],
+    [":2379", "exactly one Host header"],
+    ["localhost:port", "exactly one Host header"],
+    ["localhost@pages.example", "exactly one Host header"],
+    ["localhost, pages.example", "exactly one Host header"],
+    ["::1", "exactly one Host header"],
+    ["[::1", "exactly one Host header"],
+    ["[localhost.example]", "exactly one Host header"],
   ])("is refused on this machine for %j, and served on others", (host, sentence) => {
     expect(pages.refusal({ host, origin: undefined, local: true })).toContain(sentence);
     expect(pages.refusal({ host, origin: undefined, local: false })).toBeUndefined();
@@ -122,7 +122,7 @@ describe("a request with an origin", () => {
     "http://a.example, http://localhost",
     "ftp://localhost",
   ])("of %j is refused", (origin) => {
-    const sentence = "A web page without an address of its own may not use this member";
+    const sentence = "A web page with an opaque origin may not use this member; serve the page over HTTP or HTTPS";
     expect(rejection(origin, "localhost")).toEqual([sentence, sentence]);
   });
 });

@@ -51,7 +51,7 @@ export class OwnPages {
     if (origin === undefined && !local) return;
     const rejection =
       origin !== undefined && pages === "none"
-        ? "Web pages may not use etcd's JSON gateway. The REST API under /api/v1/ is open to them"
+        ? "Web pages may not use etcd's JSON gateway. Use the REST API under /api/v1/"
         : this.refusal({ host: hostOf(request), origin, local });
     if (rejection !== undefined) throw new ConcordError("CONCORD_PERMISSION_DENIED", rejection);
   }
@@ -69,11 +69,12 @@ export class OwnPages {
       const requested = originOf(`http://${host}`);
       if (requested !== undefined && this.#isKnown(requested.name)) return undefined;
       return requested === undefined
-        ? "Expected one header Host with the name of this machine"
+        ? "The request must have exactly one Host header that names this machine"
         : forbiddenOriginText(requested);
     }
     const page = originOf(origin);
-    if (page === undefined) return "A web page without an address of its own may not use this member";
+    if (page === undefined)
+      return "A web page with an opaque origin may not use this member; serve the page over HTTP or HTTPS";
     if (this.isListed(origin)) return undefined;
     // An omitted port defaults by the page's scheme, because a proxy in between may terminate TLS.
     const asked = originOf(`${page.secure ? "https" : "http"}://${host}`);

@@ -18,7 +18,7 @@ export function integerParameter(
       const text = bytes.toString("latin1");
       const number = /^\d{1,16}$/.test(text) ? Number(text) : NaN;
       if (number >= minimum && number <= maximum) return number;
-      throw invalidArgument(`${name} is "${printable(text)}", expected a whole number from ${minimum} to ${maximum}`);
+      throw invalidArgument(`${name} is "${printable(text)}", expected an integer from ${minimum} to ${maximum}`);
     },
   };
 }
@@ -32,7 +32,9 @@ export function seconds(description: string, { minimum }: { readonly minimum: 0 
       const text = bytes.toString("latin1");
       const number = /^\d{1,13}(\.\d{1,3})?$/.test(text) ? Number(text) : NaN;
       if (number >= minimum && number <= SECONDS_MAX) return msOf(number);
-      throw invalidArgument(`${name} is "${printable(text)}", expected seconds from ${minimum} to ${SECONDS_MAX}`);
+      throw invalidArgument(
+        `${name} is "${printable(text)}", expected a number of seconds from ${minimum} to ${SECONDS_MAX}`,
+      );
     },
   };
 }
@@ -118,7 +120,7 @@ export const READ_QUERY = {
 
 /** Parameter of the reads and watches that can truncate values. */
 export const TRUNCATE_QUERY = {
-  valueBytesMax: integerParameter("Returns at most this many bytes of each value; a row that is cut has `valueBytes`"),
+  valueBytesMax: integerParameter("Returns at most this many bytes of each value; a truncated entry has `valueBytes`"),
 };
 
 export const REVISION_QUERY = integerParameter("Revision to read at; 0: the newest");

@@ -5,16 +5,16 @@ import type { HttpResponse, ResponseHeaders } from "./messages.ts";
 
 /** An error response: a code and a message, never a stack trace or a cause. */
 export const Problem = Type.Object({
-  type: Type.String({ description: "A URN that contains the code, or a more exact one" }),
+  type: Type.String({ description: "A URN that contains the code, or a more specific code" }),
   title: Type.String(),
   status: Type.Integer(),
   code: Type.Enum(Object.keys(ERROR_TABLE) as ErrorCode[]),
   detail: Type.String(),
   retryable: Type.Boolean({ description: "Whether the same request may succeed later, unchanged" }),
   outcome: Type.Enum(["failed", "unknown"], { description: "unknown: a write may have been applied" }),
-  next: Type.Optional(Type.String({ description: "What to do about it, including the command to run" })),
+  next: Type.Optional(Type.String({ description: "The suggested next step, including the command to run" })),
   compactRevision: Type.Optional(
-    Type.Integer({ description: "The oldest retained revision, if a read asked for an older one" }),
+    Type.Integer({ description: "The oldest retained revision, if a read requested an older one" }),
   ),
 });
 export type Problem = Readonly<Static<typeof Problem>>;

@@ -16,10 +16,12 @@ export const RANGE_QUERY = {
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` unless exactly one of `key` and `prefix` is given. */
 export function queriedRange({ key, rangeEnd, prefix }: QueryValues<typeof RANGE_QUERY>): KeyRange {
   if (prefix === undefined) {
-    if (key === undefined) throw invalidArgument("Expected a key or a prefix; prefix= is every key");
+    if (key === undefined)
+      throw invalidArgument("Specify a key or a prefix; an empty prefix (prefix=) selects every key");
     if (rangeEnd === undefined) checkKeyLength("the query", "key", key);
     return { key, rangeEnd: rangeEnd ?? NO_BYTES };
   }
-  if (key !== undefined || rangeEnd !== undefined) throw invalidArgument("prefix excludes key and rangeEnd");
+  if (key !== undefined || rangeEnd !== undefined)
+    throw invalidArgument("prefix cannot be combined with key or rangeEnd");
   return prefixRange(prefix);
 }

@@ -16,17 +16,17 @@ type BytesFields<N extends BytesName> = Partial<Readonly<Record<N | `${N}Text`, 
 export function bytesOf<N extends BytesName>(where: string, name: N, fields: BytesFields<N>): Buffer | undefined {
   const { [name]: base64, [`${name}Text`]: text } = fields as Partial<Readonly<Record<string, string>>>;
   if (base64 !== undefined && text !== undefined)
-    throw invalidArgument(`${where}: ${name} and ${name}Text exclude each other`);
+    throw invalidArgument(`${where}: ${name} and ${name}Text are mutually exclusive`);
   if (text !== undefined) {
     const bytes = Buffer.from(text, "utf8");
     if (bytes.toString("utf8") === text) return bytes;
-    throw invalidArgument(`${where}: ${name}Text contains half a surrogate pair, which is no UTF-8`);
+    throw invalidArgument(`${where}: ${name}Text contains an unpaired surrogate, which cannot be encoded as UTF-8`);
   }
   if (base64 === undefined) return undefined;
   const bytes = Buffer.from(base64, "base64");
   // Node.js decodes invalid base64 leniently, which would silently produce a different value.
   if (bytes.toString("base64") !== base64)
-    throw invalidArgument(`${where}: ${name} is not base64 with padding. To send text, use ${name}Text`);
+    throw invalidArgument(`${where}: ${name} is not valid padded base64. To send text, use ${name}Text`);
   return bytes;
 }
 
@@ -34,7 +34,7 @@ export function bytesOf<N extends BytesName>(where: string, name: N, fields: Byt
 export function pathKey(key: Buffer): Buffer {
   if (key.length === 0) throw new ConcordError("CONCORD_KEY_EMPTY");
   if (key.length <= KEY_BYTES_MAX) return key;
-  throw invalidArgument(`The key has ${key.length} bytes, at most ${KEY_BYTES_MAX} are allowed`);
+  throw invalidArgument(`The key has ${key.length} bytes; the limit is ${KEY_BYTES_MAX}`);
 }
 
 /** Reads the key of an object in the body, and checks the native APIs' length limit. */
@@ -57,7 +57,7 @@ export function keyRangeOf(
     checkKeyLength(where, "rangeEnd", rangeEnd, KEY_BYTES_MAX + 1);
     return { key: keyOf(where, fields, KEY_BYTES_MAX + 1), rangeEnd };
   }
-  if (rangeEnd !== undefined) throw invalidArgument(`${where}: prefix and rangeEnd exclude each other`);
+  if (rangeEnd !== undefined) throw invalidArgument(`${where}: prefix and rangeEnd are mutually exclusive`);
   const prefix = bytesOf(where, "key", fields) ?? Buffer.alloc(0);
   checkKeyLength(where, "key", prefix);
   return prefixRange(prefix);
@@ -66,5 +66,5 @@ export function keyRangeOf(
 /** @param where - the field's location, for error messages */
 export function checkKeyLength(where: string, name: string, bytes: Buffer, bytesMax = KEY_BYTES_MAX): void {
   if (bytes.length <= bytesMax) return;
-  throw invalidArgument(`${where}: ${name} has ${bytes.length} bytes, at most ${bytesMax} are allowed`);
+  throw invalidArgument(`${where}: ${name} has ${bytes.length} bytes; the limit is ${bytesMax}`);
 }

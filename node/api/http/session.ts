@@ -6,7 +6,7 @@ const open = endpoint({
   id: "openSession",
   method: "GET",
   path: SESSION_PATH,
-  summary: "Opens a session of the native protocol, over WebSocket",
+  summary: "Opens a native protocol session over WebSocket",
   description:
     "Supports many requests per frame, and watches with flow control. See `node/api/ws/PROTOCOL.md` for the messages.",
   answers: [{ status: 101, description: "The session is open", content: {} }],

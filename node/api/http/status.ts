@@ -32,8 +32,8 @@ const cluster = endpoint({
   path: "/api/v1/cluster",
   summary: "Returns the state of the cluster and of all members",
   description:
-    "Needs no majority. The member asks the others at most once a second, and waits 250 ms for them. Details and history need the capability `monitor`.",
-  query: { since: text("`history.cursor` of an earlier answer: only newer events and steps are returned") },
+    "Does not need a quorum. The member polls the others at most once a second, and waits up to 250 ms for them. Details and history require the `monitor` capability.",
+  query: { since: text("The `history.cursor` of an earlier response; only newer events and steps are returned") },
   answers: [json("The status", ClusterStatus)],
   problems: ["CONCORD_PERMISSION_DENIED"],
   async handle(exchange, { query }, { monitor }) {
@@ -46,7 +46,7 @@ const settings = endpoint({
   id: "getClusterSettings",
   method: "GET",
   path: "/api/v1/cluster/settings",
-  summary: "Returns the settings of all members that answer, without secrets",
+  summary: "Returns the settings of all reachable members, without secrets",
   answers: [json("The settings", ClusterSettings)],
   problems: ["CONCORD_PERMISSION_DENIED"],
   async handle(exchange, _input, { monitor }) {

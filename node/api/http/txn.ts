@@ -32,10 +32,10 @@ const carryOut = endpoint({
   path: "/api/v1/txn",
   summary: "Runs a conditional transaction",
   description:
-    "Runs `success` if all comparisons hold, otherwise `failure`, atomically and at one revision. A comparison's " +
+    "Runs `success` if all comparisons are true, otherwise `failure`, atomically and at one revision. A comparison's " +
     "operand goes in the field named after its `target`; `exists` is true or false and supports only `equal`. The " +
     "response has one result for each operation of the branch that ran, in order. A transaction that contains no " +
-    "writes is treated as a read, and only such a one takes `valueBytesMax`.",
+    "writes is treated as a read; only read-only transactions accept `valueBytesMax`.",
   query: { ...TRUNCATE_QUERY, ...READ_QUERY, ...WRITE_QUERY },
   headers: ["Idempotency-Key"],
   body: jsonBody(TxnRequest, "value"),
@@ -111,7 +111,7 @@ function operationOf(where: string, operation: TxnOperation): Operation {
 function addOperation(where: string, add: TxnAdd): Operation {
   const delta = BigInt(add.delta);
   if (BigInt.asIntN(64, delta) === delta) return { type: "add", key: keyOf(where, add), delta };
-  throw invalidArgument(`${where}: delta is ${delta}, expected a signed integer of 64 bits`);
+  throw invalidArgument(`${where}: delta is ${delta}, expected a signed 64-bit integer`);
 }
 
 const OPERANDS = ["version", "createRevision", "modRevision", "lease", "exists", "count"] as const;
@@ -123,9 +123,10 @@ function compareOf(where: string, compare: TxnCompare): Compare {
   const value = bytesOf(where, "value", compare);
   for (const name of OPERANDS) {
     if (name !== target && compare[name] !== undefined)
-      throw invalidArgument(`${where}: ${name} belongs to another target`);
+      throw invalidArgument(`${where}: ${name} does not apply to this target; remove it, or change target`);
   }
-  if (value !== undefined && target !== "value") throw invalidArgument(`${where}: value belongs to another target`);
+  if (value !== undefined && target !== "value")
+    throw invalidArgument(`${where}: value does not apply to this target; remove it, or change target`);
   const shared = { ...keyRangeOf(where, compare), result };
   switch (target) {
     case "value":
@@ -139,7 +140,7 @@ function compareOf(where: string, compare: TxnCompare): Compare {
       return { ...shared, target, operand: compare.count ?? missing(where, target) };
     case "exists": {
       const exists = compare.exists ?? missing(where, target);
-      if (result !== "equal") throw invalidArgument(`${where}: exists can only be compared by equal`);
+      if (result !== "equal") throw invalidArgument(`${where}: the target exists supports only the result equal`);
       return { ...shared, target: "create", result: exists ? "greater" : "equal", operand: 0 };
     }
     default:
@@ -148,7 +149,7 @@ function compareOf(where: string, compare: TxnCompare): Compare {
 }
 
 function missing(where: string, name: string): never {
-  throw invalidArgument(`${where}: expected ${name} to compare with`);
+  throw invalidArgument(`${where}: the comparison requires ${name}`);
 }
 
 /** @param operation - needed because a reply does not say whether values were requested */
@@ -169,7 +170,7 @@ function resultOf(operation: Operation | undefined, reply: Reply): TxnResult {
     case "txn":
       return { txn: { succeeded: reply.succeeded, results: resultsOf(operation, reply) } };
     default:
-      throw new ConcordError("CONCORD_INTERNAL", `A txn was answered with a ${reply.type}`);
+      throw new ConcordError("CONCORD_INTERNAL", `A txn returned an unexpected ${reply.type} reply`);
   }
 }
 

@@ -19,12 +19,11 @@ export function nameParameter(what: What): PathParameter {
 }
 
 export function queueName(what: What, bytes: Buffer): string {
-  if (bytes.length === 0) throw new ConcordError("CONCORD_KEY_EMPTY", `The name of the ${what} is empty`);
+  if (bytes.length === 0) throw new ConcordError("CONCORD_KEY_EMPTY", `The ${what} name is empty`);
   if (bytes.length > QUEUE_NAME_BYTES_MAX) {
-    const most = `at most ${QUEUE_NAME_BYTES_MAX} are allowed`;
-    throw invalidArgument(`The name of the ${what} has ${bytes.length} bytes, ${most}`);
+    throw invalidArgument(`The ${what} name has ${bytes.length} bytes; the limit is ${QUEUE_NAME_BYTES_MAX}`);
   }
-  if (!isUtf8(bytes)) throw invalidArgument(`The name of the ${what} is not valid UTF-8`);
+  if (!isUtf8(bytes)) throw invalidArgument(`The ${what} name is not valid UTF-8`);
   return bytes.toString("utf8");
 }
 
@@ -33,7 +32,7 @@ export function contention(body: AcquireLock): Pick<WaitRequest, "lease" | "wait
   const { leaseId: id, ttlSeconds, waitMs = 0, keepPlace = false } = body;
   if (id !== undefined && ttlSeconds === undefined) return { lease: { id: leaseId("leaseId", id) }, waitMs, keepPlace };
   if (ttlSeconds !== undefined && id === undefined) return { lease: { ttlSeconds }, waitMs, keepPlace };
-  throw invalidArgument("Expected either leaseId or ttlSeconds");
+  throw invalidArgument("Specify either leaseId or ttlSeconds, but not both");
 }
 
 /** Runs `work` with a signal that aborts when the client disconnects. */
@@ -50,5 +49,7 @@ export async function whileConnected<T>(exchange: Exchange, work: (signal: Abort
 
 export function rejectIdempotencyKey(exchange: Exchange, what: string): void {
   if (exchange.writeOptions().idempotencyKey === undefined) return;
-  throw invalidArgument(`${what} takes no Idempotency-Key; with a leaseId the request can be sent again as it is`);
+  throw invalidArgument(
+    `${what} request does not accept an Idempotency-Key; with a leaseId, it is safe to retry unchanged`,
+  );
 }

@@ -22,7 +22,7 @@ const watch = endpoint({
   isStream: true,
   summary: "Streams the changes to a key, a range or a prefix as Server-Sent Events",
   description: [
-    "Give either `key` or `prefix`. The stream stays open indefinitely. Its messages:",
+    "Pass either `key` or `prefix`. The stream stays open indefinitely. It carries these messages:",
     "",
     "- `change` (WatchChanges): all changes of one revision, which is the message's id.",
     "- `progress` (WatchProgress): no other changes up to this revision; the first one reports where the watch starts.",
@@ -35,9 +35,9 @@ const watch = endpoint({
   ].join("\n"),
   query: {
     ...RANGE_QUERY,
-    where: whereParameter("Reports only rows that fit before or after a change; `match` says which"),
+    where: whereParameter("Reports only entries that match before or after a change; `match` indicates which"),
     revision: integerParameter("Revision to start from; 0: the next change"),
-    previous: flag("Includes the previous row in each change"),
+    previous: flag("Includes the previous entry in each change"),
     filter: choice("Omits puts or deletes", ["noput", "nodelete"]),
     ...TRUNCATE_QUERY,
   },
@@ -85,6 +85,6 @@ const watch = endpoint({
 
 export const WATCH: EndpointGroup = {
   name: "watch",
-  description: "Changes as they happen",
+  description: "Change streams",
   endpoints: [watch],
 };

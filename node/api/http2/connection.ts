@@ -268,7 +268,7 @@ export class Connection {
 
   /** Headers are decoded even if their stream is rejected, because the next ones may depend on them. */
   #takeHeaders(id: number, read: ReadHeaders, last: boolean): void {
-    if (read.type === "broken") throw new ConnectionFault(REASON.compression, "Headers cannot be read");
+    if (read.type === "broken") throw new ConnectionFault(REASON.compression, "Cannot decode the header block");
     const bytes = read.type === "headers" ? read.bytes : this.#options.headerBytesMax;
     this.share.spend(Math.floor(bytes / HEADER_BYTES_PER_WORK));
     const open = this.#streams.get(id);
@@ -280,9 +280,9 @@ export class Connection {
     }
     if (id <= this.#lastStream) {
       if (this.#reset.has(id)) return;
-      throw new ConnectionFault(REASON.streamClosed, "Headers of a stream that is over");
+      throw new ConnectionFault(REASON.streamClosed, "HEADERS frame on a closed stream");
     }
-    if (id % 2 === 0) throw new ConnectionFault(REASON.protocol, "Streams of clients have odd numbers");
+    if (id % 2 === 0) throw new ConnectionFault(REASON.protocol, "Client stream IDs must be odd");
     // The GOAWAY tells the client that this request was not processed.
     if (this.#closing) return;
     this.#lastStream = id;
@@ -347,19 +347,20 @@ export class Connection {
   }
 
   #takeWindow(id: number, bytes: number): void {
-    if (bytes === 0) throw new ConnectionFault(REASON.protocol, "A window is made wider by nothing");
+    if (bytes === 0) throw new ConnectionFault(REASON.protocol, "WINDOW_UPDATE increment is zero");
     if (id !== 0) {
       this.#expectBegun(id);
       this.#streams.get(id)?.widen(bytes);
       return;
     }
     this.#outWindow += bytes;
-    if (this.#outWindow > WINDOW_BYTES_MAX) throw new ConnectionFault(REASON.flowControl, "The window is too large");
+    if (this.#outWindow > WINDOW_BYTES_MAX)
+      throw new ConnectionFault(REASON.flowControl, "Flow-control window is too large");
     this.#sendWaiting();
   }
 
   #expectBegun(id: number): void {
-    if (id > this.#lastStream && !this.#closing) throw new ConnectionFault(REASON.protocol, "Stream has not begun");
+    if (id > this.#lastStream && !this.#closing) throw new ConnectionFault(REASON.protocol, "Frame on an idle stream");
   }
 
   /** Ends a closing connection once all its requests have their responses. */

@@ -60,7 +60,7 @@ export class FrameReader {
     let at = this.#expects === "preface" ? this.#readPreface(input) : 0;
     while (this.#expects !== "preface" && at + FRAME_HEADER_BYTES <= input.length) {
       const length = input.readUIntBE(at, 3);
-      if (length > FRAME_BYTES_MAX) throw new ConnectionFault(REASON.frameSize, "Frame is too long");
+      if (length > FRAME_BYTES_MAX) throw new ConnectionFault(REASON.frameSize, "Frame is too large");
       const start = at + FRAME_HEADER_BYTES;
       if (start + length > input.length || !this.#listener.accepts()) break;
       const stream = input.readUInt32BE(at + 5) & STREAM_MAX;
@@ -74,7 +74,7 @@ export class FrameReader {
   #readPreface(input: Buffer): number {
     const length = Math.min(input.length, PREFACE.length);
     if (input.compare(PREFACE, 0, length, 0, length) !== 0)
-      throw new ConnectionFault(REASON.protocol, "This is not HTTP/2");
+      throw new ConnectionFault(REASON.protocol, "Invalid HTTP/2 connection preface");
     if (length < PREFACE.length) return 0;
     this.#expects = "settings";
     return length;
@@ -82,11 +82,11 @@ export class FrameReader {
 
   #take(type: number, flags: number, stream: number, input: Buffer, start: number, end: number): void {
     if (this.#expects === "settings") {
-      if (type !== FRAME.settings || (flags & FLAG.ack) !== 0) reject("The first frame has no settings");
+      if (type !== FRAME.settings || (flags & FLAG.ack) !== 0) reject("The first frame must be SETTINGS");
       this.#expects = "frames";
     }
     if (this.#block !== undefined && (type !== FRAME.continuation || stream !== this.#block.stream))
-      reject("Headers are not whole");
+      reject("Expected a CONTINUATION frame");
     // Decode a plain, complete block in place, because creating a view costs as much as decoding it.
     if (type === FRAME.headers && stream !== 0 && (flags & ~FLAG.endStream) === FLAG.endHeaders)
       this.#listener.headers(stream, input, start, end, (flags & FLAG.endStream) !== 0);
@@ -105,7 +105,7 @@ export class FrameReader {
         this.#continue(flags, contentOf(flags, payload, (flags & FLAG.priority) === 0 ? 0 : PRIORITY_BYTES));
         return;
       case FRAME.continuation:
-        if (this.#block === undefined) reject("There are no headers to continue");
+        if (this.#block === undefined) reject("Unexpected CONTINUATION frame");
         this.#continue(flags, payload);
         return;
       case FRAME.priority:
@@ -123,7 +123,7 @@ export class FrameReader {
         this.#takeSettings(flags, payload);
         return;
       case FRAME.pushPromise:
-        return reject("Clients promise nothing");
+        return reject("Clients must not send PUSH_PROMISE");
       case FRAME.ping:
         expectConnection(stream);
         expectLength(payload, 8);
@@ -147,7 +147,7 @@ export class FrameReader {
     const block = this.#block as OpenBlock;
     block.parts.push(part);
     block.bytes += FRAME_HEADER_BYTES + part.length;
-    if (block.bytes > BLOCK_BYTES_MAX) throw new ConnectionFault(REASON.calmDown, "Headers are too long");
+    if (block.bytes > BLOCK_BYTES_MAX) throw new ConnectionFault(REASON.calmDown, "Header block is too large");
     if ((flags & FLAG.endHeaders) === 0) return;
     this.#block = undefined;
     const bytes = Buffer.concat(block.parts);
@@ -159,7 +159,8 @@ export class FrameReader {
       expectLength(payload, 0);
       return;
     }
-    if (payload.length % SETTING_BYTES !== 0) throw new ConnectionFault(REASON.frameSize, "Settings are not whole");
+    if (payload.length % SETTING_BYTES !== 0)
+      throw new ConnectionFault(REASON.frameSize, "Invalid SETTINGS frame length");
     const settings = new Map<number, number>();
     for (let at = 0; at < payload.length; at += SETTING_BYTES) {
       const [setting, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)];
@@ -177,15 +178,15 @@ function reject(message: string): never {
 }
 
 function expectStream(stream: number): void {
-  if (stream === 0) reject("Frame of a stream without one");
+  if (stream === 0) reject("This frame type requires a stream ID");
 }
 
 function expectConnection(stream: number): void {
-  if (stream !== 0) reject("Frame of the connection with a stream");
+  if (stream !== 0) reject("This frame type must not have a stream ID");
 }
 
 function expectLength(payload: Buffer, length: number): void {
-  if (payload.length !== length) throw new ConnectionFault(REASON.frameSize, "Frame of a wrong length");
+  if (payload.length !== length) throw new ConnectionFault(REASON.frameSize, "Invalid frame length");
 }
 
 /** Strips the padding and the first `prefixBytes` from a payload. */
@@ -194,15 +195,15 @@ function contentOf(flags: number, payload: Buffer, prefixBytes = 0): Buffer {
   const padded = (flags & FLAG.padded) !== 0;
   const from = prefixBytes + (padded ? 1 : 0);
   const to = payload.length - (padded ? (payload[0] ?? 0) : 0);
-  if (from > to) reject("Padding is longer than its frame");
+  if (from > to) reject("Padding exceeds the frame length");
   return payload.subarray(from, to);
 }
 
 /** Validates a setting (RFC 9113, section 6.5.2). */
 function checkSetting(setting: number, value: number): void {
-  if (setting === SETTING.enablePush && value > 1) reject("Push is on or off");
+  if (setting === SETTING.enablePush && value > 1) reject("SETTINGS_ENABLE_PUSH must be 0 or 1");
   if (setting === SETTING.frameBytesMax && (value < FRAME_BYTES_MAX || value >= 2 ** 24))
-    reject("Frames cannot have that length");
+    reject("SETTINGS_MAX_FRAME_SIZE is out of range");
   if (setting === SETTING.windowBytes && value > WINDOW_BYTES_MAX)
-    throw new ConnectionFault(REASON.flowControl, "The window is too large");
+    throw new ConnectionFault(REASON.flowControl, "Flow-control window is too large");
 }

@@ -12,7 +12,7 @@ export class Window {
 
   take(bytes: number): void {
     this.#left -= bytes;
-    if (this.#left < 0) throw new ConnectionFault(REASON.flowControl, "More data than the window allows");
+    if (this.#left < 0) throw new ConnectionFault(REASON.flowControl, "DATA exceeds the flow-control window");
   }
 
   /** Marks bytes as consumed. @returns The window increment to send; 0 until it is worth a frame. */

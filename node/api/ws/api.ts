@@ -71,7 +71,10 @@ export class SessionApi {
     const { maxSessions, maxSessionFrameBytes } = this.#options.configuration;
     if (this.#sessions.size >= maxSessions) {
       this.#limitHits.sessions += 1;
-      throw new ConcordError("CONCORD_TOO_MANY_REQUESTS", `There are ${maxSessions} sessions already`);
+      throw new ConcordError(
+        "CONCORD_TOO_MANY_REQUESTS",
+        `The member has reached its limit of ${maxSessions} sessions; retry later, or use another member`,
+      );
     }
     const token = presentedToken(exchange.request.headers);
     this.#server.options.maxPayload = maxSessionFrameBytes;

@@ -67,14 +67,14 @@ export function frameError(
     const type = message === undefined || message instanceof ConcordError ? "request" : message.type;
     const isHello = type === "hello";
     if (isHello !== (!session.isGreeted && at === 0))
-      return isHello ? "A hello comes first, and once" : "The first record of a session is not a hello";
+      return isHello ? "A session may send only one hello" : "The first record of a session must be a hello";
     if (isHello) {
-      if (id !== 0) return `The hello has the id ${id}, expected 0`;
+      if (id !== 0) return `The hello has id ${id}, expected 0`;
       continue;
     }
-    if (id === 0) return "A request has the id 0, expected one of its own";
+    if (id === 0) return "A request has id 0, which is reserved; use a unique id";
     if (type === "cancel" || type === "progress") continue;
-    if (begun.has(id) || session.usesId(id)) return `The id ${id} is in use already`;
+    if (begun.has(id) || session.usesId(id)) return `The id ${id} is already in use`;
     begun.add(id);
   }
   return undefined;

@@ -253,7 +253,7 @@ export class Session {
     const { limits, onLimit } = this.#options;
     if (this.#requests.size < limits.requestsMax) return;
     onLimit("requests");
-    const message = `The session has ${limits.requestsMax} requests without an answer, the most it may have`;
+    const message = `The session has reached its limit of ${limits.requestsMax} pending requests; wait for responses before sending more`;
     throw new ConcordError("CONCORD_TOO_MANY_REQUESTS", message);
   }
 
@@ -295,7 +295,7 @@ export class Session {
     const { limits, onLimit, events } = this.#options;
     if (this.#watches.size >= limits.watchesMax) {
       onLimit("watches");
-      const message = `The session has ${limits.watchesMax} watches, the most it may have`;
+      const message = `The session has reached its limit of ${limits.watchesMax} watches; cancel one, or open another session`;
       this.#pushError(id, new ConcordError("CONCORD_TOO_MANY_REQUESTS", message));
       return;
     }
@@ -356,7 +356,8 @@ export class Session {
   /** @returns the HTTP status of the error. */
   #pushError(id: number, error: unknown): number {
     if (isAuthRejection(error)) this.#checkCredential();
-    if (!ConcordError.is(error)) this.#options.logger.error("Request failed by a bug", { door: "session", error });
+    if (!ConcordError.is(error))
+      this.#options.logger.error("Request failed with an internal error", { door: "session", error });
     const known = ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL");
     // A store that was never compacted reports −1.
     const number = (value: unknown): number => (typeof value === "number" ? Math.max(0, value) : 0);
@@ -399,7 +400,7 @@ export class Session {
   }
 
   readonly #fail = (error: unknown): void => {
-    this.#options.logger.error("Session failed by a bug", { door: "session", error });
+    this.#options.logger.error("Session failed with an internal error", { door: "session", error });
     this.#closeWith(CLOSE.internal, new ConcordError("CONCORD_INTERNAL"));
   };
 

@@ -94,7 +94,7 @@ function writeUser(writer: FieldWriter, user: User): void {
 function readUser(reader: FieldReader, name: string): User {
   const head = { roles: readNames(reader), passwordHash: reader.string(), loginId: reader.string() };
   const flags = reader.u8();
-  if (flags > (DISABLED | HAS_SUBJECTS)) reader.fail(`has a user with the unknown flags ${flags}`);
+  if (flags > (DISABLED | HAS_SUBJECTS)) reader.fail(`has a user with unknown flags ${flags}`);
   const requestsPerSecond = reader.u32();
   const subjects = flags & HAS_SUBJECTS ? readNames(reader) : [];
   if (flags & HAS_SUBJECTS && subjects.length === 0) reader.fail("has an empty list of subjects");
@@ -127,13 +127,13 @@ export function readNames(reader: FieldReader): string[] {
 
 function readMany<T>(reader: FieldReader, readOne: () => T): T[] {
   const count = reader.u32();
-  if (count > reader.remaining) reader.fail(`list of ${count} is longer than what is left`);
+  if (count > reader.remaining) reader.fail(`list of ${count} elements exceeds the remaining bytes`);
   return Array.from({ length: count }, readOne);
 }
 
 function readBoolean(reader: FieldReader): boolean {
   const value = reader.u8();
-  return value > 1 ? reader.fail(`has ${value} in place of 0 or 1`) : value === 1;
+  return value > 1 ? reader.fail(`has ${value} instead of 0 or 1`) : value === 1;
 }
 
 function bitsOf<T>(chosen: readonly T[], all: readonly T[]): number {
@@ -142,7 +142,7 @@ function bitsOf<T>(chosen: readonly T[], all: readonly T[]): number {
 
 function readBits<T>(reader: FieldReader, all: readonly T[]): T[] {
   const bits = reader.u32();
-  if (bits >>> all.length !== 0) reader.fail(`has the unknown rights ${bits}`);
+  if (bits >>> all.length !== 0) reader.fail(`has unknown permission bits ${bits}`);
   return all.filter((_, position) => (bits & (1 << position)) !== 0);
 }
 

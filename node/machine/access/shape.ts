@@ -44,7 +44,8 @@ const NOT_PLAIN = /[\p{Cc}\p{Cs}\uFEFF]/u;
 /** Validates a change independently of the state. Returns an error message, or undefined if it is valid. */
 export function violationOf({ puts, deletes }: AccessChange): string | undefined {
   const all = [...puts, ...deletes];
-  if (new Set(all.map(({ kind, name }) => `${kind} ${name}`)).size < all.length) return "An object is changed twice";
+  if (new Set(all.map(({ kind, name }) => `${kind} ${name}`)).size < all.length)
+    return "The change affects the same object twice";
   return (
     tooMany("objects in one change", all.length, ACCESS_LIMITS.objectsOfChange) ??
     firstOf(all, ({ name }) => violationOfName(name)) ??
@@ -66,7 +67,7 @@ function violationOfObject(object: AccessObject): string | undefined {
       );
     case "user":
       if (!LOGIN_ID.test(object.loginId)) return "The login id is malformed";
-      if (!isNatural(object.requestsPerSecond)) return "The requests per second are no whole number";
+      if (!isNatural(object.requestsPerSecond)) return "requestsPerSecond must be a non-negative integer";
       return (
         tooMany("requests per second", object.requestsPerSecond, ACCESS_LIMITS.requestsPerSecond) ??
         violationOfRoles(object.roles) ??
@@ -75,7 +76,8 @@ function violationOfObject(object: AccessObject): string | undefined {
         violationOfText("hash", object.passwordHash)
       );
     case "token":
-      if (![object.createdMs, object.expiresMs, object.lastUsedMs].every(isNatural)) return "A time is out of range";
+      if (![object.createdMs, object.expiresMs, object.lastUsedMs].every(isNatural))
+        return "A timestamp is out of range";
       return (
         violationOfName(object.user) ??
         violationOfRoles(object.roles ?? []) ??
@@ -84,20 +86,20 @@ function violationOfObject(object: AccessObject): string | undefined {
         tooMany("bytes in a token", sizeOf(object), ACCESS_LIMITS.bytesOfToken)
       );
     case "issuer":
-      if (!ISSUER_NAME.test(object.name)) return "The name of an issuer has only letters, digits and . _ -";
-      return violationOfText("definition of an issuer", object.definition, ACCESS_LIMITS.settingLength);
+      if (!ISSUER_NAME.test(object.name)) return "An issuer name may contain only letters, digits and . _ -";
+      return violationOfText("JWT issuer definition", object.definition, ACCESS_LIMITS.settingLength);
     case "tenant":
       return violationOfTenant(object);
     case "setting":
       if (object.name === AUTH_SETTING && !AUTH_MODES.some((mode) => mode === object.value))
-        return `Auth is one of ${AUTH_MODES.join(", ")}`;
+        return `The auth mode must be one of ${AUTH_MODES.join(", ")}`;
       return violationOfText("setting", object.value, ACCESS_LIMITS.settingLength);
   }
 }
 
 function violationOfTenant({ name, prefix, limits }: Tenant): string | undefined {
-  if (name === ROOT || name.includes("/")) return "A tenant cannot be called root, nor have a slash in its name";
-  if (prefix === "") return "The prefix of a tenant is empty";
+  if (name === ROOT || name.includes("/")) return "A tenant name cannot be root or contain a slash";
+  if (prefix === "") return "A tenant prefix must not be empty";
   if (!Object.values(limits).every(isNatural)) return "A limit is out of range";
   return (
     tooMany("requests per second", limits.requestsPerSecond, ACCESS_LIMITS.requestsPerSecond) ??
@@ -108,10 +110,10 @@ function violationOfTenant({ name, prefix, limits }: Tenant): string | undefined
 
 export function violationOfPermission(permission: Permission): string | undefined {
   const { verbs, key, rangeEnd } = permission;
-  if (verbs.length === 0) return "A permission has no verb";
-  if (key.length === 0) return "A permission has no key";
+  if (verbs.length === 0) return "A permission needs at least one verb";
+  if (key.length === 0) return "A permission needs a key";
   const hasKeys = isSingleKey(permission) || isOpenEnd(rangeEnd) || compareBytes(key, rangeEnd) < 0;
-  return hasKeys ? undefined : "The range of a permission ends before it begins";
+  return hasKeys ? undefined : "A permission's range is empty: its end must be greater than its key";
 }
 
 function violationOfRoles(roles: readonly string[]): string | undefined {
@@ -119,12 +121,12 @@ function violationOfRoles(roles: readonly string[]): string | undefined {
 }
 
 function violationOfSubject(subject: string): string | undefined {
-  if (!SUBJECT.test(subject)) return "A subject has the form <name of the issuer>:<subject>";
+  if (!SUBJECT.test(subject)) return "A subject must have the form <issuer name>:<subject>";
   return violationOfText("subject", subject, ACCESS_LIMITS.subjectLength);
 }
 
 function violationOfName(name: string): string | undefined {
-  return name === "" ? "A name is empty" : violationOfText("name", name);
+  return name === "" ? "A name must not be empty" : violationOfText("name", name);
 }
 
 function violationOfText(what: string, text: string, lengthMax: number = ACCESS_LIMITS.textLength): string | undefined {
@@ -135,7 +137,7 @@ function violationOfText(what: string, text: string, lengthMax: number = ACCESS_
 }
 
 function tooMany(what: string, count: number, max: number): string | undefined {
-  return count > max ? `There are ${count} ${what}, at most ${max} are allowed` : undefined;
+  return count > max ? `There are ${count} ${what}; the limit is ${max}` : undefined;
 }
 
 function isNatural(number: number): boolean {

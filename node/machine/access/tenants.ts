@@ -71,19 +71,20 @@ export function tenantConflict(access: AccessView, { puts, deletes }: AccessChan
   const tenants = puts.filter((object) => object.kind === "tenant");
   for (const { kind, name } of [...puts, ...deletes])
     if (kind === "role" && (access.get("tenant", name) !== undefined || tenants.some((each) => each.name === name)))
-      return `The role "${name}" comes and goes with its tenant. Add another one, such as "${name}/admin"`;
+      return `The role "${name}" is created and deleted with its tenant. Add another role, such as "${name}/admin"`;
   const gone = new Set(deletes.filter(({ kind }) => kind === "tenant").map(({ name }) => name));
-  if (puts.some((object) => gone.has(tenantOfObject(object) ?? ""))) return "A change adds to a tenant that it deletes";
+  if (puts.some((object) => gone.has(tenantOfObject(object) ?? "")))
+    return "A change cannot add to a tenant that it deletes";
   for (const { name, prefix } of tenants) {
     const old = access.get("tenant", name);
     if (old?.prefix === prefix) continue;
     // Its roles would keep their permissions on the old prefix, where no limits apply.
     if (old !== undefined) return `The prefix of the tenant "${name}" cannot change. Add another tenant`;
-    if (access.get("role", name) !== undefined) return `There is a role "${name}" already. Choose another name`;
+    if (access.get("role", name) !== undefined) return `A role named "${name}" already exists. Choose another name`;
     const other = [...access.all("tenant"), ...tenants].find(
       (each) => each.name !== name && (each.prefix.startsWith(prefix) || prefix.startsWith(each.prefix)),
     );
-    if (other !== undefined) return `The prefix overlaps that of the tenant "${other.name}". Choose another one`;
+    if (other !== undefined) return `The prefix overlaps the prefix of the tenant "${other.name}". Choose another one`;
   }
   return undefined;
 }

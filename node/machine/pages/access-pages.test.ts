@@ -43,7 +43,9 @@ it("a state is not loaded if any page of users is missing or misplaced [C17]", (
   for (const page of ofUsers) {
     const others = pages.filter((each) => each !== page);
     expect(() => load(others, frozen.meta)).toThrow(CorruptPageError);
-    expect(() => load([...others, { ...page, number: page.number + 1 }], frozen.meta)).toThrow("of another page");
+    expect(() => load([...others, { ...page, number: page.number + 1 }], frozen.meta)).toThrow(
+      "belongs on another page",
+    );
   }
 });
 

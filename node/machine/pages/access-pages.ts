@@ -77,11 +77,11 @@ function decodePage(number: number, bytes: Bytes): Stored[] {
   const objects = reader.list(() => ({ epoch: reader.u53(), ...readObject(reader) }));
   reader.end();
   for (const object of objects) {
-    if (accessBucketOf(object.name) !== bucket) reader.fail(`has a ${object.kind} of another page`);
+    if (accessBucketOf(object.name) !== bucket) reader.fail(`has a ${object.kind} that belongs on another page`);
     const violation = object.kind === "loginKeys" ? undefined : violationOf({ puts: [object], deletes: [] });
     if (violation !== undefined) reader.fail(`has a malformed ${object.kind}: ${violation}`);
   }
-  if (new Set(objects.map(idOf)).size !== objects.length) reader.fail("has an object twice");
+  if (new Set(objects.map(idOf)).size !== objects.length) reader.fail("has a duplicate object");
   return objects;
 }
 
@@ -89,7 +89,7 @@ function decodePage(number: number, bytes: Bytes): Stored[] {
 export function finishAccess(table: AccessTable, { access }: Meta): void {
   const { objects } = table.meta;
   if (objects !== access.objects)
-    throw new CorruptPageError(`Meta tells of ${access.objects} users, roles and tokens, ${objects} are there`);
+    throw new CorruptPageError(`Meta declares ${access.objects} users, roles and tokens, but ${objects} were found`);
   table.epoch = access.epoch;
   table.authRevision = access.authRevision;
 }

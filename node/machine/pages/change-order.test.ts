@@ -48,11 +48,11 @@ describe("order of changes", () => {
         [4, 0],
       ],
       4,
-      "Revision 3 has no change",
+      "Revision 3 has no changes",
     ],
-    ["the first revision", [[3, 0]], 3, "Revision 2 has no change"],
-    ["the last revision", [[2, 0]], 3, "Revision 3 has no change"],
-    ["the first change of a revision", [[2, 1]], 2, "Revision 2 lacks one of its changes"],
+    ["the first revision", [[3, 0]], 3, "Revision 2 has no changes"],
+    ["the last revision", [[2, 0]], 3, "Revision 3 has no changes"],
+    ["the first change of a revision", [[2, 1]], 2, "Revision 2 is missing a change"],
     [
       "a change in the middle",
       [
@@ -60,9 +60,9 @@ describe("order of changes", () => {
         [2, 2],
       ],
       2,
-      "Revision 2 lacks one of its changes",
+      "Revision 2 is missing a change",
     ],
-    ["everything", [], 2, "Revision 2 has no change"],
+    ["everything", [], 2, "Revision 2 has no changes"],
   ] as const)("notices that %s is missing", (_name, changes, revision, message) => {
     const { versions, slots } = table(changes);
     const sort = (): unknown =>

@@ -26,7 +26,7 @@ export function* sortChanges(
   }
   for (let revision = 0; revision < revisions; revision += 1) {
     const count = ends[revision + 1] as number;
-    if (count === 0) throw new CorruptPageError(`Revision ${first + revision} has no change`);
+    if (count === 0) throw new CorruptPageError(`Revision ${first + revision} has no changes`);
     ends[revision + 1] = (ends[revision] as number) + count;
     if (budget.spend()) yield;
   }
@@ -36,7 +36,7 @@ export function* sortChanges(
     const revision = versions.modRevision(slot) - first;
     const position = (ends[revision] as number) + versions.sub(slot);
     if (position >= (ends[revision + 1] as number) || order[position] !== 0)
-      throw new CorruptPageError(`Revision ${first + revision} lacks one of its changes`);
+      throw new CorruptPageError(`Revision ${first + revision} is missing a change`);
     order[position] = slot;
     if (budget.spend()) yield;
   }

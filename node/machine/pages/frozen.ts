@@ -175,7 +175,7 @@ export class FrozenStore implements FrozenState {
 
   /** All pages are durable, so the store may forget what the checkpoint no longer holds. */
   committed(): void {
-    invariant(this.isDrained, "Frozen state has pages that were not taken");
+    invariant(this.isDrained, "Frozen state still has unread pages");
     this.#store.records.forgetRemoved(this.epochs.records);
     this.#store.tree.forgetRemovedPages(this.epochs.tree);
     for (const [page, count] of this.#partCounts) this.#store.splitPages.set(page, count);

@@ -78,7 +78,7 @@ export class ImportedStore {
   /** Adds the next base row, in key order. Returns false if the row is invalid or out of order. */
   add(row: ImportedRow): boolean {
     const { key, value, createRevision, modRevision, version, lease } = row;
-    invariant(!this.#based, "A row comes behind a change");
+    invariant(!this.#based, "A base entry was added after a change");
     const isNext = key.length > 0 && compareBytes(this.#last, key) < 0;
     const isFirst = createRevision === modRevision;
     if (!isNext || createRevision <= FRESH_REVISION || createRevision > modRevision || modRevision > this.#base)
@@ -139,8 +139,8 @@ export class ImportedStore {
     const violation = violationOf(change);
     if (violation !== undefined) return violation;
     const rejected = applyChange(this.#store.access, change);
-    invariant(rejected === undefined || rejected === "accessFull", "A user comes before one of its roles");
-    return rejected === undefined ? undefined : "There is no room for more users and roles";
+    invariant(rejected === undefined || rejected === "accessFull", "A user was added before one of its roles");
+    return rejected === undefined ? undefined : "The limit for users and roles has been reached";
   }
 
   /**

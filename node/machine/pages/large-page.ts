@@ -51,7 +51,7 @@ export function* encodeParts(store: Store, leaf: Leaf, moment: PageMoment): Gene
       }
   }
   yield* splitter.push(writer.view());
-  invariant(splitter.remaining === 0, "A page is shorter than it was measured");
+  invariant(splitter.remaining === 0, "A page is shorter than its measured size");
   return splitter.count;
 }
 

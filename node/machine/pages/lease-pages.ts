@@ -65,7 +65,7 @@ export function loadLeasePage(leases: Leases, number: number, bytes: Bytes): voi
   const bucket = number - FIRST_PAGE;
   const read = reader.list(() => ({ id: reader.i64(), ttlSeconds: reader.u53(), deadlineMs: reader.u53() }));
   reader.end();
-  for (const { id } of read) if (bucketOf(id) !== bucket) reader.fail(`has lease ${id}, which is of another page`);
-  if (new Set(read.map(({ id }) => id)).size !== read.length) reader.fail("has a lease twice");
+  for (const { id } of read) if (bucketOf(id) !== bucket) reader.fail(`has lease ${id}, which belongs on another page`);
+  if (new Set(read.map(({ id }) => id)).size !== read.length) reader.fail("has a duplicate lease");
   leases.load(bucket, read);
 }

@@ -73,7 +73,7 @@ export class StoreLoader {
     const { keys } = store;
     if (this.#open !== undefined) throw missingPart(this.#open);
     if (this.#pages.length !== meta.pages)
-      throw new CorruptPageError(`Meta tells of ${meta.pages} pages, ${this.#pages.length} are there`);
+      throw new CorruptPageError(`Meta declares ${meta.pages} pages, but ${this.#pages.length} were found`);
     const changed = new ChangedVersions(store.versions.count);
     let liveKeys = 0;
     const all: Leaf[] = [];
@@ -84,12 +84,12 @@ export class StoreLoader {
       liveKeys += leaf.live;
     }
     if (store.leases.count !== meta.leases)
-      throw new CorruptPageError(`Meta tells of ${meta.leases} leases, ${store.leases.count} are there`);
+      throw new CorruptPageError(`Meta declares ${meta.leases} leases, but ${store.leases.count} were found`);
     loadRecords(store.records, this.#segments, meta);
     finishSessions(store.sessions, meta);
     finishAccess(store.access, meta);
     if (liveKeys !== meta.liveKeys)
-      throw new CorruptPageError(`Meta tells of ${meta.liveKeys} live keys, ${liveKeys} are there`);
+      throw new CorruptPageError(`Meta declares ${meta.liveKeys} live keys, but ${liveKeys} were found`);
     const [empty, leaves] = partition(all);
     leaves.sort((a, b) => keys.compareSlots(a.first, b.first));
     for (let i = 1; i < leaves.length; i += 1) {
@@ -115,8 +115,8 @@ export class StoreLoader {
   }
 
   #claim(number: number): void {
-    if (!Number.isSafeInteger(number) || number < 1) throw new CorruptPageError(`Page number ${number} is no number`);
-    if (this.#numbers.has(number)) throw new CorruptPageError(`Page ${number} is there twice`);
+    if (!Number.isSafeInteger(number) || number < 1) throw new CorruptPageError(`Page number ${number} is invalid`);
+    if (this.#numbers.has(number)) throw new CorruptPageError(`Page ${number} appears twice`);
     this.#numbers.add(number);
   }
 
@@ -130,7 +130,7 @@ export class StoreLoader {
     if (page !== open.number || index !== open.parts) throw missingPart(open);
     open.parts += 1;
     open.remaining -= bytes.length;
-    if (open.remaining < 0) throw new CorruptPageError(`Page ${page} is longer than its parts state`);
+    if (open.remaining < 0) throw new CorruptPageError(`Page ${page} is longer than its parts declare`);
     if (open.remaining > 0) {
       open.decoder.push(bytes);
       return;
@@ -144,7 +144,8 @@ export class StoreLoader {
     const { keys, versions, leases, queues } = this.#store;
     const lease = versions.lease(keys.head(slot));
     if (lease === 0n) return;
-    if (!leases.has(lease)) throw new CorruptPageError(`Page ${page} has a key of lease ${lease}, which is not there`);
+    if (!leases.has(lease))
+      throw new CorruptPageError(`Page ${page} has a key attached to lease ${lease}, which does not exist`);
     leases.attach(lease, slot);
     queues.add(keys.head(slot));
   }
@@ -165,7 +166,7 @@ export class StoreLoader {
       const head = keys.head(slot);
       if (versions.modRevision(head) > meta.revision)
         throw new CorruptPageError(
-          `Page ${number} has mod revision ${versions.modRevision(head)}, the state's is ${meta.revision}`,
+          `Page ${number} has mod revision ${versions.modRevision(head)}, but the store is at revision ${meta.revision}`,
         );
       let newer = 0;
       let version = head;
@@ -177,7 +178,9 @@ export class StoreLoader {
       }
       if (version !== 0 && versions.modRevision(version) === meta.compactRevision) changed.add(version);
       if (version === 0 && (versions.isTombstone(newer) || versions.version(newer) !== 1))
-        throw new CorruptPageError(`Page ${number} lacks what was before revision ${versions.modRevision(newer)}`);
+        throw new CorruptPageError(
+          `Page ${number} is missing the version before revision ${versions.modRevision(newer)}`,
+        );
       if (!this.#store.sweeper.dropCompacted(slot, newer, version, meta.compactRevision)) continue;
       kept.push(slot);
       weight += keys.weight(slot);

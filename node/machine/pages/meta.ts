@@ -71,7 +71,7 @@ export function decodeMeta(bytes: Bytes, machineVersionMax: number): Meta {
   const reader = new PageReader(bytes, "Meta");
   const format = reader.version(META_FORMAT_VERSION, WITHOUT_PENDING_MEMBERS);
   const machineVersion = reader.u32();
-  const unknown = `is of machine version ${machineVersion}, this member runs 1 to ${machineVersionMax}`;
+  const unknown = `has machine version ${machineVersion}; this member supports 1 to ${machineVersionMax}`;
   if (machineVersion > machineVersionMax) throw new NewerStateError(`Meta: ${unknown}`);
   if (machineVersion < 1) reader.fail(unknown);
   const meta = {
@@ -154,7 +154,7 @@ function readMember(reader: PageReader, format: number): Member {
   const clientUrls = reader.strings();
   const flags = reader.u8();
   const known = LEARNER | JOINED | (format === WITHOUT_PENDING_MEMBERS ? 0 : PROMOTE_WHEN_READY | DRAWN_ID);
-  if ((flags & ~known) !== 0) reader.fail(`has a member with flags ${flags}`);
+  if ((flags & ~known) !== 0) reader.fail(`has a member with unknown flags ${flags}`);
   return {
     ...{ id, name, peerUrls, clientUrls, learner: (flags & LEARNER) !== 0, joined: (flags & JOINED) !== 0 },
     ...((flags & PROMOTE_WHEN_READY) === 0 ? {} : { promoteWhenReady: true }),

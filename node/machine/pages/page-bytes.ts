@@ -54,7 +54,7 @@ export class PageReader extends FieldReader {
   /** Reads and checks the leading format version. */
   version(known: number, oldest = known): number {
     const format = this.u8();
-    const reason = `has format version ${format}, this member reads ${known}`;
+    const reason = `has format version ${format}; this member supports ${known}`;
     if (format > known) throw new NewerStateError(`${this.#what}: ${reason}`);
     if (format < oldest) this.fail(reason);
     return format;
@@ -67,7 +67,7 @@ export class PageReader extends FieldReader {
   /** A count and as many elements of at least 4 bytes each. */
   list<T>(readOne: () => T): T[] {
     const count = this.u32();
-    if (count * 4 > this.remaining) this.fail(`list of ${count} is longer than what is left`);
+    if (count * 4 > this.remaining) this.fail(`list of ${count} elements exceeds the remaining bytes`);
     return Array.from({ length: count }, readOne);
   }
 

@@ -79,7 +79,7 @@ export class PageSplitter {
 
   /** Copies the next bytes of the page. @returns the parts that are complete now */
   push(bytes: Uint8Array): PageBytes[] {
-    invariant(bytes.length <= this.#remaining, "A page is longer than it was measured");
+    invariant(bytes.length <= this.#remaining, "A page is longer than its measured size");
     const parts: PageBytes[] = [];
     for (let from = 0; from < bytes.length;) {
       const capacity = HEAD_BYTES + this.#partBytes;

@@ -183,9 +183,9 @@ describe("pages", () => {
   it("cannot be called durable before all were taken, or for another machine", () => {
     const at = filled();
     const frozen = at.machine.freeze({ onlyDirty: true });
-    expect(() => at.machine.checkpointed(frozen)).toThrow("Frozen state has pages that were not taken");
+    expect(() => at.machine.checkpointed(frozen)).toThrow("Frozen state still has unread pages");
     pagesOf(frozen);
-    expect(() => filled().machine.checkpointed(frozen)).toThrow("Frozen state is not of this machine");
+    expect(() => filled().machine.checkpointed(frozen)).toThrow("The frozen state belongs to another state machine");
   });
 });
 
@@ -211,13 +211,13 @@ describe("a load refuses", () => {
     const old = snapshot(before);
     before.apply(put("a", "2"));
     const now = snapshot(before);
-    expect(() => load(old.pages, now.meta)).toThrow("Revision 3 has no change");
-    expect(() => load(now.pages, old.meta)).toThrow("has mod revision 3, the state's is 2");
+    expect(() => load(old.pages, now.meta)).toThrow("Revision 3 has no changes");
+    expect(() => load(now.pages, old.meta)).toThrow("has mod revision 3, but the store is at revision 2");
   });
 
   it.each<[string, () => PageBytes[], Uint8Array, string]>([
-    ["the same page twice", () => [...pages, pages[0]!], meta, "is there twice"],
-    ["the meta of another state", () => pages, other.meta, "Meta tells of 1 pages"],
+    ["the same page twice", () => [...pages, pages[0]!], meta, "appears twice"],
+    ["the meta of another state", () => pages, other.meta, "Meta declares 1 pages"],
     ["a page number that is none", () => [{ number: 0, bytes: pages[0]!.bytes }], meta, "Page number 0"],
     [
       "another format of pages",
@@ -226,7 +226,12 @@ describe("a load refuses", () => {
       "has format version 9",
     ],
     ["another format of meta", () => pages, Uint8Array.of(9), "Meta: has format version 9"],
-    ["a newer machine version", () => pages, meta.with(1, 9), "Meta: is of machine version 9, this member runs 1 to 2"],
+    [
+      "a newer machine version",
+      () => pages,
+      meta.with(1, 9),
+      "Meta: has machine version 9; this member supports 1 to 2",
+    ],
   ])("%s", (_name, given, givenMeta, message) => {
     const loading = (): unknown => load(given(), givenMeta);
     expect(loading).toThrow(CorruptPageError);

@@ -230,19 +230,20 @@ function readVersion(
   const createRevision = created === 0 ? 0 : created + revisionBump;
   const version = reader.u53();
   const flags = reader.u8();
-  if ((flags & ~KNOWN_FLAGS) !== 0) reader.fail(`has flags ${flags}, this member knows ${KNOWN_FLAGS}`);
+  if ((flags & ~KNOWN_FLAGS) !== 0) reader.fail(`has flags ${flags}; this member supports ${KNOWN_FLAGS}`);
   const tombstone = (flags & TOMBSTONE) !== 0;
   const lease = flags & LEASE ? reader.i64() : 0n;
   if (flags & ENDS) {
     const endMs = reader.u53();
-    if (!newest || tombstone || endMs === 0) reader.fail(`has an end at ${endMs} where none can be`);
+    if (!newest || tombstone || endMs === 0)
+      reader.fail(`has the expiry time ${endMs} on a version that cannot expire`);
     ends.set(key, endMs);
   }
   const type = flags & CONTENT_TYPE ? reader.raw(reader.u8()) : EMPTY;
-  if ((flags & CONTENT_TYPE) !== 0 && type.length === 0) reader.fail("has a content type without characters");
+  if ((flags & CONTENT_TYPE) !== 0 && type.length === 0) reader.fail("has an empty content type");
   const value = reader.raw(reader.u32());
   const compressed = (flags & COMPRESSED) !== 0;
-  if (compressed && !isWithinLimits(value)) reader.fail("has a compressed value that cannot be one");
+  if (compressed && !isWithinLimits(value)) reader.fail("has a compressed value with an invalid size");
   if (modRevision < 2 + revisionBump) reader.fail(`has mod revision ${modRevision}`);
   if (tombstone) {
     if (createRevision !== 0 || version !== 0 || lease !== 0n || value.length !== 0 || type.length !== 0)
@@ -256,7 +257,7 @@ function readVersion(
         ? version === 1
         : tombstone ||
           version === 1 + versions.version(previous) * Number(createRevision === versions.createRevision(previous)));
-    if (!follows) reader.fail(`has versions of a key that do not follow each other at revision ${modRevision}`);
+    if (!follows) reader.fail(`has non-consecutive versions of a key at revision ${modRevision}`);
   }
   fields.modRevision = modRevision;
   fields.sub = sub;

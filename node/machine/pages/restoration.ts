@@ -54,7 +54,7 @@ export function machineRestorer(
   const meta = decodeMeta(metaBytes, Machine.versionMax);
   const bump = meta.revision === FRESH_REVISION ? 0 : restoration.revisionBump;
   if (!Number.isSafeInteger(meta.revision + bump))
-    throw new CorruptPageError(`Meta has revision ${meta.revision}, to which ${bump} cannot be added`);
+    throw new CorruptPageError(`Meta has revision ${meta.revision}, which cannot be increased by ${bump}`);
   const loader = Machine.loader(options, bump);
   let { objects } = meta.access;
   return {

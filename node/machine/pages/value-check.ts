@@ -9,7 +9,7 @@ export function checkValues({ committed, keys, versions, decompress }: Store): v
     for (const slot of leaf.keys.slots)
       for (let version = keys.head(slot); version !== 0; version = versions.previous(version))
         if (versions.isCompressed(version) && decompress(versions.value(version)) === undefined)
-          throw new CorruptPageError(`Page ${leaf.page}: has a compressed value that gives no plain one`);
+          throw new CorruptPageError(`Page ${leaf.page}: has a value that cannot be decompressed`);
     cursor.advance();
   }
 }

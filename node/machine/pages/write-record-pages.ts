@@ -72,7 +72,7 @@ export function decodeRecordPage(number: number, bytes: Bytes): RecordSegment {
   const reader = new PageReader(bytes, `Page ${number}`);
   reader.version(RECORD_PAGE_FORMAT_VERSION);
   const count = reader.u32();
-  if (count < 1 || count > SEGMENT_RECORDS) reader.fail(`has ${count} write records, wanted 1 to ${SEGMENT_RECORDS}`);
+  if (count < 1 || count > SEGMENT_RECORDS) reader.fail(`has ${count} write records, expected 1 to ${SEGMENT_RECORDS}`);
   const segment = new RecordSegment(number - FIRST_PAGE, 0);
   for (let at = 0; at < count; at += 1) {
     const key = reader.raw(KEY_DIGEST_BYTES);
@@ -98,11 +98,11 @@ export function loadRecords(
   const first = meta.nextRecordSegment - segments.length;
   for (const [at, segment] of segments.entries()) {
     if (segment.number !== first + at)
-      throw new CorruptPageError(`Segment ${first + at} of the write records is not there`);
+      throw new CorruptPageError(`Segment ${first + at} of the write records is missing`);
     if (at < segments.length - 1 && segment.count !== SEGMENT_RECORDS)
       throw new CorruptPageError(`Segment ${segment.number} of the write records is not full`);
   }
   records.load(segments, meta.nextRecordSegment);
   if (records.count !== meta.records)
-    throw new CorruptPageError(`Meta tells of ${meta.records} write records, ${records.count} are there`);
+    throw new CorruptPageError(`Meta declares ${meta.records} write records, but ${records.count} were found`);
 }

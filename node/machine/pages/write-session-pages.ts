@@ -82,10 +82,10 @@ export function loadSessionPage(sessions: WriteSessions, number: number, bytes: 
     const position = reader.u8();
     const slot = (number - FIRST_PAGE) * PAGE_SESSIONS + position;
     if (position < free || position >= PAGE_SESSIONS || slot === 0)
-      reader.fail(`has a write session in place ${position}`);
+      reader.fail(`has a write session at invalid position ${position}`);
     free = position + 1;
     const id = reader.raw(KEY_DIGEST_BYTES);
-    if (sessions.has(id)) reader.fail("has a write session that is there already");
+    if (sessions.has(id)) reader.fail("has a duplicate write session");
     const session = { id, acknowledgedBelow: reader.u53(), expiresAtSeconds: reader.u32(), turn: reader.u53() };
     if (session.turn === 0) reader.fail("has a write session that was never used");
     sessions.load(slot, { ...session, writes: readWrites(reader, session.acknowledgedBelow) });
@@ -97,7 +97,8 @@ function readWrites(reader: PageReader, acknowledgedBelow: number): NumberedWrit
   let least = acknowledgedBelow;
   return reader.list(() => {
     const sequence = reader.u53();
-    if (sequence < least || sequence - acknowledgedBelow >= SESSION_WINDOW) reader.fail(`has a write ${sequence}`);
+    if (sequence < least || sequence - acknowledgedBelow >= SESSION_WINDOW)
+      reader.fail(`has a write with invalid sequence number ${sequence}`);
     least = sequence + 1;
     const request = reader.raw(REQUEST_DIGEST_BYTES);
     const revision = reader.u53();
@@ -115,5 +116,5 @@ function readWrites(reader: PageReader, acknowledgedBelow: number): NumberedWrit
 export function finishSessions(sessions: WriteSessions, meta: { readonly sessions: number }): void {
   sessions.loaded();
   if (sessions.count !== meta.sessions)
-    throw new CorruptPageError(`Meta tells of ${meta.sessions} write sessions, ${sessions.count} are there`);
+    throw new CorruptPageError(`Meta declares ${meta.sessions} write sessions, but ${sessions.count} were found`);
 }

@@ -91,7 +91,7 @@ export class ChangeLog {
 
   /** Advances the sweep by one change. Returns whether the change left the log. */
   sweep(): boolean {
-    invariant(this.#swept < this.#compacted, "Only compacted changes are swept");
+    invariant(this.#swept < this.#compacted, "Only compacted changes may be swept");
     const leaves = this.#swept < this.#live;
     this.#swept += 1;
     if (!leaves) return false;

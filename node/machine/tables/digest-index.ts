@@ -26,7 +26,7 @@ export class DigestIndex {
 
   /** The digest must not be in the index yet. */
   add(digest: Uint8Array, position: number): void {
-    invariant(position >= 0 && position < POSITIONS_MAX, "Position of a record is out of range");
+    invariant(position >= 0 && position < POSITIONS_MAX, "Record position is out of range");
     const part = this.#partOf(digest);
     if ((part.used + 1) * 4 > part.slots.length * 3) this.#grow(part);
     insert(part.slots, hashOf(digest, 0), position + 1);

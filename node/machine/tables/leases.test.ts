@@ -103,9 +103,9 @@ describe("leases", () => {
     const pages = pagesOf(frozen);
     const leasePage = pages.at(-1);
     if (leasePage === undefined) throw new Error("There is no page of leases");
-    expect(() => load(pages.slice(0, -1), frozen.meta)).toThrow("which is not there");
+    expect(() => load(pages.slice(0, -1), frozen.meta)).toThrow("which does not exist");
     expect(() => load([...pages, { ...leasePage, number: leasePage.number + 1 }], frozen.meta)).toThrow(
-      "which is of another page",
+      "which belongs on another page",
     );
     const newer = { ...leasePage, bytes: Uint8Array.of(9, ...leasePage.bytes.subarray(1)) };
     expect(() => load([...pages.slice(0, -1), newer], frozen.meta)).toThrow("has format version 9");

@@ -118,8 +118,8 @@ export class Leases {
 
   /** Deletes a lease, which must have no keys. */
   delete(id: bigint): void {
-    invariant(!this.#keys.has(id), "A lease with keys is taken away");
-    if (!this.#writable(id).leases.delete(id)) throw new InvariantError("A lease is taken away that is not there");
+    invariant(!this.#keys.has(id), "Cannot remove a lease that still has keys");
+    if (!this.#writable(id).leases.delete(id)) throw new InvariantError("Cannot remove a lease that does not exist");
     this.#count -= 1;
   }
 
@@ -138,7 +138,8 @@ export class Leases {
 
   detach(id: bigint, keySlot: number): void {
     const slots = this.#keys.get(id);
-    if (slots?.delete(keySlot) !== true) throw new InvariantError("A key leaves a lease that it does not hang on");
+    if (slots?.delete(keySlot) !== true)
+      throw new InvariantError("Cannot detach a key that is not attached to the lease");
     this.#bounds.get(id)?.attachedSince.delete(keySlot);
     if (slots.size > 0) return;
     this.#keys.delete(id);
@@ -184,7 +185,7 @@ export class Leases {
 
   /** Loads a bucket from a checkpoint. */
   load(bucket: number, leases: readonly Lease[]): void {
-    invariant(this.#buckets[bucket]?.leases.size === 0, "A bucket of leases is loaded twice");
+    invariant(this.#buckets[bucket]?.leases.size === 0, "A lease bucket was loaded twice");
     this.#buckets[bucket] = { stamp: 0, leases: new Map(leases.map((lease) => [lease.id, lease])) };
     for (const lease of leases) this.#enqueue(lease);
     this.#count += leases.length;

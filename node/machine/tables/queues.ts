@@ -61,7 +61,7 @@ export class Queues {
     if (!this.#isContender(version)) return;
     const [index, at] = this.#seek((other) => this.#compare(other, version) < 0);
     const run = this.#runs[index] ?? [];
-    invariant(run[at] === version, "A contender leaves a queue that it is not in");
+    invariant(run[at] === version, "Cannot remove a contender that is not in the queue");
     run.splice(at, 1);
     if (run.length === 0) this.#runs.splice(index, 1);
   }

@@ -44,7 +44,7 @@ export class Slab {
       return;
     }
     const sizeClass = this.#classes[chunk.sizeClass];
-    invariant(sizeClass !== undefined && chunk.live > 0, "Block of the slab is freed twice");
+    invariant(sizeClass !== undefined && chunk.live > 0, "A slab block was freed twice");
     const wasFull = !hasSpace(chunk);
     const offset = offsetOf(address);
     chunk.words[offset >>> 2] = chunk.freeHead;
@@ -132,7 +132,7 @@ export class Slab {
 
   #reserve(bytes: Uint8Array, sizeClass: number): number {
     const index = this.#freeChunks.pop() ?? this.#chunks.length;
-    if (index >= CHUNKS_MAX) throw new InvariantError("Slab has reached 32 GiB, its largest size");
+    if (index >= CHUNKS_MAX) throw new InvariantError("The slab has reached its maximum size of 32 GiB");
     this.#chunks[index] = {
       bytes,
       buffer: bytes.buffer,

@@ -279,7 +279,7 @@ export class Tree {
     branch.children.splice(index, 1);
     branch.firsts.remove(index);
     if (branch.children.length === 0) {
-      invariant(level > 0, "A root branch has at least two children");
+      invariant(level > 0, "A root branch must have at least two children");
       this.#removeChild(level - 1);
       return;
     }

@@ -54,7 +54,7 @@ export class RecordSegment {
   }
 
   add(record: WriteRecord, stamp: number): void {
-    invariant(this.#count < SEGMENT_RECORDS, "A full segment of records is written");
+    invariant(this.#count < SEGMENT_RECORDS, "Cannot append to a full record segment");
     const at = this.#count;
     this.#keys.set(record.key, at * KEY_DIGEST_BYTES);
     this.#requests.set(record.request, at * REQUEST_DIGEST_BYTES);
@@ -76,7 +76,7 @@ export class RecordSegment {
 
   /** Returns a record whose byte fields are views into the segment. */
   record(at: number): WriteRecord {
-    invariant(at < this.#count, "A record is read that was never written");
+    invariant(at < this.#count, "Cannot read a record that was never written");
     return {
       key: this.#keys.subarray(at * KEY_DIGEST_BYTES, (at + 1) * KEY_DIGEST_BYTES),
       request: this.#requests.subarray(at * REQUEST_DIGEST_BYTES, (at + 1) * REQUEST_DIGEST_BYTES),
@@ -205,7 +205,7 @@ export class WriteRecords {
 
   /** Loads a checkpoint's segments, given in order. */
   load(segments: readonly RecordSegment[], nextSegment: number): void {
-    invariant(this.#segments.length === 0, "Records are loaded twice");
+    invariant(this.#segments.length === 0, "Records were loaded twice");
     this.#segments = [...segments];
     this.#nextSegment = nextSegment;
     for (const segment of segments) {
@@ -226,7 +226,7 @@ export class WriteRecords {
     const first = (this.#segments[0]?.number ?? 0) * SEGMENT_RECORDS;
     const offset = (position - (first % POSITIONS) + POSITIONS) % POSITIONS;
     const segment = this.#segments[Math.floor(offset / SEGMENT_RECORDS)];
-    if (segment === undefined) throw new InvariantError("The index names a record that is gone");
+    if (segment === undefined) throw new InvariantError("The index refers to a removed record");
     return { segment, at: offset % SEGMENT_RECORDS };
   }
 }

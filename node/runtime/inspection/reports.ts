@@ -154,7 +154,8 @@ function reportContender(inspected: Inspected, version: number, budget: Budget):
     rows.stored(version, budget),
     budget,
   );
-  if (compressed) throw new ConcordError("CONCORD_STORAGE_DAMAGED", "The value of a contender cannot be decompressed");
+  if (compressed)
+    throw new ConcordError("CONCORD_STORAGE_DAMAGED", "The value of a queue entry cannot be decompressed");
   return {
     key: Uint8Array.from(key),
     createRevision,

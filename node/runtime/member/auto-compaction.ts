@@ -83,7 +83,7 @@ export class AutoCompaction {
     if (revision <= Math.max(machine.compactRevision, 1)) return;
     this.#replica.propose({ type: "compact", revision }, TIMEOUT_MS, (result) => {
       if (result.ok && result.value.ok) logger.info("Compacted history", { revision });
-      else logger.warn("Compaction failed and is tried again", { revision });
+      else logger.warn("Compaction failed and will be retried", { revision });
     });
   }
 

@@ -77,6 +77,6 @@ export function namesAwaited(machine: Machine): readonly string[] {
 function whatIsMissing(machine: Machine): string {
   const missing = namesAwaited(machine);
   const voters = machine.members().filter(({ learner }) => !learner).length;
-  const whom = missing.length === 0 ? "" : `, without ${missing.join(", ")}`;
+  const whom = missing.length === 0 ? "" : `, waiting for ${missing.join(", ")}`;
   return `${ERROR_TABLE.CONCORD_FOUNDING.message} (${voters} of ${machine.founding.size}${whom})`;
 }

@@ -25,13 +25,13 @@ export class BootstrapReport {
   founds(missing: readonly string[]): void {
     const { environment, initialCluster, logger } = this.#options;
     if (this.#isNew("founds"))
-      logger.info("Founding a cluster with others", { members: initialCluster.map(({ name }) => name) });
+      logger.info("Bootstrapping a cluster with other members", { members: initialCluster.map(({ name }) => name) });
     if (missing.length === 0 || environment.now() < this.#since + GRACE_PERIOD_MS) return;
     if (!this.#isNew(`missing ${missing.join()}`)) return;
     const present = initialCluster.filter(({ name }) => !missing.includes(name));
     const list = present.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join(",");
     logger.warn(
-      "The cluster begins when all members of --initial-cluster run: start the missing ones. To begin without them, restart the others with `withoutThem`, and add the missing ones later",
+      "The cluster starts once all members of --initial-cluster are running; start the missing ones. To start without them, restart the others with the flag in `withoutThem`, and add the missing ones later",
       { missing, withoutThem: `--initial-cluster=${list}` },
     );
   }
@@ -41,14 +41,14 @@ export class BootstrapReport {
     if (!this.#isNew(`founded ${clusterId}`)) return;
     const names = members.map(({ name }) => name).join(", ");
     this.#options.logger.warn(
-      `"${peer}" belongs to cluster ${clusterId} of ${names} already. Add this member there, or start all members of --initial-cluster with empty data directories`,
+      `"${peer}" already belongs to cluster ${clusterId} (${names}). Add this member to that cluster, or start all members of --initial-cluster with empty data directories`,
       {},
     );
   }
 
   refused(peer: string, reason: string): void {
     if (this.#isNew(`refused ${peer} ${reason}`))
-      this.#options.logger.warn("A member of --initial-cluster refuses this one", { peer, reason });
+      this.#options.logger.warn("A member of --initial-cluster rejected this member", { peer, reason });
   }
 
   #isNew(what: string): boolean {

@@ -96,7 +96,10 @@ export class BootstrapWait {
       if (response === undefined || version === 1 || !isVersionRejection(response.reason)) done(response);
       else if (version > versionMin) this.#probe(peer, version - 1, done);
       else
-        done({ ...response, reason: "it runs a release without users: upgrade it, or begin without authentication" });
+        done({
+          ...response,
+          reason: "it runs a release that does not support users: upgrade it, or bootstrap without authentication",
+        });
     };
     transport.probe(peer.peerUrls, responded, protocolOf(version));
   }
@@ -132,7 +135,7 @@ export class BootstrapWait {
       onFatal(
         new ConcordError(
           "CONCORD_MEMBER_LOST_DATA",
-          `This member lost its data; replace it: "${peer}" knows "${name}" as ${known.id} of cluster ${response.clusterId}, and this data directory is empty`,
+          `This member lost its data; replace it: "${peer}" lists "${name}" as member ${known.id} of cluster ${response.clusterId}, but this data directory is empty`,
         ),
       );
     }
@@ -206,7 +209,9 @@ export class BootstrapDriver {
     this.#replica.membership.request(request, REQUEST_TIMEOUT_MS, (result) => {
       this.#busy = false;
       if (!result.ok && !result.error.retryable)
-        this.#replica.logger.warn("The founding continues when this is solved", { error: result.error.message });
+        this.#replica.logger.warn("The bootstrap is blocked until this error is resolved", {
+          error: result.error.message,
+        });
       this.#next(result.ok ? 0 : STEP_PERIOD_MS * 4);
     });
   }

@@ -102,21 +102,24 @@ export class Member {
       if (isAlone(opened.damage, this.#options.initialCluster)) {
         const what = `The log of this member is damaged in ${segment} at byte ${offset}: ${reason}`;
         const others =
-          "If others have joined its cluster since, remove it there and add it again with an empty data directory";
-        const message = `${what}. Nothing was changed or removed. ${others}; else nobody has its data. ${RESTORE_ADVICE}`;
+          "If other members have joined its cluster, remove this member and add it again with an empty data directory";
+        const message = `${what}. Nothing was changed or removed. ${others}; otherwise no other copy of its data exists. ${RESTORE_ADVICE}`;
         done(new ConcordError("CONCORD_STORAGE_DAMAGED", message, { details: { segment, offset } }));
         return;
       }
       // Record this first, so that the old ID can never be used again.
       this.#options.formerId.write(opened.damage.identity?.memberId ?? NONE);
       const directory = this.#options.setAside();
-      this.#options.logger.error("The log is damaged; this member gives up its id and waits to be added again", {
-        segment,
-        offset,
-        reason,
-        directory,
-        formerId: opened.damage.identity?.memberId ?? "",
-      });
+      this.#options.logger.error(
+        "The log is damaged; this member has discarded its id and is waiting to be added again",
+        {
+          segment,
+          offset,
+          reason,
+          directory,
+          formerId: opened.damage.identity?.memberId ?? "",
+        },
+      );
       this.#openEmpty(done);
       return;
     }
@@ -127,7 +130,7 @@ export class Member {
         done(
           new ConcordError(
             "CONCORD_MEMBER_LOST_DATA",
-            `This member lost its log; replace it: the data directory holds ${checkpoints.join(", ")}, and no log`,
+            `This member lost its log; replace it: the data directory contains ${checkpoints.join(", ")}, but no log`,
           ),
         );
       return;
@@ -196,7 +199,8 @@ export class Member {
       machine.checkpointed(frozen);
       this.#commitBootstrap(clusterId, slot, snapshot, machine, (commitError) => {
         const { founding, revision } = machine;
-        if (commitError === undefined) logger.info("Founded the cluster", { clusterId, size: founding.size, revision });
+        if (commitError === undefined)
+          logger.info("Bootstrapped the cluster", { clusterId, size: founding.size, revision });
         done(commitError);
       });
     });
@@ -278,7 +282,7 @@ export class Member {
       }
       this.#identity = identity;
       this.#adopting = "";
-      this.#options.logger.info("Adopted by a cluster", { clusterId });
+      this.#options.logger.info("Joined a cluster", { clusterId });
       const nothing = { index: 0, term: 0, configuration: { voters: [], learners: [] } };
       this.#startReplica(
         {

@@ -59,9 +59,9 @@ export class PendingMembers {
     const namesake = members.find((known) => known.name === name);
     let obstacle = "";
     if (state !== "empty") obstacle = reason || `it belongs to cluster ${clusterId}`;
-    else if (namesake !== undefined) obstacle = `it is named "${name}", as member ${namesake.id} is`;
+    else if (namesake !== undefined) obstacle = `its name "${name}" is already used by member ${namesake.id}`;
     else if (members.some((known) => known.id === formerId))
-      obstacle = `it was member ${formerId}, which is still there`;
+      obstacle = `it was member ${formerId}, which has not been removed`;
     if (obstacle !== "") {
       if (this.#reported.get(id) !== obstacle)
         logger.warn("The process at the address of an added member cannot join", { memberId: id, reason: obstacle });
@@ -83,7 +83,7 @@ export class PendingMembers {
     this.#promoting = true;
     membership.request({ type: "promote", id }, REQUEST_TIMEOUT_MS, (result) => {
       this.#promoting = false;
-      if (result.ok) logger.info("A member that was added has everything, and votes", { memberId: id });
+      if (result.ok) logger.info("A new member has caught up and was promoted to voter", { memberId: id });
     });
   }
 }

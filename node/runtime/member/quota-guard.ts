@@ -84,7 +84,7 @@ export class QuotaGuard {
       }
       this.#lackedSpace = false;
       this.#isInherited = this.#catchUp !== "done";
-      logger.info("There is room again; writes are taken", { code: "space" });
+      logger.info("Space is available again; writes are accepted", { code: "space" });
     });
   }
 

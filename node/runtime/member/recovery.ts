@@ -47,7 +47,7 @@ function rejectEntries(entries: readonly Entry[]): ConcordError | undefined {
       const { machineVersion } = decodeEntryHead(entry.data);
       if (machineVersion > Machine.versionMax)
         throw new NewerFormatError(
-          `Entry is of machine version ${machineVersion}, this member runs ${Machine.versionMax}`,
+          `Entry requires machine version ${machineVersion}; this member supports up to ${Machine.versionMax}`,
         );
     } catch (error) {
       if (!(error instanceof NewerFormatError)) throw error;
@@ -85,10 +85,10 @@ export function recoverState(
         done(error, undefined);
       } else if (isOnlyVoter(memberId, recovered)) {
         const what = `The checkpoint of this member is damaged, and no other member has its data: ${reason}`;
-        const message = `${what}. It lies in "${place}" now, and nothing was removed. ${RESTORE_ADVICE}`;
+        const message = `${what}. It was moved to "${place}", and nothing was removed. ${RESTORE_ADVICE}`;
         done(new ConcordError("CONCORD_STORAGE_DAMAGED", message, { details: { path: place } }), undefined);
       } else {
-        const message = "The checkpoint is damaged; asking the leader for a snapshot";
+        const message = "The checkpoint is damaged; requesting a snapshot from the leader";
         logger.error(message, { directory: place, reason });
         done(undefined, { machine: new Machine(machineOptions), snapshot: meta, machineMissing: true });
       }
@@ -138,7 +138,7 @@ export function loadMachine(
       }
       const { snapshot, machine } = loaded.meta;
       if (unreadable === undefined && snapshot.index < indexMin) {
-        const reason = `it ends at entry ${snapshot.index}, wanted ${indexMin} at least`;
+        const reason = `it ends at entry ${snapshot.index}, expected at least ${indexMin}`;
         done({ type: "damaged", reason });
         return;
       }

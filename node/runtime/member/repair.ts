@@ -41,17 +41,17 @@ export class Repair {
 
   #replace(formerId: MemberId, name: string, peerUrls: readonly string[]): void {
     const { membership, logger } = this.#replica;
-    logger.warn("A member gave up its damaged log; it is removed and added again", { name, formerId });
+    logger.warn("A member discarded its damaged log; removing it and adding it again", { name, formerId });
     this.#busy = true;
     membership.request({ type: "remove", id: formerId }, REQUEST_TIMEOUT_MS, (removed) => {
       if (!removed.ok) {
         this.#busy = false;
-        logger.warn("The member is not removed yet", { name, reason: removed.error.message });
+        logger.warn("Cannot remove the member yet", { name, reason: removed.error.message });
         return;
       }
       membership.request({ type: "addLearner", name, peerUrls }, REQUEST_TIMEOUT_MS, (added) => {
         this.#busy = false;
-        if (!added.ok) logger.warn("The member is not added yet", { name, reason: added.error.message });
+        if (!added.ok) logger.warn("Cannot add the member yet", { name, reason: added.error.message });
       });
     });
   }

@@ -18,7 +18,7 @@ export function ignoredList(initialCluster: readonly BootstrapPeer[], machine: M
     );
   if (known.length === 0 || initialCluster.every(isKnown)) return undefined;
   const members = known.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join(",");
-  return `The data directory belongs to cluster ${machine.clusterId} of ${members}; --initial-cluster is not used. For a new cluster use an empty directory`;
+  return `The data directory belongs to cluster ${machine.clusterId} (${members}), so --initial-cluster is ignored. To create a new cluster, use an empty directory`;
 }
 
 /**
@@ -49,7 +49,7 @@ export function findTwin(
       done(undefined);
       return;
     }
-    const message = `Another process at ${elsewhere.join(", ")} says that it is "${response.memberName}", with the same data: this data directory is a copy. Give "${name}" an empty one, and add it to the cluster`;
+    const message = `This data directory is a copy: "${response.memberName}" at ${elsewhere.join(", ")} has the same member id. Start "${name}" with an empty directory, and add it to the cluster`;
     done(new ConcordError("CONCORD_DATA_DIR_LOCKED", message, { details: { memberId, peerUrls: elsewhere } }));
   });
 }

@@ -20,7 +20,7 @@ import { successor } from "../../machine/tables/slot-walk.ts";
 export function folderPage(rows: Rows, request: FolderRequest, ranges: readonly KeyRange[]): FolderReply {
   check(request);
   if (ranges.length > FOLDER_RANGES_MAX) {
-    const message = `Your permissions cut this folder into more than ${FOLDER_RANGES_MAX} ranges; open a longer prefix`;
+    const message = `Your permissions split this folder into more than ${FOLDER_RANGES_MAX} ranges; use a longer prefix`;
     throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
   }
   const { prefix, separator, startAt, cursor } = request;
@@ -35,7 +35,7 @@ function check({ prefix, separator, cursor, limit }: FolderRequest): void {
   if (separator.length === 0 || separator.length > SEPARATOR_BYTES_MAX)
     throw invalidArgument(`separator has ${separator.length} bytes, expected 1 to ${SEPARATOR_BYTES_MAX}`);
   if (limit > LIST_LIMIT_MAX)
-    throw invalidArgument(`limit is ${limit}, but a page of a folder has at most ${LIST_LIMIT_MAX} entries`);
+    throw invalidArgument(`limit is ${limit}, but a folder page has at most ${LIST_LIMIT_MAX} entries`);
   if (cursor.length > 0 && compareBytes(cursor.subarray(0, prefix.length), prefix) !== 0)
-    throw invalidArgument("The cursor belongs to another prefix");
+    throw invalidArgument("The cursor belongs to another prefix; send it with the original prefix");
 }

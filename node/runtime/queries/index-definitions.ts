@@ -73,7 +73,7 @@ function definitionRow({ key, value, createRevision, modRevision }: KeyValue, te
   const isName = /^\P{Cc}+$/u.test(name) && bytes.equals(Buffer.from(name));
   let definition = isName ? parseDefinition(value) : `The name must be printable text of 1 to ${NAME_BYTES_MAX} bytes`;
   if (typeof definition !== "string" && !definition.prefix.startsWith(tenantPrefix))
-    definition = `The prefix must begin with that of the tenant, ${JSON.stringify(tenantPrefix)}`;
+    definition = `The prefix must start with the tenant's prefix, ${JSON.stringify(tenantPrefix)}`;
   const fullName = tenantPrefix === "" ? name : folder + name;
   return { name, fullName, tenantPrefix, createRevision, modRevision, definition };
 }
@@ -87,7 +87,7 @@ function parseDefinition(value: Uint8Array): Definition | string {
       return token !== undefined && json.kindOf(token) === "scalar" ? json.scalar(token) : undefined;
     });
     if (members.length !== 2 || typeof prefix !== "string" || typeof path !== "string")
-      return 'The definition must have two strings and nothing else, as in {"prefix": "services/", "path": "/env"}';
+      return 'The definition must have exactly two string fields, as in {"prefix": "services/", "path": "/env"}';
     return { prefix, pointer: parsePointer(path, "The path") };
   } catch (error) {
     if (ConcordError.is(error)) return error.message;

@@ -200,10 +200,10 @@ export class Indexes {
         .reduce((a, b) => (bytesOf(a) > bytesOf(b) ? a : b))
         .reduce((a, b) => (a.entries.bytes > b.entries.bytes ? a : b));
       const cause = ofTenants
-        ? `The indexes of all tenants need more than ${bytesMax} bytes, 5 % of the quota, and this tenant used the most. `
-        : `The indexes need more than ${bytesMax} bytes, a tenth of the quota, and this was the largest. `;
+        ? `The indexes of all tenants need more than ${bytesMax} bytes, 5% of the quota, and this tenant used the most. `
+        : `The indexes need more than ${bytesMax} bytes, 10% of the quota, and this was the largest. `;
       const reason = `${cause}Delete another index, narrow the prefix or raise the quota, then create it again`;
-      this.#host.logger.warn("An index was dropped, so its queries scan", { index: largest.fullName, reason });
+      this.#host.logger.warn("An index was dropped, so its queries now scan", { index: largest.fullName, reason });
       this.#replace(largest, { state: "noSpace", reason });
     }
   }
@@ -239,9 +239,12 @@ function excessOf(rows: readonly DefinitionRow[]): Map<DefinitionRow, string> {
     const isOfTenant = row.tenantPrefix !== "";
     const count = counts.get(row.tenantPrefix) ?? 0;
     if (count === (isOfTenant ? TENANT_INDEXES_MAX : INDEXES_MAX))
-      excess.set(row, `${isOfTenant ? "The tenant has" : "There are"} ${count} indexes already; delete one of them`);
+      excess.set(
+        row,
+        `${isOfTenant ? "The tenant already has" : "There are already"} ${count} indexes; delete one of them`,
+      );
     else if (isOfTenant && ofTenants === ALL_TENANTS_INDEXES_MAX)
-      excess.set(row, `All tenants together have ${ofTenants} indexes already; have an administrator create this one`);
+      excess.set(row, `The tenants already have ${ofTenants} indexes in total; have an administrator create this one`);
     else {
       counts.set(row.tenantPrefix, count + 1);
       if (isOfTenant) ofTenants += 1;

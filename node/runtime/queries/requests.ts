@@ -40,10 +40,12 @@ export function parseQuery(request: QueryRequest, machine: Machine): Query {
   const sortBy = sortFieldOf(request.sortBy);
   const isPaged = sortBy === "key" && !countOnly;
   if (!isPaged && cursor.length > 0)
-    throw invalidArgument("cursor is only for pages in the order of keys: a count or another order has one answer");
+    throw invalidArgument(
+      "cursor applies only to results in key order; a count or any other order returns a single page",
+    );
   if (!isPaged && !countOnly && limit > SORTED_ROWS_MAX)
     throw invalidArgument(
-      `limit is ${limit}, but a sort returns at most ${SORTED_ROWS_MAX} rows; read more in the order of keys`,
+      `limit is ${limit}, but a sort returns at most ${SORTED_ROWS_MAX} entries; to read more, page in key order`,
     );
   const span = remainingSpan(request, isPaged && descending, machine);
   return { request, where: parseWhere(request.where), span, isPaged, sortBy };
@@ -62,7 +64,7 @@ function sortFieldOf(sortBy: string): Field {
   const field = SORTED_FIELDS.get(sortBy);
   if (field !== undefined) return field;
   throw invalidArgument(
-    `sortBy is not known, expected a path such as "/port", or one of ${[...SORTED_FIELDS.keys()].join(", ")}`,
+    `sortBy is not a known field, expected a path such as "/port", or one of ${[...SORTED_FIELDS.keys()].join(", ")}`,
   );
 }
 
@@ -74,11 +76,11 @@ function remainingSpan(request: PagedRequest, descending: boolean, machine: Mach
   if (cursor.length === 0) return span;
   // Permissions were checked for the range, so a cursor must not lead out of it.
   if (!rangeContains(request, cursor))
-    throw invalidArgument("cursor lies outside the range; send the cursor of the page before, with the same range");
+    throw invalidArgument("cursor is outside the range; send the previous page's cursor with the same range");
   return spanAfter(span, cursor);
 }
 
 function requireInteger(name: string, value: number, least: number): void {
   if (!Number.isSafeInteger(value) || value < least)
-    throw invalidArgument(`${name} is ${value}, expected a whole number of at least ${least}`);
+    throw invalidArgument(`${name} is ${value}, expected an integer of at least ${least}`);
 }

@@ -87,7 +87,7 @@ function* rowsOf(reading: Reading, versions: readonly number[], keysOnly: boolea
   let bytes = 0;
   for (const version of versions) {
     if (bytes > SORTED_BYTES_MAX) {
-      const message = `The sorted rows have more than ${SORTED_BYTES_MAX} bytes; lower the limit, or ask for keys only`;
+      const message = `The sorted entries exceed ${SORTED_BYTES_MAX} bytes; lower the limit, or request keys only`;
       throw new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
     }
     const found = keysOnly ? reading.rows.stored(version, reading.budget) : reading.plainRow(version);

@@ -28,7 +28,10 @@ export function findNewcomer(replica: Replica, name: string, peerUrls: readonly 
       done(
         machine.founding.complete
           ? succeeded({ ...member, id: environment.randomId() })
-          : failed("CONCORD_FOUNDING", "A member that does not run can be added when the founding is complete"),
+          : failed(
+              "CONCORD_FOUNDING",
+              "Cannot add a member that is not running until the bootstrap is complete; start it, or retry later",
+            ),
       );
     else {
       const rejection = rejectProbed(name, peerUrls, error, response);
@@ -50,7 +53,7 @@ function rejectProbed(
   if (error !== undefined || response === undefined)
     return new ConcordError(
       "CONCORD_PEER_UNREACHABLE",
-      `Nobody answers at ${urls.join(", ")}: ${error?.message ?? ""}`,
+      `No member responds at ${urls.join(", ")}: ${error?.message ?? ""}`,
     );
   if (isVersionRejection(response.reason))
     return new ConcordError(
@@ -65,7 +68,7 @@ function rejectProbed(
   if (name !== "" && response.memberName !== name)
     return new ConcordError(
       "CONCORD_PEER_NOT_EMPTY",
-      `The member at ${urls.join(", ")} is named "${response.memberName}", wanted "${name}"`,
+      `The member at ${urls.join(", ")} is named "${response.memberName}", expected "${name}"`,
     );
   return undefined;
 }

@@ -49,7 +49,7 @@ export class Leadership {
     else if (this.#clock === undefined && core.termAt(machine.appliedIndex) === term) {
       const { clusterTimeMs, wallTimeMs } = machine;
       this.#clock = new LeaderClock(environment, { clusterTimeMs, wallTimeMs });
-      logger.info("Took office as leader", { term, appliedIndex: core.applied });
+      logger.info("Became the leader", { term, appliedIndex: core.applied });
       events.election("office", term);
       this.#notify();
     }

@@ -81,7 +81,7 @@ export class MachineVersion {
       open = false;
       cancel();
       const obstacles = others.flatMap((member) => obstacleOf(member, responses.get(member)) ?? []);
-      const message = `Machine version ${version} needs all members to run a release that has it. ${obstacles.join(". ")}`;
+      const message = `Machine version ${version} requires all members to run a release that supports it. ${obstacles.join(". ")}`;
       if (this.#replica.stopped) done(failed("CONCORD_STOPPED"));
       else done(obstacles.length === 0 ? succeeded(undefined) : failed("CONCORD_MEMBERS_TOO_OLD", message));
     };
@@ -105,5 +105,5 @@ function obstacleOf(member: Member, response: ProbeResponse | undefined): string
   // The member understood the probe, even if it rejected it: later members may have another cluster token.
   if (response?.memberId === id || response?.memberId === drawnId) return undefined;
   if (isVersionRejection(response?.reason ?? "")) return `Member "${name}" runs an older release: upgrade it`;
-  return `Member "${name}" does not answer at ${urls}: start it, or remove it`;
+  return `Member "${name}" is not responding at ${urls}: start it, or remove it`;
 }

@@ -314,9 +314,7 @@ export class MembershipRequests {
       request.done(succeeded(this.#respond()));
     else if (isAny && neighbour !== undefined) request.done(failed("CONCORD_PEER_URL_EXISTS"));
     else if (namesake !== undefined)
-      request.done(
-        failed("CONCORD_MEMBER_EXISTS", `A member named "${name}" exists already, with the id ${namesake.id}`),
-      );
+      request.done(failed("CONCORD_MEMBER_EXISTS", `A member named "${name}" already exists, with id ${namesake.id}`));
     else return false;
     return true;
   }
@@ -325,7 +323,7 @@ export class MembershipRequests {
     const member = this.#replica.machine.members().find((known) => known.id === id);
     if (member === undefined) request.done(failed("CONCORD_MEMBER_NOT_FOUND"));
     else if (!isUnclaimed(member))
-      request.done(failed("CONCORD_CHANGE_IN_PROGRESS", "the member is only just joining"));
+      request.done(failed("CONCORD_CHANGE_IN_PROGRESS", "the member is still joining; retry shortly"));
     else this.#change(request, { type: "addLearner", member: id }, encodeAddition({ ...member, peerUrls }));
   }
 

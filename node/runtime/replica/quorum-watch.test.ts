@@ -27,7 +27,7 @@ function watched(electionTimeoutTicks = 30) {
   return { seen, lines, watch: new QuorumWatch(replica) };
 }
 
-const LOST = "No leader: 1 of 3 voters answers, 2 are needed; missing n-b, n-c";
+const LOST = "No leader: 1 of 3 voters is responding, 2 are needed; missing n-b, n-c";
 
 test("an election is waited for in silence; a lost majority is told, ever more rarely, and its end once", () => {
   const { seen, lines, watch } = watched();
@@ -47,14 +47,14 @@ test("an election is waited for in silence; a lost majority is told, ever more r
   seen.leader = "b";
   lines.length = 0;
   for (const now of [90_000_000, 90_001_000]) expect(watch.look(now)).toEqual({ noLeader: undefined, isLost: false });
-  expect(lines).toEqual(["info There is a leader again"]);
+  expect(lines).toEqual(["info The cluster has a leader again"]);
 });
 
 test("with a majority there, requests wait for the election however long it takes", () => {
   const { seen, lines, watch } = watched();
   seen.connected.add("b");
   watch.look(0);
-  const noLeader = "No leader: 2 of 3 voters answer, and none is elected yet";
+  const noLeader = "No leader: 2 of 3 voters are responding, but none has been elected yet";
   expect(watch.look(9_999)).toEqual({ noLeader, isLost: false });
   expect(lines).toEqual([]);
   expect(watch.look(10_000).isLost).toBe(false);

@@ -79,7 +79,7 @@ export class QuorumWatch {
   #led(now: number): void {
     if (this.#leaderlessSince === undefined) return;
     const seconds = Math.round((now - this.#leaderlessSince) / 1000);
-    if (this.#pauseMs > 0) this.#replica.logger.info("There is a leader again", { code: "leader", seconds });
+    if (this.#pauseMs > 0) this.#replica.logger.info("The cluster has a leader again", { code: "leader", seconds });
     this.#leaderlessSince = undefined;
     this.#isOverdue = false;
     this.#pauseMs = 0;

@@ -102,7 +102,7 @@ export class SnapshotReceiver {
   #store(chunk: Chunk, done: (error: Error | undefined) => void): void {
     const receiving = this.#receiving;
     if (receiving?.transfer !== chunk.transfer) {
-      done(new Error("The transfer is not known"));
+      done(new Error("Unknown snapshot transfer"));
       return;
     }
     try {
@@ -151,7 +151,7 @@ export class SnapshotReceiver {
   #switch(receiving: Receiving, meta: SnapshotMeta, machine: Machine, done: (error: Error | undefined) => void): void {
     const { core } = this.#replica;
     if (this.#replica.stopped || meta.index <= this.#replica.machine.appliedIndex) {
-      done(new Error("The snapshot is older than the state"));
+      done(new Error("The snapshot is older than the current state"));
       return;
     }
     this.#switching = true;
@@ -174,7 +174,7 @@ export class SnapshotReceiver {
   }
 
   #fail({ transfer, from }: Chunk, error: Error): void {
-    this.#replica.logger.warn("Snapshot not installed", { error: error.message });
+    this.#replica.logger.warn("Snapshot was not installed", { error: error.message });
     this.#replica.events.snapshot("failed", from, 0);
     this.#queue = this.#queue.filter((chunk) => chunk.transfer !== transfer);
     this.#discard(() => {
@@ -197,7 +197,7 @@ export class SnapshotReceiver {
 function* build({ decoder, loader }: Receiving, snapshot: SnapshotMeta, budget: Budget): Sliced<Built> {
   const header = decoder.finish();
   if (header.snapshot.index !== snapshot.index || header.snapshot.term !== snapshot.term)
-    throw new Error(`Snapshot is of index ${header.snapshot.index}, wanted ${snapshot.index}`);
+    throw new Error(`Snapshot has index ${header.snapshot.index}, expected ${snapshot.index}`);
   const machine = yield* loader.finishInSlices(header.machine, budget);
   return { meta: { snapshot, machine: header.machine }, machine };
 }

@@ -206,7 +206,10 @@ export class Authorizer {
     if (this.#mayWaiveCertificates && principal.kind === "anonymous" && principal.secure && !this.waivesCertificates)
       return {
         ...ALLOWED,
-        refusal: new ConcordError("CONCORD_CREDENTIALS_MISSING", "A client certificate is required now"),
+        refusal: new ConcordError(
+          "CONCORD_CREDENTIALS_MISSING",
+          "Auth is no longer on, so a client certificate is required; reconnect with one",
+        ),
       };
     const state = this.#node.accessState();
     if (state?.access.mode === "on") return this.#checkByUsers(state, principal, accesses);

@@ -2,7 +2,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { Access } from "../../machine/access/accesses.ts";
 import type { User } from "../../machine/access/objects.ts";
-import { isSingleKey } from "../../machine/key-range.ts";
+import { isOpenEnd, isSingleKey } from "../../machine/key-range.ts";
 import type { Principal } from "../principal.ts";
 
 const KEY_BYTES_DISPLAYED = 64;
@@ -11,10 +11,13 @@ const KEY_BYTES_DISPLAYED = 64;
 export function unproven(principal: Principal, violation = "The token is unknown, expired or revoked"): ConcordError {
   if (principal.token !== undefined) return new ConcordError("CONCORD_TOKEN_INVALID", violation);
   if (principal.kind === "anonymous")
-    return new ConcordError("CONCORD_CREDENTIALS_MISSING", "Auth is on, and the request has no token or certificate");
+    return new ConcordError(
+      "CONCORD_CREDENTIALS_MISSING",
+      "Auth is on, but the request has no token or client certificate",
+    );
   if (principal.name === "")
-    return new ConcordError("CONCORD_CREDENTIALS_MISSING", "Auth is on, and the client certificate has no common name");
-  return denied(principal.name, "is the name in the client certificate, but no user that is enabled");
+    return new ConcordError("CONCORD_CREDENTIALS_MISSING", "Auth is on, but the client certificate has no common name");
+  return denied(principal.name, "is the client certificate's common name, but not an enabled user");
 }
 
 /** @param otherUsers - the users that a JWT matches besides `user` */
@@ -30,8 +33,10 @@ function missingOf(access: Access): string {
     case "delete":
     case "browse": {
       const key = JSON.stringify(Buffer.from(access.range.key.subarray(0, KEY_BYTES_DISPLAYED)).toString());
-      if (access.type === "browse") return `may not read any of the range from ${key}`;
-      return `may not ${access.type} ${isSingleKey(access.range) ? key : `all of the range from ${key}`}`;
+      const isEveryKey = isOpenEnd(access.range.key) && isOpenEnd(access.range.rangeEnd);
+      const range = isEveryKey ? "the store" : `the range starting at ${key}`;
+      if (access.type === "browse") return `may not read any key in ${range}`;
+      return `may not ${access.type} ${isSingleKey(access.range) ? key : `every key in ${range}`}`;
     }
     case "leaseKeys":
       return `may not ${access.verb} all keys of ${access.id === "all" ? "all leases" : "the lease"}`;

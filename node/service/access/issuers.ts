@@ -116,7 +116,7 @@ function validNow(claims: JwtClaims, nowMs: number, thumbprint: string | undefin
   if (nowMs >= claims.expiresMs)
     return { flaw: `The JWT expired at ${new Date(claims.expiresMs).toISOString()}. Request a new one` };
   if (nowMs < claims.validFromMs)
-    return { flaw: `The JWT is not valid yet at ${new Date(nowMs).toISOString()}. Check the clock of this member` };
+    return { flaw: `The JWT is not valid yet at ${new Date(nowMs).toISOString()}. Check this member's clock` };
   if (claims.thumbprint === undefined || claims.thumbprint === thumbprint) return claims;
   return {
     flaw:

@@ -143,15 +143,15 @@ export class KeyRefresh {
       const options = { env, timeoutMs: KEY_REFRESH_LIMITS.downloadMs, signal: stop.signal };
       const keys = keysToStore(await downloadKeys(definition, options), definition.algorithms);
       if (!areSameKeys(keys, definition.keys) && (await this.#store(issuer, { ...definition, keys })))
-        logger.info("Replaced the keys of an issuer", { issuer: issuer.name, keyIds: keys.map(({ kid }) => kid) });
-      if (status.error !== undefined) logger.info("The keys of an issuer are refreshed again", { issuer: issuer.name });
+        logger.info("Replaced an issuer's keys", { issuer: issuer.name, keyIds: keys.map(({ kid }) => kid) });
+      if (status.error !== undefined) logger.info("Refreshing an issuer's keys works again", { issuer: issuer.name });
       schedule.status = { refreshedAt: new Date().toISOString(), failures: 0 };
       schedule.dueAt = performance.now() + periodMs;
     } catch (cause) {
       if (stop.signal.aborted) return;
       const { message: error } = cause as Error;
       if (error !== status.error)
-        logger.warn("Cannot refresh the keys of an issuer; its current keys stay valid", {
+        logger.warn("Cannot refresh an issuer's keys; its current keys remain valid", {
           issuer: issuer.name,
           reason: error,
         });

@@ -75,7 +75,7 @@ test("a user's requests are limited to its rate, and idle time saves up one seco
     [60_000, 10],
   ] as const) {
     for (let sent = 0; sent < allowed; sent += 1) rates.count([user], nowMs);
-    expect(() => rates.count([user], nowMs)).toThrow("limited to 10 requests a second");
+    expect(() => rates.count([user], nowMs)).toThrow("limited to 10 requests per second");
   }
 });
 

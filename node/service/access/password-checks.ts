@@ -126,7 +126,7 @@ export class PasswordChecks {
   #requireSpace(lane: string): void {
     const isFull = !lane.startsWith(AUTHORISED) && this.#queue.waiting >= LOGIN_LIMITS.waiting;
     if (isFull || this.#queue.waitingIn(lane) >= LOGIN_LIMITS.waitingOfAddress)
-      throw new ConcordError("CONCORD_TOO_MANY_LOGINS", "Too many passwords are waiting to be checked");
+      throw new ConcordError("CONCORD_TOO_MANY_LOGINS", "Too many password checks are pending; retry shortly");
   }
 
   #digest(...parts: readonly string[]): string {
@@ -136,6 +136,6 @@ export class PasswordChecks {
 
 function paused(pauseMs: number): ConcordError {
   const retryAfterSeconds = Math.max(1, Math.ceil(pauseMs / 1000));
-  const message = `Too many wrong passwords; try again in ${retryAfterSeconds} s`;
+  const message = `Too many failed login attempts; try again in ${retryAfterSeconds} s`;
   return new ConcordError("CONCORD_TOO_MANY_LOGINS", message, { details: { retryAfterSeconds } });
 }

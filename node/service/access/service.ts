@@ -163,7 +163,7 @@ export class AccessService {
   }
 
   #rejectBeyondTenant(principal: Principal, { user }: Identity): never {
-    const rejection = denied(user?.name ?? "", "manages only the users, roles and tokens of its tenant");
+    const rejection = denied(user?.name ?? "", "may manage only the users, roles and tokens of its own tenant");
     return this.#authorizer.refuse(principal, user, MANAGE[0], rejection);
   }
 
@@ -233,16 +233,16 @@ function beyondOwnPermissions(
   const because = (reason: string): ConcordError => denied(user?.name ?? "", `may not make this change. ${reason}`);
   if (rights?.has("access") !== true)
     return because(
-      "To change your own password or tokens, log in with your password. Other changes need the capability access",
+      "To change your own password or tokens, log in with your password. Other changes require the access capability",
     );
   if ([...puts, ...deletes].some(({ kind }) => kind === "issuer" || kind === "setting"))
-    return because("Issuers and auth settings can be changed only with the role root");
+    return because("Changing issuers or auth settings requires the root role");
   const changesSubjects = (object: AccessObject): boolean =>
     object.kind === "user" && !isDeepStrictEqual(object.subjects, access.get("user", object.name)?.subjects ?? []);
-  if (puts.some(changesSubjects)) return because("The subjects of a user can be changed only with the role root");
+  if (puts.some(changesSubjects)) return because("Changing a user's subjects requires the root role");
   if (!rights.manages() && [...puts, ...deletes].some(({ kind }) => kind === "tenant"))
-    return because("A tenant can be changed only by an administrator of the cluster");
-  const scope = rights.manages() ? "that you lack" : "that you lack, or that lie outside your tenant";
+    return because("Only a cluster administrator can change a tenant");
+  const scope = rights.manages() ? "that you lack" : "that you lack, or that are outside your tenant";
   return because(`It grants or affects permissions ${scope}. Have an administrator with these permissions make it`);
 }
 

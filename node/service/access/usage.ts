@@ -69,7 +69,7 @@ function refilled(bucket: Bucket | undefined, perSecond: number, burst: number, 
 }
 
 function overLimit(owner: User | Tenant): ConcordError {
-  const limit = `The ${owner.kind} "${owner.name}" is limited to ${rateOf(owner)} requests a second`;
+  const limit = `The ${owner.kind} "${owner.name}" is limited to ${rateOf(owner)} requests per second`;
   return new ConcordError("CONCORD_TOO_MANY_REQUESTS", `${limit}. Retry later, or raise the limit`);
 }
 

@@ -114,20 +114,24 @@ describe("who may do what", () => {
 
   const member = { type: "member", clusterUid: "uid", name: "a" } as const;
   test.each<[string, Principal, string]>([
-    ["a certificate without a role", client, 'and that of "app" has no such URI'],
-    ["a member's certificate", { ...client, identity: member }, 'and that of "app" has "concord://uid/member/a"'],
-    ["no certificate", nobody, "and none was presented"],
+    ["a certificate without a role", client, 'but the certificate of "app" has no such URI'],
+    [
+      "a member's certificate",
+      { ...client, identity: member },
+      'but the certificate of "app" has "concord://uid/member/a"',
+    ],
+    ["no certificate", nobody, "but none was presented"],
   ])("a refusal names the certificate that is wanted, and what was shown: %s", (_what, principal, displayed) => {
-    const expected = 'permission denied: this needs a client certificate with the URI "concord://uid/role/admin", ';
+    const expected = 'permission denied: this requires a client certificate with the URI "concord://uid/role/admin", ';
     expect(() => authorize(principal, [{ type: "operate" }])).toThrow(`${expected}${displayed}`);
   });
 
   test("a refusal names the least role that is enough, and what a certificate is for", () => {
     expect(() => authorize(client, [{ type: "backup" }])).toThrow(
-      'the URI "concord://uid/role/backup" (or the role admin), and',
+      'the URI "concord://uid/role/backup" (or the role admin), but',
     );
     expect(() => authorize(client, [{ type: "monitor" }])).toThrow(
-      'the URI "concord://uid/role/monitor" (or the role backup or admin), and',
+      'the URI "concord://uid/role/monitor" (or the role backup or admin), but',
     );
     expect(() => authorize(principals["monitor"]!, [{ type: "backup" }])).toThrow('of "app" is for monitoring only');
   });

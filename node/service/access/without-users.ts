@@ -67,17 +67,16 @@ function mayAdminister(principal: Principal): boolean {
 }
 
 function whatIsMissing(principal: Principal, { type }: Access): string {
-  if (principal.kind === "admin") return "not even an administrator may do this";
+  if (principal.kind === "admin") return "this is not allowed, even for an administrator";
   const { clusterUid } = principal;
   const role = limitedRoleOf(principal);
   if (role !== undefined && principal.kind === "client" && isOfCluster(principal))
     return `the certificate of "${principal.name}" is for ${role === "backup" ? "backups" : "monitoring"} only`;
-  if (clusterUid === "")
-    return "without TLS this is allowed from the member's own machine alone, else connect by https";
+  if (clusterUid === "") return "without TLS, this is allowed only from the member's own machine; connect over https";
   const [least, ...others] = [...LIMITED.filter((each) => ROLES[each].includes(type)), "admin" as const];
   const orElse = others.length === 0 ? "" : ` (or the role ${others.join(" or ")})`;
-  const requested = `this needs a client certificate with the URI "${roleUri(clusterUid, least)}"${orElse}`;
-  if (principal.kind === "anonymous") return `${requested}, and none was presented`;
+  const requested = `this requires a client certificate with the URI "${roleUri(clusterUid, least)}"${orElse}`;
+  if (principal.kind === "anonymous") return `${requested}, but none was presented`;
   const uri = principal.identity === undefined ? "no such URI" : `"${identityUri(principal.identity)}"`;
-  return `${requested}, and that of "${principal.name}" has ${uri}`;
+  return `${requested}, but the certificate of "${principal.name}" has ${uri}`;
 }

@@ -64,7 +64,7 @@ export class Auditor {
   async page(principal: Principal, query: AuditQuery, remote?: RemoteLog): Promise<AuditPage> {
     await this.#authorizer.authorize(principal, [{ type: "audit" }]);
     const log = remote ?? this.#log;
-    if (log === undefined) throw new ConcordError("CONCORD_NOT_FOUND", "This member has no audit log");
+    if (log === undefined) throw new ConcordError("CONCORD_NOT_FOUND", "The audit log is not enabled on this member");
     const page = await log.read(query);
     this.handedOut(principal, "readAudit", remote && { member: remote.member });
     return page;

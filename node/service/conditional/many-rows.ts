@@ -42,7 +42,7 @@ function isWatchPosition({ key }: KeyValue): boolean {
 export function reversalOf({ before, after }: RowDifference, limits: WriteLimits): RowChange {
   if (before === undefined) return deletionOf(after as KeyValue);
   const { key, value, contentType } = before;
-  if (value.length > limits.valueBytesMax) throw requestTooLarge("A value to bring back", limits.valueBytesMax);
+  if (value.length > limits.valueBytesMax) throw requestTooLarge("A value to restore", limits.valueBytesMax);
   const put = putOf({ key, value, lease: 0n, ...(contentType === undefined ? {} : { contentType }) });
   if (after === undefined) return { modRevision: 0, operation: put };
   // A touch can give the row a time to live, and the compare would not notice.

@@ -50,7 +50,7 @@ export function parseRowWrite(request: RowRequest, { valueBytesMax }: WriteLimit
   const put = requestedPut(request);
   if (put.value.length > valueBytesMax) throw requestTooLarge("A value", valueBytesMax);
   if (put.ttlMs !== undefined && !(Number.isInteger(put.ttlMs) && put.ttlMs > 0))
-    throw new ConcordError("CONCORD_INVALID_ARGUMENT", `ttlMs is ${put.ttlMs}, expected a whole number above 0`);
+    throw new ConcordError("CONCORD_INVALID_ARGUMENT", `ttlMs is ${put.ttlMs}, expected a positive integer`);
   const reason = checkCommand(put, LIMIT_CEILINGS);
   if (reason !== undefined) throw refusalOf(reason);
   return { put, where: parseWhere(request.where), patch: request.type === "merge" ? parsePatch(put.value) : undefined };
@@ -86,16 +86,18 @@ export function resultOf({ refusal }: Attempt, outcome: Outcome): AppliedReply<"
   const [reply] = response.reply.replies;
   if (reply?.type === "put") return { ...response, reply };
   if (refusal !== undefined && !response.replayed) throw refusal;
-  throw mismatch("The row did not fit when this request was first sent; a new attempt needs a new idempotency key");
+  throw mismatch(
+    "The entry did not match when this request was first sent; use a new idempotency key for a new attempt",
+  );
 }
 
 function requireMatch(where: Where, row: KeyValue | undefined): void {
   if (where.text === "") return;
-  if (row === undefined) throw mismatch("The key has no row, and a missing row fits no where");
+  if (row === undefined) throw mismatch("The key does not exist, so it cannot match the where filter");
   const matches = where.test(new Subject(row));
-  if (matches === false) throw mismatch("The row does not fit the where");
+  if (matches === false) throw mismatch("The entry does not match the where filter");
   if (matches === undefined)
-    throw mismatch("The where cannot judge the row: its value, or a text or number in it, is too large");
+    throw mismatch("Cannot evaluate the where filter: the value, or a string or number in it, is too large");
 }
 
 function merged(put: PutOperation, patch: Patch, row: KeyValue | undefined, limits: WriteLimits): PutOperation {
@@ -111,7 +113,7 @@ function merged(put: PutOperation, patch: Patch, row: KeyValue | undefined, limi
   if (row.ttlMs === undefined) return next;
   throw new ConcordError(
     "CONCORD_UNIMPLEMENTED",
-    "The row has a time to live, which machine version 1 cannot keep. Give the merge a new one, or run: concord raise-version",
+    "The key has a TTL, which a merge cannot keep at machine version 1. Pass a new TTL, or run: concord raise-version",
   );
 }
 

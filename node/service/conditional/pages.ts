@@ -59,7 +59,7 @@ export async function revertPage(
   if (request.revision < 1 || (request.until !== 0 && request.until < request.revision))
     throw new ConcordError(
       "CONCORD_INVALID_ARGUMENT",
-      `revision is ${request.revision}, expected ${request.until === 0 ? "at least 1" : `1 to ${request.until}, which is until`}`,
+      `revision is ${request.revision}, expected ${request.until === 0 ? "at least 1" : `1 to ${request.until} (until)`}`,
     );
   const between = {
     type: "diff",
@@ -114,7 +114,7 @@ class PageWriter {
       for (const batch of batchesOf(changes)) await write(batch);
     } catch (cause) {
       if (this.changed === 0 || !ConcordError.is(cause)) throw cause;
-      const message = `Only some of the rows were changed, so ${this.#advice}. What stopped it: ${cause.message}`;
+      const message = `Only some of the keys were changed, so ${this.#advice}. Cause: ${cause.message}`;
       throw new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause });
     }
   }

@@ -101,8 +101,8 @@ export class ConditionalService {
       if (!isNamed(options)) return write(steps);
       const message =
         request.type === "revert"
-          ? "A revert takes no idempotency key; it is safe to send again with the same until"
-          : "A delete with where takes no idempotency key; it is safe to send again";
+          ? "A revert does not accept an idempotency key; it is safe to retry with the same until"
+          : "A delete with where does not accept an idempotency key; it is safe to retry";
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
     });
   }

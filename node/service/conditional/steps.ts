@@ -45,7 +45,7 @@ export class Steps {
 
   /** @throws ConcordError `CONCORD_TIMEOUT` if the request has timed out. */
   async read<T extends { readonly revision: number }>(read: (options: QueryOptions) => T | Promise<T>): Promise<T> {
-    if (this.#isOver) throw new ConcordError("CONCORD_TIMEOUT", "Other writers kept changing the row; try again");
+    if (this.#isOver) throw new ConcordError("CONCORD_TIMEOUT", "Other clients kept modifying the key; try again");
     const { principal, operation, accesses } = this.#request;
     const mayRead = (range: KeyRange): boolean => this.#authorizer.mayRead(principal, range);
     const respond = () => this.#authorizer.reading(principal, accesses, () => read({ ...this.#options(), mayRead }));

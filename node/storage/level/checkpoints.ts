@@ -47,7 +47,7 @@ export class LevelCheckpoints implements CheckpointFactory {
     const place = `${path}${DAMAGED}`;
     void this.#rename(path, place).then(
       () => done(undefined, place),
-      (error: unknown) => done(asConcordError(`Cannot set checkpoint "${path}" aside`, error), undefined),
+      (error: unknown) => done(asConcordError(`Cannot move checkpoint "${path}" aside`, error), undefined),
     );
   }
 
@@ -85,13 +85,13 @@ export class LevelCheckpoints implements CheckpointFactory {
   }
 
   #pathOf(directory: string): string {
-    invariant(DIRECTORY.test(directory), "A checkpoint's directory is named checkpoint-<n>");
+    invariant(DIRECTORY.test(directory), "A checkpoint directory must be named checkpoint-<n>");
     return join(this.#dataDirectory, directory);
   }
 }
 
 function inUse(path: string): ConcordError {
-  return new ConcordError("CONCORD_DATA_DIR_LOCKED", `Checkpoint "${path}" is open`);
+  return new ConcordError("CONCORD_DATA_DIR_LOCKED", `Checkpoint "${path}" is already open`);
 }
 
 function asConcordError(what: string, error: unknown): ConcordError {

@@ -137,7 +137,7 @@ export class Database {
     });
     const data = names.find((name) => /\.(?:ldb|sst|log)$/.test(name));
     if (data !== undefined && !names.includes("CURRENT"))
-      throw new DamagedFilesError(`File CURRENT is missing beside ${data}`);
+      throw new DamagedFilesError(`The CURRENT file is missing, although ${data} exists`);
   }
 }
 
@@ -150,7 +150,7 @@ function openError(path: string, error: unknown): Error {
   const cause = (error as Error).cause ?? error;
   const code = (cause as { readonly code?: string }).code;
   if (code === "LEVEL_LOCKED")
-    return new ConcordError("CONCORD_DATA_DIR_LOCKED", `Checkpoint "${path}" is used by another process`, { cause });
+    return new ConcordError("CONCORD_DATA_DIR_LOCKED", `Checkpoint "${path}" is in use by another process`, { cause });
   const machine = /No space left|Disk quota|Permission denied|Read-only file system|Too many open files/;
   if (machine.test(textOf(cause)))
     return new ConcordError("CONCORD_STORAGE_FAILED", `Cannot open checkpoint "${path}": ${textOf(cause)}`, { cause });

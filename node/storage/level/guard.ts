@@ -27,7 +27,7 @@ export class OpenGuard {
   async enter(): Promise<string | undefined> {
     const attempts = await this.#attempts();
     if (attempts >= this.#attemptsMax)
-      return `The process ended ${attempts} times in a row while it opened or read the checkpoint (remove the file "${basename(this.path)}" in it to try again)`;
+      return `The process exited ${attempts} times in a row while opening or reading the checkpoint (remove the file "${basename(this.path)}" in it to try again)`;
     await writeFile(this.path, `${attempts + 1}\n`);
     this.#entered = true;
     return undefined;

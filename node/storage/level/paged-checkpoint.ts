@@ -115,7 +115,7 @@ export class PagedCheckpoint {
     if (this.#broken && this.#damage === undefined) await this.#attempt(() => this.#reopen());
     if (!this.#known) await this.read(() => undefined);
     if (this.#damage !== undefined)
-      throw new ConcordError("CONCORD_STORAGE_DAMAGED", `${this.#damage}; nothing is written to it`);
+      throw new ConcordError("CONCORD_STORAGE_DAMAGED", `${this.#damage}; it cannot be written to`);
     await this.#attempt(() => this.#removeObsolete());
     return new PendingWrite(this.#groupId, this.#generation + 1, this.#table, this.#totals);
   }
@@ -200,10 +200,10 @@ export class PagedCheckpoint {
     const generation = row?.generation ?? 0;
     if (witnessed !== undefined && generation < witnessed.generation)
       throw new CodecError(
-        `Generation ${witnessed.generation} (index ${witnessed.index}) was committed, generation ${generation} was found`,
+        `Generation ${witnessed.generation} (index ${witnessed.index}) was committed, but generation ${generation} was found`,
       );
     if (this.#known && generation !== this.#generation)
-      throw new CodecError(`Generation ${this.#generation} was committed, generation ${generation} was found`);
+      throw new CodecError(`Generation ${this.#generation} was committed, but generation ${generation} was found`);
     const table = new PageTable();
     const scan = new CheckpointScan(this.#groupId, row, table);
     await this.#database.scan((rows) => {

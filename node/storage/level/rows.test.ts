@@ -37,9 +37,9 @@ describe("rows of a checkpoint", () => {
 
   it("are refused in another place, in another group, and with any bit flipped", () => {
     const [key, value] = row(7, 2);
-    expect(() => readPageRow(GROUP, pageKey(8, 2), value)).toThrow("Checksum of page 8 of generation 2");
-    expect(() => readPageRow(GROUP, pageKey(7, 1), value)).toThrow("Checksum of page 7 of generation 1");
-    expect(() => readPageRow(GROUP + 1, key, value)).toThrow("belongs to group 3, wanted 4");
+    expect(() => readPageRow(GROUP, pageKey(8, 2), value)).toThrow("Checksum mismatch in page 8 of generation 2");
+    expect(() => readPageRow(GROUP, pageKey(7, 1), value)).toThrow("Checksum mismatch in page 7 of generation 1");
+    expect(() => readPageRow(GROUP + 1, key, value)).toThrow("belongs to group 3, expected 4");
     for (let bit = 0; bit < value.length * 8; bit += 1) {
       const damaged = value.slice();
       damaged[bit >> 3]! ^= 1 << (bit & 7);
@@ -76,20 +76,20 @@ describe("reading all rows of a checkpoint", () => {
   });
 
   it.each<[string, Row[], string]>([
-    ["a page that is missing", [row(1, 1)], "1 pages of 40 bytes are there, the meta row says 2 of 80"],
-    ["a page too many", [row(1, 1), row(2, 2), row(3, 1)], "3 pages of 120 bytes"],
-    ["a page of an earlier generation", [row(1, 1), row(2, 1)], "hash over all pages does not hold"],
-    ["a page that stands in for another", [row(1, 1), row(3, 2)], "hash over all pages does not hold"],
+    ["a page that is missing", [row(1, 1)], "Found 1 pages and 40 bytes, but the meta row declares 2 and 80"],
+    ["a page too many", [row(1, 1), row(2, 2), row(3, 1)], "3 pages and 120 bytes"],
+    ["a page of an earlier generation", [row(1, 1), row(2, 1)], "hash of all pages does not match"],
+    ["a page that stands in for another", [row(1, 1), row(3, 2)], "hash of all pages does not match"],
   ])("notices %s", (_, rows, reason) => {
     expect(() => scanOf(rows).end()).toThrow(reason);
   });
 
   it("notices rows out of order, unknown keys, and a meta row that is gone", () => {
-    expect(() => scanOf([row(2, 2), row(1, 1)])).toThrow("Page 1 of generation 1 stands out of order");
+    expect(() => scanOf([row(2, 2), row(1, 1)])).toThrow("Page 1 of generation 1 is out of order");
     expect(() => scanOf([row(2, 2), row(2, 2)])).toThrow("out of order");
     expect(() => scanOf([[Uint8Array.of(0x7a), bytes]])).toThrow("unknown key 7a");
     const scan = new CheckpointScan(GROUP, undefined, undefined);
     scan.rows([row(1, 2)]);
-    expect(() => scan.end()).toThrow("The meta row is missing, rows up to generation 2 are there");
+    expect(() => scan.end()).toThrow("The meta row is missing, but there are rows up to generation 2");
   });
 });

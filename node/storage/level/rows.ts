@@ -78,10 +78,10 @@ export function pageValue(
 /** @throws CodecError if the row is corrupt or does not match its key. */
 export function readPageRow(groupId: number, key: Uint8Array, value: Uint8Array): PageRow {
   const place = readPageKey(key);
-  if (place === undefined) throw new CodecError(`Row with the unknown key ${Buffer.from(key).toString("hex")}`);
+  if (place === undefined) throw new CodecError(`Row has unknown key ${Buffer.from(key).toString("hex")}`);
   const what = `page ${place.number} of generation ${place.generation}`;
   const { kind, crc, bytes } = open(groupId, key, value, what);
-  if (kind !== KIND_PAGE && kind !== KIND_REMOVED) throw new CodecError(`Row of ${what} has the unknown kind ${kind}`);
+  if (kind !== KIND_PAGE && kind !== KIND_REMOVED) throw new CodecError(`Row of ${what} has unknown kind ${kind}`);
   return { ...place, removed: kind === KIND_REMOVED, crc, bytes };
 }
 
@@ -95,7 +95,7 @@ export function metaValue(groupId: number, row: MetaRow): Uint8Array {
 /** @throws CodecError if the row is corrupt. */
 export function readMetaRow(groupId: number, value: Uint8Array): MetaRow {
   const { kind, bytes } = open(groupId, META_KEY, value, "the checkpoint's meta");
-  if (kind !== KIND_META) throw new CodecError(`Row of the checkpoint's meta has the unknown kind ${kind}`);
+  if (kind !== KIND_META) throw new CodecError(`The checkpoint's meta row has unknown kind ${kind}`);
   const reader = new ByteReader(bytes);
   const row: MetaRow = {
     generation: reader.u53(),
@@ -133,11 +133,10 @@ function open(
   const crc = reader.u32();
   const bytes = reader.raw(reader.remaining);
   // Verify the checksum first, since version and group are meaningless without it.
-  if (checksum(key, value.subarray(0, HEAD_BYTES), bytes) !== crc)
-    throw new CodecError(`Checksum of ${what} does not hold`);
+  if (checksum(key, value.subarray(0, HEAD_BYTES), bytes) !== crc) throw new CodecError(`Checksum mismatch in ${what}`);
   if (version !== ROW_VERSION)
-    throw new NewerFormatError(`Row of ${what} has format version ${version}, this member reads ${ROW_VERSION}`);
-  if (group !== groupId) throw new CodecError(`Row of ${what} belongs to group ${group}, wanted ${groupId}`);
+    throw new NewerFormatError(`Row of ${what} has format version ${version}; this member supports ${ROW_VERSION}`);
+  if (group !== groupId) throw new CodecError(`Row of ${what} belongs to group ${group}, expected ${groupId}`);
   return { kind, crc, bytes };
 }
 

@@ -57,15 +57,15 @@ export class CheckpointScan {
     if (this.#meta === undefined) {
       // A crash during the first write leaves only first-generation rows, which is not corruption.
       if (this.#metaSeen || this.#highestGeneration > 1)
-        throw new CodecError(`The meta row is missing, rows up to generation ${this.#highestGeneration} are there`);
+        throw new CodecError(`The meta row is missing, but there are rows up to generation ${this.#highestGeneration}`);
       return pages;
     }
-    if (!this.#metaSeen) throw new CodecError("The meta row was found alone and is missing among all rows");
+    if (!this.#metaSeen) throw new CodecError("The meta row was found by a lookup, but not by a full scan");
     if (count !== this.#meta.pageCount || bytes !== this.#meta.pageBytes)
       throw new CodecError(
-        `${count} pages of ${bytes} bytes are there, the meta row says ${this.#meta.pageCount} of ${this.#meta.pageBytes}`,
+        `Found ${count} pages and ${bytes} bytes, but the meta row declares ${this.#meta.pageCount} and ${this.#meta.pageBytes}`,
       );
-    if (hash !== this.#meta.hash) throw new CodecError("The hash over all pages does not hold");
+    if (hash !== this.#meta.hash) throw new CodecError("The hash of all pages does not match");
     return pages;
   }
 
@@ -76,10 +76,10 @@ export class CheckpointScan {
       return;
     }
     const place = readPageKey(key);
-    if (place === undefined) throw new CodecError(`Row with the unknown key ${Buffer.from(key).toString("hex")}`);
+    if (place === undefined) throw new CodecError(`Row has unknown key ${Buffer.from(key).toString("hex")}`);
     const { number, generation } = place;
     if (number < this.#last.number || (number === this.#last.number && generation <= this.#last.generation))
-      throw new CodecError(`Page ${number} of generation ${generation} stands out of order`);
+      throw new CodecError(`Page ${number} of generation ${generation} is out of order`);
     this.#last = place;
     this.#highestGeneration = Math.max(this.#highestGeneration, generation);
     if (this.#candidate !== undefined && this.#candidate.number !== number) this.#decide(pages);

@@ -49,18 +49,18 @@ export class Witness {
       bytes = await readFile(this.#path);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-      throw new CodecError(`Witness file cannot be read: ${(error as Error).message}`);
+      throw new CodecError(`Cannot read the witness file: ${(error as Error).message}`);
     }
     const body = bytes.subarray(0, Math.max(0, bytes.length - CRC_BYTES));
     const crc = new ByteReader(bytes.subarray(body.length)).u32();
-    if (crc32(body) !== crc) throw new CodecError("Checksum of the witness file does not hold");
+    if (crc32(body) !== crc) throw new CodecError("Checksum mismatch in the witness file");
     const fields = new ByteReader(body);
     const version = fields.u8();
     if (version !== WITNESS_VERSION)
-      throw new NewerFormatError(`It has format version ${version}, this member reads ${WITNESS_VERSION}`);
+      throw new NewerFormatError(`It has format version ${version}; this member supports ${WITNESS_VERSION}`);
     const group = fields.u32();
     if (group !== this.#groupId)
-      throw new CodecError(`Witness file belongs to group ${group}, wanted ${this.#groupId}`);
+      throw new CodecError(`Witness file belongs to group ${group}, expected ${this.#groupId}`);
     const witnessed = { generation: fields.u53(), index: fields.u53() };
     fields.end();
     return witnessed;

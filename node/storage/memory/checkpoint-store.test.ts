@@ -82,9 +82,9 @@ describe("checkpoints in memory", () => {
   });
 
   it.each<[string, (name: string) => void, string]>([
-    ["a flipped bit", (name) => checkpoints.flipBit(name, 2, 3), "The checksum of page 2 does not hold"],
-    ["a lost page", (name) => checkpoints.losePage(name, 2), "2 pages are there, the meta row says 3"],
-    ["a lost meta row", (name) => checkpoints.loseMeta(name), "The meta row is missing, 3 pages are there"],
+    ["a flipped bit", (name) => checkpoints.flipBit(name, 2, 3), "Checksum mismatch in page 2"],
+    ["a lost page", (name) => checkpoints.losePage(name, 2), "Found 2 pages, but the meta row declares 3"],
+    ["a lost meta row", (name) => checkpoints.loseMeta(name), "The meta row is missing, but there are 3 pages"],
   ])("tells of %s", (_, damage, reason) => {
     const store = open();
     write(store, 1, [1, 2, 3]);

@@ -71,7 +71,7 @@ export class MemoryCheckpoints {
 
   /** Simulates moving all directories away. None may be open. */
   setAside(): void {
-    invariant(this.#process.open.size === 0, "A checkpoint that is open is set aside");
+    invariant(this.#process.open.size === 0, "Cannot move an open checkpoint aside");
     this.#directories.clear();
   }
 
@@ -167,18 +167,18 @@ class Directory {
   check(): LoadedCheckpoint {
     if (this.meta === undefined) {
       if (this.pages.size === 0) return { type: "empty" };
-      return { type: "damaged", reason: `The meta row is missing, ${this.pages.size} pages are there` };
+      return { type: "damaged", reason: `The meta row is missing, but there are ${this.pages.size} pages` };
     }
     const { meta, count, hash } = this.meta;
     const sum = new PageSum();
     for (const [number, { bytes, crc }] of this.pages) {
       const found = fingerprint(number, 0, bytes);
-      if (found.crc !== crc) return { type: "damaged", reason: `The checksum of page ${number} does not hold` };
+      if (found.crc !== crc) return { type: "damaged", reason: `Checksum mismatch in page ${number}` };
       sum.add(found);
     }
     if (this.pages.size !== count)
-      return { type: "damaged", reason: `${this.pages.size} pages are there, the meta row says ${count}` };
-    if (sum.value !== hash) return { type: "damaged", reason: "The hash over all pages does not hold" };
+      return { type: "damaged", reason: `Found ${this.pages.size} pages, but the meta row declares ${count}` };
+    if (sum.value !== hash) return { type: "damaged", reason: "The hash of all pages does not match" };
     return { type: "loaded", meta: { snapshot: meta.snapshot, machine: new Uint8Array(meta.machine) } };
   }
 }
@@ -334,7 +334,7 @@ class MemoryCheckpointStore implements CheckpointStore {
   #writeError(): Error | undefined {
     const { type } = this.#checked ?? this.#check();
     if (type !== "damaged") return undefined;
-    return new ConcordError("CONCORD_STORAGE_DAMAGED", "The checkpoint is damaged; nothing is written to it");
+    return new ConcordError("CONCORD_STORAGE_DAMAGED", "The checkpoint is damaged; it cannot be written to");
   }
 }
 
@@ -347,5 +347,5 @@ function stopped(): ConcordError {
 }
 
 function locked(name: string): ConcordError {
-  return new ConcordError("CONCORD_DATA_DIR_LOCKED", `Checkpoint "${name}" is open`);
+  return new ConcordError("CONCORD_DATA_DIR_LOCKED", `Checkpoint "${name}" is already open`);
 }

@@ -28,7 +28,7 @@ export class MemoryLogStore implements LogStore {
   }
 
   append(group: LogGroup, done: Done): void {
-    invariant(!this.#closing, "Log is open");
+    invariant(!this.#closing, "The log was used after close");
     this.#state.check(group);
     this.#state.apply(group);
     this.#groups += 1;
@@ -44,7 +44,7 @@ export class MemoryLogStore implements LogStore {
   }
 
   release(index: Index): void {
-    invariant(index >= 0, "An index is not negative");
+    invariant(index >= 0, "An index must not be negative");
   }
 
   stats(): LogStats {
@@ -52,7 +52,7 @@ export class MemoryLogStore implements LogStore {
   }
 
   close(done: Done): void {
-    invariant(!this.#closing, "A log is closed once");
+    invariant(!this.#closing, "The log was closed twice");
     this.#closing = true;
     this.#complete(done);
   }

@@ -102,19 +102,20 @@ export function decodeSegmentHeader(bytes: Uint8Array, name: string): SegmentHea
   const sector = bytes.subarray(0, SECTOR_BYTES);
   if (sector.length < SECTOR_BYTES) return `Segment has ${bytes.length} bytes, less than its header`;
   const reader = new ByteReader(sector);
-  if (reader.u32() !== SEGMENT_MAGIC) return "Segment does not begin with the mark of a log segment";
-  if (!hasChecksum(sector)) return "Checksum of the segment header is wrong";
+  if (reader.u32() !== SEGMENT_MAGIC) return "Segment has the wrong magic number";
+  if (!hasChecksum(sector)) return "Checksum mismatch in the segment header";
   const format = reader.u8();
   const cipher = reader.u8();
   if (format < 1 || format > SEGMENT_FORMAT_MAX || cipher !== CIPHER_NONE)
     throw new NewerFormatError(
-      `has format version ${format} and cipher ${cipher}, this member reads versions 1 to ${SEGMENT_FORMAT_MAX} without a cipher`,
+      `has format version ${format} and cipher ${cipher}; this member supports versions 1 to ${SEGMENT_FORMAT_MAX} without a cipher`,
     );
   reader.raw(2 + KEY_ID_BYTES);
   const header = { format, generation: reader.u53(), bytes: reader.u53(), identity: readIdentity(reader) };
   if (header.generation !== segmentGeneration(name))
-    return `Segment states generation ${header.generation}, its name is "${name}"`;
-  if (header.bytes !== bytes.length) return `Segment has ${bytes.length} bytes, its header states ${header.bytes}`;
+    return `Segment declares generation ${header.generation}, but is named "${name}"`;
+  if (header.bytes !== bytes.length)
+    return `Segment has ${bytes.length} bytes, but its header declares ${header.bytes}`;
   return header;
 }
 

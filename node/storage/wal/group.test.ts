@@ -61,7 +61,7 @@ describe("group", () => {
     const moved = new Uint8Array(segment.length + SECTOR_BYTES);
     moved.set(segment.subarray(POSITION.offset), POSITION.offset + SECTOR_BYTES);
     expect(decodeGroupHeader(moved, { ...POSITION, offset: POSITION.offset + SECTOR_BYTES })).toContain(
-      "offset 4096; wanted",
+      "offset 4096; expected",
     );
     expect(decodeGroupHeader(segment.subarray(0, POSITION.offset + 100), POSITION)).toBe(
       "Segment ends inside a group header",

@@ -131,21 +131,22 @@ export function decodeGroupHeader(
   if (offset + SECTOR_BYTES > segment.length) return "Segment ends inside a group header";
   const bytes = segment.subarray(offset, offset + GROUP_HEADER_BYTES);
   const reader = new ByteReader(bytes);
-  if (reader.u32() !== GROUP_MAGIC) return "Group does not begin with the mark of a group";
+  if (reader.u32() !== GROUP_MAGIC) return "Group has the wrong magic number";
   const crc = crc32(bytes.subarray(0, HEADER_CRC_AT));
-  if (crc !== new ByteReader(bytes.subarray(HEADER_CRC_AT)).u32()) return "Checksum of a group header is wrong";
+  if (crc !== new ByteReader(bytes.subarray(HEADER_CRC_AT)).u32()) return "Checksum mismatch in a group header";
   const version = reader.u8();
   const typeCode = reader.u8();
   const type = (Object.keys(GROUP_TYPES) as GroupType[]).find((name) => GROUP_TYPES[name] === typeCode);
-  if (version !== FORMAT_VERSION || type === undefined) return `Group has version ${version} and type ${typeCode}`;
+  if (version !== FORMAT_VERSION || type === undefined)
+    return `Group has unsupported version ${version} or type ${typeCode}`;
   reader.raw(6);
   const [groupId, generation, ownOffset] = [reader.u32(), reader.u53(), reader.u32()];
   if (groupId !== place.groupId || generation !== place.generation || ownOffset !== offset)
-    return `Group belongs to group id ${groupId}, generation ${generation}, offset ${ownOffset}; wanted ${place.groupId}, ${place.generation}, ${offset}`;
+    return `Group belongs to group id ${groupId}, generation ${generation}, offset ${ownOffset}; expected ${place.groupId}, ${place.generation}, ${offset}`;
   const length = reader.u32();
   const escaped = reader.u32();
   const end = offset + groupEnd(length, escaped);
-  if (end > segment.length) return `Group of ${length} bytes ends behind its segment`;
+  if (end > segment.length) return `Group of ${length} bytes extends past the end of its segment`;
   const previousCrc = reader.u32();
   reader.raw(16);
   return { type, length, escaped, previousCrc, payloadCrc: reader.u32(), crc, end };
@@ -192,7 +193,7 @@ function firstIndex(records: readonly LogRecord[]): Index {
 }
 
 function findZeroSectors(bytes: Uint8Array): number[] {
-  invariant(bytes.byteOffset === 0 && bytes.length % SECTOR_BYTES === 0, "A group fills whole sectors");
+  invariant(bytes.byteOffset === 0 && bytes.length % SECTOR_BYTES === 0, "A group must be aligned to sectors");
   const found: number[] = [];
   for (let offset = 0; offset < bytes.length; offset += SECTOR_BYTES)
     if (isZeroSector(bytes, offset)) found.push(offset / SECTOR_BYTES);

@@ -19,7 +19,7 @@ export function createLog(disk: Disk, directory: string, identity: LogIdentity, 
   const settings = walSettings({ ...options, groupId: identity.groupId });
   checkName(identity);
   if (disk.list(directory).some((name) => segmentGeneration(name) !== undefined))
-    throw new ConcordError("CONCORD_STORAGE_FAILED", `Cannot create a log in "${directory}": it holds one already`);
+    throw new ConcordError("CONCORD_STORAGE_FAILED", `Cannot create a log in "${directory}": it already contains one`);
   return guarded("create", directory, () => {
     disk.makeDirectory(directory);
     removePreparing(disk, directory);

@@ -42,12 +42,12 @@ export function walSettings(options: WalOptions): WalSettings {
   const firstSegmentBytes = options.firstSegmentBytes ?? Math.min(16 * MIB, segmentBytes);
   const groupBytes = options.groupBytes ?? Math.min(4 * MIB, Math.floor(firstSegmentBytes / 4));
   for (const bytes of [segmentBytes, firstSegmentBytes, zeroSliceBytes])
-    invariant(bytes > 0 && bytes % SECTOR_BYTES === 0, "Sizes of a log are whole sectors");
-  invariant(firstSegmentBytes <= segmentBytes, "The first segment is not larger than the others");
-  invariant(segmentBytes <= 2 ** 31, "A segment is at most 2 GiB");
-  invariant(firstSegmentBytes >= 4 * GROUPS_OFFSET, "A segment is at least 16 KiB");
-  invariant(groupBytes > 0 && groupBytes <= copiedBytesMax(firstSegmentBytes), "A group fits into every segment");
-  invariant(watermarkGroups > 0, "Watermarks are written now and then");
+    invariant(bytes > 0 && bytes % SECTOR_BYTES === 0, "Log sizes must be multiples of the sector size");
+  invariant(firstSegmentBytes <= segmentBytes, "The first segment must not be larger than the others");
+  invariant(segmentBytes <= 2 ** 31, "A segment must be at most 2 GiB");
+  invariant(firstSegmentBytes >= 4 * GROUPS_OFFSET, "A segment must be at least 16 KiB");
+  invariant(groupBytes > 0 && groupBytes <= copiedBytesMax(firstSegmentBytes), "A group must fit in every segment");
+  invariant(watermarkGroups > 0, "watermarkGroups must be positive");
   return { groupId, segmentBytes, bytesMax, firstSegmentBytes, groupBytes, zeroSliceBytes, watermarkGroups, onWriting };
 }
 

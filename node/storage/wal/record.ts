@@ -174,7 +174,7 @@ function readConfiguration(reader: ByteReader): Configuration {
   const voters = reader.u16();
   const learners = reader.u16();
   if (voters + learners > MEMBERS_MAX)
-    throw new CodecError(`Configuration of ${voters + learners} members, at most ${MEMBERS_MAX} are allowed`);
+    throw new CodecError(`Configuration has ${voters + learners} members; the limit is ${MEMBERS_MAX}`);
   const ids = (count: number): string[] => Array.from({ length: count }, () => reader.id());
   return { voters: ids(voters), learners: ids(learners) };
 }

@@ -108,7 +108,7 @@ class SegmentReader {
     } catch (error) {
       // EIO means that the data is lost. Other errors (permissions, descriptor limits) say nothing about the data.
       if ((error as NodeJS.ErrnoException).code !== "EIO") throw error;
-      return failedScan(name, generation, "Segment cannot be read: input/output error");
+      return failedScan(name, generation, "Cannot read the segment: input/output error");
     }
     const limits = until === undefined ? { groupId: this.#groupId } : { groupId: this.#groupId, until };
     try {
@@ -140,7 +140,7 @@ function readChain(reader: SegmentReader): Chain {
   }
   if (tail === undefined) {
     const oldest = newer.at(-1);
-    throw new DamageFound(oldest?.name ?? "", 0, "No segment of the log has a group: the segments that had are gone");
+    throw new DamageFound(oldest?.name ?? "", 0, "No log segment contains a group: the written segments are missing");
   }
   for (const segment of [tail, ...newer]) checkSeal(segment, newer);
   const segments = [tail];
@@ -172,7 +172,7 @@ function readPredecessor(reader: SegmentReader, segment: ScannedSegment, at: Pos
     throw new DamageFound(
       older.name,
       older.end.offset,
-      `Segment was durable up to offset ${at.offset}, "${segment.name}" follows it there`,
+      `Segment was durable up to offset ${at.offset}, where "${segment.name}" continues it`,
     );
   return older;
 }
@@ -186,10 +186,10 @@ function checkSeal(segment: ScannedSegment, newer: readonly ScannedSegment[]): v
   const { end } = segment;
   if (end.type !== "sealed") return;
   const next = newer.find((candidate) => candidate.generation === end.next);
-  if (next === undefined) throw new DamageFound(segment.name, end.offset, `Segment ${end.next} that follows is gone`);
+  if (next === undefined) throw new DamageFound(segment.name, end.offset, `The next segment, ${end.next}, is missing`);
   // Segments newer than the tail have no start record, so a first group that was durable has been lost.
   if (end.started)
-    throw new DamageFound(next.name, next.end.offset, "First group of the segment was durable and is gone");
+    throw new DamageFound(next.name, next.end.offset, "The segment's first group was durable, but is missing");
 }
 
 /** Detects files copied in from another member or cluster. */
@@ -200,7 +200,7 @@ function checkIdentity(segment: ScannedSegment, tail: ScannedSegment): void {
   // Either identity may predate joining the cluster: the header's, or the tail's if this is a newer prepared segment.
   const isEarlier = identity.clusterId === "" && requested.clusterId !== "";
   const fault = isEarlier ? identityFault(identity, requested) : identityFault(requested, identity);
-  if (fault !== undefined) throw new DamageFound(segment.name, 0, `Segment is from elsewhere: ${fault}`);
+  if (fault !== undefined) throw new DamageFound(segment.name, 0, `Segment belongs to another log: ${fault}`);
 }
 
 /** Index of the last checkpoint that a segment with a first group names. */
@@ -238,7 +238,7 @@ function replayChain(reader: SegmentReader, chain: Chain): RecoveredFiles {
     throw new DamageFound(
       oldest?.name ?? "",
       0,
-      `Log begins behind entry ${replay.base}, the checkpoint ends at entry ${checkpoint.meta.index}`,
+      `Log begins after entry ${replay.base}, but the checkpoint ends at entry ${checkpoint.meta.index}`,
     );
   const torn = tail.end.type === "torn" ? tail : undefined;
   const used = new Set(live.map((segment) => segment.name));

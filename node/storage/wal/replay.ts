@@ -48,9 +48,9 @@ export class Replay {
 
   #setHardState(next: HardState): string | undefined {
     const { hardState, lastIndex } = this.state;
-    if (next.term < hardState.term) return `Term goes back to ${next.term}`;
-    if (next.commit < hardState.commit) return `Commit index goes back to ${next.commit}`;
-    if (next.commit > lastIndex) return `Commit index is ${next.commit}, the log ends with entry ${lastIndex}`;
+    if (next.term < hardState.term) return `Term decreases to ${next.term}`;
+    if (next.commit < hardState.commit) return `Commit index decreases to ${next.commit}`;
+    if (next.commit > lastIndex) return `Commit index is ${next.commit}, but the log ends at entry ${lastIndex}`;
     this.state.hardState = next;
     return undefined;
   }
@@ -68,7 +68,7 @@ export class Replay {
     } else this.entries.length = first.index - this.base - 1;
     const before = this.entries.at(-1);
     if (before !== undefined && before.term > first.term)
-      return `Entry ${first.index} has term ${first.term}, less than the one before it`;
+      return `Entry ${first.index} has term ${first.term}, lower than the previous entry's`;
     for (const entry of entries) this.entries.push(entry);
     this.state.addEntries(entries);
     return undefined;
@@ -87,6 +87,6 @@ export class Replay {
       facts.checkpoint.directory === checkpoint.directory &&
       facts.identity.memberId === identity.memberId &&
       facts.identity.clusterId === identity.clusterId;
-    return same ? undefined : "Segment begins with a state that is not the one before it";
+    return same ? undefined : "Segment's initial state does not match the end of the previous segment";
   }
 }

@@ -66,12 +66,12 @@ describe("scan", () => {
     expect(endOf(zeroed(second, second + SECTOR_BYTES))).toEqual({
       type: "damaged",
       offset: second,
-      reason: `Sector is all zero, a group at offset ${last} follows`,
+      reason: `Sector is all zeros, but a group follows at offset ${last}`,
     });
     expect(endOf(zeroed(second + SECTOR_BYTES, second + 2 * SECTOR_BYTES))).toEqual({
       type: "damaged",
       offset: second,
-      reason: `Checksum of a group is wrong, and bytes at offset ${last} follow`,
+      reason: `Checksum mismatch in a group, and more data follows at offset ${last}`,
     });
   });
 
@@ -86,6 +86,6 @@ describe("scan", () => {
     const stranger = bytes.slice();
     stranger.fill(0, last);
     stranger.set(new GroupEncoder().encode(place, "data", 1, []).bytes, last);
-    expect(endOf(stranger)).toMatchObject({ type: "damaged", reason: "Group does not follow the group before it" });
+    expect(endOf(stranger)).toMatchObject({ type: "damaged", reason: "Group does not follow the previous group" });
   });
 });

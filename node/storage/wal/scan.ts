@@ -90,9 +90,9 @@ function readGroup(bytes: Uint8Array, position: GroupPosition, first: boolean): 
   if (typeof header === "string") return damaged(offset, header);
   // The first group follows one in another segment: the code that links the segments compares the two.
   if (!first && header.previousCrc !== position.previousCrc)
-    return damaged(offset, "Group does not follow the group before it");
+    return damaged(offset, "Group does not follow the previous group");
   if (first !== (header.type === "start") && !(first && header.type === "seal"))
-    return damaged(offset, `Group of type "${header.type}" at a place where it cannot be`);
+    return damaged(offset, `Group of type "${header.type}" is not allowed at this position`);
   if (!isPayloadComplete(bytes, offset, header)) return endAtBadPayload(bytes, position, header);
   const group = decodePayload(bytes, offset, header);
   if (typeof group === "string") return damaged(offset, group);
@@ -108,7 +108,7 @@ function endAtZeros(bytes: Uint8Array, position: GroupPosition): SegmentEnd {
     if (isZeroSector(bytes, at)) continue;
     torn = true;
     if (typeof decodeGroupHeader(bytes, { ...position, offset: at }) !== "string")
-      return damaged(offset, `Sector is all zero, a group at offset ${at} follows`);
+      return damaged(offset, `Sector is all zeros, but a group follows at offset ${at}`);
   }
   return { type: torn ? "torn" : "clean", offset };
 }
@@ -118,10 +118,10 @@ function endAtBadPayload(bytes: Uint8Array, position: GroupPosition, header: Gro
   const { offset } = position;
   for (let at = header.end; at < bytes.length; at += SECTOR_BYTES)
     if (!isZeroSector(bytes, at))
-      return damaged(offset, `Checksum of a group is wrong, and bytes at offset ${at} follow`);
+      return damaged(offset, `Checksum mismatch in a group, and more data follows at offset ${at}`);
   for (let at = offset + SECTOR_BYTES; at < header.end; at += SECTOR_BYTES)
     if (isZeroSector(bytes, at)) return { type: "torn", offset };
-  return damaged(offset, "Checksum of a group is wrong, though all its sectors were written");
+  return damaged(offset, "Checksum mismatch in a group, although all its sectors were written");
 }
 
 /** A clean or torn end before the watermark means that durable groups have been zeroed. */
@@ -147,10 +147,10 @@ function misplacedRecord(header: GroupHeader, records: readonly LogRecord[]): st
     header.type === "start"
       ? starts === 1 && records[0]?.type === "start" && seals === 0
       : starts === 0 && seals === (header.type === "seal" ? 1 : 0);
-  return right ? undefined : `Group of type "${header.type}" holds records of another type`;
+  return right ? undefined : `Group of type "${header.type}" contains records of another type`;
 }
 
 function damaged(offset: number, reason: string): SegmentEnd {
-  invariant(reason !== "", "Damage has a reason");
+  invariant(reason !== "", "Damage must have a reason");
   return { type: "damaged", offset, reason };
 }

@@ -74,7 +74,7 @@ export class SegmentPool {
    * created on demand.
    */
   take(bytes: number, taken: Taken): void {
-    invariant(this.#taker === undefined, "One segment is taken at a time");
+    invariant(this.#taker === undefined, "Another request for a segment is pending");
     this.#bytesMin = roundToSector(bytes);
     this.#dropSmall();
     const ready = this.#ready;

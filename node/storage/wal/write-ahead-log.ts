@@ -109,7 +109,7 @@ export class WriteAheadLog implements LogStore {
   }
 
   append(group: LogGroup, done: Done): void {
-    invariant(!this.#closed && this.#closing === undefined, "Log is open");
+    invariant(!this.#closed && this.#closing === undefined, "The log was used after close");
     if (this.#failure !== undefined) {
       reject(done, this.#failure);
       return;
@@ -123,8 +123,8 @@ export class WriteAheadLog implements LogStore {
   }
 
   raiseFormat(format: number): void {
-    invariant(!this.#closed && this.#closing === undefined, "Log is open");
-    invariant(format <= SEGMENT_FORMAT_MAX, "A log has a format that this program reads");
+    invariant(!this.#closed && this.#closing === undefined, "The log was used after close");
+    invariant(format <= SEGMENT_FORMAT_MAX, "The log format is not supported");
     this.#formatRequested = Math.max(this.#formatRequested, format);
     this.#flush();
   }
@@ -155,7 +155,7 @@ export class WriteAheadLog implements LogStore {
   }
 
   close(done: Done): void {
-    invariant(this.#closing === undefined && !this.#closed, "A log is closed once");
+    invariant(this.#closing === undefined && !this.#closed, "The log was closed twice");
     this.#closing = done;
     this.#flush();
     this.#finishWhenIdle();
@@ -308,7 +308,7 @@ export class WriteAheadLog implements LogStore {
     this.#live.push({ name, generation, bytes, maxIndex: 0 });
     const startBytes = recordsBytesMax([start]);
     const first = this.#queue[0]?.bytes ?? 0;
-    invariant(this.#fits(startBytes + first), "A unit fits into an empty segment");
+    invariant(this.#fits(startBytes + first), "A unit must fit in an empty segment");
     this.#queue.unshift({ records: [start], bytes: startBytes, done: undefined });
     const { records, dones } = this.#nextUnits(startBytes + first);
     this.#writeGroup("start", records, (error) => {
@@ -434,7 +434,10 @@ function makeUnit(records: readonly LogRecord[], done: Done | undefined): Unit {
 /** @throws InvariantError when the name does not fit into a segment header */
 export function checkName(identity: LogIdentity): void {
   const bytes = new TextEncoder().encode(identity.memberName).length;
-  invariant(bytes <= MEMBER_NAME_BYTES_MAX, () => `Member name has ${bytes} bytes, at most ${MEMBER_NAME_BYTES_MAX}`);
+  invariant(
+    bytes <= MEMBER_NAME_BYTES_MAX,
+    () => `Member name has ${bytes} bytes; the limit is ${MEMBER_NAME_BYTES_MAX}`,
+  );
 }
 
 /** Creates the error reported for any disk failure of the log. */

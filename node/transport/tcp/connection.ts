@@ -108,7 +108,7 @@ export class Connection {
   beat(elapsedMs: number): void {
     this.#silentMs = this.#heardSinceCheck ? 0 : this.#silentMs + elapsedMs;
     this.#heardSinceCheck = false;
-    if (this.#silentMs >= this.#limits.idleTimeoutMs) this.destroy("nothing was heard from the peer for too long");
+    if (this.#silentMs >= this.#limits.idleTimeoutMs) this.destroy("the peer was idle for too long");
     else if (this.send("ping", [])) this.#pingedAt ??= performance.now();
   }
 

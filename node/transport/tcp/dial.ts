@@ -71,12 +71,12 @@ export function dial(
       onFrame: (kind, payload) => {
         if (finished || connection === undefined) return;
         if (kind !== "answer") {
-          connection.destroy(`the peer sent a ${kind} in place of an answer`);
+          connection.destroy(`the peer sent a ${kind} instead of a handshake response`);
           return;
         }
         settle(undefined, { connection, answer: decodeHelloResponse(payload), certificateName });
       },
-      onEnd: (reason) => settle(new Error(`No answer to the handshake: ${reason}`)),
+      onEnd: (reason) => settle(new Error(`No response to the handshake: ${reason}`)),
     });
     connection.send("hello", [encodeHello(hello)]);
   });
@@ -90,7 +90,7 @@ export function dial(
     if (finished) return;
     finished = true;
     clearTimeout(timer);
-    connection?.destroy("the attempt was ended");
+    connection?.destroy("the attempt was cancelled");
     socket?.destroy();
   };
 }
@@ -115,7 +115,7 @@ function open(
   }
   const credentials = context.credentials;
   if (credentials === undefined)
-    return new CertificateError(`"${url}" asks for TLS, but no peer certificate is configured`);
+    return new CertificateError(`"${url}" requires TLS, but no peer certificate is configured`);
   let certificateName: string | undefined;
   const socket = connectTls(
     {
@@ -154,7 +154,7 @@ const CERTIFICATE_CODE = /CERT|^UNABLE_TO|^ERR_TLS|^ERR_SSL|INVALID_PURPOSE|INVA
 function describe(error: Error & { readonly code?: string }): Error {
   // Every address of the host was tried, and each failed with its own error.
   if (error instanceof AggregateError) return new Error(error.errors.map(String).join("; "));
-  const reason = tlsFailure(error, "the certificate of the peer");
+  const reason = tlsFailure(error, "the peer's certificate");
   if (error.code !== undefined && CERTIFICATE_CODE.test(error.code))
     return new CertificateError(`${reason ?? error.message} (${error.code})`);
   if (reason !== undefined) return new Error(reason);

@@ -73,7 +73,7 @@ export class Dialer {
     clearTimeout(this.#timer);
     this.#cancelDial?.();
     this.#cancelDial = undefined;
-    this.#connection?.finish("the peer is no longer wanted");
+    this.#connection?.finish("the peer is no longer needed");
   }
 
   #dial(): void {
@@ -87,7 +87,7 @@ export class Dialer {
     const peer = this.#peer;
     this.#cancelDial = dial(this.#context, url, this.#context.hello(peer), (error, responded) => {
       this.#cancelDial = undefined;
-      if (responded === undefined) this.#retry(error?.message ?? "no answer");
+      if (responded === undefined) this.#retry(error?.message ?? "no response");
       else this.#check(peer, responded);
     });
   }

@@ -47,18 +47,18 @@ describe("frames", () => {
     reading.decoder.push(encode("message", Buffer.from("abcd")));
     expect(reading.frames).toEqual(["message abc", "message abcd"]);
     expect(() => reading.decoder.push(encode("message", Buffer.from("abcde")))).toThrow(
-      "Frame of 5 bytes, at most 4 are allowed",
+      "Frame has 5 bytes; the limit is 4",
     );
   });
 
   it.each([
-    [4, 9, "Frame has format version 9, wanted 1"],
-    [5, 6, "Frame has the unknown kind 6"],
-    [6, 1, "Frame has the unknown kind 0"],
-    [8, 4, "Frame is of group 4, wanted 3"],
-    [3, 1, "Frame of 16777219 bytes, at most 1024 are allowed"],
-    [12, 0, /Frame has checksum \d+, its header says \d+/],
-    [16, 0, /Frame has checksum \d+, its header says \d+/],
+    [4, 9, "Frame has format version 9, expected 1"],
+    [5, 6, "Frame has unknown kind 6"],
+    [6, 1, "Frame has unknown kind 0"],
+    [8, 4, "Frame belongs to group 4, expected 3"],
+    [3, 1, "Frame has 16777219 bytes; the limit is 1024"],
+    [12, 0, /Frame has checksum \d+, but its header declares \d+/],
+    [16, 0, /Frame has checksum \d+, but its header declares \d+/],
   ])("with byte %i set to %i are refused", (at, value, message) => {
     const bytes = encode("message", Buffer.from("abc"));
     bytes[at] = value;

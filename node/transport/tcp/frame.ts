@@ -103,7 +103,7 @@ export class FrameDecoder {
     }
     this.#header = undefined;
     const crc = crc32(whole);
-    if (crc !== header.crc) throw new CodecError(`Frame has checksum ${crc}, its header says ${header.crc}`);
+    if (crc !== header.crc) throw new CodecError(`Frame has checksum ${crc}, but its header declares ${header.crc}`);
     this.#onFrame(header.kind, whole);
   }
 
@@ -118,15 +118,15 @@ export class FrameDecoder {
   #readHeader(bytes: Uint8Array): Header {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     const version = view.getUint8(4);
-    if (version !== FRAME_VERSION) throw new CodecError(`Frame has format version ${version}, wanted ${FRAME_VERSION}`);
+    if (version !== FRAME_VERSION)
+      throw new CodecError(`Frame has format version ${version}, expected ${FRAME_VERSION}`);
     const code = view.getUint8(5);
     const kind = KIND_BY_CODE.get(code);
-    if (kind === undefined || view.getUint16(6, true) !== 0) throw new CodecError(`Frame has the unknown kind ${code}`);
+    if (kind === undefined || view.getUint16(6, true) !== 0) throw new CodecError(`Frame has unknown kind ${code}`);
     const length = view.getUint32(0, true);
-    if (length > this.#bytesMax)
-      throw new CodecError(`Frame of ${length} bytes, at most ${this.#bytesMax} are allowed`);
+    if (length > this.#bytesMax) throw new CodecError(`Frame has ${length} bytes; the limit is ${this.#bytesMax}`);
     const groupId = view.getUint32(8, true);
-    if (groupId !== this.#groupId) throw new CodecError(`Frame is of group ${groupId}, wanted ${this.#groupId}`);
+    if (groupId !== this.#groupId) throw new CodecError(`Frame belongs to group ${groupId}, expected ${this.#groupId}`);
     return { kind, length, crc: view.getUint32(12, true) };
   }
 }

@@ -7,10 +7,10 @@ it("limits have defaults", () => {
 });
 
 it.each([
-  [{ sessionsMax: 0 }, "Limit sessionsMax is 0, wanted a positive integer"],
-  [{ frameBytesMax: 1 }, "Limit frameBytesMax is 1, wanted 65536 to 1073741824"],
-  [{ idleTimeoutMs: 3000 }, "Limit idleTimeoutMs is 3000, wanted at least twice pingIntervalMs"],
-  [{ reconnectMaxMs: 49 }, "Limit reconnectMaxMs is 49, wanted at least reconnectMinMs"],
+  [{ sessionsMax: 0 }, "Limit sessionsMax is 0, expected a positive integer"],
+  [{ frameBytesMax: 1 }, "Limit frameBytesMax is 1, expected 65536 to 1073741824"],
+  [{ idleTimeoutMs: 3000 }, "Limit idleTimeoutMs is 3000, expected at least twice pingIntervalMs"],
+  [{ reconnectMaxMs: 49 }, "Limit reconnectMaxMs is 49, expected at least reconnectMinMs"],
 ])("limits that contradict each other are refused: %j", (limits, message) => {
   expect(() => transportLimits(limits)).toThrow(message);
 });

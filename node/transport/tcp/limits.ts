@@ -39,14 +39,16 @@ export function transportLimits(given: Partial<TransportLimits> = {}): Transport
   const limits = { ...TRANSPORT_LIMITS, ...given };
   for (const [name, value] of Object.entries<number>(limits))
     if (!Number.isSafeInteger(value) || value < 1)
-      throw invalidConfiguration(`Limit ${name} is ${value}, wanted a positive integer`);
+      throw invalidConfiguration(`Limit ${name} is ${value}, expected a positive integer`);
   if (limits.frameBytesMax < HANDSHAKE_BYTES_MAX || limits.frameBytesMax > 1 << 30)
     throw invalidConfiguration(
-      `Limit frameBytesMax is ${limits.frameBytesMax}, wanted ${HANDSHAKE_BYTES_MAX} to ${1 << 30}`,
+      `Limit frameBytesMax is ${limits.frameBytesMax}, expected ${HANDSHAKE_BYTES_MAX} to ${1 << 30}`,
     );
   if (limits.idleTimeoutMs < 2 * limits.pingIntervalMs)
-    throw invalidConfiguration(`Limit idleTimeoutMs is ${limits.idleTimeoutMs}, wanted at least twice pingIntervalMs`);
+    throw invalidConfiguration(
+      `Limit idleTimeoutMs is ${limits.idleTimeoutMs}, expected at least twice pingIntervalMs`,
+    );
   if (limits.reconnectMaxMs < limits.reconnectMinMs)
-    throw invalidConfiguration(`Limit reconnectMaxMs is ${limits.reconnectMaxMs}, wanted at least reconnectMinMs`);
+    throw invalidConfiguration(`Limit reconnectMaxMs is ${limits.reconnectMaxMs}, expected at least reconnectMinMs`);
   return limits;
 }

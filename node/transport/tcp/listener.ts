@@ -52,7 +52,7 @@ export class Listener {
     if (this.#address.secure && credentials === undefined)
       throw new ConcordError(
         "CONCORD_CONFIGURATION_INVALID",
-        `Cannot listen at "${url}": TLS needs a peer certificate, and none is configured`,
+        `Cannot listen on "${url}": TLS requires a peer certificate, but none is configured`,
       );
     this.#server =
       this.#address.secure && credentials !== undefined ? this.#createTls(credentials) : this.#createPlain();
@@ -74,7 +74,7 @@ export class Listener {
   listen(done: (error: Error | undefined) => void): void {
     const { host, port, path } = this.#address;
     const onError = (cause: Error): void => {
-      const message = `Cannot listen for peers at "${formatPeerUrl(this.#address)}": ${cause.message}`;
+      const message = `Cannot listen for peers on "${formatPeerUrl(this.#address)}": ${cause.message}`;
       done(new ConcordError("CONCORD_CONFIGURATION_INVALID", message, { cause }));
     };
     const bind = (): void => {
@@ -126,8 +126,8 @@ export class Listener {
       server.setSecureContext(present);
     });
     server.on("tlsClientError", (error: Error & { readonly code?: string }, socket) => {
-      const reason = tlsFailure(error, "the certificate of the peer") ?? error.message;
-      if (error.code === "ECONNRESET") this.#context.logger.debug("TLS handshake of a peer failed", { reason });
+      const reason = tlsFailure(error, "the peer's certificate") ?? error.message;
+      if (error.code === "ECONNRESET") this.#context.logger.debug("Peer TLS handshake failed", { reason });
       else this.#logRejection("", remoteOf(socket), reason);
       socket.destroy();
     });
@@ -167,10 +167,10 @@ export class Listener {
     socket.once("data", (first: Buffer) => {
       const stranger = foreignProtocolOf(first);
       if (stranger === "tls") {
-        this.#logRejection("", remoteOf(socket), "it speaks TLS, and this address does not");
+        this.#logRejection("", remoteOf(socket), "it started TLS on a plain-text address");
         socket.destroy();
       } else if (stranger === "http") {
-        this.#logRejection("", remoteOf(socket), "it speaks HTTP: clients connect to --listen-client-urls");
+        this.#logRejection("", remoteOf(socket), "it sent HTTP: clients must connect to --listen-client-urls");
         respondToForeignClient(
           socket,
           `${this.url} is for members only; clients use another address, usually port 2379`,
@@ -197,7 +197,7 @@ export class Listener {
     if (!socket.authorized) {
       // Despite its declared type, this is an error code string and not an Error.
       const code = String(socket.authorizationError);
-      const fault = certificateFault(code, "it") ?? "OpenSSL refuses it";
+      const fault = certificateFault(code, "it") ?? "OpenSSL rejected it";
       this.#handshake(socket, undefined, `the certificate was not accepted: ${fault} (${code})`);
       return;
     }
@@ -221,7 +221,7 @@ export class Listener {
       },
       onEnd: () => undefined,
     });
-    if (socket.destroyed) connection.destroy("the peer is gone");
+    if (socket.destroyed) connection.destroy("the peer disconnected");
   }
 
   #respond(
@@ -232,7 +232,7 @@ export class Listener {
   ): { readonly hello: Hello | undefined; readonly answer: HelloResponse } {
     if (rejection !== undefined) return { hello: undefined, answer: { type: "refused", reason: rejection } };
     if (kind !== "hello")
-      return { hello: undefined, answer: { type: "refused", reason: `a ${kind} came in place of a hello` } };
+      return { hello: undefined, answer: { type: "refused", reason: `received a ${kind} instead of a hello` } };
     try {
       const hello = decodeHello(payload);
       return { hello, answer: this.#events.onHello(hello, certificateName) };
@@ -253,7 +253,7 @@ export class Listener {
     const known = this.#rejections.get(peer) === reason;
     if (!known && this.#rejections.size >= REJECTIONS_REMEMBERED_MAX) this.#rejections.clear();
     this.#rejections.set(peer, reason);
-    this.#context.logger[known ? "debug" : "info"]("Refused a peer", { from, remote, reason });
+    this.#context.logger[known ? "debug" : "info"]("Rejected a peer", { from, remote, reason });
   }
 }
 

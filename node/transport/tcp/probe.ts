@@ -39,19 +39,19 @@ export function probe(
   process.nextTick(next, 0, new Error("There is no URL to probe"));
   return () => {
     cancelDial?.();
-    process.nextTick(settle, new Error("The probe was ended"));
+    process.nextTick(settle, new Error("The probe was cancelled"));
   };
 }
 
 function readResponse({ connection, answer, certificateName }: Answered): ProbeResponse {
   connection.becomeSession({ onFrame: () => undefined, onEnd: () => undefined });
-  connection.destroy("the probe is answered");
+  connection.destroy("the probe is complete");
   if (answer.type === "refused") return rejection(answer.reason);
-  if (answer.type !== "probed") return rejection(`the peer answered a probe with "${answer.type}"`);
+  if (answer.type !== "probed") return rejection(`the peer responded to a probe with "${answer.type}"`);
   const { reply } = answer;
   if (certificateName === undefined || certificateName === reply.memberName) return reply;
   return rejection(
-    `certificate mismatch: the certificate is of member "${certificateName}", the handshake of "${reply.memberName}"`,
+    `certificate mismatch: the certificate is for member "${certificateName}", but the handshake is from "${reply.memberName}"`,
   );
 }
 

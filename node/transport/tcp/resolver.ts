@@ -73,7 +73,7 @@ export class NameResolver {
           else done(failure, []);
         });
       };
-      next(0, new Error(`There is no service ${name}`));
+      next(0, new Error(`The service ${name} was not found`));
     });
   }
 

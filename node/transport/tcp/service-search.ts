@@ -32,8 +32,8 @@ export async function findService(search: ServiceSearch): Promise<readonly Servi
     if (performance.now() + INTERVAL_MS > deadline) {
       const found = targets.map(({ host, port }) => `${host}:${port}`).join(", ");
       const seen = failure === undefined ? `found ${found}` : failure.message;
-      const requested = `${size} members, "${name}" among them`;
-      throw new ConcordError("CONCORD_TIMEOUT", `The service ${service} did not name ${requested}: ${seen}`);
+      const requested = `${size} members, including "${name}"`;
+      throw new ConcordError("CONCORD_TIMEOUT", `The service ${service} did not list ${requested}: ${seen}`);
     }
     await delay(INTERVAL_MS);
   }

@@ -202,7 +202,7 @@ export class TcpTransport implements Transport {
     for (const cancel of this.#probes) cancel();
     const links = [...this.#links.values()];
     this.#links.clear();
-    for (const link of links) link.incoming?.finish("this member is closing");
+    for (const link of links) link.incoming?.finish("this member is shutting down");
     let waiting = this.#listeners.length;
     if (waiting === 0) process.nextTick(done);
     for (const listener of this.#listeners)
@@ -214,7 +214,7 @@ export class TcpTransport implements Transport {
 
   #trySend(to: MemberId, chunks: readonly Uint8Array[], bytes: number): DropReason | undefined {
     if (bytes > this.#limits.frameBytesMax) {
-      this.#options.logger.warn("Frame is larger than allowed and was dropped", { memberId: to, bytes });
+      this.#options.logger.warn("Dropped a frame that exceeds the size limit", { memberId: to, bytes });
       return "tooLarge";
     }
     const connection = this.#connectionTo(to);
@@ -261,9 +261,9 @@ export class TcpTransport implements Transport {
 
   #onHello(hello: Hello, certificateName: string | undefined): HelloResponse {
     const handler = this.#handler;
-    if (handler === undefined || this.#closed) return { type: "refused", reason: "this member is closing" };
+    if (handler === undefined || this.#closed) return { type: "refused", reason: "this member is shutting down" };
     if (hello.kind === "session" && !this.#links.has(hello.from.id) && this.#links.size >= this.#limits.sessionsMax)
-      return { type: "refused", reason: `too many members are connected, at most ${this.#limits.sessionsMax}` };
+      return { type: "refused", reason: `too many members are connected; the limit is ${this.#limits.sessionsMax}` };
     return respondToHello(this.#identity, handler, hello, certificateName);
   }
 
@@ -285,8 +285,8 @@ export class TcpTransport implements Transport {
     // A member has only one connection to us, so an older one is half-open. That happens when a host loses power and
     // the member comes back elsewhere. Our outgoing connection leads to the same dead host.
     if (previous !== undefined) {
-      previous.destroy("the peer connected again");
-      link.outgoing?.destroy("the peer connected again");
+      previous.destroy("the peer reconnected");
+      link.outgoing?.destroy("the peer reconnected");
     }
     this.#dialers.get(from)?.dialNow();
   }

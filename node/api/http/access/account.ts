@@ -14,8 +14,8 @@ const login = endpoint({
   method: "POST",
   path: "/api/v1/login",
   needsCredentials: false,
-  summary: "Exchanges a name and a password for a token that is valid for 12 hours",
-  description: "An API token is accepted as the password of its user, and is returned as it is.",
+  summary: "Exchanges a user name and password for a token that is valid for 12 hours",
+  description: "An API token is accepted in place of its user's password, and is returned unchanged.",
   body: secretBody(LoginRequest),
   answers: [json("The token", LoginAnswer)],
   problems: [...PROBLEMS_OF_CLUSTER, ...PROBLEMS_OF_PASSWORDS, "CONCORD_AUTH_NOT_ENABLED"],
@@ -30,7 +30,7 @@ const me = endpoint({
   id: "getCaller",
   method: "GET",
   path: "/api/v1/me",
-  summary: "Returns the caller's user, and the rights that its credential gives while auth is on",
+  summary: "Returns the caller's user, and the permissions that its credential has while auth is on",
   answers: [json("The caller", Caller)],
   async handle(exchange) {
     const principal = exchange.principal();
@@ -58,7 +58,7 @@ const changePassword = endpoint({
   id: "changeOwnPassword",
   method: "PUT",
   path: "/api/v1/me/password",
-  summary: "Changes the caller's password, which ends all of its logins",
+  summary: "Changes the caller's password, which invalidates all of its login tokens",
   body: secretBody(PasswordRequest),
   answers: [json("Changed", Type.Object({}))],
   problems: [...PROBLEMS_OF_CHANGES, ...PROBLEMS_OF_PASSWORDS],
@@ -72,6 +72,6 @@ const changePassword = endpoint({
 export const ACCOUNT: EndpointGroup = {
   name: "account",
   description:
-    "Logging in, and the caller's own user. Changes require a login with a password; an API token may only revoke itself",
+    "Login and the caller's own account. Changes require a password login; an API token can only revoke itself",
   endpoints: [login, me, changePassword, ...OWN_TOKEN_ENDPOINTS],
 };

@@ -32,7 +32,7 @@ const status = endpoint({
   method: "GET",
   path: "/admin/v1/auth",
   needsCredentials: false,
-  summary: "Returns whether auth is off, observed or on; requires no credentials",
+  summary: "Returns whether auth is off, in dry-run mode or on; requires no credentials",
   answers: [json("The mode", AuthStatus)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange) {
@@ -45,7 +45,7 @@ const set = endpoint({
   id: "setAuth",
   method: "PUT",
   path: "/admin/v1/auth",
-  summary: "Turns auth on or off, or starts dry-run mode; requires the role root",
+  summary: "Turns auth on or off, or starts dry-run mode; requires the root role",
   body: jsonBody(AuthRequest),
   answers: [json("The mode", AuthStatus)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROOT_USER_MISSING", "CONCORD_ROOT_ROLE_MISSING", "CONCORD_ROOT_REQUIRED"],
@@ -70,7 +70,7 @@ const observations = endpoint({
   method: "GET",
   path: "/admin/v1/auth/observations",
   summary: "Lists the requests that this member would have rejected in dry-run mode, the most recent first",
-  description: "Each member remembers its own requests, until it restarts.",
+  description: "Each member keeps its own list until it restarts.",
   answers: [json("The observations", ObservationsAnswer)],
   async handle(exchange) {
     const seen = await exchange.services.access.observations(exchange.principal());
@@ -88,11 +88,11 @@ const can = endpoint({
   method: "GET",
   path: "/admin/v1/can",
   summary:
-    "Tells whether a user may do something while auth is on, and by which roles; every user may ask about itself",
+    "Checks whether a user may perform an action while auth is on, and through which roles; any user can check itself",
   query: {
-    user: { ...nameQuery("Name of the user"), required: true },
+    user: { ...nameQuery("User name"), required: true },
     action: {
-      ...choice<Verb | Capability>("A verb, which needs keys, or a capability", [...VERBS, ...CAPABILITIES]),
+      ...choice<Verb | Capability>("A capability, or a verb together with a key or range", [...VERBS, ...CAPABILITIES]),
       required: true,
     },
     ...RANGE_QUERY,
@@ -100,7 +100,7 @@ const can = endpoint({
   answers: [json("The decision", CanAnswer)],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_USER_NOT_FOUND"],
   async handle(exchange, { query: { user, action, ...keys } }) {
-    if (user === undefined || action === undefined) throw invalidArgument("Expected a user and an action");
+    if (user === undefined || action === undefined) throw invalidArgument("Both user and action are required");
     const allowing = rolesAllowing(action, keys);
     const decide = (access: AccessView): CanAnswer => {
       const { disabled } = existing(access, "user", user);
@@ -116,7 +116,7 @@ const can = endpoint({
 export const ACCESS: EndpointGroup = {
   name: "access",
   description:
-    "Users, roles, API tokens and tenants. Requires the capability `access`, and every right that a change concerns",
+    "Users, roles, API tokens and tenants. Requires the `access` capability and every permission that a change affects",
   endpoints: [
     ...USER_ENDPOINTS,
     ...ROLE_ENDPOINTS,
@@ -131,7 +131,7 @@ export const ACCESS: EndpointGroup = {
 };
 
 const LOCKOUT =
-  "Root has neither a password nor a token, so turning auth on would lock it out. Give it one (concord user passwd root), " +
+  "The root user has no password or token, so turning auth on would lock it out. Set a password (concord user passwd root), " +
   "or use force if it has a client certificate";
 
 /** Only the caller's own certificate is known here. A missing root user is rejected by `apply`. */
@@ -148,12 +148,13 @@ function rolesAllowing(
 ): (permissions: Permissions) => readonly RolePermissions[] {
   if (action === "read" || action === "write" || action === "delete") {
     const range = queriedRange(keys);
-    if (!reaches(range, range.key)) throw invalidArgument("The range ends before it begins");
+    if (!reaches(range, range.key)) throw invalidArgument("The range is empty: rangeEnd must be greater than key");
     const overlaps = (other: KeyRange): boolean => reaches(range, other.key) && reaches(other, range.key);
     return (permissions) =>
       permissions.covers(action, range) ? permissions.roles.filter((role) => role[action].some(overlaps)) : [];
   }
-  if (Object.keys(keys).length > 0) throw invalidArgument(`The capability ${action} concerns no keys`);
+  if (Object.keys(keys).length > 0)
+    throw invalidArgument(`The ${action} capability does not apply to keys; remove key, rangeEnd and prefix`);
   return ({ roles }) => roles.filter(({ capabilities }) => capabilities.includes(action));
 }
 

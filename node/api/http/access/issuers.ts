@@ -20,7 +20,7 @@ const list = endpoint({
   id: "listIssuers",
   method: "GET",
   path: "/admin/v1/issuers",
-  summary: "Lists the issuers of JWTs by name",
+  summary: "Lists JWT issuers by name",
   answers: [json("All issuers", IssuerList)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange) {
@@ -35,7 +35,7 @@ const get = endpoint({
   id: "getIssuer",
   method: "GET",
   ...AT_NAME,
-  summary: "Returns an issuer of JWTs",
+  summary: "Returns a JWT issuer",
   answers: [json("The issuer", IssuerInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_ISSUER_NOT_FOUND"],
   async handle(exchange, { path }) {
@@ -51,8 +51,9 @@ const put = endpoint({
   id: "putIssuer",
   method: "PUT",
   ...AT_NAME,
-  summary: "Creates or replaces an issuer of JWTs",
-  description: "Needs the role root: whoever chooses the keys can act as every user that has a subject of this issuer.",
+  summary: "Creates or replaces a JWT issuer",
+  description:
+    "Requires the root role, because control of an issuer's keys allows acting as any user with one of its subjects.",
   headers: ["If-Match", "If-None-Match"],
   // The body may contain a private key by mistake.
   body: secretBody(IssuerRequest),
@@ -74,9 +75,9 @@ const remove = endpoint({
   id: "deleteIssuer",
   method: "DELETE",
   ...AT_NAME,
-  summary: "Deletes an issuer, which ends all of its JWTs; users keep their subjects",
+  summary: "Deletes an issuer, which invalidates all of its JWTs; users keep their subjects",
   headers: ["If-Match"],
-  answers: [json("The issuer as it was", IssuerInfo)],
+  answers: [json("The deleted issuer", IssuerInfo)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ISSUER_NOT_FOUND"],
   async handle(exchange, { path }) {
     const deleted = await changed(exchange, (access) => {

@@ -34,7 +34,7 @@ export const NAME_PARAMETER: PathParameter = {
 
 export function nameOf(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString("utf8");
-  throw invalidArgument("The name is not UTF-8");
+  throw invalidArgument("The name is not valid UTF-8");
 }
 
 export function nameQuery(description: string): QueryParameter<string> {
@@ -47,11 +47,11 @@ export function nameQuery(description: string): QueryParameter<string> {
 }
 
 export const PAGE_QUERY = {
-  limit: integerParameter(`Items on a page at most; default: ${LIST_LIMIT_DEFAULT}`, {
+  limit: integerParameter(`Maximum number of items per page; default: ${LIST_LIMIT_DEFAULT}`, {
     minimum: 1,
     maximum: LIST_LIMIT_MAX,
   }),
-  cursor: nameQuery("The cursor of the previous page, percent-encoded"),
+  cursor: nameQuery("The previous page's cursor, percent-encoded"),
 };
 
 /** Roles can be large: a page ends early once its JSON is this long. */
@@ -99,7 +99,7 @@ export function checkConditions({ request }: Exchange, kind: AccessObject["kind"
   if (ifMatch !== undefined && !/^("\d+"|\*)$/.test(ifMatch))
     throw invalidArgument(`If-Match is ${printable(ifMatch)}, expected an epoch in quotes, or *`);
   const failed = (why: string): ConcordError => new ConcordError("CONCORD_CONDITION_FAILED", `The ${kind} ${why}`);
-  if (ifNoneMatch !== undefined && object !== undefined) throw failed("exists already");
+  if (ifNoneMatch !== undefined && object !== undefined) throw failed("already exists");
   if (ifMatch === undefined) return;
   if (object === undefined) throw failed("does not exist");
   if (ifMatch !== "*" && ifMatch !== `"${object.epoch}"`) throw failed("has changed since it was read");

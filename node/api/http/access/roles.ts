@@ -46,7 +46,7 @@ const get = endpoint({
   id: "getRole",
   method: "GET",
   ...AT_NAME,
-  summary: "Returns a role; every user may read its own roles",
+  summary: "Returns a role; any user can read its own roles",
   answers: [json("The role", RoleInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_ROLE_NOT_FOUND"],
   async handle(exchange, { path }) {
@@ -63,7 +63,7 @@ const put = endpoint({
   method: "PUT",
   ...AT_NAME,
   summary: "Creates or replaces a role",
-  description: "The role `root` has all rights, whatever is stored for it.",
+  description: "The `root` role always has all permissions, regardless of its stored definition.",
   headers: ["If-Match", "If-None-Match"],
   body: jsonBody(RoleRequest, "value"),
   answers: [json("The role", RoleInfo, ["ETag"])],
@@ -88,9 +88,9 @@ const remove = endpoint({
   id: "deleteRole",
   method: "DELETE",
   ...AT_NAME,
-  summary: "Deletes a role, and takes it from its users",
+  summary: "Deletes a role and removes it from its users",
   headers: ["If-Match"],
-  answers: [json("The role as it was", RoleInfo)],
+  answers: [json("The deleted role", RoleInfo)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROLE_NOT_FOUND", "CONCORD_ROOT_REQUIRED", "CONCORD_TENANT_CONFLICT"],
   async handle(exchange, { path }) {
     const deleted = await changed(exchange, (access) => {
@@ -126,6 +126,6 @@ function permissionOf(where: string, given: PermissionJson): Permission {
   const rangeEnd = bytesOf(where, "rangeEnd", given);
   if (key === undefined) throw invalidArgument(`${where}: expected key or keyText`);
   if (given.prefix !== true) return { verbs, key, rangeEnd: rangeEnd ?? NO_BYTES };
-  if (rangeEnd !== undefined) throw invalidArgument(`${where}: prefix and rangeEnd exclude each other`);
+  if (rangeEnd !== undefined) throw invalidArgument(`${where}: prefix and rangeEnd are mutually exclusive`);
   return { verbs, ...prefixRange(key) };
 }

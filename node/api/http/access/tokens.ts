@@ -51,7 +51,7 @@ const OWN: Scope = {
     if (self === undefined)
       throw new ConcordError(
         "CONCORD_PERMISSION_DENIED",
-        "permission denied: only users have tokens, and the request proves none",
+        "permission denied: only users have tokens, and the request is not authenticated as a user",
       );
     if (requested !== undefined && requested !== self.name)
       throw denied(self.name, "may manage only its own tokens here");
@@ -60,7 +60,7 @@ const OWN: Scope = {
 };
 
 const ID = {
-  id: { description: "Id of the token, never the token itself", schema: Type.String({ pattern: "^[0-9a-f]{12}$" }) },
+  id: { description: "The token's id, not its secret", schema: Type.String({ pattern: "^[0-9a-f]{12}$" }) },
 };
 const NOT_FOUND = ["CONCORD_USER_NOT_FOUND", "CONCORD_TOKEN_NOT_FOUND"] as const;
 
@@ -70,7 +70,7 @@ const list = (scope: Scope): Endpoint =>
     method: "GET",
     path: scope.path,
     summary: `Lists API tokens of ${scope.whose} by id`,
-    query: { user: nameQuery("Only the tokens of this user"), ...PAGE_QUERY },
+    query: { user: nameQuery("Returns only this user's tokens"), ...PAGE_QUERY },
     answers: [json("A page of tokens", TokenPage)],
     problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_USER_NOT_FOUND"],
     async handle(exchange, { query }) {
@@ -101,7 +101,10 @@ const create = (scope: Scope): Endpoint =>
         exchange,
         (access, self) => {
           const owner = scope.owner(self, user) ?? self?.name;
-          if (owner === undefined) throw invalidArgument("Name the user of the token: the request itself proves none");
+          if (owner === undefined)
+            throw invalidArgument(
+              "The request is not authenticated as a user; specify the user to create the token for",
+            );
           const granted = new Set(existing(access, "user", owner).roles);
           const missing = roles?.find((role) => !granted.has(role));
           if (missing !== undefined)
@@ -145,7 +148,7 @@ const revoke = (scope: Scope): Endpoint =>
     parameters: ID,
     summary: `Revokes an API token of ${scope.whose}`,
     headers: ["If-Match"],
-    answers: [json("The token as it was", TokenInfo)],
+    answers: [json("The revoked token", TokenInfo)],
     problems: [...PROBLEMS_OF_CHANGES, ...NOT_FOUND],
     async handle(exchange, { path }) {
       const revoked = await changed(
@@ -168,7 +171,8 @@ const rotate = (scope: Scope): Endpoint =>
     path: `${scope.path}/{id}/rotate`,
     parameters: ID,
     summary: `Replaces an API token of ${scope.whose}`,
-    description: "The new token has the same user, roles and description. The overlap never prolongs the old one.",
+    description:
+      "The new token has the same user, roles and description. The overlap never extends the old token's lifetime.",
     headers: ["If-Match"],
     body: jsonBody(RotateRequest),
     answers: [json("The new token, with its secret", CreatedToken, ["ETag"])],
@@ -217,10 +221,9 @@ function issue(
   const fresh = newToken(user, { roles, description });
   const text = given ?? fresh.text;
   const digest = digestOf(text);
-  if (digest === undefined)
-    throw invalidArgument("Expected an API token as a cluster has issued it: cnc_<id>_<secret>");
+  if (digest === undefined) throw invalidArgument("The API token is malformed; expected cnc_<id>_<secret>");
   if (access.get("token", digest.id) !== undefined)
-    throw new ConcordError("CONCORD_CONDITION_FAILED", "A token with this id exists already");
+    throw new ConcordError("CONCORD_CONDITION_FAILED", "A token with this id already exists");
   const lasting = { ...fresh.token, name: digest.id, hash: digest.hash };
   const token = lifetimeMs === 0 ? lasting : { ...lasting, expiresMs: lasting.createdMs + lifetimeMs };
   return { token, answer: { token: text, ...tokenInfo(asStored(access, token)) } };

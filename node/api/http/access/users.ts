@@ -35,7 +35,7 @@ const get = endpoint({
   id: "getUser",
   method: "GET",
   ...AT_NAME,
-  summary: "Returns a user; every user may read itself",
+  summary: "Returns a user; any user can read itself",
   answers: [json("The user", UserInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_USER_NOT_FOUND"],
   async handle(exchange, { path }) {
@@ -54,7 +54,7 @@ const put = endpoint({
   method: "PUT",
   ...AT_NAME,
   summary: "Creates or replaces a user",
-  description: "A new password, and disabling the user, end all of its logins.",
+  description: "Changing the password or disabling the user invalidates all of its login tokens.",
   headers: ["If-Match", "If-None-Match"],
   body: secretBody(UserRequest),
   answers: [json("The user", UserInfo, ["ETag"])],
@@ -93,7 +93,7 @@ const remove = endpoint({
   ...AT_NAME,
   summary: "Deletes a user and its tokens",
   headers: ["If-Match"],
-  answers: [json("The user as it was", UserInfo)],
+  answers: [json("The deleted user", UserInfo)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_USER_NOT_FOUND", "CONCORD_ROOT_REQUIRED"],
   async handle(exchange, { path }) {
     const deleted = await changed(exchange, (access) => {
@@ -110,8 +110,8 @@ const logout = endpoint({
   method: "POST",
   path: "/admin/v1/users/{name}/logout",
   parameters: { name: NAME_PARAMETER },
-  summary: "Ends all logins of a user; its API tokens stay valid",
-  description: "Users who logged in with their password may do this for themselves.",
+  summary: "Invalidates all login tokens of a user; its API tokens remain valid",
+  description: "Users who logged in with a password can do this for themselves.",
   answers: [json("The user", UserInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_USER_NOT_FOUND"],
   async handle(exchange, { path }) {

@@ -12,19 +12,19 @@ import { later, sendRows } from "../row-response.ts";
 import { pageJson, PAGES_QUERY, positionOf } from "./pages.ts";
 import { rejectConditionHeaders, whereParameter } from "./where.ts";
 
-const SELECTION = { ...RANGE_QUERY, where: whereParameter("Selects the rows that fit at either revision") };
+const SELECTION = { ...RANGE_QUERY, where: whereParameter("Selects the keys that match at either revision") };
 
 export const diff = endpoint({
   id: "diff",
   method: "GET",
   path: "/api/v1/diff",
   summary: "Lists the keys whose value or content type differs between two revisions",
-  description: "Give either `key` or `prefix`. A page may be empty: continue as long as there is a `cursor`.",
+  description: "Pass either `key` or `prefix`. A page may be empty: continue while the response has a `cursor`.",
   query: {
     ...SELECTION,
     from: { ...integerParameter("The revision of `before`"), required: true },
-    to: integerParameter("The revision of `after`; 0: the newest at the first page"),
-    limit: integerParameter(`Maximum number of items; 0: as many as a page holds; default: ${LIST_LIMIT_DEFAULT}`),
+    to: integerParameter("The revision of `after`; 0: the newest when the first page is read"),
+    limit: integerParameter(`Maximum number of items; 0: as many as fit on a page; default: ${LIST_LIMIT_DEFAULT}`),
     ...PAGES_QUERY,
     ...READ_QUERY,
   },
@@ -32,7 +32,7 @@ export const diff = endpoint({
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query }) {
     const { from: fromRevision, to: toRevision = 0, where = "", limit = LIST_LIMIT_DEFAULT, timeoutMs } = query;
-    if (fromRevision === undefined) throw invalidArgument("Expected from, the revision to compare with");
+    if (fromRevision === undefined) throw invalidArgument("from is required: specify the revision to compare with");
     const range = queriedRange(query);
     const first = { type: "diff", ...range, where, cursor: NO_BYTES, fromRevision, toRevision, limit } as const;
     const position = positionOf(first, query.cursor, toRevision);
@@ -60,21 +60,23 @@ export const revert = endpoint({
   id: "revert",
   method: "POST",
   path: "/api/v1/revert",
-  summary: "Brings back the rows of an earlier revision, as new writes",
+  summary: "Restores keys to an earlier revision, as new writes",
   description:
-    "Give either `key` or `prefix`, and continue as long as there is a `cursor`. With `until` the request is safe " +
-    "to repeat, so it takes no Idempotency-Key.",
+    "Pass either `key` or `prefix`, and continue while the response has a `cursor`. With `until`, the request is safe " +
+    "to retry, so it does not accept an Idempotency-Key.",
   query: {
     ...SELECTION,
-    revision: { ...integerParameter("The revision to bring back"), required: true },
-    until: integerParameter("Rows that changed after this revision stay as they are; 0: the newest at the first page"),
+    revision: { ...integerParameter("The revision to restore"), required: true },
+    until: integerParameter(
+      "Keys modified after this revision are left unchanged; 0: the newest when the first page is read",
+    ),
     ...PAGES_QUERY,
   },
-  answers: [json("What was done on this page", RevertedPage, ["Concord-Revision"])],
+  answers: [json("The changes made for this page", RevertedPage, ["Concord-Revision"])],
   problems: [...PROBLEMS_OF_READS, ...PROBLEMS_OF_WRITES],
   async handle(exchange, { query }) {
     const { revision: past, until = 0, where = "", timeoutMs } = query;
-    if (past === undefined) throw invalidArgument("Expected revision, the one to bring back");
+    if (past === undefined) throw invalidArgument("revision is required: specify the revision to restore");
     rejectConditionHeaders(exchange);
     const first = { type: "revert", ...queriedRange(query), where, cursor: NO_BYTES, revision: past, until } as const;
     const position = positionOf(first, query.cursor, until);

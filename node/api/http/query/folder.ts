@@ -12,8 +12,12 @@ import { PAGES_QUERY } from "./pages.ts";
 
 /** Any of these parameters turns a list into a folder listing. */
 export const FOLDER_QUERY = {
-  separator: bytes("Lists the prefix as a folder, whose sub-folders end with this", 1, SEPARATOR_BYTES_MAX),
-  startAt: bytes("With `separator`: skips entries whose name, after the prefix, comes before this", 0, KEY_BYTES_MAX),
+  separator: bytes("Lists the prefix as a folder, with this separator between levels", 1, SEPARATOR_BYTES_MAX),
+  startAt: bytes(
+    "With `separator`: skips entries whose name, after the prefix, sorts before this value",
+    0,
+    KEY_BYTES_MAX,
+  ),
 };
 
 type FolderQuery = QueryValues<typeof FOLDER_QUERY & typeof PAGES_QUERY & typeof READ_QUERY> & {
@@ -25,9 +29,9 @@ const NAMES = ["prefix", "limit", ...Object.keys({ ...FOLDER_QUERY, ...PAGES_QUE
 
 export async function folderPage(exchange: Exchange, query: FolderQuery): Promise<FolderPage> {
   const { prefix = NO_BYTES, separator, startAt = NO_BYTES, limit = 0, timeoutMs } = query;
-  if (separator === undefined) throw invalidArgument("startAt is for a folder: expected a separator too");
+  if (separator === undefined) throw invalidArgument("startAt applies only to a folder listing; add a separator");
   const stray = Object.keys(query).find((name) => !NAMES.includes(name));
-  if (stray !== undefined) throw invalidArgument(`separator and ${stray} exclude each other`);
+  if (stray !== undefined) throw invalidArgument(`separator and ${stray} are mutually exclusive`);
   const cursor = folderCursorBytes(query.cursor);
   const request = { type: "folder", prefix, separator, startAt, cursor, limit } as const;
   const { level, options } = readMode(query);

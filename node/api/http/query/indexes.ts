@@ -7,7 +7,7 @@ const list = endpoint({
   id: "listIndexes",
   method: "GET",
   path: "/api/v1/indexes",
-  summary: "Lists the indexes, with their state at this member",
+  summary: "Lists the indexes, with their state on this member",
   description:
     `To create an index, put \`{"prefix": "services/", "path": "/env"}\` into the key \`${INDEX_PREFIX}<name>\`. ` +
     `To remove it, delete that key. A tenant uses the key \`<its prefix>${INDEX_PREFIX}<name>\`.`,
@@ -22,7 +22,7 @@ const list = endpoint({
 
 export const INDEXES: EndpointGroup = {
   name: "indexes",
-  description: "Indexes, which make queries fast",
+  description: "Secondary indexes for queries",
   endpoints: [list],
 };
 

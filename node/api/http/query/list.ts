@@ -24,8 +24,8 @@ const SORT_NAMES = Object.keys(SORT_TARGETS).join(", ");
 
 const SORT_BY: QueryParameter<string> = {
   description:
-    `One of ${SORT_NAMES}, or a JSON Pointer into the value; default: key. Only key has pages: any other order ` +
-    `returns its first \`limit\` rows, at most ${LIST_LIMIT_MAX}`,
+    `One of ${SORT_NAMES}, or a JSON Pointer into the value; default: key. Only key order is paginated: any other order ` +
+    `returns its first \`limit\` entries, at most ${LIST_LIMIT_MAX}`,
   schema: Type.String({ examples: ["/port"] }),
   plusIsSpace: true,
   read(name, bytes) {
@@ -41,21 +41,21 @@ const SORT_BY: QueryParameter<string> = {
 const QUERY_OPTIONS = {
   key: RANGE_QUERY.key,
   rangeEnd: RANGE_QUERY.rangeEnd,
-  where: whereParameter("Returns only the rows that fit"),
+  where: whereParameter("Returns only the entries that match"),
   sortBy: SORT_BY,
-  sortOrder: choice("Direction of the order; default: ascend", ["ascend", "descend"]),
-  countOnly: flag("Returns the number of rows that fit in the whole range, and no rows"),
-  explain: flag("Adds how the answer was found"),
+  sortOrder: choice("Sort direction; default: ascend", ["ascend", "descend"]),
+  countOnly: flag("Returns only the number of matching keys in the entire range"),
+  explain: flag("Includes how the query was executed"),
 };
 
 const LIST_QUERY = {
   prefix: RANGE_QUERY.prefix,
   limit: integerParameter(
-    `Maximum number of rows per page; default: ${LIST_LIMIT_DEFAULT}. Plain list: 1 to ${LIST_LIMIT_MAX}. ` +
-      `Query: 0 means as many as a page holds. Folder: at most ${LIST_LIMIT_MAX} entries; default: ${FOLDER_LIMIT_DEFAULT}`,
+    `Maximum number of entries per page; default: ${LIST_LIMIT_DEFAULT}. Plain list: 1 to ${LIST_LIMIT_MAX}. ` +
+      `Query: 0 means as many as fit on a page. Folder: at most ${LIST_LIMIT_MAX} entries; default: ${FOLDER_LIMIT_DEFAULT}`,
   ),
   revision: REVISION_QUERY,
-  keysOnly: flag("Returns rows without their values"),
+  keysOnly: flag("Omits the values"),
   ...TRUNCATE_QUERY,
   ...QUERY_OPTIONS,
   ...FOLDER_QUERY,
@@ -68,13 +68,13 @@ export const list = endpoint({
   id: "listKeys",
   method: "GET",
   path: "/api/v1/kv",
-  summary: "Lists, filters, sorts or counts the rows of a prefix or a range, with pagination",
+  summary: "Lists, filters, sorts or counts the keys with a prefix or in a range, with pagination",
   description:
     "Without `prefix` and `key`, it covers every key. All pages are read at the revision of the first page. With any " +
-    `of ${Object.keys(QUERY_OPTIONS).join(", ")} the list is a query, whose pages may be empty: continue as long as ` +
-    "there is a `cursor`. A plain list takes no `revision` with a cursor. With `separator` the answer is a " +
-    "FolderPage: the keys and sub-folders directly below the prefix, as far as the caller may read them. Each of its " +
-    "pages shows the newest revision.",
+    `of ${Object.keys(QUERY_OPTIONS).join(", ")}, the list is a query, whose pages may be empty: continue while ` +
+    "the response has a `cursor`. A plain list rejects `revision` with a cursor. With `separator`, the response is a " +
+    "FolderPage: the keys and subfolders directly below the prefix that the caller may read. Each of its " +
+    "pages is read at the newest revision.",
   query: LIST_QUERY,
   answers: [json("A page", Type.Union([QueryPage, FolderPage]), READ_HEADERS)],
   problems: PROBLEMS_OF_READS,
@@ -106,19 +106,19 @@ export async function matchingRow(
     "CONCORD_KEY_NOT_FOUND",
     reply.unread > 0
       ? "Cannot evaluate the filter: the value, or a string in it, is too large. Read the key without where"
-      : "The key has no row that fits the where",
+      : "The key does not exist, or does not match the where filter",
   );
 }
 
 async function plainPage(exchange: Exchange, range: KeyRange, query: ListQuery): Promise<RowPage> {
   const { prefix = Buffer.of(), limit = LIST_LIMIT_DEFAULT, keysOnly = false, timeoutMs } = query;
   if (limit < 1 || limit > LIST_LIMIT_MAX)
-    throw invalidArgument(`limit is "${limit}", expected a whole number from 1 to ${LIST_LIMIT_MAX}`);
+    throw invalidArgument(`limit is "${limit}", expected an integer from 1 to ${LIST_LIMIT_MAX}`);
   if (query.cursor !== undefined && query.revision !== undefined)
-    throw invalidArgument("cursor and revision exclude each other");
+    throw invalidArgument("cursor and revision are mutually exclusive");
   const after = query.cursor === undefined ? undefined : decodeCursor("list", query.cursor);
   if (after !== undefined && !prefix.equals(after.lastKey.subarray(0, prefix.length)))
-    throw invalidArgument("The cursor belongs to another prefix");
+    throw invalidArgument("The cursor belongs to another prefix; send it with the original prefix");
   const request = rangeOf({
     ...range,
     ...(after === undefined ? {} : { key: Buffer.concat([after.lastKey, ZERO_BYTE]) }),

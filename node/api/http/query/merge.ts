@@ -33,11 +33,11 @@ export const merge = endpoint({
   parameters: { key: KEY_PARAMETER },
   summary: "Changes parts of a JSON value with a merge patch (RFC 7396)",
   description:
-    "`null` removes a member. The row keeps its lease and content type. A missing row is created, unless there is a " +
+    "`null` removes a field. The key keeps its lease and content type. A missing key is created, unless there is a " +
     "`where`. A JSON Patch (RFC 6902) is rejected.",
   query: {
-    where: whereParameter("Merges only if the row fits"),
-    ttlSeconds: seconds("A new TTL; default: the row keeps the one it has", { minimum: 0.001 }),
+    where: whereParameter("Merges only if the entry matches"),
+    ttlSeconds: seconds("A new TTL; default: the key keeps its current TTL", { minimum: 0.001 }),
     ...WRITE_QUERY,
   },
   headers: ["Idempotency-Key"],

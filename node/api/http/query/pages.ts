@@ -8,7 +8,7 @@ import { NO_BYTES } from "../row.ts";
 /** Parameters of all paginated range requests. */
 export const PAGES_QUERY = {
   cursor: text("The previous page's `cursor`; send it with the same keys, `where` and order"),
-  timeoutMs: integerParameter("How long the member may work on this page; default: 5000", {
+  timeoutMs: integerParameter("Maximum time that the member may spend on this page; default: 5000", {
     minimum: 1,
     maximum: TIMEOUT_MAX_MS,
   }),
@@ -25,7 +25,7 @@ export function positionOf(first: RequestWithPages, cursor: string | undefined, 
   const position = decodeCursor(first, cursor);
   if (revision === 0 || revision === position.revision) return position;
   throw invalidArgument(
-    `The cursor belongs to revision ${position.revision}, not to ${revision}; begin again without it`,
+    `The cursor belongs to revision ${position.revision}, not ${revision}; start again without the cursor`,
   );
 }
 

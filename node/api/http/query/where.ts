@@ -25,7 +25,7 @@ export function utf8Of(name: string, bytes: Buffer): string {
 
 /** Like etcd, the gateway ignores query strings and unknown fields, but it never ignores a filter. */
 export function noWhereInEtcd(): ConcordError {
-  return invalidArgument("etcd's API has no where; use the REST API under /api/v1/");
+  return invalidArgument("The etcd API does not support where; use the REST API under /api/v1/");
 }
 
 export function rejectWhereAtGateway({ request: { url = "" } }: Exchange): void {
@@ -36,6 +36,6 @@ export function rejectWhereAtGateway({ request: { url = "" } }: Exchange): void 
 export function rejectConditionHeaders({ request: { headers } }: Exchange): void {
   if (headers["if-match"] === undefined && headers["if-none-match"] === undefined) return;
   throw invalidArgument(
-    'This request takes neither If-Match nor If-None-Match; test the revision in where: {"modRevision":4}',
+    'This request does not accept If-Match or If-None-Match; check the revision in where: {"modRevision":4}',
   );
 }
