@@ -29,12 +29,12 @@ import { TcpTransport, type TcpTransportOptions } from "./transport/tcp/transpor
 import type { PeerStatistics } from "./transport/tcp/statistics.ts";
 
 /**
- * Everything that makes a member, from a configuration or from an embedding program's options. Limits, the quota, compression
- * and compaction are read whenever they are needed: they may change while the member runs.
+ * The options of a member, from a configuration or from an embedding program. Limits, the quota, compression and
+ * compaction are read on every use, because they may change while the member runs.
  */
 export interface AssemblyOptions {
   readonly name: string;
-  /** Undefined: in memory, for tests and scratch stores. */
+  /** If undefined, the member keeps its data in memory, for tests and scratch stores. */
   readonly dataDir: string | undefined;
   readonly listenPeerUrls: readonly string[];
   readonly advertisePeerUrls: readonly string[];
@@ -46,11 +46,11 @@ export interface AssemblyOptions {
   readonly clusterUid: string;
   readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
-  /** Log entries kept behind a checkpoint for members that lag; 16 MiB of them at most. */
+  /** The number of log entries retained after a checkpoint for lagging members, up to 16 MiB. */
   readonly logEntriesKept: number;
   readonly quotaBytes: number;
   readonly limits: MachineLimits;
-  /** Longer values are compressed, bytes; 0: none, unless a write asks for it. */
+  /** Values longer than this many bytes are compressed. With 0, only writes that request it are. */
   readonly compressValuesOver: number;
   readonly autoCompaction: AutoCompaction;
   readonly peerTls: TcpTransportOptions["tls"];
@@ -61,14 +61,14 @@ export interface AssemblyOptions {
 export interface Assembled {
   readonly member: Member;
   readonly node: ConcordNode;
-  /** Traffic with the other members; one row for each. */
+  /** Returns traffic statistics for each of the other members. */
   readonly peerStatistics: () => readonly PeerStatistics[];
   readonly peers: Peers;
-  /** Stops the loop and gives the data directory back. */
+  /** Stops the member and releases its data directory. */
   close(): Promise<void>;
 }
 
-/** Puts a member together and opens it. It may still be waiting for its cluster then: see `ConcordNode.ready`. */
+/** Assembles and opens a member. It may still be waiting for its cluster: see `ConcordNode.ready`. */
 export async function openMember(options: AssemblyOptions): Promise<Assembled> {
   const handle = { name: options.name };
   const storage = options.dataDir === undefined ? memoryStorage() : await diskStorage(options.dataDir, options, handle);
@@ -138,7 +138,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
   };
 }
 
-/** A member alone in memory or without peers needs no socket; the transport then has no address. */
+/** A standalone member has no peer URLs, so its transport opens no socket. */
 function transportOf(
   options: AssemblyOptions,
   identity: Parameters<MemberOptions["transport"]>[0],
@@ -185,7 +185,7 @@ async function diskStorage(
   };
 }
 
-/** @returns What to call when the write that begins now is durable. */
+/** Returns a function to call when the write that starts now is durable. */
 function syncing(node: NodeHandle, bytes: number): () => void {
   if (!CHANNELS.synced.hasSubscribers) return () => undefined;
   const began = performance.now();
@@ -207,7 +207,7 @@ function memoryStorage(): Storage {
   };
 }
 
-/** One line with the id, written durably. */
+/** The file holds the id on one line, and is written durably. */
 function formerIdFile(disk: Disk, path: string): MemberOptions["formerId"] {
   return {
     read: () => (disk.exists(path) ? Buffer.from(disk.readFile(path)).toString("latin1").trim() : NONE),
@@ -215,7 +215,7 @@ function formerIdFile(disk: Disk, path: string): MemberOptions["formerId"] {
   };
 }
 
-/** Moves checkpoints and log of a damaged member into `damaged-<time>`, for people to look at. */
+/** Moves the checkpoints and log of a damaged member into `damaged-<time>` for later inspection. */
 function setAside(disk: Disk, dataDir: string, environment: Environment): string {
   const target = join(dataDir, `damaged-${new Date(environment.wallTime()).toISOString().replaceAll(":", "-")}`);
   mkdirSync(target, { mode: 0o700 });

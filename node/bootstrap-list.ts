@@ -10,7 +10,7 @@ import {
 import { ConcordError } from "./contract/errors.ts";
 import { findService, firstLabel } from "./transport/tcp/service-search.ts";
 
-/** The founding list of an embedded member, from DNS where its options say so; that takes of the time to be ready. */
+/** Returns the initial members of an embedded cluster. Time spent on DNS discovery counts against `readyTimeoutMs`. */
 export async function bootstrapList(options: OpenOptions): Promise<BootstrapList> {
   const { cluster, dataDir, readyTimeoutMs = READY_TIMEOUT_MS } = options;
   if (cluster === undefined || isList(cluster.members)) {
@@ -23,7 +23,7 @@ export async function bootstrapList(options: OpenOptions): Promise<BootstrapList
     const message = `cluster.members.size is ${size}, expected the number of members that bootstrap the cluster`;
     throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
   }
-  // The list matters only to those who found the cluster.
+  // Only members that bootstrap the cluster need the complete list.
   const requested = cluster.state === "existing" || hasData(dataDir) ? 1 : size;
   const began = performance.now();
   const targets = await findService({ service, size: requested, name, servers, timeoutMs: readyTimeoutMs });

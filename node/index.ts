@@ -1,5 +1,5 @@
 /**
- * Embeds Concord in a program, as one member of a cluster or as a standalone store.
+ * Embeds Concord in your program, as a standalone store or as one member of a cluster.
  *
  * @packageDocumentation
  */
@@ -50,11 +50,14 @@ export { ConcordError, ERROR_TABLE, type ErrorCode } from "./contract/errors.ts"
 
 const POOL_BYTES = 64 * 1024;
 
-/** An embedded store. See `Concord.open`. */
+/** A key-value store that runs inside your process. Create one with {@link Concord.open}. */
 export class Concord extends Store {
-  /** Resolves with the reason when this member has to stop: a damaged or failed disk, its removal, or a bug. */
+  /**
+   * Resolves with the cause if this member has to stop: a damaged or failed disk, its removal from the cluster, or a
+   * bug. It never rejects.
+   */
   readonly failed: Promise<Error>;
-  /** The addresses of `listenClientUrls`, with the real port in place of 0. */
+  /** The URLs that this member serves for `listenClientUrls`, with the assigned port in place of port 0. */
   readonly clientUrls: readonly string[];
 
   private constructor(
@@ -80,11 +83,13 @@ export class Concord extends Store {
   }
 
   /**
-   * Opens a member and resolves when it is ready for requests. It installs no signal handlers, never exits the process,
-   * and logs to the logger you pass.
+   * Opens a store and resolves when it is ready for requests. It installs no signal handlers, never exits the process,
+   * and logs only to the `logger` that you pass.
    *
-   * @throws ConcordError `CONCORD_DATA_DIR_LOCKED` when another process has the data directory, `CONCORD_STORAGE_DAMAGED`,
-   * `CONCORD_CONFIGURATION_INVALID`, or `CONCORD_TIMEOUT` when the cluster is not ready within `readyTimeoutMs`.
+   * @throws ConcordError `CONCORD_DATA_DIR_LOCKED` if another process is using the data directory.
+   * @throws ConcordError `CONCORD_STORAGE_DAMAGED` if the stored data is corrupt.
+   * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` if an option is invalid.
+   * @throws ConcordError `CONCORD_TIMEOUT` if the cluster is not ready within `readyTimeoutMs`.
    * @example
    * ```ts
    * import { Concord } from "concord-kv";
@@ -111,7 +116,7 @@ export class Concord extends Store {
         }),
       ]);
       if (listenClientUrls.length === 0 && auth === "off") return new Concord(assembled, checked, failed, undefined);
-      // The servers are most of the package, so only programs that ask for them load them.
+      // The servers are most of the package, so they are loaded only when needed.
       const { openListeners } = await import("./listeners.ts");
       const listeners = await openListeners(assembled, { ...checked, listenClientUrls, auth, logger });
       return new Concord(assembled, checked, failed, listeners);

@@ -28,7 +28,7 @@ export interface Listeners {
 }
 
 /**
- * The member must be ready. Auth is on before the first client can connect.
+ * Serves the client APIs of a ready member. If auth is requested, it is enabled before any client can connect.
  *
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for an address that cannot be used
  */
@@ -63,7 +63,7 @@ export async function openListeners({ node, peerStatistics }: Assembled, options
   }
 }
 
-/** What the options do not set has the default of `concord node`. */
+/** Settings without a corresponding option use the defaults of `concord node`. */
 function configurationOf(
   options: ListenerOptions,
 ): ApiServerConfiguration & Pick<Configuration, "audit" | "auditKeys"> {

@@ -20,7 +20,7 @@ const HUB_IN_HELP: CommandGroup = {
     ),
 };
 
-/** The commands that are programs of their own. */
+/** The commands that start long-running processes or belong to another program. */
 export const PROCESS_COMMANDS: readonly CommandGroup[] = [
   {
     names: ["node"],
@@ -34,7 +34,7 @@ export const PROCESS_COMMANDS: readonly CommandGroup[] = [
   },
   { names: ["dev"], load: async () => (await import("./cli/commands/dev.ts")).registerDev },
   {
-    // The launcher hands these over to the other program: here they are for the help.
+    // The launcher runs these in the operator's program, so they are registered here only for the help.
     names: [],
     load: () =>
       Promise.resolve((program) => {

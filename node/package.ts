@@ -1,14 +1,13 @@
 import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-/** Folders above this file: one in a checkout, two in a build, whether it lies in files as the sources do or in one. */
+/** The package root is one level above this file in a checkout, and two levels above it in a build. */
 const ROOT = rootOf(["..", "../.."]);
 
-/** Version of Concord. */
 export const VERSION = (JSON.parse(readFileSync(packagePath("package.json"), "utf8")) as { readonly version: string })
   .version;
 
-/** Where a file of the package lies. @param path from the folder with its package.json */
+/** Resolves a path relative to the folder that contains package.json. */
 export function packagePath(path: string): string {
   return fileURLToPath(new URL(path, ROOT));
 }

@@ -1,4 +1,4 @@
-/** The token with which root gets in while it has no other credential. Its file is the only copy of the secret. */
+/** The token that root uses until it has another credential. Its file is the only copy of the secret. */
 import { setTimeout } from "node:timers/promises";
 import { ConcordError } from "./contract/errors.ts";
 import { type AccessObject, ROOT } from "./machine/access/objects.ts";
@@ -10,12 +10,12 @@ import type { Services } from "./service/services.ts";
 import { RootTokenFile } from "./storage/root-token-file.ts";
 
 const LOOK_MS = 500;
-/** Whoever can write to the data directory has all rights anyway. */
+/** Anyone who can write to the data directory effectively has all permissions. */
 const OWNER: Principal = { kind: "admin", name: "data directory" };
 
 type Cluster = Pick<Services, "access" | "authority">;
 
-/** Writes the file for a founding and after `concord auth recover`, and removes it when its token is gone. */
+/** Writes the token file at bootstrap and after `concord auth recover`, and deletes it when the token is revoked. */
 export class RootToken {
   readonly #file: RootTokenFile;
   readonly #logger: Logger;
@@ -27,14 +27,14 @@ export class RootToken {
     this.#logger = logger;
   }
 
-  /** The file is durable before the cluster is. After a crash between the two, the next founding replaces it. */
+  /** The file is durable before the cluster is. After a crash between the two, the next bootstrap replaces it. */
   firstUsers(): readonly AccessObject[] {
     const { text, token } = newToken(ROOT, { initial: true, description: "Made when the cluster was founded" });
     this.#file.write(text);
     return [newUser(ROOT, [ROOT]), token, authSetting("on")];
   }
 
-  /** Turns auth on in a running cluster, unless it is on. The file is durable first, so a crash cannot lock root out. */
+  /** Enables auth in a running cluster if it is not on. The file is written first, so a crash cannot lock root out. */
   async enableAuth({ access }: Cluster): Promise<void> {
     await access.change(OWNER, (current) => {
       if (current.mode === "on") return undefined;
@@ -44,10 +44,10 @@ export class RootToken {
   }
 
   /**
-   * For a member that has caught up with its cluster. Resolves after a first look at the file; further ones follow while
-   * there is something to wait for.
+   * Call this once the member has caught up with its cluster. It resolves after checking the file once, and keeps
+   * checking in the background while the file holds a valid token.
    *
-   * @param endpoint - at which a person on this machine reaches the member
+   * @param endpoint - the URL at which a local user reaches the member
    */
   async open(cluster: Cluster, endpoint: string): Promise<void> {
     let { isWanted } = this.#file;
@@ -63,12 +63,12 @@ export class RootToken {
     await this.#repeat(look);
   }
 
-  /** From now on the data directory is left alone: it may belong to the next process. */
+  /** Stops touching the data directory, which may now belong to the next process. */
   close(): void {
     this.#isClosed = true;
   }
 
-  /** Until `look` says that nothing is left. A failure does not end the member: its clients do not depend on the file. */
+  /** Repeats a check until it returns false. Failures are not fatal, because clients do not depend on the file. */
   async #repeat(look: () => Promise<boolean>): Promise<void> {
     try {
       this.#requireOpen();
@@ -79,13 +79,13 @@ export class RootToken {
       const { code, message: reason } = error;
       if (code !== this.#lastFailure) this.#logger.warn("Cannot update the root token file", { code, reason });
       this.#lastFailure = code;
-      // Trying again would add an entry to the log each time, and help nobody. The next start does.
+      // Each retry would add a log entry and fail again, so this waits for the next start.
       if (code === "CONCORD_STORAGE_FAILED" || code === "CONCORD_ACCESS_FULL") return;
     }
     void setTimeout(LOOK_MS, undefined, { ref: false }).then(async () => this.#repeat(look));
   }
 
-  /** The request goes last. After a crash it is served again, and the new token revokes the one that nobody got. */
+  /** The request is cleared last. After a crash it is handled again, and the new token revokes the undelivered one. */
   async #recover({ access, authority }: Cluster): Promise<void> {
     // Without auth nobody is locked out, and a change could raise the machine version, which cannot be undone.
     if (authority.mode === "on") {
@@ -100,13 +100,13 @@ export class RootToken {
     this.#file.clearRequest();
   }
 
-  /** @returns whether the file still holds a token. */
+  /** Deletes the file if its token was revoked. Returns whether the file still holds a token. */
   async #review({ access, authority }: Cluster): Promise<boolean> {
     const text = this.#file.read();
     const id = digestOf(text)?.id;
     if (id === undefined) return false;
     if (authority.access.get("token", id) !== undefined) return true;
-    // This member may be behind, and somebody may put another token into the file meanwhile.
+    // This member may be lagging, and another token may be written to the file during the read.
     const isGone = await access.read(OWNER, (current) => current.get("token", id) === undefined);
     this.#requireOpen();
     if (!isGone || this.#file.read() !== text) return true;
@@ -132,7 +132,7 @@ export class RootToken {
   }
 }
 
-/** As one word of a shell. */
+/** Quotes text as one shell word. */
 function quoted(text: string): string {
   return /^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -26,7 +26,7 @@ import { capacityAt } from "./storage/volume.ts";
 import { VERSION } from "./package.ts";
 import { RootToken } from "./root-token.ts";
 
-/** A member with its doors, as `concord node` runs it. */
+/** A member with its API servers, as `concord node` runs it. */
 export class NodeServer {
   readonly #source: ConfigurationSource;
   readonly #logger: LastErrorLogger;
@@ -40,7 +40,7 @@ export class NodeServer {
   #authOpened: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
   #fail: (error: Error) => void = () => undefined;
-  /** Resolves with the reason when this member has to stop. */
+  /** Resolves with the cause if this member has to stop. */
   readonly failed: Promise<Error>;
 
   constructor(source: ConfigurationSource, logger: Logger) {
@@ -53,9 +53,10 @@ export class NodeServer {
   }
 
   /**
-   * Opens the data directory, the peer port and the doors. The member may still wait for its cluster then; `ready` tells.
+   * Opens the data directory, the peer port and the client ports. The member may still be waiting for its cluster: see
+   * `ready`.
    *
-   * @throws ConcordError for a configuration, a data directory or an address that cannot be used.
+   * @throws ConcordError if the configuration, the data directory or an address cannot be used
    */
   async start(): Promise<void> {
     const { configuration } = this.#source;
@@ -124,8 +125,8 @@ export class NodeServer {
   }
 
   /**
-   * Resolves when the member serves linearizable reads for the first time, and has said who gets in and how; never, when
-   * it is stopped before.
+   * Resolves when the member first serves linearizable reads and has logged its auth state. It never resolves if the
+   * member is stopped first.
    */
   async ready(): Promise<void> {
     while (this.#stopping === undefined && this.#assembled !== undefined) {
@@ -147,8 +148,8 @@ export class NodeServer {
   }
 
   /**
-   * Makes itself dispensable, so that no client misses it: hands leadership over, serves on until load balancers had the time
-   * to forget it, then sends the clients elsewhere. `stop` is to follow; it may come earlier.
+   * Prepares for a shutdown that clients do not notice. It transfers leadership, keeps serving until load balancers
+   * have removed the member, and then redirects its clients. Call `stop` afterward, or earlier to interrupt it.
    */
   async drain(): Promise<void> {
     const { delayMs, graceMs } = this.#source.configuration.shutdown;
@@ -157,7 +158,7 @@ export class NodeServer {
     if (this.#stopping === undefined) await this.#server?.drain(graceMs);
   }
 
-  /** Hands leadership over, answers what is in flight, and gives everything back. Below 5 s. */
+  /** Transfers leadership, completes in-flight requests and releases all resources, within 5 seconds. */
   async stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
@@ -168,14 +169,14 @@ export class NodeServer {
     await this.#assembled?.node.handOver();
     await this.#server?.close();
     await this.#assembled?.close();
-    // Only now has every request its outcome.
+    // The audit log closes last, because only now is the outcome of every request known.
     await this.#audit?.close();
     this.#endSlowLog();
     await this.#tracing?.close();
     for (const source of [this.#source, ...this.#sources]) source.close();
   }
 
-  /** Only a member that has caught up knows whether auth is on: the flags count at the founding alone. */
+  /** Only a member that has caught up knows whether auth is on, because the flags apply only at bootstrap. */
   async #openAuth(): Promise<void> {
     if (this.#server === undefined) return;
     const { configuration } = this.#source;
@@ -185,7 +186,7 @@ export class NodeServer {
     await this.#rootToken.open(services, localEndpoint(configuration));
   }
 
-  /** The libraries are loaded by those who want traces. */
+  /** The tracing libraries are loaded only if tracing is enabled. */
   async #trace(handle: NodeHandle): Promise<void> {
     const { configuration } = this.#source;
     const { otlpEndpoint, distributedTracingServiceName, distributedTracingInstanceId } = configuration;
@@ -226,7 +227,7 @@ function auditSinkOf({ auditSink, startMode, dataDir }: Configuration): Sink {
   return new FileSink(join(dataDir, AUDIT_NAME), fileSizes(capacityAt(dataDir).totalBytes));
 }
 
-/** As the configuration has them whenever they are asked for. */
+/** Uses getters, so that the limits follow configuration reloads. */
 function machineLimits(configuration: Configuration): MachineLimits {
   return {
     get keyBytesMax() {
@@ -236,7 +237,7 @@ function machineLimits(configuration: Configuration): MachineLimits {
       return configuration.maxRequestBytes;
     },
     get operationsMax() {
-      // The etcd door keeps to the configured limit; bulk requests of the REST door have their own.
+      // The etcd API enforces the configured limit, but REST bulk requests have their own.
       return Math.max(configuration.maxTxnOps, BULK_ITEMS_MAX);
     },
     nestingMax: 16,

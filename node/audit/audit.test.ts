@@ -27,7 +27,7 @@ describe("the file-based audit log", () => {
   const text = async (): Promise<string> => (await paths()).map((path) => readFileSync(path, "utf8")).join("");
   const lines = async (): Promise<AuditLine[]> => (await text()).split("\n").flatMap((each) => readLine(each) ?? []);
 
-  /** One life of a member. */
+  /** Simulates one run of a member, from start to shutdown. */
   async function run(events: readonly AuditEvent[], sizes = ROOMY): Promise<AuditLog> {
     const log = new AuditLog("a", new FileSink(directory, sizes), SILENT_LOGGER);
     for (const each of events) log[each.event === "refusal" ? "recordFolded" : "record"](each);

@@ -2,7 +2,7 @@
 import { MARK } from "./line.ts";
 
 export interface Output {
-  /** What the process wrote. Undefined if the collector left it out. */
+  /** The text that the process wrote, or undefined if the collector omitted it. */
   readonly text: string | undefined;
   /** The pieces of a long line share a stream. Records of other streams may come between them. */
   readonly stream: string;
@@ -15,8 +15,9 @@ const CRI_PREFIX = /^\d{4}-\d\d-\d\dT\S+ (stdout|stderr) ([PF])(?::\S*)? /;
 /** `journalctl --output=export` and `--output=verbose`. */
 const JOURNAL_PREFIX = /^\s*MESSAGE=/;
 /**
- * Of Docker and Fluent Bit, journald, Vector and CloudWatch, Loki, and Google Cloud Logging. No other field is searched:
- * a member's ordinary log has fields with text that clients choose, which must not pass for an audit line.
+ * The text fields of Docker and Fluent Bit, journald, Vector and CloudWatch, Loki, and Google Cloud Logging. No other
+ * field is searched, because a member's ordinary log contains text that clients choose, which must not be mistaken for
+ * an audit line.
  */
 const TEXT_FIELDS = ["log", "MESSAGE", "message", "line", "textPayload"];
 /** A line of indented JSON. */

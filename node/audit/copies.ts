@@ -3,22 +3,24 @@ import { unwrap } from "./collectors.ts";
 import { UnreadableError } from "./decompress.ts";
 import { type AuditLine, MARK, readLine } from "./line.ts";
 
-/** Far more than a member writes. */
+/** This is far longer than any line that a member writes. */
 const LINE_LENGTH_MAX = 32 << 20;
 /** Container runtimes split a line into pieces of 16 KiB. */
 const PIECES_MAX = 1024;
-/** Either of the last two fields, in full: one changed byte cannot hide both. */
+/** Matches either of the last two fields in full, so that one changed byte cannot hide both. */
 const LINE_END = /"previous":"[\w-]{43}.{55}|,"hash":"[\w-]{43}"\}/s;
 /** The first field of a line that was indented, sorted, or quoted as in JSON or CSV. */
 const REFORMATTED = /"audit[\\"]+\s*:\s*1\s*(,|\}|$)/;
-/** Both occur in compressed or encrypted data. Text in another code page has only the first, colored text the second. */
+/**
+ * Compressed or encrypted data matches both. Another code page matches only the first, colored text only the second.
+ */
 const BINARY = [/(\ufffd[^\ufffd]*){4}/, /(\p{Cc}\P{Cc}*){4}/u];
 
 export interface Found {
-  /** For people: `audit/0000000001.jsonl:17`. */
+  /** The location for messages, such as `audit/0000000001.jsonl:17`. */
   readonly place: string;
   readonly text: string;
-  /** `torn`: its end is missing, as after a kill. */
+  /** A line is `torn` if its end is missing, such as after a kill. */
   readonly line: AuditLine | "torn" | "changed";
 }
 
@@ -58,7 +60,7 @@ export class CopyReader {
     }
   }
 
-  /** Yields the lines whose last piece never came. */
+  /** Yields the lines whose last piece is missing. */
   *end(): Generator<Found> {
     for (const { place, text } of this.#unfinished.values()) yield* foundIn(place, text);
     this.#unfinished.clear();
@@ -104,8 +106,8 @@ function* foundIn(place: string, whole: string): Generator<Found> {
 }
 
 /**
- * Splits bytes into lines that end with LF, CRLF or CR. Audit lines are ASCII, so dropping the zero bytes reads them from
- * UTF-16 and UTF-32 in either byte order, also where a script has appended one encoding to another. It also drops the
+ * Splits bytes into lines that end with LF, CRLF or CR. Audit lines are ASCII, so dropping the zero bytes reads them
+ * from UTF-16 and UTF-32 in either byte order, even if a script has appended one encoding to another. It also drops the
  * zeros that logrotate's `copytruncate` can leave at the start of a file.
  *
  * @throws UnreadableError

@@ -2,9 +2,9 @@ import { asciiJson, type AuditLine } from "./line.ts";
 
 /** Receives the reasons why a result may be incomplete. */
 export interface Warnings {
-  /** The input should have had lines that could not be read. */
+  /** Reports that the input should contain lines that could not be read. */
   missing(message: string): void;
-  /** Ordinary operation explains it, such as a log that is full or a member that was killed. */
+  /** Reports a gap that normal operation explains, such as a full log or a killed member. */
   note(message: string): void;
 }
 
@@ -67,7 +67,7 @@ export class Coverage {
       if (gap < 0) repeated += Math.min(last.seq, joined.last.seq) - first.seq + 1;
       if (gap > 0 && this.#overlaps(joined.last, first)) {
         const lines = gap === 1 ? "1 line is" : `${gap} lines are`;
-        // People also pass lines that they have filtered, and their scripts must not fail for that.
+        // Users also pass filtered lines, and that must not make their scripts fail.
         this.#warnings.note(`${memberOf(first)}: ${lines} missing between ${joined.last.time} and ${first.time}`);
       }
       if (last.seq > joined.last.seq) joined.last = last;

@@ -7,7 +7,7 @@ type Decompressor = Gunzip | ZstdDecompress;
 type Chunks = AsyncIterator<Uint8Array, unknown>;
 
 const SIGNATURE_BYTES = 8;
-/** By the first bytes of a file, in hex. pzstd begins with a skippable frame (RFC 8878, section 3.1.2). */
+/** Formats are detected by their first bytes, in hex. pzstd begins with a skippable frame (RFC 8878, section 3.1.2). */
 const READABLE: readonly (readonly [RegExp, () => Decompressor])[] = [
   [/^1f8b/, createGunzip],
   [/^(28b52ffd|5.2a4d18)/, createZstdDecompress],

@@ -13,15 +13,15 @@ const FILE_BYTES_MAX = 4 * MIB;
 const FILES_MIN = 16;
 const RESERVE_BYTES_MAX = 64 * MIB;
 const PAGE_BYTES = MIB / 2;
-/** Some file systems round the times of files. */
+/** Some file systems round modification times. */
 const FILE_TIME_SLACK_MS = 2_000;
 const LINE_FEED = 0x0a;
 const AFTER_ALL = "9999999999-0";
 
 export interface FileSizes {
-  /** Of all files together. */
+  /** The maximum total size of all files. */
   readonly bytesMax: number;
-  /** Free space that is left to the store. */
+  /** The free disk space that is reserved for the store. */
   readonly reserveBytes: number;
 }
 
@@ -30,21 +30,21 @@ export function fileSizes(volumeBytes: number): FileSizes {
   return { bytesMax, reserveBytes: Math.min(RESERVE_BYTES_MAX, bytesMax) };
 }
 
-/** Oldest first. */
+/** Lists the audit files in a directory, oldest first. */
 export async function auditFiles(directory: string): Promise<{ number: number; path: string }[]> {
   const names = (await readdir(directory).catch(unlessMissing)) ?? [];
   const own = names.filter((name) => /^\d{10}\.jsonl$/.test(name)).sort();
   return own.map((name) => ({ number: parseInt(name, 10), path: join(directory, name) }));
 }
 
-/** Numbered files in one directory. None is kept open, so people may move or remove them at any time. */
+/** Writes numbered files in one directory. No file is kept open, so users may move or delete them at any time. */
 export class FileSink implements Sink {
   readonly isReadable = true;
   readonly #directory: string;
   readonly #sizes: FileSizes;
   #full: { readonly path: string; readonly bytes: number }[] = [];
   #number = 1;
-  /** Up to the last whole line of the current file. */
+  /** The length of the current file up to its last complete line. */
   #bytes = 0;
 
   constructor(directory: string, sizes: FileSizes) {
@@ -71,7 +71,7 @@ export class FileSink implements Sink {
   async write(lines: Buffer): Promise<void> {
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     if (this.#bytes >= Math.min(FILE_BYTES_MAX, this.#sizes.bytesMax / FILES_MIN)) {
-      // A power failure may then cost the end of the log, but leaves no gap between its files.
+      // After this sync, a power failure may lose the end of the log but cannot leave a gap between files.
       await this.#atEnd((file) => file.datasync());
       this.#full.push({ path: this.#path, bytes: this.#bytes });
       this.#number += 1;
@@ -101,7 +101,7 @@ export class FileSink implements Sink {
     return join(this.#directory, `${String(this.#number).padStart(10, "0")}.jsonl`);
   }
 
-  /** Opens the current file, and cuts off what a kill or a failed write has left at its end. */
+  /** Opens the current file, and truncates any partial line left by a kill or a failed write. */
   async #atEnd(use: (file: FileHandle) => Promise<void>): Promise<void> {
     await using file = await open(this.#path, "a", 0o600);
     const { size } = await file.stat();
@@ -133,7 +133,7 @@ interface SizedFile {
   readonly size: number;
 }
 
-/** Those that may have lines of this time, oldest first. A file begins when the one before it ends. */
+/** Returns the files that may cover a period, oldest first. Each file begins when the previous one ends. */
 async function filesBetween(directory: string, sinceMs: number, untilMs: number): Promise<SizedFile[]> {
   const all = await auditFiles(directory);
   const stats = await Promise.all(all.map(async ({ path }) => stat(path).catch(unlessMissing)));
@@ -165,10 +165,10 @@ async function pageBefore(files: readonly SizedFile[], last: number, offset: num
   return undefined;
 }
 
-/** Without a last one that is torn. */
+/** Drops the last line if it is incomplete. */
 const linesOf = (page: Buffer): string[] => page.toString().split("\n").slice(0, -1);
 
-/** As `completeLines`, but up to a place. */
+/** Like `completeLines`, but reads backward from an offset. */
 async function completeLinesBefore(path: string, end: number): Promise<{ lines: string[]; start: number }> {
   await using file = await open(path);
   for (let length = PAGE_BYTES; ; length *= 2) {
@@ -180,7 +180,7 @@ async function completeLinesBefore(path: string, end: number): Promise<{ lines: 
   }
 }
 
-/** A page of them, or more where a single line is longer. */
+/** Reads one page of complete lines, or more if a single line is longer than a page. */
 async function completeLines(path: string, start: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   for await (const chunk of createReadStream(path, { start, highWaterMark: PAGE_BYTES }) as AsyncIterable<Buffer>) {

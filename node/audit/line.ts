@@ -1,8 +1,8 @@
-/** What a line of the audit log says, and how it is tied to the line before it. */
+/** The format of an audit line, and the hash chain that links it to the previous line. */
 import { isUtf8 } from "node:buffer";
 import { hash, randomBytes } from "node:crypto";
 
-/** `log`: what the audit log says about itself. */
+/** `log` events describe the audit log itself. */
 export const EVENTS = ["login", "refusal", "admin", "write", "read", "log"] as const;
 export const OUTCOMES = ["ok", "failed", "unknown", "denied"] as const;
 
@@ -19,15 +19,15 @@ export interface AuditEvent {
   readonly user?: string | undefined;
   /** The other users that a JWT matched. The request had their permissions too. */
   readonly otherUsers?: readonly string[] | undefined;
-  /** The id of an API token, which is no secret. */
+  /** The id of an API token, which is not secret. */
   readonly token?: string | undefined;
-  /** The subject by which a JWT has proved the user. */
+  /** The subject of the JWT that authenticated the user. */
   readonly subject?: string | undefined;
   readonly certificate?: string | undefined;
   readonly door?: string | undefined;
   readonly from?: string | undefined;
   readonly keys?: readonly DisplayedRange[] | undefined;
-  /** Of a write: what it compared or returned. */
+  /** The keys that a write compared or returned. */
   readonly keysRead?: readonly DisplayedRange[] | undefined;
   readonly keysOmitted?: number | undefined;
   /** The keys that a write put or deleted, in the branches that ran. Earlier releases did not record them. */
@@ -36,18 +36,18 @@ export interface AuditEvent {
   readonly deleted?: number | undefined;
   /** The first keys that a write deleted, if it deleted a range or revoked a lease. */
   readonly deletedKeys?: readonly string[] | undefined;
-  /** What it concerned besides keys. */
+  /** The object of the request, if it is not a key. */
   readonly target?: object | undefined;
   readonly revision?: number | undefined;
-  /** Of a txn: whether its compares held. */
+  /** Whether the compares of a transaction succeeded. */
   readonly succeeded?: boolean | undefined;
   readonly replayed?: true | undefined;
   readonly trace?: string | undefined;
-  /** How many requests the line stands for. @default 1 */
+  /** The number of requests that the line represents. @default 1 */
   readonly count?: number;
 }
 
-/** The place of a line in its chain. */
+/** The position of a line in its chain. */
 export interface Link {
   readonly chain: string;
   readonly seq: number;
@@ -60,7 +60,7 @@ export interface AuditLine extends AuditEvent, Link {
   readonly previous: string;
 }
 
-/** Begins every line, with the version of the format. No JSON string can contain it. */
+/** The start of every line, including the format version. No JSON string can contain it. */
 export const MARK = '{"audit":1,';
 const HASH_LENGTH = 43;
 const END_LENGTH = ',"hash":""}'.length + HASH_LENGTH;
@@ -70,7 +70,7 @@ export function newChain(): Link {
   return { chain: randomBytes(6).toString("hex"), seq: 0, hash: "0".repeat(HASH_LENGTH) };
 }
 
-/** In ASCII, so that a line survives every code page and cannot drive a terminal. */
+/** Escapes non-ASCII characters, so that a line survives any code page and cannot control a terminal. */
 export function asciiJson(value: unknown): string {
   const escape = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
   return JSON.stringify(value).replace(/[\u007f-\uffff]/g, escape);
@@ -85,7 +85,7 @@ export function chained(previous: Link, fields: string): Link & { readonly text:
   return { chain, seq, hash: digest, text: `${body},"hash":"${digest}"}` };
 }
 
-/** Undefined unless the text is a whole line that fits its own hash. */
+/** Returns undefined unless the text is a complete line that matches its own hash. */
 export function readLine(text: string): AuditLine | undefined {
   const digest = hash("sha256", text.slice(0, -END_LENGTH), "base64url");
   if (!text.startsWith(MARK) || !text.endsWith(`,"hash":"${digest}"}`)) return undefined;
@@ -96,7 +96,7 @@ export function readLine(text: string): AuditLine | undefined {
   }
 }
 
-/** Keys that are long or no text are hashed in either form. */
+/** Long or binary keys are always hashed. */
 export function formatKey(key: Uint8Array, form: KeyForm): string {
   const isDisplayed = form === "plain" && key.length <= PLAIN_KEY_BYTES_MAX && isUtf8(key);
   return isDisplayed ? Buffer.from(key).toString() : hash("sha256", key);

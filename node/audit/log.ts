@@ -6,22 +6,24 @@ import { Repeats } from "./repeats.ts";
 import type { Sink } from "./sink.ts";
 
 const QUEUE_BYTES_MAX = 8 << 20;
-/** Reads and writes leave room, so that a flood of them cannot hide a login or a change of rights. */
+/** Reads and writes have a lower limit, so that a flood of them cannot hide a login or a permission change. */
 const TRAFFIC_BYTES_MAX = 6 << 20;
-/** Hashed in one turn of the event loop. */
+/** This many bytes are hashed in one event loop iteration. */
 const BATCH_BYTES = 512 << 10;
 const GATHER_MS = 20;
 const RETRY_MS = 1_000;
 const CLOSE_MS = 1_000;
 
-/** The audit log of one member. Recording never waits and never fails: what finds no room is dropped and counted. */
+/**
+ * The audit log of one member. Recording never blocks or fails: if the queue is full, events are dropped and counted.
+ */
 export class AuditLog {
   readonly counts = { written: 0, dropped: 0 };
   readonly #member: string;
   readonly #sink: Sink;
   readonly #logger: Logger;
   readonly #repeats = new Repeats((event) => this.record(event));
-  /** Lines get their place in the chain when they are written, so neither a drop nor a failure breaks it. */
+  /** Lines are added to the chain only when they are written, so drops and failures do not break it. */
   readonly #queue: string[] = [];
   #queuedBytes = 0;
   #unreportedDrops = 0;
@@ -46,7 +48,7 @@ export class AuditLog {
     else this.#drop(event.count ?? 1);
   }
 
-  /** For small events that clients can repeat at will. */
+  /** Records a small event that clients can repeat at will, aggregating duplicates. */
   recordFolded(event: AuditEvent): void {
     if (this.#state !== "closed" && !this.#repeats.add(event)) this.#drop(1);
   }
@@ -59,7 +61,7 @@ export class AuditLog {
     return this.#sink.read(query);
   }
 
-  /** Writes what is left, unless the sink fails or takes more than `gracePeriodMs`. */
+  /** Flushes the queue, unless the sink fails or takes longer than `gracePeriodMs`. */
   async close(gracePeriodMs = CLOSE_MS): Promise<void> {
     this.#repeats.endWindow();
     const wasUsed = this.#state === "open";
@@ -76,7 +78,7 @@ export class AuditLog {
   }
 
   #enqueue(event: AuditEvent): void {
-    // Somebody may have pasted a token in place of a name or a key.
+    // A user may have pasted a token instead of a name or a key.
     const own = withoutSecrets(asciiJson(event)).slice(1, -1);
     const fields = `"time":"${new Date().toISOString()}","member":${this.#member},${own}`;
     this.#queue.push(fields);
@@ -106,7 +108,7 @@ export class AuditLog {
     this.#timer = setTimeout(() => void (this.#writing = write()), this.#isFailing ? RETRY_MS : GATHER_MS).unref();
   }
 
-  /** One batch, and more while over `bytes` are waiting. After a failure the lines stay in the queue. */
+  /** Writes one batch, and more while over `bytes` are queued. After a failure, the lines stay in the queue. */
   async #writeWhileOver(bytes: number): Promise<void> {
     try {
       this.#last ??= (await this.#sink.open()) ?? newChain();

@@ -3,7 +3,7 @@ import type { AuditEvent } from "./line.ts";
 const WINDOW_MS = 60_000;
 const DISTINCT_MAX = 1_000;
 
-/** Folds equal events: the first of a minute is written at once, the others become one line with their count. */
+/** Aggregates equal events. The first in a minute is written immediately, and the rest become one line with a count. */
 export class Repeats {
   readonly #write: (event: AuditEvent) => void;
   readonly #seen = new Map<string, { readonly event: AuditEvent; count: number }>();
@@ -14,10 +14,10 @@ export class Repeats {
   }
 
   /**
-   * Strangers can make refusals differ without end, and would push everything else out of the files. So events lose their
-   * details when there are too many different ones.
+   * Unauthenticated clients can cause unlimited distinct rejections, which would push everything else out of the files.
+   * So events lose their details when there are too many distinct ones.
    *
-   * @returns false if there is no room even for that.
+   * @returns false if the limit is reached even without details
    */
   add(full: AuditEvent): boolean {
     const { event, operation, user, outcome, code } = full;

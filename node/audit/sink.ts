@@ -1,13 +1,13 @@
 import type { AuditPage, AuditQuery } from "../contract/audit.ts";
 import type { Link } from "./line.ts";
 
-/** Where the lines go. `open` and `write` are never called while one of them is under way. */
+/** The destination of audit lines. Calls to `open` and `write` never overlap. */
 export interface Sink {
-  /** Whether `read` gives lines back. */
+  /** Whether `read` is supported. */
   readonly isReadable: boolean;
-  /** @returns the last line of an earlier process, if there is one to go on from. */
+  /** Returns the last line of an earlier process, if there is one to continue from. */
   open(): Promise<Link | undefined>;
-  /** Whole lines. After a failure, the next call begins with the same ones. */
+  /** Writes complete lines. After a failure, the next call begins with the same lines. */
   write(lines: Buffer): Promise<void>;
   /** @throws ConcordError */
   read(query: AuditQuery): Promise<AuditPage>;

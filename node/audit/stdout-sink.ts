@@ -7,10 +7,10 @@ import type { Sink } from "./sink.ts";
 const writeSome = promisify(write);
 const FULL_PIPE_PAUSE_MS = 2;
 
-/** Writes past the stream `process.stdout`, which blocks on files and terminals, and ends the process without a reader. */
+/** Bypasses `process.stdout`, which blocks on files and terminals, and crashes the process if its reader is gone. */
 export class StdoutSink implements Sink {
   readonly isReadable = false;
-  /** Of the current lines; a retry goes on from here. */
+  /** The bytes of the current batch that are already written. A retry resumes here. */
   #written = 0;
 
   open(): Promise<undefined> {

@@ -9,7 +9,7 @@ export interface Violation {
   readonly missing?: Pick<AuditLine, "chain" | "seq">;
 }
 
-/** As far as it is intact. */
+/** The intact part of a chain. */
 export interface Chain {
   readonly member: string;
   readonly chain: string;
@@ -17,31 +17,31 @@ export interface Chain {
   readonly lastSeq: number;
   readonly lastHash: string;
   readonly lastPlace: string;
-  /** Requests for which the member says that it wrote no line. */
+  /** The number of requests that the member reported as not recorded. */
   readonly dropped: number;
 }
 
 export interface Verification {
   readonly chains: readonly Chain[];
-  /** Places of lines without an end. Their chain must not go on behind them. */
+  /** The locations of incomplete lines. The chain continues from the line before such a line. */
   readonly torn: readonly string[];
-  /** Places at which a member started without having stopped. It may have lost the lines that it had not written yet. */
+  /** The locations where a member restarted without a clean shutdown, and may have lost unwritten lines. */
   readonly crashes: readonly string[];
-  /** The first one. */
+  /** The first violation. */
   readonly flaw: Violation | undefined;
 }
 
-/** Chains may be interleaved, as in an export of several members. */
+/** Verifies the hash chains. They may be interleaved, as in an export of several members. */
 export async function verify(lines: AsyncIterable<Found>): Promise<Verification> {
   const chains = new Map<string, Chain>();
   const torn: string[] = [];
   const crashes: string[] = [];
-  /** By member, because on standard output a restart begins another chain. */
+  /** This is tracked by member, because on standard output a restart begins a new chain. */
   const running = new Set<string>();
   let flaw: Violation | undefined;
   for await (const { place, line } of lines) {
     if (flaw !== undefined) {
-      // Only the rest can tell whether a missing line is gone or elsewhere.
+      // Only the remaining lines show whether a missing line was removed or moved.
       if (typeof line === "string" || !isMissing(flaw, line)) continue;
       flaw = { kind: "moved", place, message: `this line was moved: it belongs before ${flaw.place}` };
     } else if (line === "torn") torn.push(place);

@@ -1,4 +1,4 @@
-/** What the commands for users, roles, tokens and auth share. */
+/** Helpers shared by the user, role, token and auth commands. */
 import type { AccessClient } from "../client/access-client.ts";
 import type { AdminClient } from "../client/admin-client.ts";
 import type { Caller } from "../contract/access.ts";
@@ -20,8 +20,8 @@ export function withAdmin<T>(options: ClientOptions, use: (admin: AdminClient) =
 }
 
 /**
- * Makes a change, and says so if the caller cannot get in afterwards. The member is asked, because many changes can have
- * that effect: root's first token, for one, ends when root gets a password.
+ * Makes a change, and warns if it locked the caller out. It checks with the member, because many changes can have that
+ * effect. For example, the initial root token is revoked when root gets a password.
  */
 export function changeAccess(
   io: CommandIo,
@@ -41,7 +41,7 @@ export function changeAccess(
   });
 }
 
-/** Repeats a read and its conditional write if somebody else changed the object between them. */
+/** Retries a read and its conditional write if another client changed the object in between. */
 export async function updating<T>(readAndWrite: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -52,7 +52,7 @@ export async function updating<T>(readAndWrite: () => Promise<T>): Promise<T> {
   }
 }
 
-/** @param write - on condition that the object does not exist */
+/** @param write - must be conditional on the object not existing */
 export async function creating<T>(write: Promise<T>, exists: ErrorCode): Promise<T> {
   try {
     return await write;

@@ -12,7 +12,7 @@ interface Input {
   readonly name: string;
   /** A pipe can be read only once. */
   readonly isPipe: boolean;
-  /** The argument that led to it. */
+  /** The command-line argument that named this input or its directory. */
   readonly given: string;
   readonly open: () => AsyncIterable<Uint8Array>;
 }
@@ -83,10 +83,10 @@ async function oldestFirst(inputs: readonly Input[]): Promise<Input[]> {
     else files.push({ input, first });
   }
   files.sort((a, b) => Date.parse(a.first.time) - Date.parse(b.first.time));
-  // A clock may have been set back, so the numbers of the lines decide among the files of one chain.
+  // A clock may have been set back, so sequence numbers determine the order of files within one chain.
   const byNumber = files.toSorted((a, b) => b.first.seq - a.first.seq);
   const ofChain = Map.groupBy(byNumber, ({ first }) => first.chain);
-  // A file without a whole line may hold the last piece of one.
+  // A file without a complete line may hold the last piece of one.
   return [...files.flatMap(({ first }) => ofChain.get(first.chain)?.pop()?.input ?? []), ...empty];
 }
 

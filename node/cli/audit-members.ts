@@ -6,14 +6,14 @@ import { AdminClient } from "../client/admin-client.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { atAnyEndpoint, type ClientOptions, endpointsOf, memberOptions } from "./context.ts";
 
-/** Merged by time; the lines of each member keep their order. A member that does not respond is reported and skipped. */
+/** Merges lines by time, keeping each member's order. A member that does not respond is reported and skipped. */
 export async function* linesOfMembers(
   options: ClientOptions,
   sinceMs: number,
   warnings: Warnings,
 ): AsyncGenerator<Found> {
   const load = (): Promise<typeof AdminClient> => Promise.resolve(AdminClient);
-  // The status that every user may see: an auditor needs no other capability.
+  // Every user may read this status, so an auditor needs no other capability.
   const { health, version } = await atAnyEndpoint(options, load, (admin) => admin.storeStatus());
   if (health === undefined)
     throw new ConcordError("CONCORD_UNIMPLEMENTED", `Concord ${version} has no audit log: upgrade the members`);
@@ -37,7 +37,7 @@ export async function* linesOfMembers(
   }
 }
 
-/** Of the members that answer. */
+/** Maps the ids of the members that respond to their URLs. */
 async function urlsById(urls: readonly string[], options: ClientOptions): Promise<Map<string, string>> {
   const requested = urls.map(async (url) => {
     await using admin = new AdminClient(url, memberOptions(options, url));

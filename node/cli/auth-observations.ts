@@ -36,7 +36,7 @@ export async function observed(options: ClientOptions): Promise<readonly Observe
   }));
   return Promise.all(
     (health?.members ?? []).map(async ({ id, name, clientUrls }) => {
-      // The address that has just worked may be the only way to this member, as behind a forwarded port.
+      // The address that just worked may be the only route to this member, such as through a forwarded port.
       const endpoints = [...(id === memberId ? [url] : []), ...clientUrls].join(",");
       if (endpoints === "") return { name, observations: [], error: "It has not published its client URL yet" };
       try {
@@ -56,7 +56,7 @@ export function isClear({ observations, error }: Observed): boolean {
   return observations.length === 0 && error === undefined;
 }
 
-/** Administrative commands get one line without a count, so that the output does not change by being looked at. */
+/** Administrative commands get one line without a count, so that running this command does not change its output. */
 export function observedText(members: readonly Observed[]): string {
   if (members.every(isClear)) return "No member has seen a request that it would reject\n";
   const rows = members.flatMap(({ name, observations }) =>

@@ -9,19 +9,19 @@ import type { KeyPair } from "../certificates/pki.ts";
 export interface SavedPair {
   readonly certificate: string;
   readonly key: string;
-  /** RFC 3339. */
+  /** The expiry time, in RFC 3339 format. */
   readonly notAfter: string;
 }
 
-/** An authority, and the file of its certificate. */
+/** A CA key pair, and the path of its certificate. */
 export interface CaFiles extends KeyPair {
   readonly path: string;
 }
 
-/** The URI in the certificate of an authority that names the cluster it is for. */
+/** Returns the URI by which a CA certificate identifies its cluster. */
 export const caUri = (clusterUid: string): string => `concord://${clusterUid}/authority`;
 
-/** The cluster that an authority names; undefined for those that other programs made. */
+/** Returns the cluster UID in a CA certificate, or undefined if another program created it. */
 export function clusterOf({ certificate }: KeyPair): string | undefined {
   const found = parseCertificate(certificate).uris.map((uri) =>
     /^concord:\/\/([A-Za-z0-9-]{1,64})\/authority$/.exec(uri),
@@ -30,9 +30,9 @@ export function clusterOf({ certificate }: KeyPair): string | undefined {
 }
 
 /**
- * Writes `name.crt` and `name.key`, the key for its owner's eyes only.
+ * Writes `name.crt` and `name.key`. Only the owner can read the key.
  *
- * @throws ConcordError `CONCORD_FILE_FAILED` when one of them exists: nothing is replaced.
+ * @throws ConcordError `CONCORD_FILE_FAILED` if either file exists
  */
 export function savePair(directory: string, name: string, pair: KeyPair): SavedPair {
   const [certificate, key] = [join(directory, `${name}.crt`), join(directory, `${name}.key`)];
@@ -48,7 +48,7 @@ export function savePair(directory: string, name: string, pair: KeyPair): SavedP
   try {
     writeFileSync(certificate, pair.certificate, { flag: "wx", mode: 0o644 });
   } catch (cause) {
-    // A key without its certificate is of no use, and would be in the way of the next attempt.
+    // A key without its certificate is useless, and would block the next attempt.
     rmSync(key);
     throw failed(`Cannot write the file "${certificate}": ${reasonOf(cause)}`, cause);
   }
@@ -72,16 +72,16 @@ export function readCaFiles({
   return { path: ca, certificate: text(certificate), privateKey: text(key) };
 }
 
-/** The list of revoked certificates in a directory; undefined where there is none. */
+/** Returns the path of the revocation list in a directory, or undefined if there is none. */
 export function revocationsIn(directory: string): string | undefined {
   const path = join(directory, "ca.crl");
   return existsSync(path) ? path : undefined;
 }
 
 /**
- * Adds certificates to the list `ca.crl` that their authority signs.
+ * Adds certificates to the revocation list `ca.crl`, which the CA signs.
  *
- * @throws ConcordError `CONCORD_USAGE` for one that the authority did not sign; the list stays as it is then.
+ * @throws ConcordError `CONCORD_USAGE` if the CA did not sign one of them; the list is then unchanged
  */
 export async function revoke(
   directory: string,
@@ -99,7 +99,7 @@ export async function revoke(
   const { revocationList } = await import("../certificates/revocation-list.ts");
   const before = existsSync(path) ? sourceOf(path) : undefined;
   const { pem, size } = await revocationList(ca, before, serialNumbers);
-  // Members read the whole list or the one before.
+  // The rename is atomic, so members never read a partial list.
   writeFileSync(`${path}.new`, pem, { mode: 0o644 });
   renameSync(`${path}.new`, path);
   return { path, size };

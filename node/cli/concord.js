@@ -1,14 +1,14 @@
 #!/usr/bin/env node
-// The one executable. Concord needs Node.js 24: started on an older one, it hands over to the Node.js 24 that `npm install`
-// has put beside it. It imports nothing itself, because every module that a command does not need delays its start.
+// The launcher of all commands. Concord needs Node.js 24, so on an older version it runs the Node.js 24 that `npm
+// install` downloaded. It has no static imports, because every unneeded module slows startup.
 const NODE_MAJOR = 24;
-/** Commands about Kubernetes: a program of its own. */
+/** The Kubernetes commands are in the operator's program. */
 const OF_OPERATOR = ["operator", "report"];
 /** The hub's program also contains the commands of the store, so it writes the completion scripts. */
 const OF_HUB = ["hub", "completion"];
 const builtin = (name) => process.getBuiltinModule(name);
 
-/** Holds the process id of the launcher in the environment of its child. `service-manager.ts` has a copy of this name. */
+/** This variable passes the launcher's process id to its child. `service-manager.ts` has a copy of the name. */
 const LAUNCHER_VARIABLE = "_CONCORD_LAUNCHER_PID";
 /** The signals that people and service managers send. systemd's watchdog sends SIGABRT. */
 const FORWARDED_SIGNALS = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGABRT", "SIGUSR1", "SIGUSR2", "SIGTERM"];
@@ -23,7 +23,7 @@ else await run();
 
 async function run() {
   if (process.send && process.env[LAUNCHER_VARIABLE]) endWithLauncher();
-  // libuv reads this when it first needs a thread. With its default of 4, a disk sync could wait behind slow DNS lookups.
+  // libuv reads this when it first needs a thread. With the default of 4, DNS lookups could delay a disk sync.
   process.env.UV_THREADPOOL_SIZE ??= "16";
   limitYoungGeneration();
   builtin("node:module").enableCompileCache();
@@ -61,14 +61,14 @@ function programFor(words) {
   return isAboutKubernetes(words) ? "operator" : "node";
 }
 
-/** `console` is when it names a cluster: a word that is neither a flag nor the value of one. */
+/** `console` is a Kubernetes command if it names a cluster, which is any word that is not a flag or a flag's value. */
 function isAboutKubernetes([command, ...words]) {
   const takesValue = (word = "") => /^(-[a-z]|--(?!no-)[a-z-]+)$/.test(word);
   if (command === "console") return words.some((word, at) => !word.startsWith("-") && !takesValue(words[at - 1]));
   return OF_OPERATOR.includes(command);
 }
 
-/** Whoever kills the launcher means its child too, which would otherwise keep its ports and its data directory. */
+/** Exits when the launcher is killed. Otherwise this process would keep its ports and its data directory. */
 function endWithLauncher() {
   const stop = () => process.kill(process.pid, "SIGTERM");
   if (process.connected) process.once("disconnect", stop).channel.unref();
@@ -92,7 +92,7 @@ function endWithNpx() {
   });
 }
 
-/** Runs the command in a child process, and stands in for it towards the parent: see adr/0039. */
+/** Runs the command in a child process, and forwards signals and the exit status: see adr/0039. */
 async function handOver() {
   const [{ spawn }, { existsSync }, { createRequire }, { constants }, { fileURLToPath }] = await Promise.all([
     import("node:child_process"),
@@ -112,7 +112,7 @@ async function handOver() {
   }
   const heapFlags = process.execArgv.filter((flag) => /^--max[-_](old|semi)[-_]space[-_]size=/.test(flag));
   const argv = [...heapFlags, file("./concord.js"), ...process.argv.slice(2)];
-  // The listeners come first, so that no signal can end the launcher alone.
+  // The listeners are installed first, so that no signal can kill the launcher and orphan the child.
   const forward = (signal) => child.kill(signal);
   for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
   const child = spawn(node, argv, {

@@ -18,7 +18,7 @@ export interface Plan {
   readonly affected?: readonly string[];
   /** The number of affected objects, if `affected` lists only the first of them. */
   readonly total?: number;
-  /** A sentence that says how to undo the command, or that it cannot be undone. */
+  /** A sentence that explains how to undo the command, or that it cannot be undone. */
   readonly undo: string;
   /** The fields that `--dry-run --output json` prints. */
   readonly json: object;
@@ -80,7 +80,7 @@ export async function promptYesNo(io: CommandIo, question: string): Promise<bool
   return /^y(es)?$/i.test(line?.trim() ?? "");
 }
 
-/** For the reads of a plan: a user may have the permission to change something but not to read it. */
+/** Wraps the reads of a plan, because a user may have permission to change something but not to read it. */
 export async function unlessDenied<T>(read: Promise<T>): Promise<T | undefined> {
   try {
     return await read;

@@ -17,21 +17,21 @@ import type { Transport } from "../client/session/member-connection.ts";
 import { type ClientTls, clientTlsFromFiles, hasTls, readPemFile } from "../client/client-tls.ts";
 import type { ConnectionOptions } from "../client/http-connection.ts";
 
-/** What a command may touch besides the network. */
+/** A command's access to its environment, other than the network. */
 export interface CommandIo {
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Bytes go out as they are. */
+  /** Bytes are written unchanged. */
   stdout(text: string | Uint8Array): void;
   stderr(text: string): void;
-  /** Shows how far something has come in place of what was shown before, to a person who looks on; empty: nothing more. */
+  /** Replaces the progress line in a terminal. An empty string clears it. */
   progress(text: string): void;
-  /** Everything on standard input. Rejects with `CONCORD_USAGE` when that is more than a command takes. */
+  /** Reads all of standard input. Rejects with `CONCORD_USAGE` if it exceeds the size limit. */
   readStdin(): Promise<Uint8Array>;
-  /** Standard input, if a person types there. */
+  /** Returns standard input if it is a terminal. */
   terminal?(): NodeJS.ReadableStream | undefined;
   /** Whether a person typed this command in a shell. A script is never prompted, even if it has a terminal. */
   wasTyped?(): Promise<boolean>;
-  /** Aborted when somebody asks this process to end; asking for it takes the signals over from Node.js. */
+  /** Returns a signal that aborts on SIGINT or SIGTERM. Calling this replaces Node.js's default handling of them. */
   interrupted(): AbortSignal;
 }
 
@@ -45,17 +45,17 @@ export interface ClientOptions {
   readonly key?: string;
   readonly timeout: string;
   readonly output: OutputFormat;
-  /** From `--user`, `--token-file` or their variables. */
+  /** The credentials from `--user`, `--token-file` or their variables. */
   readonly credentials?: Credentials | undefined;
-  /** Used where there are no credentials. */
+  /** Stored logins are used only if there are no credentials. */
   readonly logins?: StoredLogins | undefined;
 }
 
 export const ENDPOINT_DEFAULT = "http://127.0.0.1:2379";
 
 /**
- * The flags of etcdctl where it has them. `CONCORD_ENDPOINTS`, `CONCORD_CACERT`, `CONCORD_CERT`, `CONCORD_KEY` set them too, and
- * then etcdctl's own variables do.
+ * Adds the connection flags, with etcdctl's names where it has them. They default to `CONCORD_ENDPOINTS`,
+ * `CONCORD_CACERT`, `CONCORD_CERT` and `CONCORD_KEY`, and then to etcdctl's variables.
  */
 export function addEndpointOptions(command: Command, io: CommandIo): Command {
   const { env } = io;
@@ -77,11 +77,11 @@ export function addEndpointOptions(command: Command, io: CommandIo): Command {
   return addOutputOption(command);
 }
 
-/** Where the cluster is, and who asks. */
+/** Adds the connection and credential flags. */
 export function addClientOptions(command: Command, io: CommandIo): Command {
   const request = async (prompt: string): Promise<string> => {
     if (io.terminal?.() !== undefined) return (await import("./password-input.ts")).readPassword(io, prompt);
-    // Standard input belongs to the command: it may be the value of a put.
+    // Standard input is reserved for the command, because it may hold the value of a put.
     const message = "No password was given, and there is no terminal to prompt for one. Set CONCORD_PASSWORD";
     throw new ConcordError("CONCORD_USAGE", message);
   };
@@ -103,13 +103,13 @@ function tokenOfVariable(options: ClientOptions, io: CommandIo): Credentials | u
   return undefined;
 }
 
-/** A script gives what it has not as empty. */
+/** Scripts pass an empty string for a file that they do not have. */
 function tlsFiles({ cacert, cert, key }: ClientOptions): Parameters<typeof clientTlsFromFiles>[0] {
   return { ca: cacert || undefined, cert: cert || undefined, key: key || undefined };
 }
 
 /**
- * @param urls - all that the connection may go to: a stored login is used only if it was made for them
+ * @param urls - every URL that the connection may use; a stored login applies only if it was made for all of them
  * @throws ConcordError `CONCORD_USAGE`
  */
 export function connectionOptions(
@@ -138,7 +138,7 @@ export function memberOptions(options: ClientOptions, url: string): ConnectionOp
 }
 
 /**
- * URLs of members. As etcdctl has it, one may do without a scheme, which is then https where there are certificates.
+ * Returns the member URLs. As in etcdctl, the scheme may be omitted, and then it is https if certificates are given.
  *
  * @throws ConcordError `CONCORD_USAGE`, `CONCORD_INVALID_ARGUMENT`
  */
@@ -156,15 +156,15 @@ export function endpointsOf(options: ClientOptions): readonly string[] {
 }
 
 /**
- * The store of a cluster, at whichever endpoint answers, for a request or a few. They go over REST: for a session, more has to
- * be loaded than the request takes.
+ * Connects to any endpoint that responds, for a few requests. It uses REST, because loading the code for a session
+ * would take longer than the requests.
  */
 export async function withStore<T>(options: ClientOptions, use: (store: Store) => Promise<T>): Promise<T> {
   await using store = await openStore(options, "rest");
   return await use(store);
 }
 
-/** The same for commands that keep running, such as a watch or a lock. */
+/** Like `withStore`, but uses a session, for long-running commands such as a watch or a lock. */
 export async function withSession<T>(options: ClientOptions, use: (store: Store) => Promise<T>): Promise<T> {
   await using store = await openStore(options, undefined);
   return await use(store);
@@ -186,15 +186,15 @@ interface Client {
 type ClientClass<C extends Client> = new (url: string, options: ConnectionOptions) => C;
 
 export interface EndpointChoice {
-  /** The request may be sent again although it may have been carried out. @default false */
+  /** Whether the request may be retried even if it may already have been applied. @default false */
   readonly repeatable?: boolean;
 }
 
 /**
- * Runs `use` against the first member that can be reached. Only a request that certainly was not executed, or that may
- * be repeated, is retried at the next member.
+ * Runs `use` against the first reachable member. A request is retried on the next member only if it was certainly not
+ * applied, or is repeatable.
  *
- * @param load - the class of the client, which is loaded when a command needs it
+ * @param load - loads the client class on demand
  */
 export async function atAnyEndpoint<C extends Client, T>(
   options: ClientOptions,
@@ -219,7 +219,6 @@ export async function atAnyEndpoint<C extends Client, T>(
   throw last;
 }
 
-/** A whole number that a flag or an argument has to be. */
 export function parseInteger(flag: string, text: string, minimum: number): number {
   const value = /^\d{1,15}$/.test(text) ? Number(text) : NaN;
   if (value >= minimum) return value;
@@ -230,7 +229,7 @@ export function optionalNumber(flag: string, text: string | undefined, minimum: 
   return text === undefined ? undefined : parseInteger(flag, text, minimum);
 }
 
-/** As `etcdctl` and this print it; leading zeros may be missing. */
+/** Parses a lease id in hex, as etcdctl and Concord print it. Leading zeros are optional. */
 export function leaseId(flag: string, text: string): bigint {
   if (/^[0-9a-f]{1,16}$/i.test(text)) return leaseOf(text);
   throw new ConcordError("CONCORD_USAGE", `${flag} is "${text}", expected a lease id of up to 16 hex digits`);
@@ -242,7 +241,7 @@ const READ_FAILURES: Readonly<Record<string, string>> = {
   EACCES: "permission denied",
 };
 
-/** What a command reads: a file, or standard input when none is named. */
+/** Reads a file, or standard input if the name is missing or `-`. */
 export async function readInput(io: CommandIo, file: string | undefined): Promise<Uint8Array> {
   if (file === undefined || file === "-") return io.readStdin();
   const { readFile } = await import("node:fs/promises");
@@ -255,7 +254,7 @@ export async function readInput(io: CommandIo, file: string | undefined): Promis
   }
 }
 
-/** The same for JSON that people write. @throws ConcordError that names the line, or the encoding */
+/** Like `readInput`, but parses JSON. @throws ConcordError that names the line or the encoding */
 export async function readJson(io: CommandIo, file: string | undefined): Promise<unknown> {
   const name = file === undefined || file === "-" ? "Standard input" : `The file "${file}"`;
   const text = decodeText(await readInput(io, file), name, "CONCORD_USAGE");

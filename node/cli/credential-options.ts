@@ -19,9 +19,9 @@ export function addCredentialOptions(command: Command): Command {
 }
 
 /**
- * What the flags say or, without them, the variables.
+ * Returns the credentials from the flags or, if there are none, from the variables.
  *
- * @param request - for a password that neither has
+ * @param request - prompts for a password that neither provides
  * @throws ConcordError `CONCORD_USAGE`
  */
 export async function credentialsOf(
@@ -56,7 +56,7 @@ function isGiven({ user = "", tokenFile = "" }: CredentialFlags): boolean {
   return user !== "" || tokenFile !== "";
 }
 
-/** A variable that was set for another program must not make a script stop for a password. */
+/** A variable that was set for etcdctl must not make a script prompt for a password. */
 function ofEtcdctl(env: Env): CredentialFlags {
   const user = variable(env, "ETCDCTL_USER");
   return user?.includes(":") === true || variable(env, "ETCDCTL_PASSWORD") !== undefined ? { user } : {};

@@ -6,8 +6,8 @@ export const loadAdminClient = async (): Promise<typeof AdminClient> =>
   (await import("../client/admin-client.ts")).AdminClient;
 
 /**
- * The leader is busy enough, so followers come first, the most up-to-date one before the others: if the quorum is lost,
- * it has the most data. Members that do not respond come last.
+ * Orders endpoints so that followers come first, to spare the leader. The most up-to-date follower is preferred,
+ * because it has the most data if the quorum is lost. Members that do not respond come last.
  */
 export async function followersFirst(options: ClientOptions): Promise<readonly string[]> {
   const endpoints = endpointsOf(options);

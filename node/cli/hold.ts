@@ -18,10 +18,10 @@ export interface HoldFlags extends ClientOptions {
 
 const EXIT_COMMAND_NOT_FOUND = 127;
 const EXIT_SIGNALLED = 128;
-/** After that a command that was told to end, because its place is lost, is killed. */
+/** After the lock or leadership is lost, the command has this long to exit before it is killed. */
 const STOP_TIMEOUT_MS = 5_000;
 
-/** @param what - is held, for the help. */
+/** @param what - the thing that is held, for the help text */
 export function addHoldOptions(command: Command, what: string): Command {
   return command
     .option("--ttl <duration>", `how long the ${what} remains held after its holder is killed`, "30s")
@@ -29,10 +29,10 @@ export function addHoldOptions(command: Command, what: string): Command {
 }
 
 /**
- * Holds a lock, or the lead of an election, while a command runs, or until Ctrl-C.
+ * Holds a lock or leadership while a command runs, or until Ctrl-C.
  *
- * @param keyVariable - of the command's environment: the key it is held by.
- * @returns the exit status: that of the command.
+ * @param keyVariable - the environment variable that gives the command the held key
+ * @returns the command's exit status
  */
 export async function hold(
   name: string,
@@ -64,12 +64,12 @@ export async function hold(
     if (lost !== undefined) throw lostError(held, lost);
     return 0;
   } finally {
-    // When this fails, it ends with its lease.
+    // If the release fails, the key is deleted when its lease expires.
     await held[Symbol.asyncDispose]().catch(() => undefined);
   }
 }
 
-/** Signals go to the command, and the place is kept until it has ended. A command whose place is lost is told to end. */
+/** Forwards signals to the command, and keeps the lock until it exits. If the lock is lost, the command is stopped. */
 async function run(
   command: readonly string[],
   held: Lock | Leadership,
@@ -80,7 +80,7 @@ async function run(
   const child = spawn(file, parameters, {
     stdio: "inherit",
     env: {
-      // As they were given to this process; `io.env` has lost line ends.
+      // The variables are passed on unchanged, whereas `io.env` has its trailing newlines removed.
       ...process.env,
       [keyVariable]: Buffer.from(held.key).toString("utf8"),
       CONCORD_LEASE_ID: leaseText(held.lease.id),

@@ -19,7 +19,7 @@ export interface LocalMember {
 export const PORT_STEP = 10_000;
 const MEMBERS_MAX = 6;
 
-/** Where the members of a local cluster listen and keep their data. */
+/** Returns the addresses and paths of the members of a local cluster. */
 export function localMembers(options: {
   readonly directory: string;
   readonly members: number;
@@ -47,7 +47,6 @@ export function localMembers(options: {
   });
 }
 
-/** The arguments with which etcd's flags start one of the members. */
 export function memberArguments(member: LocalMember, all: readonly LocalMember[]): string[] {
   return [
     "node",
@@ -62,7 +61,7 @@ export function memberArguments(member: LocalMember, all: readonly LocalMember[]
   ];
 }
 
-/** Starts one member as a process of its own; its output goes to its log file. */
+/** Starts a member as a child process that writes its output to its log file. */
 export function startMember(member: LocalMember, all: readonly LocalMember[]): ChildProcess {
   mkdirSync(member.dataDir, { recursive: true, mode: 0o700 });
   const log = openSync(member.logFile, "a");
@@ -72,7 +71,7 @@ export function startMember(member: LocalMember, all: readonly LocalMember[]): C
     env: {
       MALLOC_ARENA_MAX: "2",
       ...process.env,
-      // The member ends with this process, which alone reports to a service manager.
+      // The member exits with this process, and only this process reports to a service manager.
       [LAUNCHER_VARIABLE]: String(process.pid),
       NOTIFY_SOCKET: "",
     },
@@ -81,7 +80,7 @@ export function startMember(member: LocalMember, all: readonly LocalMember[]): C
   return child;
 }
 
-/** A cluster keeps the members that it was founded with: with others it would wait for them for ever. */
+/** A cluster keeps the members that it was bootstrapped with. With a different set, it could wait forever. */
 export function requireSameMembers(directory: string, members: readonly LocalMember[]): void {
   const found = existsSync(directory) ? readdirSync(directory).filter((name) => /^n\d$/.test(name)) : [];
   if (found.length === 0 || found.length === members.length) return;
@@ -92,7 +91,7 @@ export function requireSameMembers(directory: string, members: readonly LocalMem
   );
 }
 
-/** Rejects when somebody else listens on one of the ports already. */
+/** Rejects if one of the ports is already in use. */
 export async function requireFreePorts(members: readonly LocalMember[]): Promise<void> {
   for (const url of members.flatMap(({ clientUrl, peerUrl }) => [clientUrl, peerUrl])) {
     const { hostname, port } = new URL(url);

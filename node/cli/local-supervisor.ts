@@ -2,12 +2,12 @@ import type { ChildProcess } from "node:child_process";
 import { type LocalMember, startMember } from "./local-cluster.ts";
 
 const RESTART_DELAY_MS = 1_000;
-/** After that a member that does not end is killed. */
+/** A member that has not exited after this time is killed. */
 const STOP_TIMEOUT_MS = 10_000;
 
 /**
- * The processes of a local cluster. One that is killed is started again, as an init system would; one that fails has a
- * reason that stays, so it is left alone, and ends the whole cluster as long as that has not begun.
+ * Supervises the processes of a local cluster. A killed member is restarted, as an init system would do. A failed
+ * member is not, because the cause would persist. Any exit before the cluster is ready stops the whole cluster.
  */
 export class LocalSupervisor {
   readonly #members: readonly LocalMember[];
@@ -18,7 +18,7 @@ export class LocalSupervisor {
   #stopping = false;
   #failed: LocalMember | undefined;
   #onEnded: () => void = () => undefined;
-  /** Resolves when no process is left, and none will be started. */
+  /** Resolves when all processes have exited and none will be restarted. */
   readonly ended = new Promise<void>((resolve) => {
     this.#onEnded = resolve;
   });
@@ -28,7 +28,7 @@ export class LocalSupervisor {
     this.#report = report;
   }
 
-  /** The member because of which the cluster ended. */
+  /** The member whose failure stopped the cluster. */
   get failed(): LocalMember | undefined {
     return this.#failed;
   }
@@ -37,12 +37,12 @@ export class LocalSupervisor {
     for (const member of this.#members) this.#start(member);
   }
 
-  /** The cluster is ready: from now on it outlives a member. */
+  /** Marks the cluster as ready. From now on, it keeps running when a member exits. */
   begin(): void {
     this.#begun = true;
   }
 
-  /** Lets the members end well, and kills those that do not. */
+  /** Stops the members gracefully, and kills those that do not exit in time. */
   stop(): void {
     if (this.#stopping) return;
     this.#stopping = true;

@@ -4,7 +4,7 @@ import { runInNewContext } from "node:vm";
 const CHECK_MS = 25;
 /** Above this much memory, a few large responses cannot use up what the quota leaves free. */
 const SMALL_MEMORY_BYTES = 2 * 1024 ** 3;
-/** Garbage is collected when the process uses more than this share of its memory, and has grown by the next one. */
+/** Garbage is collected when the process uses more than this share of its memory and has grown by `GROWTH_SHARE`. */
 const PRESSURE_SHARE = 5 / 8;
 const GROWTH_SHARE = 1 / 16;
 
@@ -16,8 +16,8 @@ export interface Heap {
 }
 
 /**
- * Collects garbage early in a process that is near a small memory limit. V8 paces its collections by the JavaScript heap
- * and does not know what else the process holds, so the remains of a few large responses could exceed the limit.
+ * Collects garbage early in a process that is near a small memory limit. V8 paces its collections by the JavaScript
+ * heap and does not know what else the process holds, so garbage from a few large responses could exceed the limit.
  */
 export function collectUnderPressure(memoryBytes: number, heap: Heap = v8Heap()): Disposable {
   let lowestBytes = Infinity;

@@ -6,19 +6,19 @@ import { quotedText } from "../contract/text.ts";
 import type { Change, Row as StoreRow } from "../client/store/row.ts";
 import type { CommandIo, OutputFormat } from "./context.ts";
 
-/** For commands that speak to no member; those that do have it among their client options. */
+/** `addEndpointOptions` includes this option, so only commands that do not connect to a member add it themselves. */
 export function addOutputOption(command: Command): Command {
   return command.addOption(
     new Option("-o, --output <format>", "output format").choices(["text", "json"]).default("text"),
   );
 }
 
-/** Prints a result once for programs or once for people. */
+/** Prints a result as JSON or as text. */
 export function print(io: CommandIo, format: OutputFormat, result: unknown, text: () => string): void {
   io.stdout(format === "json" ? `${JSON.stringify(result)}\n` : text());
 }
 
-/** Columns as wide as their widest cell. A cell wider than `widthMax` is complete, and shifts the rest of its row. */
+/** Pads columns to their widest cell. A cell wider than `widthMax` is not truncated, and shifts the rest of its row. */
 export function table(rows: readonly (readonly string[])[], widthMax = Infinity): string {
   const widths: number[] = [];
   for (const row of rows)
@@ -30,22 +30,22 @@ export function table(rows: readonly (readonly string[])[], widthMax = Infinity)
 }
 
 /**
- * Bytes for a terminal: text where it is text without control characters, otherwise base64 with its prefix. A value
- * must not be able to drive somebody's terminal.
+ * Formats bytes as text, or as `base64:…` if they are binary or contain control characters. A stored value must not be
+ * able to control the user's terminal.
  */
 export function formatBytes(row: Partial<Row>, field: "key" | "value"): string {
   const text = field === "key" ? row.keyText : row.valueText;
-  // eslint-disable-next-line no-control-regex -- exactly those are meant; a carriage return does no harm before a line feed
+  // eslint-disable-next-line no-control-regex -- this detects them on purpose; CRLF is harmless
   if (text !== undefined && !/[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f-\u009f]|\r(?!\n)/.test(text)) return text;
   return `base64:${(field === "key" ? row.key : row.value) ?? ""}`;
 }
 
-/** The same for a text that another user may have written. */
+/** Like `formatBytes`, for text that another user may have written. */
 export function formatText(text: string): string {
   return formatBytes(keyJson(Buffer.from(text)), "key");
 }
 
-/** The same for a table or a list, where text of several lines is quoted to keep it on one. */
+/** Like `formatBytes`, but quotes multi-line text so that it fits on one line of a table or list. */
 export function formatLine(row: Partial<Row>, field: "key" | "value"): string {
   const text = formatBytes(row, field);
   return text.includes("\n") ? quotedText(text) : text;
@@ -55,19 +55,19 @@ export function timeText(timeMs: number): string {
   return new Date(timeMs).toISOString().replace(".000", "");
 }
 
-/** Some messages are etcd's, which its clients match on. People need the revision more than the module's name. */
+/** Some messages are etcd's, because its clients match them. Users need the revision more than the `mvcc:` prefix. */
 export function errorMessage({ code, message, details }: ConcordError): string {
   const { compactRevision: oldest } = details;
   const isKnown = code === "CONCORD_COMPACTED" && typeof oldest === "number" && oldest > 0;
   return message.replace(/^mvcc: /, "") + (isKnown ? `; the oldest available revision is ${oldest}` : "");
 }
 
-/** The end of a command's help. @param lines - as they are typed behind `concord` */
+/** Formats the examples at the end of a command's help. @param lines - the arguments after `concord` */
 export function examples(...lines: readonly string[]): string {
   return `\nExamples:\n${lines.map((line) => `  concord ${line}`).join("\n")}`;
 }
 
-/** A row as the REST door shows it. */
+/** Converts an entry to its REST API representation. */
 export function rowJson(row: StoreRow, keysOnly = false): Row {
   const { keyBytes: key, value, createRevision, modRevision, version, lease = 0n, ttlMs, contentType } = row;
   const given = { ...(ttlMs === undefined ? {} : { ttlMs }), ...(contentType === undefined ? {} : { contentType }) };

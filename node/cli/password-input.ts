@@ -2,15 +2,14 @@ import { ConcordError } from "../contract/errors.ts";
 import { decodeText } from "../text/file-text.ts";
 import type { CommandIo } from "./context.ts";
 
-/** Standard input can be read only once, and a command may ask for more than one password. */
+/** Standard input can be read only once, but a command may need more than one password. */
 const unreadLines = new WeakMap<CommandIo, string[]>();
 
 /**
- * Asks for a password at the terminal, without showing what is typed. Without a terminal it takes the next line of
- * standard input.
+ * Prompts for a password without echoing it. Without a terminal, it reads the next line of standard input.
  *
- * @param prompt - such as `Password of web: `
- * @throws ConcordError `CONCORD_USAGE` if the password is empty, `CONCORD_CANCELLED` after Ctrl-C or Ctrl-D.
+ * @param prompt - such as `Password for web: `
+ * @throws ConcordError `CONCORD_USAGE` if the password is empty, `CONCORD_CANCELLED` after Ctrl-C or Ctrl-D
  */
 export async function readPassword(io: CommandIo, prompt: string): Promise<string> {
   const terminal = io.terminal?.();

@@ -19,7 +19,7 @@ export function keysText({ key, keyText, rangeEnd, rangeEndText, prefix }: Permi
   return rangeEndText === "\0" ? `from ${first} on` : `from ${first} to before ${bytesText(rangeEndText, rangeEnd)}`;
 }
 
-/** No key may look like a further line of the role. */
+/** Keys with control characters are encoded, so that a key cannot imitate another line of the role. */
 function bytesText(text: string | undefined, base64 = Buffer.from(text ?? "").toString("base64")): string {
   return text === undefined || /\p{C}/u.test(text) ? `base64:${base64}` : JSON.stringify(text);
 }

@@ -12,16 +12,16 @@ import { stopSignals } from "./signals.ts";
 /** Standard streams for commands whose input or output may not fit into memory. */
 export interface StreamingIo extends CommandIo {
   readonly stdin: () => AsyncIterable<Uint8Array>;
-  /** Resolves when standard output has room for more. */
+  /** Resolves when standard output can accept more data. */
   readonly drained: () => Promise<unknown>;
 }
 
 /** Adds commands to the program. `setStatus` sets the exit status of a command that does not fail with an error. */
 export type Registration = (program: Command, io: StreamingIo, setStatus: (status: number) => void) => void;
 
-/** Commands that are loaded together, when one of them is asked for: a command line starts sooner without the others. */
+/** Commands that are loaded together on demand, so that startup does not pay for the others. */
 export interface CommandGroup {
-  /** What the first argument has to be; none: it is loaded with all others only. */
+  /** The first arguments that select this group. If there are none, it is loaded only with all other groups. */
   readonly names: readonly string[];
   readonly load: () => Promise<Registration>;
 }
@@ -73,11 +73,11 @@ const CLIENT_GROUPS: readonly CommandGroup[] = [
   { names: ["config"], load: async () => (await import("./commands/config.ts")).registerConfig },
   { names: ["cert"], load: async () => (await import("./commands/cert.ts")).registerCert },
   { names: ["bench"], load: async () => (await import("./commands/bench.ts")).registerBench },
-  // It is about all of them.
+  // Completion needs all other commands to be loaded.
   { names: [], load: async () => (await import("./commands/completion.ts")).registerCompletion },
 ];
 
-/** A whole `--flag=value` is like no flag that commander knows: it gets the flag alone, and finds the one that was meant. */
+/** Strips the value from an unknown `--flag=value`, so that commander can suggest the flag that was meant. */
 class ProgramCommand extends Command {
   override createCommand(name?: string): Command {
     return new ProgramCommand(name);
@@ -95,7 +95,7 @@ class ProgramCommand extends Command {
   }
 }
 
-/** The command line with every command, or with those that the first argument asks for. */
+/** Builds the program with the commands that the first argument selects, or with all commands. */
 export async function buildProgram(
   options: ProgramOptions,
   setStatus: (status: number) => void,
@@ -119,11 +119,11 @@ export async function buildProgram(
 }
 
 /**
- * Parses and runs.
+ * Parses and runs a command line. Errors go to standard error as `Failed: …` or `Unknown: …`, or as JSON with `--output
+ * json`.
  *
- * @param argv - without the executable and the script.
- * @returns The exit status: 0, or what the error table says (64 for a wrong command line, 76 when a write may have
- * happened). Errors are one line on standard error, `Failed: …` or `Unknown: …`, or JSON with `--output json`.
+ * @param argv - without the executable and the script
+ * @returns 0, or the exit status from the error table (64 for a usage error, 76 if a write's outcome is unknown)
  */
 export async function runProgram(argv: readonly string[], options: ProgramOptions): Promise<number> {
   let status = 0;
@@ -158,7 +158,7 @@ export async function runProgram(argv: readonly string[], options: ProgramOption
   }
 }
 
-/** What etcdctl takes before its command as well: `concord --endpoints=… put a b`. Each has a value. */
+/** The flags that may precede the command, as in etcdctl: `concord --endpoints=… put a b`. Each takes a value. */
 const CLIENT_OPTION = /^(--(endpoints|cacert|cert|key|user|token-file|timeout|output)|-o)(=.*)?$/s;
 
 function leadingOptions(argv: readonly string[]): readonly string[] {
@@ -167,32 +167,34 @@ function leadingOptions(argv: readonly string[]): readonly string[] {
   return argv.slice(0, end);
 }
 
-/** `put` is one word, `members list` are two: behind them the options of a command are known. */
+/** Counts the words of a command's name (1 for `put`, 2 for `members list`), since its options must follow them. */
 function wordsOfCommand(program: Command, [first, second]: readonly string[]): number {
   const command = program.commands.find((each) => [each.name(), ...each.aliases()].includes(first ?? ""));
   return command?.commands.some((each) => each.name() === second) === true ? 2 : 1;
 }
 
 /**
- * Node.js takes arguments for UTF-8, and puts U+FFFD in place of what is something else, as in a terminal with another code
- * page. That must not become a key. Somebody may mean that very character, so the bytes decide, where the system shows them.
+ * Node.js decodes arguments as UTF-8 and replaces invalid bytes with U+FFFD, which must not end up in a key. A user may
+ * also mean that character, so the raw bytes are checked where the system exposes them.
  */
 function rejectOtherEncodings(argv: readonly string[]): void {
   const wrong = argv.find((each) => each.includes("\ufffd"));
   if (wrong === undefined) return;
-  // Started on an older Node.js, the launcher has read them first.
+  // On an older Node.js, the launcher decoded the arguments first, so its command line is checked too.
   const lines = ["self", process.ppid].map((id) => `/proc/${id}/cmdline`).filter((path) => existsSync(path));
   if (lines.every((path) => isUtf8(readFileSync(path)))) return;
   throw new ConcordError("CONCORD_USAGE", `The argument "${wrong}" is not UTF-8. Set your terminal or script to UTF-8`);
 }
 
-/** Of standard input; the largest value or txn that a member takes is far smaller. */
+/** This is far more than the largest value or transaction that a member accepts by default. */
 const STDIN_BYTES_MAX = 64 * 1024 * 1024;
 
-/** What a shell reports of a program that SIGPIPE has ended: 128 + 13. */
+/** The status that a shell reports for a program killed by SIGPIPE: 128 + 13. */
 const BROKEN_PIPE_STATUS = 141;
 
-/** Node.js ignores SIGPIPE. With this, `concord list | head` ends as every other program does whose reader has gone. */
+/**
+ * Node.js ignores SIGPIPE. This makes `concord list | head` exit like other programs when the reader closes the pipe.
+ */
 export function endWithoutReader(): void {
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code !== "EPIPE") throw error;
@@ -200,7 +202,7 @@ export function endWithoutReader(): void {
   });
 }
 
-/** Standard streams and signals of this process. */
+/** Returns the standard streams and signals of this process. */
 export function processIo(env: CommandIo["env"]): StreamingIo {
   return {
     env,

@@ -1,4 +1,4 @@
-/** The flags that say which rows a command is about: `--prefix`, `--to` and `--where`. */
+/** The flags that select the keys of a command: `--prefix`, `--to` and `--where`. */
 import { Option } from "commander";
 import type { Client } from "../client/connect.ts";
 import type { Selection } from "../client/store/operations.ts";
@@ -12,7 +12,7 @@ export interface RowFlags {
   readonly prefix?: boolean;
   readonly exact?: boolean;
   readonly to?: string;
-  /** As it was typed: parsing and printing it again would round big numbers and drop repeated members. */
+  /** The text as typed, because parsing and reprinting it would round large numbers and drop repeated members. */
   readonly where?: string;
 }
 
@@ -28,7 +28,7 @@ export function toOption(): Option {
 
 export function whereOption(description: string): Option {
   return new Option("--where <json>", description).argParser((text, earlier: string | undefined) => {
-    // With other flags the last one wins. Here that would select more rows than were meant.
+    // For other flags the last value wins, but here that would select more keys than intended.
     if (earlier !== undefined)
       throw new ConcordError("CONCORD_USAGE", '--where is given twice; join the two with {"and": [..., ...]}');
     parseJson(text, "--where", "CONCORD_USAGE");
@@ -37,7 +37,7 @@ export function whereOption(description: string): Option {
 }
 
 /**
- * @param meaning - what the argument is when no flag says otherwise
+ * @param meaning - how to interpret the argument if no flag overrides it
  * @throws ConcordError `CONCORD_USAGE`
  */
 export function selectionOf(argument: string, meaning: "key" | "prefix", { prefix, exact, to }: RowFlags): Selection {

@@ -14,9 +14,9 @@ interface NotifyLogger {
 }
 
 /**
- * Reports the state of this process to systemd, if its unit asks for that with `Type=notify`, `Type=notify-reload` or
- * `WatchdogSec=`. See sd_notify(3) and adr/0039. The start timeout is extended until `ready`, because a member may wait
- * for the rest of its cluster indefinitely.
+ * Reports the state of this process to systemd, if its unit has `Type=notify`, `Type=notify-reload` or `WatchdogSec=`.
+ * See sd_notify(3) and adr/0039. The start timeout is extended until `ready`, because a member may wait for the rest of
+ * its cluster indefinitely.
  */
 export class ServiceManager implements Disposable {
   readonly #socket: string;
@@ -75,7 +75,7 @@ export class ServiceManager implements Disposable {
     }
   }
 
-  /** By default systemd accepts messages only from the process that it started, so a launcher sends them for its child. */
+  /** By default, systemd accepts messages only from the process that it started, so the launcher relays them. */
   #sendDatagram(state: string): void {
     // Node.js has no Unix datagram sockets. If the package loads here, it also loads in the launcher.
     const load = createRequire(import.meta.url);

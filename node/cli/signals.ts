@@ -6,7 +6,7 @@ import { isatty } from "node:tty";
  * signal that follows another one within this time is such a copy, not a second request.
  */
 const DUPLICATE_MS = 500;
-/** logrotate sends one of these to other servers. Node.js would open its debugger for the first and exit on the second. */
+/** logrotate often sends these signals. Node.js would open its debugger on the first and exit on the second. */
 const USER_SIGNALS = ["SIGUSR1", "SIGUSR2"] as const;
 
 /** Returns a function whose every call yields an `AbortSignal` for the next SIGINT or SIGTERM. */

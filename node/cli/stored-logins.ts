@@ -4,7 +4,7 @@ import { readTokenFile } from "../client/credentials.ts";
 import { ConcordError } from "../contract/errors.ts";
 import { variable } from "../text/file-text.ts";
 
-/** The tokens of `concord login`: one file for each endpoint, named after its URL, so no other address ever gets them. */
+/** The tokens of `concord login`. Each endpoint has its own file, so a token is never sent to another address. */
 export class StoredLogins {
   readonly folder: string;
 
@@ -12,14 +12,14 @@ export class StoredLogins {
     this.folder = folder;
   }
 
-  /** Undefined where there is no home directory, as in many containers. */
+  /** Returns undefined if there is no home directory, as in many containers. */
   static of(env: Readonly<Record<string, string | undefined>>): StoredLogins | undefined {
     const home = variable(env, "HOME", "USERPROFILE") ?? "";
     const base = [env["XDG_CONFIG_HOME"] ?? "", join(home, ".config")].find((path) => isAbsolute(path));
     return base === undefined ? undefined : new StoredLogins(join(base, "concord", "logins"));
   }
 
-  /** The token that was stored for all of these endpoints. @throws ConcordError `CONCORD_FILE_FAILED` */
+  /** Returns the token if the same one is stored for all endpoints. @throws ConcordError `CONCORD_FILE_FAILED` */
   tokenFor(endpoints: readonly string[]): string | undefined {
     const files = endpoints.map((url) => this.#fileOf(url));
     if (!files.every((file) => existsSync(file))) return undefined;
@@ -31,7 +31,7 @@ export class StoredLogins {
   store(endpoints: readonly string[], token: string): void {
     this.#change(() => {
       mkdirSync(this.folder, { recursive: true, mode: 0o700 });
-      // A command that starts meanwhile reads the old token or the new one, never a part.
+      // The rename is atomic, so a concurrent command never reads a partial token.
       const draft = join(this.folder, `.${crypto.randomUUID()}`);
       try {
         for (const url of endpoints) {

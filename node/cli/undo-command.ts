@@ -17,7 +17,7 @@ export function commandLine(
   return ["concord", name, ...words.map(shellWord)].join(" ");
 }
 
-/** The command that undoes the changes to a selection after revision `before`, up to `until`. */
+/** Returns the command that undoes the changes to a selection after revision `before`, up to `until`. */
 export function revertCommand(
   io: CommandIo,
   options: ClientOptions & { readonly where?: string },

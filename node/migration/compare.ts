@@ -10,30 +10,30 @@ import type { EtcdSource } from "./etcd-source.ts";
 import { nameOf } from "./migrate.ts";
 
 export interface CompareOptions {
-  /** What was added to every revision when the backup was restored. */
+  /** The amount that was added to every revision when the backup was restored. */
   readonly revisionBump: number;
   readonly report: (text: string) => void;
 }
 
 export interface Comparison {
-  /** Of the cluster, at which it was compared. */
+  /** The cluster revision that was compared. */
   readonly revision: number;
   readonly keys: number;
   readonly differences: number;
-  /** The first of them, in words. */
+  /** Descriptions of the first differences. */
   readonly named: readonly string[];
 }
 
 const NAMED_MAX = 10;
 const PAGE_ROWS = 1_000;
-/** Everything from the key on. */
+/** This range end includes all following keys. */
 const OPEN_END = Uint8Array.of(0);
 
 /**
- * Holds every row of a backup against those that a cluster had at the same revision: keys, values, revisions, versions and
- * leases. The cluster may have gone on since.
+ * Compares every entry of a backup with a cluster at the same revision: keys, values, revisions, versions and leases.
+ * The cluster may have advanced since then.
  *
- * @throws ConcordError `CONCORD_FILE_FAILED`, `CONCORD_COMPACTED` when the cluster has forgotten that revision
+ * @throws ConcordError `CONCORD_FILE_FAILED`, or `CONCORD_COMPACTED` if the cluster has compacted that revision
  */
 export async function compare(
   location: BackupLocation,
@@ -42,7 +42,7 @@ export async function compare(
 ): Promise<Comparison> {
   const { machine } = await loadSnapshotFile(location);
   const { revisionBump, report } = options;
-  // An etcd that was compacted up to its newest revision is two behind its backup, and has all that is in it.
+  // If etcd was compacted at its newest revision, its backup is two revisions ahead but has the same data.
   const revision = Math.min(machine.revision + revisionBump, (await source.now()).revision);
   const named: string[] = [];
   let differences = 0;
@@ -81,7 +81,7 @@ function* rowsOf(machine: Machine): Generator<KeyValue, undefined> {
     const { rows } = result.reply;
     ({ more } = result.reply);
     yield* rows;
-    // The first key behind the last one.
+    // This is the smallest key after the last one.
     key = Buffer.concat([rows.at(-1)?.key ?? key, Uint8Array.of(0)]);
   }
 }

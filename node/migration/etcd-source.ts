@@ -10,7 +10,7 @@ import { KeyWalk } from "./key-walk.ts";
 import { type ChannelOptions, GrpcChannel, type Method, rejection } from "./grpc-channel.ts";
 
 export interface EtcdOptions extends ChannelOptions {
-  /** `http(s)://host:port`; any member will do, and the next one when it is lost. */
+  /** URLs of the form `http(s)://host:port`. If a member fails, the next one is used. */
   readonly endpoints: readonly string[];
   readonly user?: { readonly name: string; readonly password: string } | undefined;
 }
@@ -44,13 +44,13 @@ interface WatchResponse {
 }
 
 const FIRST_KEY = Buffer.of(0);
-/** Everything from the key on. */
+/** This range end includes all following keys. */
 const OPEN_END = Buffer.of(0);
-/** What a page is to have. etcd limits rows, not bytes, so the rows before say how many to ask for. */
+/** The target size of a page. etcd limits the number of keys, so each limit is estimated from the previous page. */
 const PAGE_BYTES = 4 << 20;
 const PAGE_ROWS_FIRST = 100;
 const PAGE_ROWS_MAX = 10_000;
-/** Leases that are asked for at a time. */
+/** The number of concurrent lease lookups. */
 const LEASES_AT_ONCE = 64;
 const ATTEMPTS = 10;
 const RETRY_MS = 500;
@@ -67,7 +67,7 @@ const USER = method("Auth", "UserGet");
 const ROLES = method("Auth", "RoleList");
 const ROLE = method("Auth", "RoleGet");
 
-/** A cluster that speaks etcd's API, as it is read: nothing here changes it. */
+/** A read-only client for a cluster that serves etcd's API. */
 export class EtcdSource {
   readonly #options: EtcdOptions;
   #channel: GrpcChannel | undefined;
@@ -85,14 +85,14 @@ export class EtcdSource {
     this.#channel = undefined;
   }
 
-  /** The newest revision, by a quorum. */
+  /** Returns the current revision, using a linearizable read. */
   async now(): Promise<{ readonly revision: number; readonly clusterId: string }> {
     const { header } = await this.#range({ key: FIRST_KEY, limit: 1 });
     const clusterId = BigInt(header.cluster_id).toString(16).padStart(16, "0");
     return { revision: numberOf(header.revision), clusterId };
   }
 
-  /** Whether a revision can be read, rather than being compacted. */
+  /** Returns false if the revision has been compacted. */
   async has(revision: number): Promise<boolean> {
     try {
       await this.#range({ key: FIRST_KEY, limit: 1, revision });
@@ -103,7 +103,7 @@ export class EtcdSource {
     }
   }
 
-  /** All rows of a revision, in the order of their keys. @throws ConcordError `CONCORD_COMPACTED` */
+  /** Yields all entries at a revision, in key order. @throws ConcordError `CONCORD_COMPACTED` */
   async *pages(revision: number): AsyncGenerator<readonly ImportedRow[]> {
     const walk = new KeyWalk();
     let limit = PAGE_ROWS_FIRST;
@@ -125,7 +125,7 @@ export class EtcdSource {
   }
 
   /**
-   * What happened from a revision on, all changes of a revision together. Does not end.
+   * Yields the changes from a revision onward, one revision at a time, indefinitely.
    *
    * @throws ConcordError `CONCORD_COMPACTED`
    */
@@ -162,7 +162,7 @@ export class EtcdSource {
         }
         together.push({ type: type === "PUT" ? "put" : "delete", row });
       }
-      // The rest of a revision may come in the next part.
+      // The revision may continue in the next fragment.
       if (fragment || together.length === 0) continue;
       yield together;
       together = [];
@@ -170,9 +170,9 @@ export class EtcdSource {
   }
 
   /**
-   * All leases with what is left of them.
+   * Yields all leases with their remaining time.
    *
-   * @param known - asked for by their ids: the list is that of one member, which may be behind, but the leader knows them
+   * @param known - also looked up by id, because the list comes from one member, which may lag behind the leader
    */
   async *leases(known: Iterable<bigint>): AsyncGenerator<readonly ImportedLease[]> {
     const { leases } = await this.#request<{ readonly leases: readonly { readonly ID: string }[] }>(LEASES, {});
@@ -202,10 +202,10 @@ export class EtcdSource {
   async #lease(id: string): Promise<ImportedLease | undefined> {
     type Reply = { readonly TTL: string; readonly grantedTTL: string };
     const { TTL: left, grantedTTL: granted } = await this.#request<Reply>(TIME_TO_LIVE, { ID: id });
-    // It ended since.
+    // The lease has expired or been revoked since it was listed.
     if (Number(left) < 0) return undefined;
     const ttlSeconds = Number(granted);
-    // etcd rounds down; nobody's lease is to end early.
+    // etcd rounds down, and no lease should expire early.
     return { id: BigInt(id), ttlSeconds, leftSeconds: Math.min(Number(left) + 1, ttlSeconds) };
   }
 
@@ -225,7 +225,7 @@ export class EtcdSource {
     }
   }
 
-  /** Nothing that is asked here changes anything, so it may be asked again: of the next member, or with a new token. */
+  /** All requests are reads, so they can safely be retried on the next member or with a new token. */
   async #recover(error: unknown, used: GrpcChannel, attempt: number): Promise<void> {
     if (!ConcordError.is(error) || attempt >= ATTEMPTS) throw error;
     if ((error.code === "CONCORD_TOKEN_INVALID" || error.code === "CONCORD_UNAUTHENTICATED") && this.#token !== "") {
@@ -233,21 +233,21 @@ export class EtcdSource {
       return;
     }
     if (!error.retryable) throw error;
-    // Others may have lost the same connection, and have another one already.
+    // A concurrent request may already have replaced the failed connection.
     if (used !== this.#channel) return;
     this.close();
     this.#endpoint += 1;
     if (this.#endpoint % this.#options.endpoints.length === 0) await delay(RETRY_MS);
   }
 
-  /** Tokens of etcd end when they were not used for some minutes. */
+  /** This runs before every request, because etcd's tokens expire after a few idle minutes and must be replaced. */
   async #authenticate(channel: GrpcChannel): Promise<void> {
     if (this.#user === undefined || this.#token !== "") return;
     try {
       const { token } = await channel.unary<{ readonly token: string }>(AUTHENTICATE, this.#user, "");
       this.#token = token;
     } catch (error) {
-      // As with etcdctl, a name does no harm where there are no users.
+      // As in etcdctl, credentials are ignored if auth is disabled.
       if (!ConcordError.is(error)) throw error;
       if (error.code !== "CONCORD_UNIMPLEMENTED" && !error.message.endsWith("authentication is not enabled"))
         throw error;

@@ -10,18 +10,18 @@ export type Method = MethodDefinition;
 
 export interface ChannelOptions {
   readonly tls: ClientTls;
-  /** Longest time in which nothing comes, milliseconds. */
+  /** The longest time to wait without receiving data. */
   readonly timeoutMs: number;
-  /** Ends every call. */
+  /** Aborts all calls. */
   readonly signal: AbortSignal;
 }
 
-/** Of one answer. What asks for more gets fewer rows at a time. */
+/** The maximum size of a response. The caller retries a larger one with fewer keys. */
 const MESSAGE_BYTES_MAX = 512 << 20;
-/** As much may be under way before the server hears from us: an answer comes in one go. */
+/** The flow-control window is large enough for a typical response to arrive without waiting for an update. */
 const WINDOW_BYTES = 16 << 20;
 
-/** gRPC calls to one server of somebody else, over one connection. Nothing is retried here. */
+/** Makes gRPC calls to an external server over one connection, without retries. */
 export class GrpcChannel {
   readonly #url: string;
   readonly #options: ChannelOptions;
@@ -35,25 +35,25 @@ export class GrpcChannel {
       ...(url.startsWith("https:") ? clientMaterial(options.tls) : {}),
       settings: { enablePush: false, initialWindowSize: WINDOW_BYTES },
     });
-    // Its calls fail then, and say why.
+    // Each call reports the session's error itself.
     this.#session.on("error", () => undefined);
     this.#session.once("connect", () => {
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(WINDOW_BYTES);
     });
   }
 
-  /** The only answer to a request. Rejects as `stream` does. */
+  /** Returns the single response to a request. Fails like `stream`. */
   async unary<Response>(method: Method, request: object, token: string): Promise<Response> {
     for await (const response of this.stream<Response>(method, request, token)) return response;
     throw new ConcordError("CONCORD_UNREACHABLE", `${this.#url} sent no response to ${method.path}`);
   }
 
   /**
-   * The responses to a request. The call ends when the consumer stops reading.
+   * Yields the responses to a request. The call ends when the consumer stops reading.
    *
-   * @param token - of a user; empty for none
-   * @throws ConcordError with the code that the server's text has in Concord; `CONCORD_UNREACHABLE`, `CONCORD_TIMEOUT`,
-   * `CONCORD_CANCELLED`, `CONCORD_REQUEST_TOO_LARGE` for an answer that is
+   * @param token - the user's token, or an empty string
+   * @throws ConcordError with the code that matches the server's message, or `CONCORD_UNREACHABLE`, `CONCORD_TIMEOUT`,
+   * `CONCORD_CANCELLED`, or `CONCORD_REQUEST_TOO_LARGE` for an oversized response
    */
   async *stream<Response>(method: Method, request: object, token: string): AsyncGenerator<Response> {
     const { signal, timeoutMs } = this.#options;
@@ -77,7 +77,7 @@ export class GrpcChannel {
       });
       const status = statusOf(stream);
       stream.write(frameMessage(method.requestSerialize(request)));
-      // A watch lasts as long as its client may say more.
+      // A watch stays open only while its request stream does.
       if (!method.requestStream) stream.end();
       const reader = new MessageReader(MESSAGE_BYTES_MAX);
       for await (const chunk of stream as AsyncIterable<Buffer>) {
@@ -108,7 +108,7 @@ export class GrpcChannel {
   }
 }
 
-/** The headers that end a call: behind the answers, or in place of them. */
+/** Returns the final headers of a call: the trailers, or the response headers if there are no trailers. */
 function statusOf(stream: ClientHttp2Stream): Promise<IncomingHttpHeaders> {
   return new Promise((resolve) => {
     let last: IncomingHttpHeaders = {};
@@ -119,7 +119,7 @@ function statusOf(stream: ClientHttp2Stream): Promise<IncomingHttpHeaders> {
   });
 }
 
-/** Codes of google.rpc.Code whose texts are free. */
+/** Maps google.rpc.Code values to error codes, for messages that the error table does not know. */
 const CODES: Readonly<Record<number, ErrorCode>> = {
   [STATUS.cancelled]: "CONCORD_CANCELLED",
   [STATUS.deadlineExceeded]: "CONCORD_TIMEOUT",
@@ -143,9 +143,9 @@ function rejectBad(headers: IncomingHttpHeaders): void {
 }
 
 /**
- * What a text of etcd means: the error table has the same ones.
+ * Converts an etcd error by its message, since the error table uses the same messages.
  *
- * @param code - google.rpc.Code, for texts that it does not have
+ * @param code - the google.rpc.Code, which is used for other messages
  */
 export function rejection(text: string, code: number): ConcordError {
   const own = text.startsWith(PREFIX) ? text.slice(PREFIX.length) : text;

@@ -3,7 +3,7 @@ import { KeyWalk } from "./key-walk.ts";
 
 const LIMIT = 100;
 
-/** Walks through keys as etcd gives them. @returns what was read, and the keys of all ranges that were asked for. */
+/** Walks the keys against a model of etcd. Returns the keys that were read, and how many etcd had to count. */
 function walk(keys: readonly Buffer[]): { readonly read: readonly Buffer[]; readonly counted: number } {
   const read: Buffer[] = [];
   let counted = 0;
@@ -21,7 +21,7 @@ function walk(keys: readonly Buffer[]): { readonly read: readonly Buffer[]; read
   return { read, counted };
 }
 
-/** How many keys come before one. */
+/** Returns the number of keys that sort before `key`. */
 function locationOf(keys: readonly Buffer[], key: Buffer): number {
   let [low, high] = [0, keys.length];
   while (low < high) {

@@ -1,37 +1,37 @@
-/** A range of keys as etcd's API has it: an end of one zero byte is none. */
+/** A key range in etcd's API. An end of one zero byte means that the range is unbounded. */
 export interface WalkRange {
   readonly key: Buffer;
   readonly range_end: Buffer;
 }
 
-/** What etcd says of a range. */
+/** etcd's response for a range. */
 export interface WalkResponse {
-  /** Keys from the beginning of the range on, in order, at most `limit`. */
+  /** The first keys of the range, in order, up to `limit`. */
   readonly keys: readonly Buffer[];
   readonly limit: number;
-  /** Keys in the whole range. */
+  /** The number of keys in the entire range. */
   readonly count: number;
 }
 
 const FIRST_KEY = Buffer.of(0);
 const OPEN_END = Buffer.of(0);
-/** A range may hold so many pages; one with less than an eighth of a page is too small. */
+/** A range is narrowed if it holds more than this many pages, and widened if it holds less than an eighth of one. */
 const PAGES_MAX = 16;
 const PAGE_SHARE = 8;
 
 /**
- * Walks all keys in ranges of a few pages, because etcd counts the keys of the whole range on every request, whatever
- * the limit, and blocks writers meanwhile: with a million keys, a quarter of a second per page.
+ * Walks all keys in ranges of a few pages. On every request, etcd counts all keys in the range regardless of the limit,
+ * and blocks writers while it does. With a million keys, that takes a quarter of a second per page.
  *
- * A range is what begins as its first key does, with as many bytes as turn out well.
+ * Each range covers the keys that share a prefix with its first key. The prefix length adapts to the key density.
  */
 export class KeyWalk {
   #key: Buffer = FIRST_KEY;
-  /** Bytes that the keys of the range have in common with the first. */
+  /** The length of the prefix that the keys in the range share with the first one. */
   #common = 0;
   #done = false;
 
-  /** Undefined at the end. */
+  /** The next range to read, or undefined when the walk is complete. */
   get range(): WalkRange | undefined {
     return this.#done ? undefined : { key: this.#key, range_end: endOf(this.#key.subarray(0, this.#common)) };
   }
@@ -39,7 +39,7 @@ export class KeyWalk {
   advance({ keys, limit, count }: WalkResponse): void {
     const [first, last] = [keys[0], keys.at(-1)];
     if (first !== undefined && last !== undefined && count > keys.length) {
-      // The first key behind the last one.
+      // This is the smallest key after the last one.
       this.#key = Buffer.concat([last, Buffer.of(0)]);
       if (count > PAGES_MAX * limit) this.#common = Math.max(this.#common, commonLength(first, last)) + 1;
       return;
@@ -51,7 +51,7 @@ export class KeyWalk {
   }
 }
 
-/** The first key behind all that begin with a prefix. */
+/** Returns the smallest key after all keys with a prefix. */
 function endOf(prefix: Buffer): Buffer {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length -= 1;

@@ -15,38 +15,39 @@ import type { EtcdSource } from "./etcd-source.ts";
 import { type CopiedUsers, copyUsers } from "./users.ts";
 
 export interface MigrationOptions extends Replacing {
-  /** What is written meanwhile is followed until this aborts; then the file is written. */
+  /** Ongoing writes are followed until this aborts, and then the backup is written. */
   readonly until: AbortSignal;
-  /** Cancels all of it. */
+  /** Cancels the migration. */
   readonly signal: AbortSignal;
-  /** Told what is going on, for a person who looks on. */
+  /** Receives progress messages. */
   readonly report: (text: string) => void;
-  /** All rows are here, and what is written meanwhile is being followed. */
+  /** Called when all keys are copied and the migration starts to follow ongoing writes. */
   readonly following: () => void;
 }
 
-/** Its cluster is the one that it came from. */
+/** The result of a migration. Its cluster id is that of the source. */
 export interface Migrated extends SavedBackup, CopiedUsers {
   readonly keys: number;
   readonly leases: number;
-  /** Of all rows in a member's memory. */
+  /** The memory that a member needs for all entries. */
   readonly databaseBytes: number;
-  /** The longest key or value. */
+  /** The length of the longest key or value. */
   readonly longestBytes: number;
 }
 
-/** etcd may compact while rows are being copied: if compaction overtakes the copy, it restarts. */
+/** If etcd's compaction overtakes the copy, the copy restarts. */
 const ATTEMPTS = 5;
 const FOLLOW_PERIOD_MS = 500;
 const NAMED_MAX = 10;
 const FIRST_TERM = 1;
 
 /**
- * Makes a backup of Concord from a running etcd: every row with its revisions, version and lease, the leases with the time
- * that they have left, users and roles, and the newest revision. Nothing is written before all of it is here.
+ * Creates a Concord backup from a running etcd: every key with its revisions, version and lease, the leases with their
+ * remaining time, users and roles, and the newest revision. Nothing is written until all data has been read.
  *
- * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` and `CONCORD_TOO_MANY_LEASES` for what Concord cannot keep,
- * `CONCORD_COMPACTED` when etcd compacts faster than it can be read, `CONCORD_CANCELLED`; those of the cluster and the place
+ * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` or `CONCORD_TOO_MANY_LEASES` for data beyond Concord's limits,
+ * `CONCORD_COMPACTED` if etcd compacts faster than it can be read, `CONCORD_CANCELLED`, or an error from the cluster or
+ * the backup location
  */
 export async function migrate(
   source: EtcdSource,
@@ -63,7 +64,7 @@ export async function migrate(
     const { revision, keys, leases, bytes: databaseBytes } = store.stats;
     info = { clusterId, revision, keys, leases, databaseBytes, longestBytes, ...copied };
   }
-  // The place is opened first: what was followed for hours must not end at one that cannot be written.
+  // The location is opened first, so that hours of following changes cannot end at an unwritable destination.
   const stored = new Measured(packed(location, backup()));
   await location.write(stored, guard);
   if (info === undefined)
@@ -94,7 +95,7 @@ async function imported(source: EtcdSource, options: MigrationOptions): Promise<
 
 async function importOnce(source: EtcdSource, options: MigrationOptions): Promise<Imported> {
   const { revision, clusterId } = await source.now();
-  // One revision back, so that the changes of the newest one are among those that follow.
+  // Starting one revision back includes the newest revision's changes in the history.
   const base = revision > 1 && (await source.has(revision - 1)) ? revision - 1 : revision;
   const store = new ImportedStore(decompressValue, base);
   const lengths = new Lengths();
@@ -118,7 +119,7 @@ async function importOnce(source: EtcdSource, options: MigrationOptions): Promis
   return { clusterId, store, longestBytes: lengths.longest };
 }
 
-/** Takes what was written up to now. */
+/** Applies all changes up to the current revision. */
 async function follow(source: EtcdSource, store: ImportedStore, lengths: Lengths): Promise<void> {
   const { revision } = await source.now();
   if (revision <= store.revision) return;
@@ -156,18 +157,18 @@ async function* snapshotOf(
       yield chunk;
     }
     report(`Writing: ${bytes >>> 20} MiB`);
-    // Signals and sockets have their turn.
+    // Yield to the event loop, so that signals and sockets are handled.
     await delay(0);
   }
 }
 
-/** How long keys and values are, and which ones no member takes. */
+/** Tracks the longest key or value, and the entries that exceed Concord's hard limits. */
 class Lengths {
   longest = 0;
   readonly #named: string[] = [];
   #count = 0;
 
-  /** @returns whether a member takes the row */
+  /** Returns whether the entry is within the limits. */
   add({ key, value }: ImportedRow): boolean {
     this.longest = Math.max(this.longest, key.length, value.length);
     if (key.length <= LIMIT_CEILINGS.keyBytesMax && value.length <= LIMIT_CEILINGS.valueBytesMax) return true;
@@ -176,7 +177,7 @@ class Lengths {
     return false;
   }
 
-  /** @throws ConcordError `CONCORD_REQUEST_TOO_LARGE`, which names the first of them */
+  /** @throws ConcordError `CONCORD_REQUEST_TOO_LARGE` that lists the first oversized entries */
   check(): void {
     if (this.#count === 0) return;
     const { keyBytesMax, valueBytesMax } = LIMIT_CEILINGS;

@@ -13,8 +13,8 @@ export interface CopiedUsers {
 }
 
 /**
- * Copies users and roles. etcd does not reveal passwords, so auth stays off. What cannot be copied is reported and does
- * not fail the migration: somebody who may read all keys may still move them.
+ * Copies users and roles. etcd does not reveal passwords, so auth stays off. Anything that cannot be copied is reported
+ * without failing the migration, so that a user with only read access can still migrate the keys.
  */
 export async function copyUsers(source: EtcdSource, store: ImportedStore): Promise<CopiedUsers> {
   const copied = { role: new Set<string>(), user: new Set<string>() };

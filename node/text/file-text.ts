@@ -1,13 +1,11 @@
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 
 /**
- * The text of a file that a person, an editor or a script wrote. UTF-8 and UTF-16 are read, with their marks or without;
- * everything else is refused, because a guess at a code page would put other characters into the store.
+ * Decodes a text file in UTF-8 or UTF-16, with or without a byte order mark. Other encodings are rejected, because
+ * guessing a code page could store the wrong characters. Line endings are preserved.
  *
- * Line ends stay as they are.
- *
- * @param name - what the bytes are, for the message: `The file "txn.json"`
- * @throws ConcordError with `code`: it names the encoding, or the line of the first byte that cannot be read.
+ * @param name - describes the input in messages, such as `The file "txn.json"`
+ * @throws ConcordError with `code`, naming the encoding or the line of the first invalid byte
  */
 export function decodeText(bytes: Uint8Array, name: string, code: ErrorCode = "CONCORD_FILE_FAILED"): string {
   const reject = (reason: string): ConcordError => new ConcordError(code, `${name} ${reason}; save it as UTF-8`);
@@ -26,9 +24,9 @@ export function decodeText(bytes: Uint8Array, name: string, code: ErrorCode = "C
 }
 
 /**
- * Takes the line end off the variables of a process. An env file of Windows leaves a carriage return at the end of a value, and a
- * Secret that was made with `echo` a line feed: neither belongs to any path, token or name. They are changed in place, because
- * libraries read `process.env` themselves.
+ * Strips trailing newlines from environment variables. A Windows env file leaves a carriage return, and a Secret
+ * created with `echo` leaves a line feed. Neither belongs in a path, token or name. The variables are changed in place,
+ * because libraries read `process.env` directly.
  */
 export function cleanEnvironment<Env extends Record<string, string | undefined>>(env: Env): Env {
   for (const [name, value] of Object.entries(env)) {
@@ -38,7 +36,7 @@ export function cleanEnvironment<Env extends Record<string, string | undefined>>
   return env;
 }
 
-/** The first of these variables that has a value: Compose and manifests set one that has none to the empty text. */
+/** Returns the first non-empty variable, because Compose and manifests pass unset variables as empty strings. */
 export function variable(
   env: Readonly<Record<string, string | undefined>>,
   ...names: readonly string[]
@@ -50,7 +48,7 @@ const LINE_FEED = 0x0a;
 
 type Encoding = "utf-8" | "utf-16le" | "utf-16be" | "utf-32";
 
-/** By the mark at the beginning, or by the zero bytes of a first character from ASCII, as YAML 1.2 (§5.2) has it. */
+/** Detects the encoding from the byte order mark or the zero bytes of a leading ASCII character (YAML 1.2, §5.2). */
 export function encodingOf(bytes: Uint8Array): Encoding {
   const [a, b, c, d] = bytes;
   if (a === 0xff && b === 0xfe) return c === 0 && d === 0 ? "utf-32" : "utf-16le";
@@ -61,9 +59,9 @@ export function encodingOf(bytes: Uint8Array): Encoding {
   return "utf-8";
 }
 
-/** Where the first character begins that is not UTF-8. */
+/** Returns the offset of the first invalid UTF-8 sequence. */
 function firstWrongByte(bytes: Uint8Array): number {
-  // A character that the end cuts off is left out.
+  // Streaming mode omits a character that is truncated at the end.
   const complete = (length: number): number | undefined => {
     try {
       const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

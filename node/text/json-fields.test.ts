@@ -123,7 +123,7 @@ test("a merge keeps every change outside of conflicts, and never undoes a field 
       const isTouched = own!.get(path) !== old!.get(path);
       const side = conflict?.kept ?? (isTouched ? "mine" : "theirs");
       expect(result!.get(path), context).toBe((side === "mine" ? own : their)!.get(path));
-      // Only a conflict may drop a change of theirs, and by default never in favour of a value that I left as it was.
+      // Only a conflict may drop one of their changes, and by default never for a value that was not edited locally.
       if (their!.get(path) !== old!.get(path) && result!.get(path) !== their!.get(path))
         expect(conflict !== undefined && (isTouched || !own!.has(path)), context).toBe(true);
     }

@@ -117,8 +117,8 @@ export interface FieldConflict {
  * Applies the changes from `base` to `mine` to the text of `theirs`, which keeps its layout. New fields go last.
  * Returns undefined unless all three texts are JSON.
  *
- * A conflict keeps the side that `choices` has for its path. The default is mine, unless I edited inside an array or
- * object: taking all of it would undo their changes to the parts that I did not touch.
+ * A conflict keeps the side that `choices` has for its path. The default is `mine`, unless `mine` was edited inside an
+ * array or object, because taking all of it would undo their changes to the unedited parts.
  */
 export function mergeFields(
   texts: Readonly<Record<"base" | Side, string>>,

@@ -1,15 +1,15 @@
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 
 const DISPLAYED_MAX = 30;
-/** Looking for the place in a longer text would keep a member from its work. */
+/** Locating an error in a longer text would block a member's event loop for too long. */
 const SEARCHED_LENGTH_MAX = 256 * 1024;
 
 /**
- * What a text that a person wrote says in JSON.
+ * Parses JSON that a user wrote, with a helpful error message.
  *
- * @param name - what the text is, for the message: `The file "txn.json"`
- * @param searchedMax - the length of the longest text in which the position of an error is looked for
- * @throws ConcordError with `code`: it names line, column and what stands there.
+ * @param name - describes the input in messages, such as `The file "txn.json"`
+ * @param searchedMax - the maximum length of a text in which the error is located
+ * @throws ConcordError with `code`, naming the line, the column and the offending text
  */
 export function parseJson(text: string, name: string, code: ErrorCode, searchedMax = SEARCHED_LENGTH_MAX): unknown {
   try {
@@ -41,7 +41,10 @@ const BEGUN_ESCAPE = /\\(?:u[\da-fA-F]*)?/y;
 const BEGUN_NUMBER = /-?(?:0|[1-9]\d*)(?:(?:\.\d+)?[eE][+-]?\d*|\.\d*)?|-/y;
 const BEGUN_WORD = /t(?:r(?:ue?)?)?|f(?:a(?:l(?:se?)?)?)?|n(?:u(?:ll?)?)?/y;
 
-/** Length of the longest beginning that more text could complete. Each engine words its errors differently, often without a place. */
+/**
+ * Returns the length of the longest prefix that could still become valid JSON. Engines word their errors differently,
+ * and often omit the position.
+ */
 function wrongAt(text: string): number {
   let at = 0;
   const take = (pattern: RegExp): string => {

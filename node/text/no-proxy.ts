@@ -1,8 +1,8 @@
 import { BlockList, isIP } from "node:net";
 
 /**
- * Whether a `NO_PROXY` list exempts a URL, by the rules of Go programs such as kubectl. Unlike the rules of Node.js, they
- * include CIDR ranges, and subdomains of a name without a leading dot.
+ * Returns whether a `NO_PROXY` list exempts a URL, by the rules of Go programs such as kubectl. Unlike Node.js, they
+ * support CIDR ranges, and match subdomains of a name without a leading dot.
  */
 export function matchesNoProxy(url: URL, list: string): boolean {
   const host = withoutBrackets(url.hostname);

@@ -1,4 +1,4 @@
-/** The closest known name, when it is close: `; did you mean name?` */
+/** Returns `; did you mean name?` for the closest known name, or an empty string if none is close. */
 export function suggestion(name: string, known: readonly string[]): string {
   const closest = known
     .map((candidate) => ({ candidate, distance: editDistance(name, candidate) }))

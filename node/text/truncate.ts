@@ -1,11 +1,11 @@
 const ELLIPSIS = "…";
 const ELLIPSIS_BYTES = 3;
-/** Of a UTF-16 unit. */
+/** The maximum number of UTF-8 bytes for one UTF-16 code unit. */
 const BYTES_MAX = 3;
 
 /**
- * The beginning of a text in at most `bytesMax` bytes of UTF-8, and always whole characters; an ellipsis stands for the rest.
- * Kubernetes counts bytes where people see characters, and refuses what is longer.
+ * Truncates text to `bytesMax` bytes of UTF-8, including a final ellipsis, without splitting a character. Kubernetes
+ * limits lengths in bytes rather than characters, and rejects longer values.
  */
 export function truncateText(text: string, bytesMax: number): string {
   if (text.length * BYTES_MAX <= bytesMax) return text;

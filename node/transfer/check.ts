@@ -1,4 +1,4 @@
-/** Decides where the keys of an input go, and checks everything that can be checked before the first write. */
+/** Computes the final keys of an input, and validates as much as possible before the first write. */
 import { compareBytes, joinBytes, startsWith } from "../client/store/bytes.ts";
 import { CONTENT_TYPE_MAX, KEY_BYTES_MAX } from "../contract/rest-limits.ts";
 import { type Entry, type Input, type InputEntry, inputError, NO_BYTES, quote, sizeError } from "./entry.ts";
@@ -16,7 +16,7 @@ export interface Target {
 }
 
 export interface Checked {
-  /** In key order, with their final keys. */
+  /** The entries with their final keys, in key order. */
   readonly entries: readonly Entry[];
   /** Whether an entry without a content type removes the stored one. Otherwise the stored one is kept. */
   readonly hasAllContentTypes: boolean;

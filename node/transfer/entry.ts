@@ -4,7 +4,7 @@ import { ConcordError } from "../contract/errors.ts";
 import { counted, quotedText } from "../contract/text.ts";
 import { textOf } from "../text/utf8.ts";
 
-/** The part of a row that an export holds. */
+/** The fields of a stored key that an export contains. */
 export interface Entry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -28,7 +28,7 @@ export interface Input {
    * keys are relative.
    */
   readonly kind: "export" | "dump" | "config";
-  /** The prefix that an export was made of. */
+  /** The prefix that was exported. */
   readonly prefix?: Uint8Array;
   readonly warnings?: readonly string[];
 }
@@ -53,13 +53,13 @@ export function lineLocator(name: string, text: string): Locate {
   };
 }
 
-/** Returns the value as text, or undefined if it is binary or could drive a terminal. */
+/** Returns the value as text, or undefined if it is binary or could control a terminal. */
 export function valueText(value: Uint8Array): string | undefined {
   const text = textOf(value);
   return text === undefined || CONTROL_EXCEPT_LAYOUT.test(text) ? undefined : text;
 }
 
-/** Spells a key as text, or as `base64:…` where text would not do. `parseKey` reverses it. */
+/** Formats a key as text, or as `base64:…` if text would be unsafe or ambiguous. `parseKey` reverses it. */
 export function formatKey(key: Uint8Array): string {
   const text = textOf(key);
   return text === undefined || CONTROL.test(text) || text.startsWith(BASE64_KEY) ? BASE64_KEY + toBase64(key) : text;

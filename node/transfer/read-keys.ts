@@ -11,7 +11,7 @@ const PAGE_ROWS = 1000;
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export interface Exported {
-  /** In key order. */
+  /** The entries are in key order. */
   readonly entries: readonly Entry[];
   readonly revision: number;
   readonly warnings: readonly string[];
@@ -64,7 +64,7 @@ export async function readExported(
   return { entries, revision, warnings };
 }
 
-/** Reads all rows of the ranges at one revision. */
+/** Reads all entries in the ranges at one revision. */
 export async function scan(
   store: KeyValueStore,
   ranges: readonly Selection[],

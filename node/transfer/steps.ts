@@ -71,7 +71,7 @@ export async function planImport(
   return { steps, unchanged, warnings: leaseWarning(leased) };
 }
 
-/** @throws ConcordError that says what was written. Its outcome is `failed` only if that is nothing. */
+/** @throws ConcordError that reports how much was written. Its outcome is `failed` only if nothing was. */
 export async function runImport(
   store: KeyValueStore,
   steps: readonly Step[],

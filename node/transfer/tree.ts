@@ -1,4 +1,4 @@
-/** JSON and YAML as a tree that keeps the spelling and the position of each value, so that nothing is retyped. */
+/** Represents JSON and YAML as a tree that keeps each value's spelling and position, so that no value is converted. */
 import { parseJson } from "../text/json-text.ts";
 import { inputError, type Locate, quote } from "./entry.ts";
 
@@ -78,7 +78,7 @@ export function parseJsonFile(text: string, name: string, locate: Locate): Tree 
 
 /** @param json - valid JSON */
 export function treeOfJson(json: string, locate: Locate, depthMax = DEPTH_MAX): Tree {
-  // In valid JSON, commas and colons say nothing that the order of the other tokens does not.
+  // In valid JSON, the order of the other tokens makes commas and colons redundant.
   const nextToken = /[\s,:]*([[\]{}"]|[^\s,\]}]+)/y;
   const read = (depth: number): Tree | undefined => {
     const token = nextToken.exec(json)?.[1] ?? "}";

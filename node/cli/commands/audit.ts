@@ -9,7 +9,7 @@ import { pastTimeMs } from "../flag-units.ts";
 import { print, table } from "../output.ts";
 import type { StreamingIo } from "../program.ts";
 
-/** Lines are damaged or missing, or a file cannot be read. */
+/** The exit status when lines are damaged or missing, or a file cannot be read. */
 const INCOMPLETE = 1;
 const WARNINGS_MAX = 20;
 const MORE_WARNINGS = "Further warnings are not shown";
@@ -77,7 +77,6 @@ class CommandWarnings implements Warnings {
   }
 }
 
-/** `concord audit query`, `export`, `verify`. */
 export function registerAudit(program: Command, io: StreamingIo, setStatus: (status: number) => void): void {
   const audit = program.command("audit").description("query, export and verify the audit log");
   const command = (name: string): Command => addClientOptions(audit.command(name).argument("[paths...]", PATHS), io);
@@ -101,7 +100,7 @@ export function registerAudit(program: Command, io: StreamingIo, setStatus: (sta
       yield found;
     }
     const beginnings = coverage.finish();
-    // For members, `linesOfMembers` can tell whether the earlier lines are gone.
+    // For members, `linesOfMembers` detects whether earlier lines were deleted.
     for (const line of paths.length > 0 ? beginnings : [])
       warnings.note(`${memberOf(line)}: the input lacks its lines from before ${line.time}`);
   }
@@ -121,7 +120,7 @@ export function registerAudit(program: Command, io: StreamingIo, setStatus: (sta
       const matches = filterOf(options, period);
       const isKey = options.forKey === undefined ? undefined : await keyTestOf(Buffer.from(options.forKey), hashOf);
       let unsearchable = 0;
-      /** By hash, because copies may overlap. */
+      /** Lines are keyed by hash, because copies may overlap. */
       let kept = new Map<string, AuditLine>();
       let matched = 0;
       for await (const { line } of openChecked(paths, options, period)) {
@@ -211,7 +210,7 @@ function newest(lines: ReadonlyMap<string, AuditLine>, count: number): AuditLine
   return [...lines.values()].sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time)).slice(-count);
 }
 
-/** Clients choose names, and must not be able to drive a terminal with them. */
+/** Clients choose names, so names are escaped to prevent terminal injection. */
 function cell(text = "-"): string {
   return asciiJson(text).slice(1, -1);
 }

@@ -2,7 +2,9 @@ import type { Command } from "commander";
 import type { CommandIo, OutputFormat } from "../context.ts";
 import { addOutputOption, print } from "../output.ts";
 
-/** `concord auth recover`. It only leaves a request: users are replicated, so only a running cluster can change them. */
+/**
+ * The command only leaves a request for the member. Users are replicated, so only a running cluster can change them.
+ */
 export function registerAuthRecover(auth: Command, io: CommandIo): void {
   addOutputOption(auth.command("recover"))
     .description("recover from a lockout: the member writes a new root token when it next starts")

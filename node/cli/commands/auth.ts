@@ -26,7 +26,6 @@ const MODE_TEXT: Readonly<Record<AuthMode, string>> = {
   on: "Auth is on\n",
 };
 
-/** `concord auth`. */
 export function registerAuth(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   const auth = program.command("auth").description("turn auth on or off, and check permissions");
 
@@ -115,7 +114,7 @@ function switchTo(io: CommandIo, options: ClientOptions, request: AuthRequest): 
   });
 }
 
-/** @throws ConcordError `CONCORD_CANCELLED` unless the answer is yes, `CONCORD_USAGE` if there is nobody to ask */
+/** @throws ConcordError `CONCORD_CANCELLED` if the user declines, `CONCORD_USAGE` if there is no terminal */
 async function confirm(io: CommandIo, { yes = false }: SwitchOptions, warning: string): Promise<void> {
   if (yes) return;
   if (io.terminal?.() === undefined) throw new ConcordError("CONCORD_USAGE", `${warning}; add --yes to continue`);

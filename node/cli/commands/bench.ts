@@ -36,7 +36,7 @@ const CLIENTS_MAX = 1_000;
 const TOTAL_MAX = 10_000_000;
 const FAILED = 1;
 
-/** `concord bench put`, `get`: the load that programs with the client library make. */
+/** The benchmark uses the client library, so it measures what applications would see. */
 export function registerBench(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   const bench = program.command("bench").description("benchmark puts and gets");
   for (const operation of ["put", "get"] as const) {
@@ -61,7 +61,7 @@ export function registerBench(program: Command, io: CommandIo, setStatus: (statu
   }
 }
 
-/** Clients are spread over the connections. Each sends its next request when it has the response to the previous one. */
+/** Clients are spread over the connections. Each waits for a response before it sends its next request. */
 async function measure(operation: "put" | "get", options: BenchFlags, io: CommandIo): Promise<Measured> {
   const clients = bounded("--clients", options.clients, CLIENTS_MAX);
   const perEndpoint = bounded("--connections", options.connections ?? options.clients, CLIENTS_MAX);
@@ -109,7 +109,7 @@ async function measure(operation: "put" | "get", options: BenchFlags, io: Comman
     await Promise.all(pool.map((client) => client.close()));
   }
   const seconds = (performance.now() - startedAt) / 1000;
-  // Nothing to measure: the reason is worth more than a table of zeros.
+  // If every request failed, the error is more useful than a table of zeros.
   if (done === 0 && failed.first !== undefined) throw failed.first;
   const sorted = latencies.subarray(0, done).sort();
   const at = (share: number): number => rounded(sorted[Math.min(done - 1, Math.floor(done * share))] ?? 0);

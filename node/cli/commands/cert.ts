@@ -29,9 +29,9 @@ interface CertOptions {
 const CA_DAYS = "3650";
 const DAY_MS = 86_400_000;
 const LEAF_DAYS = "365";
-/** Names of members in URIs, which are those of files here too. */
+/** A name must be valid both in a member's URI and as a file name. */
 const NAME = /^[A-Za-z0-9_~][A-Za-z0-9._~-]{0,63}$/;
-/** A member is asked from its own machine too. */
+/** Clients also connect to a member from its own machine. */
 const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
 const ROLES: Readonly<Record<CertificateRole, string>> = {
@@ -40,7 +40,7 @@ const ROLES: Readonly<Record<CertificateRole, string>> = {
   monitor: "create a certificate for monitoring, which can read the state of members and no keys",
 };
 
-/** `concord cert`: certificates for clusters that no operator looks after. */
+/** Creates certificates for clusters that the operator does not manage. */
 export function registerCert(program: Command, io: CommandIo): void {
   const cert = program.command("cert").description("create certificates for a cluster without Kubernetes");
   const add = (usage: string, description: string, days: string | undefined): Command => {
@@ -62,7 +62,7 @@ export function registerCert(program: Command, io: CommandIo): void {
       const days = daysOf(options);
       const pair = await createCa({ commonName: "Concord CA", days, uris: [caUri(clusterUid)] });
       const saved = savePair(options.dir, "ca", pair);
-      // Empty, so that members can be started with it and hear of what is revoked later.
+      // An empty list lets members start with it now, and pick up later revocations.
       await revoke(options.dir, { ...pair, path: saved.certificate }, []);
       print(io, options.output, { ...saved, clusterUid }, () =>
         lines(wrote(saved), `Keep ${saved.key} off the members' machines: anyone who has it can issue any certificate`),

@@ -10,7 +10,6 @@ import { print, formatText, table } from "../output.ts";
 
 const load = async (): Promise<typeof AdminClient> => (await import("../../client/admin-client.ts")).AdminClient;
 
-/** `concord members list`, `add`, `promote`, `remove`, `transfer-leadership`: they use the admin door. */
 export function registerCluster(program: Command, io: CommandIo): void {
   const members = program.command("members").description("list and change the members of the cluster");
 
@@ -52,7 +51,7 @@ export function registerCluster(program: Command, io: CommandIo): void {
 
 type MemberList = Pick<MemberStatus, "members" | "leaderId">;
 
-/** Everybody may know who the members are; an administrator is told more of them than others. */
+/** Any user may list the members, but an administrator sees more details. */
 async function membersOf(admin: AdminClient): Promise<MemberList> {
   try {
     return await admin.status();

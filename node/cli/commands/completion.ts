@@ -4,14 +4,14 @@ import type { CommandIo } from "../context.ts";
 
 type Shell = "bash" | "zsh" | "fish";
 
-/** What can stand behind a command's name. */
+/** The words that can follow a command. */
 interface Completion {
-  /** Names of the command and those above it, without the program's. */
+  /** The names of the command and its parents, without the program's name. */
   readonly path: readonly string[];
   readonly words: readonly { readonly word: string; readonly description: string }[];
 }
 
-/** `concord completion`: scripts that know every command and flag, made from the command line itself. */
+/** The scripts are generated from the registered commands, so they cover every command and flag. */
 export function registerCompletion(program: Command, io: CommandIo): void {
   program
     .command("completion <shell>")
@@ -38,7 +38,7 @@ function completionsOf(command: Command, path: readonly string[]): Completion[] 
 
 const wordsOf = ({ words }: Completion): string => words.map(({ word }) => word).join(" ");
 
-/** The words before the one to complete are tried as a path, the longest first. */
+/** The script finds the longest command path among the words before the cursor. */
 function bash(all: readonly Completion[]): string {
   const cases = all.map((each) => `    "${each.path.join(" ")}") words="${wordsOf(each)}" ;;`);
   return `# bash completion for concord: source <(concord completion bash)

@@ -5,7 +5,6 @@ import { flagName, isReloadable, type SettingName } from "../../config/schema.ts
 import type { CommandIo, OutputFormat } from "../context.ts";
 import { addOutputOption, print } from "../output.ts";
 
-/** `concord config check`. */
 export function registerConfig(program: Command, io: CommandIo): void {
   const config = program.command("config").description("check the configuration of a member");
   const check = config.command("check [file]");
@@ -31,7 +30,7 @@ export function registerConfig(program: Command, io: CommandIo): void {
   );
 }
 
-/** What comes of the file when a member runs with it already. */
+/** Describes which of the file's settings a running member would reload. */
 function fileLines(file: ConfigurationFile | undefined): readonly string[] {
   if (file === undefined) return [];
   const { path, hash, settings } = file;

@@ -6,7 +6,7 @@ import { addClientOptions, type ClientOptions, type CommandIo, connectionOptions
 
 type ConsoleFlags = ClientOptions & ServerFlags & KubernetesFlags & { readonly pathSecret: boolean };
 
-/** `concord console` for `--endpoints`. With the name of a cluster, the launcher starts the operator's program instead. */
+/** Serves the console for `--endpoints`. Given a cluster name, the launcher starts the operator's program instead. */
 export function registerConsole(program: Command, io: CommandIo): void {
   addClientOptions(addConsoleOptions(program.command("console")), io)
     .option("--no-path-secret", "serve it without a secret in the URL; requires auth, and every user must sign in")

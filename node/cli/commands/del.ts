@@ -21,7 +21,6 @@ interface DeletePlan extends Plan {
 
 const LIMITS_OF_UNDO = "A revert works until the history is compacted, and skips keys that had a lease.";
 
-/** `concord del`. */
 export function registerDelete(program: Command, io: CommandIo): void {
   addConfirmOptions(addWriteOptions(addClientOptions(program.command("del <key>"), io)))
     .description("delete a key, or all keys under a prefix")

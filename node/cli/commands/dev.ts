@@ -18,7 +18,6 @@ interface DevOptions {
   readonly portStep: string;
 }
 
-/** `concord dev`: a cluster of processes on this machine, with its data on disk. */
 export function registerDev(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   program
     .command("dev")
@@ -67,7 +66,7 @@ async function runDev(options: DevOptions, io: CommandIo): Promise<number> {
   return 1;
 }
 
-/** Resolves with whether all members serve: they do not when somebody ends them first. */
+/** Resolves with true when all members are ready, or with false if the cluster is stopped first. */
 async function ready(members: readonly LocalMember[], ended: AbortSignal): Promise<boolean> {
   const deadline = Date.now() + READY_TIMEOUT_MS;
   for (const { name, clientUrl, logFile } of members) {

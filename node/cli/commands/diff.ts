@@ -18,7 +18,7 @@ interface Item {
   readonly fields: readonly FieldChange[] | undefined;
 }
 
-/** `concord diff`. It has no `--to`: people would give it a revision, and get a wide range of keys. */
+/** There is no `--to`, because users would pass it a revision and accidentally select a wide range of keys. */
 export function registerDiff(program: Command, io: CommandIo): void {
   addClientOptions(program.command("diff <prefix> <revision>"), io)
     .description("show how the keys under a prefix have changed since a revision, or since a time such as 10m")
@@ -39,7 +39,7 @@ async function diff(prefix: string, from: string, options: DiffFlags, io: Comman
   const { differences, toRevision, unread } = await withStore(options, (store) =>
     store.diff(selection, fromRevision, { where, toRevision: end }),
   );
-  // Scripts may parse the format of earlier releases, so they get the newer one only on request.
+  // Scripts may parse the whole-value format of earlier releases, so they get fields only on request.
   const byField = options.fields ?? (await io.wasTyped?.()) === true;
   const items = differences.map((difference): Item => {
     const [before, after] = [difference.before, difference.after].map((row) => row && rowJson(row));

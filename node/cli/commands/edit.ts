@@ -26,7 +26,6 @@ interface Draft {
 
 const IS_WINDOWS = process.platform === "win32";
 
-/** `concord edit`. */
 export function registerEdit(program: Command, io: CommandIo): void {
   addClientOptions(program.command("edit <key>"), io)
     .description("edit a value in $VISUAL or $EDITOR; the key keeps its lease, time to live and content type")
@@ -82,7 +81,7 @@ function isJsonDocument(text: string): boolean {
   }
 }
 
-/** A person may correct invalid text as often as they like. */
+/** Reopens the editor until the text is valid or the user gives up. */
 async function editedText(editor: string, draft: Draft, io: CommandIo): Promise<string> {
   for (;;) {
     await runEditor(editor, draft.path, io);
@@ -98,7 +97,7 @@ async function editedText(editor: string, draft: Draft, io: CommandIo): Promise<
 function checkedText(bytes: Uint8Array, { original, isJson }: Draft): string {
   if (Buffer.from(original).equals(bytes)) return original;
   const saved = decodeText(bytes, "The edited value", "CONCORD_USAGE");
-  // Most editors end the last line, which would change a value such as a password.
+  // Most editors add a final newline, which would change a value such as a password.
   const text = original.endsWith("\n") ? saved : saved.replace(/\r?\n$/, "");
   if (text === original) return text;
   if (text === "") throw new ConcordError("CONCORD_USAGE", 'The edited value is empty. To store that, put ""');

@@ -5,7 +5,6 @@ import { addClientOptions, type CommandIo, withSession } from "../context.ts";
 import { addHoldOptions, hold, type HoldFlags } from "../hold.ts";
 import { rowJson, formatBytes } from "../output.ts";
 
-/** `concord elect`. */
 export function registerElect(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   addHoldOptions(addClientOptions(program.command("elect <name> [value] [command...]"), io), "leadership")
     .description(

@@ -12,7 +12,7 @@ export interface FolderFlags extends ClientOptions, Required<Pick<ReadMode, "con
   readonly limit?: string;
 }
 
-/** `concord list --separator`. */
+/** Implements `concord list --separator`. */
 export async function listFolder(prefix: string | Uint8Array, options: FolderFlags, io: CommandIo): Promise<void> {
   const { separator, consistency } = options;
   const requested = optionalNumber("--limit", options.limit, 1) ?? Infinity;

@@ -29,7 +29,7 @@ interface HistoryFlags extends ClientOptions {
 }
 
 interface Bounds {
-  /** 0 leaves a side open. */
+  /** A revision of 0 means that this side is unbounded. */
   readonly fromRevision: number;
   readonly toRevision: number;
   readonly limit: number;
@@ -38,7 +38,6 @@ interface Bounds {
 const FIRST_WINDOW_REVISIONS = 256;
 const CAUSES = { leaseExpired: "(lease expired)", leaseRevoked: "(lease revoked)", ttlExpired: "(TTL)" } as const;
 
-/** `concord history`. */
 export function registerHistory(program: Command, io: CommandIo): void {
   addClientOptions(program.command("history <key>"), io)
     .description("print the changes of a key since the last compaction, newest first")
@@ -93,7 +92,7 @@ async function prefixHistory(prefix: string, bounds: Bounds, options: ClientOpti
   return { changes: changes.slice(0, limit), more: changes.length > limit, revision };
 }
 
-/** The history is worth printing without them, and a member of an earlier release has none. */
+/** Returns no origins on failure. The history is still useful, and members of earlier releases have none. */
 async function originsOf(options: ClientOptions, rows: readonly HistoryRow[]): Promise<readonly Origin[]> {
   if (rows[0] === undefined) return [];
   const path = `/api/v1/changes/lookup?minRevision=${rows[0].modRevision}`;

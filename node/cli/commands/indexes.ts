@@ -8,7 +8,6 @@ import { examples, print, formatText, table } from "../output.ts";
 import { isPath } from "../row-flags.ts";
 import { commandLine } from "../undo-command.ts";
 
-/** `concord index create`, `list`, `delete`. */
 export function registerIndexes(program: Command, io: CommandIo): void {
   const index = program.command("index").description("create, list and delete the indexes that make --where fast");
 

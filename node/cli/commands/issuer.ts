@@ -26,7 +26,6 @@ interface SetOptions extends KeyOptions {
 
 const KEYS_FILE = ["--keys-file <path>", "its JSON Web Key Set; - is standard input; default: download it"] as const;
 
-/** `concord issuer`. */
 export function registerIssuer(program: Command, io: CommandIo): void {
   const issuer = program.command("issuer").description("manage the identity providers whose JWTs authenticate users");
 

@@ -34,7 +34,6 @@ interface PutFlags extends WriteFlags {
 const MS_PER_SECOND = 1000;
 const IF_MATCHES = "write only if the key exists and matches this filter";
 
-/** `concord put`, `merge`, `add`, `touch`, `txn`. */
 export function registerKv(program: Command, io: CommandIo): void {
   addWriteOptions(addClientOptions(program.command("put <key> [value]"), io))
     .description("write a value; without one, read it from standard input, including the newline that echo adds")
@@ -119,7 +118,7 @@ async function merge(key: string, given: string | undefined, options: PutFlags, 
     throw new ConcordError("CONCORD_USAGE", "Give either a patch or --file, not both");
   const settings = { ...ttlOf(options), where, idempotencyKey };
   const patch = given ?? decodeText(await readInput(io, file), "The patch", "CONCORD_USAGE");
-  // Only to name the place of a mistake. The member gets the text, in which big numbers have all their digits.
+  // Parsing only locates syntax errors. The member gets the original text, so large numbers keep all their digits.
   parseJson(patch, "The patch", "CONCORD_USAGE");
   const { revision } = await withStore(options, (store) => store.merge(key, patch, settings));
   print(io, options.output, { revision }, () => `OK, revision ${revision}\n`);
@@ -138,7 +137,7 @@ async function add(key: string, amount: string, options: WriteFlags, io: Command
   print(io, options.output, { revision, sum }, () => `OK, sum ${sum}, revision ${revision}\n`);
 }
 
-/** A pipe whose command failed gives nothing: nobody meant to write that. */
+/** Rejects empty standard input, which usually means that an earlier command in the pipeline failed. */
 async function readValue(io: CommandIo, file: string | undefined): Promise<Uint8Array> {
   const value = await readInput(io, file);
   if (value.length > 0 || (file !== undefined && file !== "-")) return value;
@@ -150,7 +149,7 @@ async function txn(file: string | undefined, options: WriteFlags, io: CommandIo)
   rejectKeyDump(json);
   const { idempotencyKey: key } = options;
   const headers = key === undefined ? {} : idempotencyHeader(bytesOf(key));
-  // As it is: the member says what is wrong with it.
+  // The JSON is sent unchanged, because the member validates it.
   const send = (connection: HttpConnection) =>
     restCall<TxnAnswer>(connection, "POST", "/api/v1/txn", { headers, json });
   const response = await atAnyEndpoint(options, () => Promise.resolve(HttpConnection), send, {
@@ -177,7 +176,7 @@ function rejectKeyDump(json: TxnRequest | null): void {
     throw new ConcordError("CONCORD_INVALID_ARGUMENT", `${reason}. To load keys from a file, use concord import`);
 }
 
-/** One line for what each operation did, with the rows that it gave. */
+/** Formats one line for each operation, followed by the entries that it returned. */
 function resultLines(results: readonly TxnResult[], indent: string): string {
   return results
     .map(({ put: written, get, delete: removed, touch, add: added, txn: nested }) => {

@@ -12,7 +12,6 @@ import { readAllPages } from "../pages.ts";
 
 type LeaseDetails = LeasePage["items"][number];
 
-/** `concord lease grant`, `revoke`, `keep-alive`, `ttl`, `list`. */
 export function registerLease(program: Command, io: CommandIo): void {
   const lease = program.command("lease").description("grant, renew and revoke leases");
 

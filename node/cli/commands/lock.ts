@@ -4,7 +4,6 @@ import { holderLabel } from "../../client/store/program-name.ts";
 import { addClientOptions, type CommandIo, withSession } from "../context.ts";
 import { addHoldOptions, hold, type HoldFlags } from "../hold.ts";
 
-/** `concord lock`. */
 export function registerLock(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   addHoldOptions(addClientOptions(program.command("lock <name> [command...]"), io), "lock")
     .description("hold a lock while a command runs (after --), or until Ctrl-C; etcdctl lock uses the same locks")

@@ -14,7 +14,6 @@ const AGE_UNITS = [
   ["m", 60],
 ] as const;
 
-/** `concord locks`. */
 export function registerLocks(program: Command, io: CommandIo): void {
   addClientOptions(program.command("locks [prefix]"), io)
     .description("list locks and elections with their holders, ages and waiters")

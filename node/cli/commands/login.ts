@@ -20,7 +20,6 @@ import { readPassword } from "../password-input.ts";
 import { permissionsText } from "../permissions-text.ts";
 import { StoredLogins } from "../stored-logins.ts";
 
-/** `concord login`, `logout` and `whoami`. */
 export function registerLogin(program: Command, io: CommandIo): void {
   addCredentialOptions(addEndpointOptions(program.command("login"), io))
     .description("check a password or a token, and store a token for later commands to the same endpoints")
@@ -66,7 +65,7 @@ async function logIn(options: ClientOptions & CredentialFlags, io: CommandIo): P
     (ofVariable === undefined ? undefined : { token: ofVariable });
   if (credentials === undefined)
     throw new ConcordError("CONCORD_USAGE", "login needs --user or --token-file, or a token in CONCORD_TOKEN");
-  // Read once for all endpoints: the file may be a pipe.
+  // The file is read once for all endpoints, because it may be a pipe.
   const given = "tokenFile" in credentials ? { token: readTokenFile(credentials.tokenFile) } : credentials;
   const { token, user, expiresAt } = await atAnyEndpoint(
     options,
@@ -92,7 +91,7 @@ async function verified(
   const { token } = given;
   const { user } = await restCall<Caller>(member, "GET", "/api/v1/me", { headers: bearerHeader(token) });
   if (user !== undefined) return { token, user };
-  // While auth is not on, a member ignores a wrong token.
+  // While auth is not on, a member ignores an invalid token.
   throw new ConcordError(
     "CONCORD_TOKEN_INVALID",
     `The token is not valid at ${member.url}. Check the token and --endpoints`,

@@ -17,16 +17,15 @@ import { memberId } from "./cluster.ts";
 import { clusterHealth } from "./status.ts";
 
 const load = async (): Promise<typeof AdminClient> => (await import("../../client/admin-client.ts")).AdminClient;
-/** Members compact one after the other; a comparison that met one in between is made again. */
+/** Members do not compact simultaneously, so a comparison that overlaps a compaction is retried. */
 const HASH_ROUNDS = 5;
 const NOT_EQUAL = 1;
-/** Of `alarm disarm`: it is set again at once. */
+/** The exit status of `alarm disarm` if a member is still over its quota, so that the alarm will return. */
 const STILL_FULL = 1;
 
 /** Hashes are comparable only if they cover the same history. Members before 0.2.0 report that as `compactRevision`. */
 const hashedFrom = (response: HashAnswer): number => response.hashedFrom ?? response.compactRevision;
 
-/** `concord compact`, `hash`, `alarm list`, `alarm disarm`, `raise-version`. */
 export function registerMaintenance(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   addConfirmOptions(addClientOptions(program.command("compact <revision>"), io))
     .description("discard the history before a revision")
@@ -135,7 +134,7 @@ interface Compared {
   readonly members: readonly MemberHash[];
 }
 
-/** Asks every member of the cluster, wherever it was found, for the hash of a revision that all of them have. */
+/** Queries every member, including those not in `--endpoints`, for the hash of a revision that all of them have. */
 async function compare(options: ClientOptions): Promise<Compared> {
   const { members } = await atAnyEndpoint(options, load, (admin) => admin.status());
   const known = members.map(({ name, clientUrls }) => ({ name, endpoint: clientUrls[0] ?? "" }));

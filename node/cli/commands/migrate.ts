@@ -27,11 +27,10 @@ interface EtcdFlags extends ClientOptions, EncryptionFlags, OverwriteFlags {
   readonly password?: string;
 }
 
-/** Longest value that members take unless they are told otherwise. */
+/** The default of `--max-request-bytes`, which limits the length of a value. */
 const REQUEST_BYTES_DEFAULT = 1_572_864;
 const DIFFERENT = 1;
 
-/** `concord migrate save`, `check`. */
 export function registerMigrate(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   const migrate = program
     .command("migrate")
@@ -59,7 +58,7 @@ export function registerMigrate(program: Command, io: CommandIo, setStatus: (sta
     });
 }
 
-/** Those of etcdctl. */
+/** Adds etcdctl's connection flags. */
 function addEtcdOptions(command: Command, io: CommandIo): Command {
   return addEndpointOptions(command, io)
     .option("--user <name[:password]>", "etcd user, if auth is enabled (ETCDCTL_USER)")
@@ -90,7 +89,7 @@ async function save(file: string, options: EtcdFlags & { readonly follow?: true 
   );
 }
 
-/** The first Ctrl-C ends what is being followed, the next one everything. */
+/** The first Ctrl-C stops following changes, and the second cancels the migration. */
 function nextInterruption(first: AbortSignal, io: CommandIo): AbortSignal {
   const next = new AbortController();
   first.addEventListener("abort", () => io.interrupted().addEventListener("abort", () => next.abort()));

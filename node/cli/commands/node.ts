@@ -16,38 +16,37 @@ import type { Registration } from "../program.ts";
 import { ServiceManager } from "../service-manager.ts";
 import { surviveSignals } from "../signals.ts";
 
-/** A member that runs: see `node/server.ts`. */
+/** A running member: see `node/server.ts`. */
 export interface RunningNode {
   readonly failed: Promise<Error>;
   start(): Promise<void>;
   ready(): Promise<void>;
-  /** Reads the configuration file and the certificates again. */
+  /** Reloads the configuration file and the certificates. */
   reload(): void;
-  /** Sends its clients to other members. */
+  /** Moves its clients to other members. */
   drain(): Promise<void>;
   stop(): Promise<void>;
 }
 
 export type MakeNode = (source: ConfigurationSource, logger: Logger) => Promise<RunningNode>;
 
-/** A shutdown that takes longer is cut short, just before its requester times out. */
+/** A slower shutdown is abandoned just before the caller's own timeout. */
 const STOP_CUT_MS = STOP_MAX_MS - 200;
 const EXIT_INTERNAL = 70;
 const STDERR = 2;
 /**
- * How much the heap may grow between two full collections, in percent. V8's own measure is up to four times on a large
- * machine, which is memory for requests that are long over: see adr/0017.
+ * The heap growth allowed between full collections, in percent. By default, V8 lets the heap grow up to fourfold on a
+ * large machine, which wastes memory on finished requests: see adr/0017.
  */
 const HEAP_GROWTH_PERCENT = 100;
-/** Room for one sentence in a pod's termination message. */
-/** Of 4096 for all: JSON may write a character as two. */
+/** Kubernetes limits a termination message to 4096 bytes, and JSON escaping can double the length. */
 const TERMINATION_MESSAGE_BYTES = 2_000;
 
-/** `concord node`: one member of a cluster, until SIGTERM, or SIGINT, which does not wait for clients to go elsewhere. */
+/** Runs one member until SIGTERM or SIGINT. Only SIGTERM waits for clients to move to other members. */
 export function registerNode(make: MakeNode): Registration {
   return (program, { env }, setStatus) => {
     const command = program.command("node").description("run one member of a cluster; accepts etcd's flags");
-    // Behind `node` it is the question that scripts ask etcd.
+    // After `node`, --version belongs to this command, because scripts use it to check etcd's version.
     program.enablePositionalOptions();
     command.version(
       versions(program.version()),
@@ -63,7 +62,7 @@ export function registerNode(make: MakeNode): Registration {
   };
 }
 
-/** In the form of `etcd --version`, of which scripts read the first line. */
+/** Uses the format of `etcd --version`, because scripts parse its first line. */
 function versions(own = ""): string {
   return [
     `etcd Version: ${ETCD_API_VERSION}`,
@@ -99,12 +98,12 @@ async function runUntilSignal(
   } catch (error) {
     return end(configuration, logger, error);
   }
-  // Not before: what a start reads stays, and to look for garbage among it is in vain.
+  // This is set only after startup, because the data loaded then stays live and collecting would be wasted work.
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
   // V8 would allocate requests in the old generation once many have survived a collection, and they would die there.
   setFlagsFromString("--no-allocation-site-pretenuring");
   using _collector = collectUnderPressure(availableMemory());
-  // Scripts that start etcd wait for this sentence.
+  // Scripts that start etcd wait for this exact message.
   void node.ready().then(() => {
     logger.info("ready to serve client requests", { urls: configuration.advertiseClientUrls });
     manager.ready("Serving clients");
@@ -125,7 +124,7 @@ function signalled(name: NodeJS.Signals): Promise<NodeJS.Signals> {
   return new Promise((resolve) => process.on(name, () => resolve(name)));
 }
 
-/** Says why in the log and, where asked for, in the termination message; the exit status comes from the error table. */
+/** Reports a fatal error in the log and, if configured, in the termination message. Returns the exit status. */
 function end(configuration: Configuration, logger: Logger, error: unknown): number {
   const known = ConcordError.is(error) ? error : undefined;
   const message = error instanceof Error ? error.message : String(error);

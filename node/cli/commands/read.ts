@@ -33,7 +33,7 @@ interface ReadFlags extends ClientOptions, RowFlags {
   readonly separator?: string;
 }
 
-/** What an answer says besides its rows. */
+/** The parts of a response other than its entries. */
 interface Notes {
   readonly unread: number;
   readonly explanation?: Explanation | undefined;
@@ -47,7 +47,7 @@ interface Listing {
   readonly more: boolean;
 }
 
-/** The rows that are still to be read. */
+/** The part of the selection that remains to be read. */
 interface Rest {
   readonly selection: Selection;
   readonly cursor?: string | undefined;
@@ -57,7 +57,6 @@ const PAGE = 1000;
 const ZERO_BYTE = new Uint8Array(1);
 const SORT_FIELDS = ["key", "value", "version", "create", "mod"] as const;
 
-/** `concord get`, `list`. */
 export function registerRead(program: Command, io: CommandIo): void {
   addReadOptions(addClientOptions(program.command("get <key>"), io))
     .description("print a value, or all keys and values under a prefix")
@@ -213,7 +212,7 @@ async function getMany(
   if (items.length === 0) await warnIfNotJson(io, options, selection);
 }
 
-/** Page after page, all at the revision of the first. */
+/** Reads page by page, all at the revision of the first page. */
 export async function listing(
   store: Client,
   selection: Selection,
@@ -241,7 +240,7 @@ export async function listing(
   }
 }
 
-/** Older members know no cursors, so a plain listing goes on with a narrower range. */
+/** Older members do not support cursors, so a plain listing continues with a narrower range. */
 function restAfter({ rows, cursor }: Page, selection: Selection, { where, explain, sortOrder }: PageOptions): Rest {
   const last = rows.at(-1);
   if (last === undefined || where !== undefined || explain === true || sortOrder === "descend")
@@ -260,7 +259,7 @@ function orderOptions({ sort = "key", descending }: ReadFlags): PageOptions {
   throw new ConcordError("CONCORD_USAGE", `--sort is "${sort}", expected ${expected}`);
 }
 
-/** Notes for people go to standard error, so that a pipe gets only rows. @returns the fields for the JSON output */
+/** Writes notes to standard error, so that a pipe gets only data. Returns the fields for the JSON output. */
 function report(io: CommandIo, options: ReadFlags, pages: readonly Notes[]): Partial<Notes> {
   const unread = reportSkipped(
     io,

@@ -30,7 +30,7 @@ interface RevertPlan extends Plan {
   readonly count: number;
 }
 
-/** `concord revert`. It has no `--to`: people would give it a revision, and get a wide range of keys. */
+/** There is no `--to`, because users would pass it a revision and accidentally select a wide range of keys. */
 export function registerRevert(program: Command, io: CommandIo): void {
   addConfirmOptions(addClientOptions(program.command("revert <prefix> <revision>"), io))
     .description("restore the keys under a prefix to a revision, or to a time such as 10m; deletes newer keys")
@@ -51,7 +51,7 @@ export function registerRevert(program: Command, io: CommandIo): void {
 async function revert(prefix: string, to: string, options: RevertFlags, io: CommandIo): Promise<void> {
   const selection = selectionOf(prefix, "prefix", options);
   const { where, until: last } = options;
-  // A shell variable that is not set must not undo the whole store.
+  // An unset shell variable must not revert the entire store.
   if (prefix === "" && where === undefined)
     throw new ConcordError("CONCORD_USAGE", "The prefix is empty. To revert all keys of the store, add --where '{}'");
   const revision = await revisionOf(["<revision>", to], selection, options, io);

@@ -15,7 +15,6 @@ type KeyOptions = ClientOptions & KeyFlags;
 
 const KEY_FIELDS = ["key", "keyText", "rangeEnd", "rangeEndText", "prefix"] as const;
 
-/** `concord role`. */
 export function registerRole(program: Command, io: CommandIo): void {
   const role = program.command("role").description("manage roles: permissions on keys, and capabilities");
 

@@ -15,10 +15,9 @@ interface ShipFlags extends ClientOptions, EncryptionFlags {
 }
 
 const REPORT_MS = 60_000;
-/** For each member to say how it is: one that is gone holds up nothing for longer. */
+/** The timeout of each status request, which limits the delay that an unreachable member can cause. */
 const LOOK_TIMEOUT_MS = "1000";
 
-/** `concord snapshot ship`. */
 export function registerShip(snapshot: Command, io: CommandIo): void {
   addClientOptions(snapshot.command("ship <prefix>"), io)
     .description(
@@ -44,7 +43,7 @@ async function ship(prefix: string, flags: ShipFlags, io: CommandIo): Promise<vo
   const logger = jsonLogger({ level: "info", stream: { write: (line) => io.stdout(line) } });
   using manager = new ServiceManager(io.env, logger);
   using _signals = surviveSignals(process.stdout.fd, () => manager.reloading());
-  // Said now, where something is wrong with it, and read again for every connection: certificates are renewed.
+  // This call reports invalid options early. Each connection reads them again, because certificates are renewed.
   connectionOptions(flags, []);
   const encryption = await encryptionOf(flags);
   const shipper = new Shipper({

@@ -31,7 +31,7 @@ import {
 } from "../encryption-options.ts";
 import { registerShip } from "./snapshot-ship.ts";
 
-/** A state of what `concord snapshot ship` has saved. */
+/** The flags that select a point in a continuous backup. */
 interface TargetFlags extends EncryptionFlags {
   readonly toRevision?: string;
   readonly toTime?: string;
@@ -52,7 +52,6 @@ interface RestoreFlags extends TargetFlags, Readonly<Record<string, unknown>> {
 const REVISION_BUMP_DEFAULT = 10 ** 9;
 const MIB = 1 << 20;
 
-/** `concord snapshot save`, `ship`, `verify`, `restore`, `found`, `delete`. */
 export function registerSnapshot(program: Command, io: CommandIo): void {
   const snapshot = program
     .command("snapshot")
@@ -188,7 +187,7 @@ function addTargetOptions(command: Command): Command {
     .option(...UNENCRYPTED_OPTION);
 }
 
-/** Undefined when none is asked for. */
+/** Returns undefined if neither flag is given. */
 function targetOf({ toRevision, toTime }: TargetFlags): Target | undefined {
   if (toRevision !== undefined && toTime !== undefined)
     throw new ConcordError("CONCORD_USAGE", "Give either --to-revision or --to-time, not both");
@@ -196,7 +195,7 @@ function targetOf({ toRevision, toTime }: TargetFlags): Target | undefined {
   return toTime === undefined ? undefined : { timeMs: pastTimeMs("--to-time", toTime) };
 }
 
-/** A directory or prefix that is shipped to. */
+/** Opens the directory or bucket prefix of a continuous backup. */
 async function folderAt(
   name: string,
   { shippedBy, toTime }: TargetFlags,
@@ -221,23 +220,23 @@ function warnOfShippedBy(name: string, { shippedBy }: TargetFlags, io: CommandIo
 
 const isMember = (name: string): boolean => /^https?:\/\//.test(name);
 
-/** A member of a cluster that lost its majority; reached as the new one is. */
+/** Reads from a member of a cluster that lost its quorum, with the same connection options as for the new cluster. */
 async function survivorAt(url: string, options: ClientOptions): Promise<Source> {
   const [{ survivor }, AdminClient] = await Promise.all([import("../../backup/survivor.ts"), loadAdminClient()]);
   return survivor(new AdminClient(url, connectionOptions(options, [url])));
 }
 
-/** A stopped member, when the name is that of its data directory. */
+/** Returns a source for a stopped member, or undefined if `name` is not a data directory. */
 async function stoppedMemberAt(name: string, encryption: Encryption | undefined): Promise<Source | undefined> {
   const { isDataDirectory, stoppedMember } = await import("../../backup/stopped-member.ts");
   if (!isDataDirectory(name)) return undefined;
-  // Whoever can write to a folder of sealed backups can make it look like a data directory.
+  // Anyone who can write to a folder of encrypted backups can make it look like a data directory.
   if (encryption !== undefined && encryption.allowUnsealed !== true)
     throw (await import("../../backup/encryption.ts")).notEncrypted(name);
   return stoppedMember(name);
 }
 
-/** A backup, a state of what was shipped, or all that a stopped member has. */
+/** Opens a backup, a point in a continuous backup, or the data directory of a stopped member. */
 async function sourceOf(name: string, flags: TargetFlags, io: CommandIo): Promise<Source | PointInTime> {
   const { isFolder } = await import("../../backup/locations.ts");
   const target = targetOf(flags);
@@ -318,7 +317,7 @@ async function bootstrap(
     clusterUid: options.clusterUid,
     size: parseInteger("--size", options.size, 1),
     revisionBump: parseInteger("--revision-bump", options.revisionBump, 0),
-    // Older members refuse a parameter that they do not know.
+    // Older members reject unknown parameters.
     ...(options.newCredentials && { newCredentials: true }),
   };
   return atAnyEndpoint(options, loadAdminClient, async (admin) => {
@@ -335,14 +334,14 @@ async function bootstrap(
         throw error;
       }
     }
-    // The connection only knows that the request broke off, not what is wrong with the backup.
+    // The connection reports only an aborted request, so prefer the error about the backup itself.
     return admin.restore({ ...request, ...target }, backup()).catch((error: unknown) => {
       throw rejection ?? error;
     });
   });
 }
 
-/** 16 hex digits of 63 bits, as members draw their ids. */
+/** Returns 63 random bits as 16 hex digits, which is how members generate ids. */
 function randomId(): string {
   const [drawn = 1n] = crypto.getRandomValues(new BigUint64Array(1));
   return BigInt.asUintN(63, drawn).toString(16).padStart(16, "0");

@@ -17,10 +17,9 @@ import {
 } from "../context.ts";
 import { print, table } from "../output.ts";
 
-/** Exit statuses; 0 is healthy. */
+/** The exit status for each health state. */
 const STATUS_OF = { healthy: 0, degraded: 1, unavailable: exitStatus("CONCORD_UNREACHABLE") } as const;
 
-/** `concord status`: first the state of the cluster in one sentence, then what to do, then a table of all members. */
 export function registerStatus(program: Command, io: CommandIo, setStatus: (status: number) => void): void {
   addClientOptions(program.command("status"), io)
     .description("show cluster health, recommended actions and all members; exit status 0 means healthy")
@@ -36,25 +35,25 @@ export function registerStatus(program: Command, io: CommandIo, setStatus: (stat
 
 interface Requested {
   readonly endpoint: string;
-  /** Undefined also for one that tells this to administrators alone. */
+  /** This is also undefined if the member shows its status only to administrators. */
   readonly status?: MemberStatus;
   readonly error?: { readonly code: ErrorCode; readonly message: string };
   readonly view?: View;
 }
 
 interface Found {
-  /** In the order of `--endpoints`. */
+  /** The results in the order of `--endpoints`. */
   readonly named: readonly Requested[];
-  /** One for each member that is known. */
+  /** One result for each known member. */
   readonly asked: readonly Requested[];
   readonly health: Health;
 }
 
-/** Asks the members at `--endpoints`, and those that they know of. */
+/** Queries the members in `--endpoints`, and then the other members that they report. */
 export async function clusterHealth(options: ClientOptions): Promise<Found> {
   const named = await Promise.all(endpointsOf(options).map(async (endpoint) => request(endpoint, options)));
   const heard = (): readonly View[] => [...named, ...others].flatMap(({ view }) => view ?? []);
-  // A member that refuses the credentials is not down.
+  // A member that rejects the credentials is not down.
   const rejection = named.flatMap(({ error }) => error ?? []).find(({ code }) => isAuthenticationFailure(code));
   if (rejection !== undefined && named.every(({ view }) => view === undefined))
     throw new ConcordError(rejection.code, rejection.message);
@@ -64,7 +63,7 @@ export async function clusterHealth(options: ClientOptions): Promise<Found> {
   const missing = mergeViews(heard()).members.filter(({ id }) => !known.has(id));
   others.push(...(await Promise.all(missing.map(async (member) => queryOther(member, urls, options)))));
   const info = mergeViews(heard());
-  // Who is known to be down is told by name.
+  // Members that are known to be down are reported by name rather than by URL.
   const down = new Set(info.members.flatMap(({ answers, clientUrls }) => (answers ? [] : clientUrls)));
   const unreachable = named.flatMap(({ endpoint: url, view, error }) =>
     view !== undefined || down.has(url) ? [] : [{ url, reason: error?.message ?? "" }],
@@ -108,14 +107,14 @@ async function request(url: string, options: ClientOptions): Promise<Requested> 
     const { code, message } = error;
     const rejected = { endpoint, error: { code, message } };
     if (code !== "CONCORD_PERMISSION_DENIED") return rejected;
-    // What everybody may know is enough for the state of the cluster.
+    // The status that every user may read is enough to assess the cluster.
     const known = await admin.storeStatus().catch(() => undefined);
     if (known?.health === undefined) return rejected;
     return { ...rejected, view: viewOf(known.memberId, known.clusterId, known.health) };
   }
 }
 
-/** Of a member that is older than this command. */
+/** Derives the health report for an older member that does not send one. */
 function healthOfOld(status: MemberStatus): Health {
   const { id, name, version, state, databaseBytes, revision, leaderId } = status;
   const own = { state, version, databaseBytes };
@@ -140,7 +139,7 @@ function healthOfOld(status: MemberStatus): Health {
   });
 }
 
-/** So that a command can be copied as it is. */
+/** Returns the connection flags for suggested commands, so that they can be pasted unchanged. */
 function flagsOf({ cacert, cert, key }: ClientOptions, endpoint: string | undefined): string {
   const quoted = (text: string): string =>
     /^[\w@%+=:,./[\]-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;

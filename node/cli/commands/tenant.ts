@@ -12,7 +12,6 @@ import { print, formatText, table } from "../output.ts";
 type Limits = TenantInfo["limits"];
 type LimitOptions = ClientOptions & Partial<Record<keyof Limits, string>>;
 
-/** `concord tenant`. */
 export function registerTenant(program: Command, io: CommandIo): void {
   const tenant = program.command("tenant").description("manage tenants: key prefixes with their own limits and users");
 

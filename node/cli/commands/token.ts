@@ -16,7 +16,6 @@ interface CreateOptions extends ExpiryOptions, PrefixFlags {
   readonly description?: string;
 }
 
-/** `concord token`. */
 export function registerToken(program: Command, io: CommandIo): void {
   const token = program
     .command("token")
@@ -90,7 +89,7 @@ function lifetime({ expires }: ExpiryOptions): { readonly ttlSeconds?: number } 
   return expires === undefined ? {} : { ttlSeconds: secondsOf("--expires", expires, 1) };
 }
 
-/** Standard output gets the token alone, so that it can go straight into a file. */
+/** Standard output gets only the token, so that it can be redirected to a file. */
 function printCreated(io: CommandIo, { output }: ClientOptions, created: CreatedToken): void {
   const { token, id, user, expiresAt } = created;
   print(io, output, created, () => `${token}\n`);

@@ -37,7 +37,6 @@ interface ExportFlags extends ClientOptions {
 
 const FILE_LIMIT = `${FILE_BYTES_MAX / 1024 / 1024} MiB`;
 
-/** `concord import`, `export`. */
 export function registerTransfer(program: Command, io: StreamingIo): void {
   const formatOption = (description: string, choices: readonly string[]): Option =>
     new Option("--format <format>", description).choices(choices);
@@ -164,7 +163,7 @@ function printImported(plan: ImportPlan, { revisions }: Progress, options: Impor
   });
 }
 
-/** Returns the longest prefix that all written keys share and that a shell takes without quotes. */
+/** Returns the longest prefix that all written keys share and that needs no shell quoting. */
 function sharedPrefix(steps: readonly Step[]): string {
   const common = steps.reduce(
     (shared, { key }) => {

@@ -21,7 +21,6 @@ interface AddOptions extends PasswordOptions {
 
 const ADVISED_PASSWORD_LENGTH = 12;
 
-/** `concord user`. */
 export function registerUser(program: Command, io: CommandIo): void {
   const user = program.command("user").description("manage users");
 
@@ -86,7 +85,7 @@ function registerSubjects(user: Command, io: CommandIo): void {
   addClientOptions(user.command("add-subject <name> <issuer:subject>"), io)
     .description("let an issuer's JWTs with this subject authenticate as a user")
     .action(async (name: string, subject: string, options: ClientOptions) => {
-      // The API takes a subject before its issuer exists. From a person that is more likely a typing error.
+      // The API accepts a subject before its issuer exists, but on the command line that is probably a typo.
       if (subject.indexOf(":") > 0) await withAdmin(options, ({ access }) => access.issuer(issuerOf(subject)));
       await update(io, options, name, ({ subjects }) => ({ subjects: [...subjects, subject] }));
     });
@@ -175,7 +174,7 @@ async function setPassword(io: CommandIo, options: PasswordOptions, name: string
   });
 }
 
-/** A person cannot see what they type, so they type it twice. */
+/** Prompts twice in a terminal, because the input is hidden. */
 async function newPassword(io: CommandIo, name: string): Promise<string> {
   const password = await readPassword(io, `New password for ${name}: `);
   if (io.terminal?.() !== undefined && (await readPassword(io, "Type it again: ")) !== password)

@@ -11,7 +11,6 @@ interface WatchFlags extends ClientOptions, RowFlags {
   readonly limit?: string;
 }
 
-/** `concord watch`. */
 export function registerWatch(program: Command, io: CommandIo): void {
   addClientOptions(program.command("watch [prefix]"), io)
     .description("print changes of all keys under a prefix as they happen; resumes after a lost connection")
@@ -42,7 +41,9 @@ async function watch(prefix: string, options: WatchFlags, io: CommandIo): Promis
   });
 }
 
-/** As `etcdctl watch` prints it, and with `--where` what the change means for the rows that fit. */
+/**
+ * Uses the format of `etcdctl watch`. With `--where`, it adds whether the key entered, changed in or left the result.
+ */
 function lines(event: WatchChange, match: Match | undefined): string {
   const meaning = match === undefined ? "" : ` ${match}`;
   const before = event.previous === undefined ? "" : `${formatBytes(event.previous, "value")}\n`;

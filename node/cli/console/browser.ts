@@ -8,8 +8,8 @@ import type { CommandIo } from "../context.ts";
 const OPENERS: Partial<Record<NodeJS.Platform, string>> = { darwin: "open", win32: "explorer" };
 
 /**
- * Opens an address that has a secret in it. Other users can see the arguments of a process, so the browser is given a file
- * that only this user can read, and that leads on to the address.
+ * Opens a URL that contains a secret. Other users can see a process's arguments, so the browser gets a private file
+ * that redirects to the URL.
  *
  * @returns a function that removes the file
  */
@@ -23,7 +23,7 @@ export function openBrowser(url: string, io: Pick<CommandIo, "env" | "stderr">):
     const page = `<!doctype html><meta http-equiv="refresh" content="0;url=${url}"><a href="${url}">Concord</a>\n`;
     writeFileSync(file, page, { mode: 0o600, flag: "wx" });
     const program = variable(io.env, "BROWSER") ?? OPENERS[process.platform] ?? "xdg-open";
-    // Detached, or Ctrl-C would end the browser too.
+    // The browser is detached, or Ctrl-C would kill it too.
     spawn(program, [file], { stdio: "ignore", detached: true }).on("error", failed).unref();
   } catch (error) {
     failed(error as Error);

@@ -10,18 +10,18 @@ import type { Route } from "./route.ts";
 
 export interface Head {
   readonly method: string;
-  /** With the query, as the browser sent it: dot segments are parts of keys. */
+  /** The path and query exactly as the browser sent them, because dot segments can be part of a key. */
   readonly path: string;
   readonly headers: OutgoingHttpHeaders;
   readonly signal: AbortSignal;
-  /** It is from somebody else than the user of this machine. */
+  /** Whether the request may come from someone other than the local user. */
   readonly isForwarded?: boolean;
 }
 
-/** Members of release 0.1.0 ignore `Forwarded`, and keep the rights of their machine for requests to these names. */
+/** Members of release 0.1.0 ignore `Forwarded`, and treat requests to these host names as local and privileged. */
 const THIS_MACHINE = /^(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/;
 
-/** Requests to one member. `CONCORD_UNREACHABLE` means that another member may be asked. */
+/** Sends requests to one member. After `CONCORD_UNREACHABLE`, the request may be retried on another member. */
 export class Member {
   readonly name: string;
   readonly #route: Route;
@@ -30,8 +30,8 @@ export class Member {
   readonly #reads = new Agent({ keepAlive: true, maxFreeSockets: 4 });
 
   /**
-   * @param timeoutMs - for a connection, and for what the console asks by itself. The browser decides how long it waits.
-   * @param closed - ends both at once
+   * @param timeoutMs - applies to connecting and to the console's own requests, but not to the browser's
+   * @param closed - aborts both immediately
    */
   constructor(route: Route, timeoutMs: number, closed: AbortSignal) {
     this.#closed = closed;
@@ -45,7 +45,7 @@ export class Member {
     };
   }
 
-  /** For a request without a body that changes nothing. With status 101, the socket of the answer is the caller's. */
+  /** Sends a read-only request without a body. After status 101, the caller owns the response's socket. */
   async read(head: Head): Promise<IncomingMessage> {
     try {
       return await responseTo(request({ ...this.#optionsOf(head), agent: this.#reads }).end());
@@ -55,10 +55,9 @@ export class Member {
   }
 
   /**
-   * A write gets a connection of its own. One from a pool may have been closed just now, and then nobody would know whether
-   * the write has arrived.
+   * Sends a write on a new connection. A pooled one may just have been closed, which would make the outcome unknown.
    *
-   * @throws ConcordError `CONCORD_UNREACHABLE` while the body is untouched, `CONCORD_OUTCOME_UNKNOWN` after that
+   * @throws ConcordError `CONCORD_UNREACHABLE` before the body is read, `CONCORD_OUTCOME_UNKNOWN` after that
    */
   async write(head: Head, body: Readable): Promise<IncomingMessage> {
     const socket = await this.#connect();
@@ -72,9 +71,9 @@ export class Member {
   }
 
   /**
-   * A small request of the console itself, which is safe to repeat: a GET, or a POST of `json`.
+   * Sends one of the console's own small, idempotent requests: a GET, or a POST of `json`.
    *
-   * @throws ConcordError of the member, or `CONCORD_UNREACHABLE`
+   * @throws ConcordError from the member, or `CONCORD_UNREACHABLE`
    */
   async ask(path: string, json?: object): Promise<{ readonly status: number; readonly text: string }> {
     const { status, text } = await this.#inTime(async (signal) => {
@@ -88,7 +87,7 @@ export class Member {
     return { status, text };
   }
 
-  /** Ends the reads under way and the idle connections. Later requests make new ones. */
+  /** Closes idle connections and aborts in-flight reads. Later requests reconnect. */
   disconnect(): void {
     this.#reads.destroy();
   }

@@ -3,19 +3,20 @@ import { ConcordError } from "../../contract/errors.ts";
 import { Member } from "./member.ts";
 import type { Route } from "./route.ts";
 
-/** While requests come, the member in use is asked this often whether it is still ready. */
+/** While there are requests, the readiness of the current member is checked at this interval. */
 const LOOK_PERIOD_MS = 2000;
 const ATTEMPTS_MAX = 3;
-/** The others are asked only if the member in use has not said by then that it is ready. */
+/** The other members are checked only if the current one has not reported ready within this time. */
 const HEAD_START_MS = 2000;
-/** Once a member answers, those whose machines are gone do not keep the console waiting for longer than this. */
+/** Once any member responds, unreachable members delay the choice by at most this time. */
 const STRAGGLERS_MS = 300;
 
 type State = "ready" | "answers" | ConcordError;
 
 /**
- * Chooses the member that requests go to: one that is ready, else any that answers, so that the console also works without a
- * majority. It stays with its choice while no other is better, because a login without a majority holds at one member only.
+ * Chooses the member for requests. It prefers a ready member but accepts any that responds, so that the console works
+ * without a quorum. It keeps its choice unless another is better, because without a quorum a login is valid on only one
+ * member.
  */
 export class Members {
   readonly #routes: () => Promise<readonly Route[]>;
@@ -27,16 +28,16 @@ export class Members {
   #lookedAt = -Infinity;
   #looking: Promise<Member> | undefined;
 
-  /** @param routes - asked again whenever the member in use is not ready: pods come and go */
+  /** @param routes - called again whenever the current member is not ready, because pods come and go */
   constructor(routes: () => Promise<readonly Route[]>, timeoutMs: number) {
     this.#routes = routes;
     this.#timeoutMs = timeoutMs;
   }
 
   /**
-   * Runs `use`, and again after a new choice if it fails with `CONCORD_UNREACHABLE`.
+   * Runs `use`, and retries with a newly chosen member if it fails with `CONCORD_UNREACHABLE`.
    *
-   * @param signal - aborted when nobody waits for the result any more
+   * @param signal - aborted when the result is no longer needed
    */
   async use<T>(use: (member: Member) => Promise<T>, signal?: AbortSignal): Promise<T> {
     for (let attempt = 1; ; attempt += 1) {
@@ -58,7 +59,7 @@ export class Members {
 
   async #choose(): Promise<Member> {
     if (this.#chosen === undefined || this.#hasFailed) return this.#look();
-    // No request waits for this: without a majority every look takes a second.
+    // Requests do not wait for this check, because without a quorum it takes a second.
     if (performance.now() - this.#lookedAt > LOOK_PERIOD_MS) void Promise.allSettled([this.#look()]);
     return this.#chosen;
   }
@@ -104,12 +105,12 @@ export class Members {
     const best = ready ?? [...states.keys()].find((member) => states.get(member) === "answers");
     if (best !== undefined) return best;
     const failures = [...states.values()].filter((state) => typeof state !== "string");
-    // A refusal says more than the silence of the others.
+    // A rejection is more informative than the other members' connection failures.
     const rejection = failures.find(({ code }) => code !== "CONCORD_UNREACHABLE");
     throw rejection ?? new ConcordError("CONCORD_UNREACHABLE", failures.map(({ message }) => message).join("; "));
   }
 
-  /** Reads that wait for a member that hangs fail now, and go to another one. */
+  /** Fails the reads that are waiting for an unresponsive member, so that they are retried on another one. */
   #giveUp(member: Member): void {
     if (member === this.#chosen) this.#hasFailed = true;
     member.disconnect();

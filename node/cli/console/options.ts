@@ -14,7 +14,7 @@ export interface KubernetesFlags {
   readonly context?: string;
 }
 
-/** What both programs take: the launcher starts the operator's when a cluster is named. */
+/** Adds the options that both programs share. The launcher starts the operator's program if a cluster is named. */
 export function addConsoleOptions(command: Command): Command {
   return command
     .description("open the web console for the members at --endpoints, or for a ConcordCluster on Kubernetes")

@@ -10,20 +10,20 @@ import type { Head, Member } from "./member.ts";
 import type { Members } from "./members.ts";
 
 export interface ProxyOptions {
-  /** Of the user who started the console. A token that the page sends takes precedence. */
+  /** The tokens of the user who started the console. A token that the page sends takes precedence. */
   readonly tokens: TokenSource | undefined;
-  /** Only that user can send requests, and from this machine: a member here may take them for its administrator. */
+  /** Only that user can send requests, from this machine, so a local member may treat them as its administrator's. */
   readonly isPrivate: boolean;
-  /** Anybody can send requests, so they go only to a member that asks for credentials. */
+  /** Anyone can send requests, so they are forwarded only to a member that requires credentials. */
   readonly needsAuth: boolean;
 }
 
-/** These describe one connection, and end with it (RFC 9110, section 7.6.1). */
+/** Hop-by-hop headers, which a proxy must not forward (RFC 9110, section 7.6.1). */
 const OF_CONNECTION = ["connection", "keep-alive", "proxy-connection", "te", "trailer", "upgrade", "expect"];
-/** The member would refuse this origin. The referrer holds the secret, and cookies belong to other servers on this host. */
+/** The member would reject this origin. The referrer holds the secret, and cookies belong to other local servers. */
 const OF_BROWSER = ["origin", "referer", "cookie"];
 
-/** Passes requests and sessions on to a member. Bodies are streamed both ways, and no write is sent twice. */
+/** Forwards requests and sessions to a member. Bodies are streamed both ways, and writes are never retried. */
 export class Proxy {
   readonly #members: Members;
   readonly #options: ProxyOptions;
@@ -33,7 +33,9 @@ export class Proxy {
     this.#options = options;
   }
 
-  /** @throws ConcordError when requests could not be passed on now: better said in the terminal than in the browser. */
+  /**
+   * Throws a `ConcordError` if requests cannot be forwarded, so that the problem appears in the terminal at startup.
+   */
   async check(): Promise<void> {
     await this.#members.use(async (member) => {
       await this.#admit(member);
@@ -45,7 +47,7 @@ export class Proxy {
   async request(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const reply = await this.#send(request, {}, abortedWith(response));
     response.writeHead(reply.statusCode ?? 0, without(reply.headers, [...OF_CONNECTION, "transfer-encoding"]));
-    // A watch may have nothing to say for a long time.
+    // A watch may stay idle for a long time.
     response.flushHeaders();
     pipeline(reply, response, () => undefined);
   }
@@ -67,7 +69,7 @@ export class Proxy {
     const { method = "", url: path = "" } = request;
     const isForwarded = !this.#options.isPrivate || !requestInfo(request).local;
     const tokens = presentedToken(request.headers) === undefined ? this.#options.tokens : undefined;
-    // Status 401 tells this proxy to renew its own token.
+    // This proxy needs status 401 to know when to renew its own token.
     const dropped = [...OF_CONNECTION, ...OF_BROWSER, ...(tokens === undefined ? [] : [NO_CHALLENGE_HEADER])];
     const headers = { ...without(request.headers, dropped), ...more };
     const hasBody = (headers["content-length"] ?? headers["transfer-encoding"]) !== undefined;
@@ -92,7 +94,7 @@ export class Proxy {
     }, signal);
   }
 
-  /** Asked for every request, because auth can be switched off at any time. */
+  /** This runs for every request, because auth can be disabled at any time. */
   async #admit(member: Member): Promise<void> {
     if (!this.#options.needsAuth) return;
     const status = await member.ask("/admin/v1/auth").catch(unless("CONCORD_NOT_FOUND"));
@@ -110,7 +112,7 @@ export class Proxy {
   }
 }
 
-/** For `catch`: undefined for these codes, and any other error is thrown again. */
+/** Returns a `catch` handler that yields undefined for these codes and rethrows any other error. */
 export function unless(...codes: readonly ConcordError["code"][]): (error: unknown) => undefined {
   return (error) => {
     if (!ConcordError.is(error) || !codes.includes(error.code)) throw error;
@@ -121,7 +123,7 @@ function without(headers: IncomingHttpHeaders, names: readonly string[]): Incomi
   return Object.fromEntries(Object.entries(headers).filter(([name]) => !names.includes(name)));
 }
 
-/** A browser that has gone must not keep waiting for a lock. */
+/** Aborts when the browser disconnects, so that its request does not keep waiting for a lock. */
 function abortedWith(browser: ServerResponse | Duplex): AbortSignal {
   const gone = new AbortController();
   browser.once("close", () => {

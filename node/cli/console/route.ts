@@ -4,17 +4,17 @@ import { connect as connectTls, TLSSocket } from "node:tls";
 import { clientMaterial, type ClientTls } from "../../client/client-tls.ts";
 import { socketPathOf } from "../../client/endpoint.ts";
 
-/** The way to one member: an address, or a port-forward to its pod. */
+/** A way to connect to one member: an address, or a port-forward to its pod. */
 export interface Route {
-  /** Unique in the cluster, and shown in messages. */
+  /** The name for messages, which is unique in the cluster. */
   readonly name: string;
-  /** For the header `Host`. */
+  /** The value of the `Host` header. */
   readonly host: string;
-  /** Resolves when the member has accepted the connection. Nothing has been sent on it then. */
+  /** Resolves when the member has accepted the connection, before any request is sent. */
   connect(signal: AbortSignal): Promise<Socket>;
 }
 
-/** @param url - as `baseUrl` gives it */
+/** @param url - as returned by `baseUrl` */
 export function routeTo(url: string, tls: ClientTls): Route {
   const path = socketPathOf(url);
   if (path !== undefined) return { name: url, host: "localhost", connect: (signal) => opened(connect(path), signal) };
@@ -31,7 +31,7 @@ export function routeTo(url: string, tls: ClientTls): Route {
 
 /** Waits for a new socket to connect and, with TLS, to verify the member. */
 export async function opened(socket: Socket, signal: AbortSignal): Promise<Socket> {
-  // An error may come before a request has taken the socket. That request then finds it closed.
+  // An error may occur before a request takes the socket. That request then finds it closed.
   socket.on("error", () => undefined);
   try {
     await once(socket, socket instanceof TLSSocket ? "secureConnect" : "connect", { signal });

@@ -18,38 +18,38 @@ import { Proxy, unless } from "./proxy.ts";
 import type { Route } from "./route.ts";
 
 export interface ConsoleServerOptions {
-  /** At least one. */
+  /** Returns at least one route. */
   readonly routes: () => Promise<readonly Route[]>;
   readonly timeoutMs: number;
-  /** For members that are too old to say it. */
+  /** The fallback for members that are too old to describe their cluster. */
   readonly cluster: Pick<About, "name" | "kubernetes">;
   readonly tokens?: TokenSource | undefined;
   /** @default a free port of 127.0.0.1 */
   readonly listen?: ListenAddress | undefined;
   readonly consoleOrigins?: readonly string[] | undefined;
-  /** Off only where neither the routes nor `tokens` prove a user. @default true */
+  /** Disable this only if neither the routes nor `tokens` carry credentials. @default true */
   readonly pathSecret?: boolean;
-  /** Of the built console. @default in the package */
+  /** The folder of the built console. @default the one in the package */
   readonly folder?: string;
 }
 
 const LOOPBACK: ListenAddress = { secure: false, host: "127.0.0.1", port: 0 };
 const SECRET_BYTES = 24;
 
-/** The server of `concord console`: the pages from this machine, and everything that they ask for from a member. */
+/** The server of `concord console`. It serves the pages locally, and proxies their API requests to a member. */
 export class ConsoleServer {
   readonly #options: ConsoleServerOptions;
   readonly #address: ListenAddress;
-  /** The first segment of every path. Other users of this machine and other pages can reach the port too. */
+  /** The first segment of every path. It is needed because other local users and web pages can reach the port too. */
   readonly #secret: string | undefined;
   readonly #pages: OwnPages;
   readonly #members: Members;
   readonly #proxy: Proxy;
   readonly #server: Server;
-  /** With those of sessions, which the HTTP server forgets. */
+  /** All open sockets, including upgraded ones, which the HTTP server no longer tracks. */
   readonly #sockets = new Set<Socket>();
   #onVisit: () => void = () => undefined;
-  /** Resolves with the first request that knows the address. */
+  /** Resolves on the first request with the correct path secret. */
   readonly visited = new Promise<void>((resolve) => (this.#onVisit = resolve));
 
   constructor(options: ConsoleServerOptions) {
@@ -73,8 +73,8 @@ export class ConsoleServer {
   }
 
   /**
-   * @returns the address of the page
-   * @throws ConcordError when no member answers, the login fails, or the port cannot be used
+   * @returns the URL of the console
+   * @throws ConcordError if no member responds, the login fails, or the port cannot be used
    */
   async open(): Promise<string> {
     await this.#proxy.check();
@@ -98,7 +98,7 @@ export class ConsoleServer {
   }
 
   async #application(): Promise<RequestListener> {
-    // Here and not above: loading it takes longer than the election timeout of a member.
+    // Express is loaded lazily, because loading it takes longer than a member's election timeout.
     const { default: express } = await import("express");
     const files = new ConsoleFiles(this.#options.folder);
     const app = express().disable("x-powered-by").disable("etag").enable("strict routing");
@@ -144,7 +144,7 @@ export class ConsoleServer {
     }
   }
 
-  /** Takes the secret off the path. @throws ConcordError when it is not there */
+  /** Strips the secret from the path. @throws ConcordError if it is missing or wrong */
   #enter(request: IncomingMessage): void {
     if (this.#secret !== undefined) {
       const [, given = "", rest] = /^\/([^/]*)(\/.*)$/s.exec(request.url ?? "") ?? [];
@@ -163,7 +163,7 @@ export class ConsoleServer {
   }
 }
 
-/** Equal in length whatever the text, as `timingSafeEqual` needs it. */
+/** `timingSafeEqual` requires inputs of equal length, so their hashes are compared. */
 function digest(text: string): Buffer {
   return createHash("sha256").update(text).digest();
 }
