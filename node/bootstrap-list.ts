@@ -24,9 +24,9 @@ export async function bootstrapList(options: OpenOptions): Promise<BootstrapList
     throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
   }
   // Only members that bootstrap the cluster need the complete list.
-  const requested = cluster.state === "existing" || hasData(dataDir) ? 1 : size;
+  const minimumSize = cluster.state === "existing" || hasData(dataDir) ? 1 : size;
   const began = performance.now();
-  const targets = await findService({ service, size: requested, name, servers, timeoutMs: readyTimeoutMs });
+  const targets = await findService({ service, size: minimumSize, name, servers, timeoutMs: readyTimeoutMs });
   const scheme = cluster.tls === undefined ? "http" : "https";
   const members = targets.map(({ host, port }) => ({
     name: firstLabel(host),

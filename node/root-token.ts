@@ -8,8 +8,9 @@ import { authSetting, newToken, newUser, putting } from "./service/access/change
 import type { Principal } from "./service/principal.ts";
 import type { Services } from "./service/services.ts";
 import { RootTokenFile } from "./storage/root-token-file.ts";
+import { shellWord } from "./text/shell.ts";
 
-const LOOK_MS = 500;
+const CHECK_INTERVAL_MS = 500;
 /** Anyone who can write to the data directory effectively has all permissions. */
 const OWNER: Principal = { kind: "admin", name: "data directory" };
 
@@ -52,7 +53,7 @@ export class RootToken {
   async open(cluster: Cluster, endpoint: string): Promise<void> {
     let { isWanted } = this.#file;
     let isAnnounced = false;
-    const look = async (): Promise<boolean> => {
+    const check = async (): Promise<boolean> => {
       if (isWanted) await this.#recover(cluster);
       isWanted = false;
       const isKept = await this.#review(cluster);
@@ -60,7 +61,7 @@ export class RootToken {
       isAnnounced = true;
       return isKept;
     };
-    await this.#repeat(look);
+    await this.#repeat(check);
   }
 
   /** Stops touching the data directory, which may now belong to the next process. */
@@ -69,10 +70,10 @@ export class RootToken {
   }
 
   /** Repeats a check until it returns false. Failures are not fatal, because clients do not depend on the file. */
-  async #repeat(look: () => Promise<boolean>): Promise<void> {
+  async #repeat(check: () => Promise<boolean>): Promise<void> {
     try {
       this.#requireOpen();
-      if (!(await look())) return;
+      if (!(await check())) return;
     } catch (error) {
       if (!ConcordError.is(error)) throw error;
       if (this.#isClosed) return;
@@ -82,7 +83,7 @@ export class RootToken {
       // Each retry would add a log entry and fail again, so this waits for the next start.
       if (code === "CONCORD_STORAGE_FAILED" || code === "CONCORD_ACCESS_FULL") return;
     }
-    void setTimeout(LOOK_MS, undefined, { ref: false }).then(async () => this.#repeat(look));
+    void setTimeout(CHECK_INTERVAL_MS, undefined, { ref: false }).then(async () => this.#repeat(check));
   }
 
   /** The request is cleared last. After a crash it is handled again, and the new token revokes the undelivered one. */
@@ -119,7 +120,7 @@ export class RootToken {
     if (authority.mode !== "on") return;
     const file = this.#file.path;
     if (hasFile) {
-      const next = `concord login --token-file ${quoted(file)} --endpoints ${quoted(endpoint)}`;
+      const next = `concord login --token-file ${shellWord(file)} --endpoints ${shellWord(endpoint)}`;
       this.#logger.info("Auth is on. The root token is in a file", { file, next });
     } else if (authority.access.tokensOf(ROOT).some(({ initial }) => initial)) {
       const next = `Look for the file root-token on the member that bootstrapped the cluster. If it is lost, run "concord auth recover"`;
@@ -130,9 +131,4 @@ export class RootToken {
   #requireOpen(): void {
     if (this.#isClosed) throw new ConcordError("CONCORD_STOPPED");
   }
-}
-
-/** Quotes text as one shell word. */
-function quoted(text: string): string {
-  return /^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -10,7 +10,7 @@ import { AuditLog } from "./log.ts";
 import { type Verification, verify } from "./verify.ts";
 
 const GRACE_PERIOD_MS = 120_000;
-const ROOMY: FileSizes = { bytesMax: 1 << 30, reserveBytes: 0 };
+const LARGE_SIZES: FileSizes = { bytesMax: 1 << 30, reserveBytes: 0 };
 const PUT: AuditEvent = { event: "write", operation: "put", outcome: "ok" };
 const REJECTION: AuditEvent = { event: "refusal", operation: "read", outcome: "denied" };
 
@@ -28,7 +28,7 @@ describe("the file-based audit log", () => {
   const lines = async (): Promise<AuditLine[]> => (await text()).split("\n").flatMap((each) => readLine(each) ?? []);
 
   /** Simulates one run of a member, from start to shutdown. */
-  async function run(events: readonly AuditEvent[], sizes = ROOMY): Promise<AuditLog> {
+  async function run(events: readonly AuditEvent[], sizes = LARGE_SIZES): Promise<AuditLog> {
     const log = new AuditLog("a", new FileSink(directory, sizes), SILENT_LOGGER);
     for (const each of events) log[each.event === "refusal" ? "recordFolded" : "record"](each);
     await log.close(GRACE_PERIOD_MS);
@@ -36,7 +36,7 @@ describe("the file-based audit log", () => {
   }
 
   it("[C97] stays within its size limit, is private, and keeps one chain across files and restarts", async () => {
-    for (let life = 0; life < 12; life += 1) await run(times(8, PUT), { ...ROOMY, bytesMax: 16_000 });
+    for (let life = 0; life < 12; life += 1) await run(times(8, PUT), { ...LARGE_SIZES, bytesMax: 16_000 });
     expect((await text()).length).toBeLessThanOrEqual(16_000);
     expect((await text()).length).toBeGreaterThan(12_000);
     for (const path of await paths()) expect(statSync(path).mode & 0o777).toBe(0o600);
@@ -70,7 +70,7 @@ describe("the file-based audit log", () => {
   });
 
   it("can be read backward across files and lines longer than a page, skipping a torn last line", async () => {
-    const sizes = { ...ROOMY, bytesMax: 16 << 20 };
+    const sizes = { ...LARGE_SIZES, bytesMax: 16 << 20 };
     await run([...times(150, { ...PUT, keys: ["k".repeat(10_000)] }), { ...PUT, keys: ["k".repeat(1 << 20)] }], sizes);
     const log = await run([PUT], sizes);
     const whole = await text();
@@ -85,7 +85,7 @@ describe("the file-based audit log", () => {
   });
 
   it("[C97] reserves the remaining disk space for the store, and resumes writing when space is freed", async () => {
-    const sizes = { ...ROOMY, reserveBytes: Infinity };
+    const sizes = { ...LARGE_SIZES, reserveBytes: Infinity };
     const errors: string[] = [];
     const logger = { ...SILENT_LOGGER, error: (message: string) => void errors.push(message) };
     const log = new AuditLog("a", new FileSink(directory, sizes), logger);

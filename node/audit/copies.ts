@@ -97,9 +97,9 @@ export class CopyReader {
   }
 }
 
-function* foundIn(place: string, whole: string): Generator<Found> {
+function* foundIn(place: string, content: string): Generator<Found> {
   // After a torn line, the next process continues without a line feed.
-  const [before = "", ...rest] = whole.trimEnd().split(MARK);
+  const [before = "", ...rest] = content.trimEnd().split(MARK);
   if (LINE_END.test(before)) yield { place, text: before, line: "changed" };
   for (const text of rest.map((each) => MARK + each))
     yield { place, text, line: readLine(text) ?? (LINE_END.test(text) ? "changed" : "torn") };

@@ -110,8 +110,8 @@ export class FileSink implements Sink {
     await use(file);
   }
 
-  async #makeSpace(requested: number): Promise<void> {
-    let total = this.#full.reduce((sum, { bytes }) => sum + bytes, this.#bytes + requested);
+  async #makeSpace(neededBytes: number): Promise<void> {
+    let total = this.#full.reduce((sum, { bytes }) => sum + bytes, this.#bytes + neededBytes);
     while (total > this.#sizes.bytesMax && this.#full[0] !== undefined) {
       const { path, bytes } = this.#full[0];
       await rm(path, { force: true });
@@ -119,7 +119,7 @@ export class FileSink implements Sink {
       total -= bytes;
     }
     const { bavail, bsize } = await statfs(this.#directory);
-    if (bavail * bsize - requested < this.#sizes.reserveBytes)
+    if (bavail * bsize - neededBytes < this.#sizes.reserveBytes)
       throw new ConcordError(
         "CONCORD_NO_SPACE",
         "The disk is nearly full, and the remaining space is reserved for the store",

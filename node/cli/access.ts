@@ -3,20 +3,20 @@ import type { AccessClient } from "../client/access-client.ts";
 import type { AdminClient } from "../client/admin-client.ts";
 import type { Caller } from "../contract/access.ts";
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
-import { atAnyEndpoint, type ClientOptions, type CommandIo } from "./context.ts";
+import { atAnyEndpoint, type ClientOptions, type CommandIo, loadAdminClient } from "./context.ts";
 
 const UPDATE_ATTEMPTS = 10;
 
-const ENDED = "This change revoked the credential that you are using";
+const REVOKED = "This change revoked the credential that you are using";
 const LOCKED_OUT: Readonly<Partial<Record<ErrorCode, string>>> = {
-  CONCORD_TOKEN_INVALID: ENDED,
-  CONCORD_LOGIN_FAILED: ENDED,
-  CONCORD_PERMISSION_DENIED: ENDED,
+  CONCORD_TOKEN_INVALID: REVOKED,
+  CONCORD_LOGIN_FAILED: REVOKED,
+  CONCORD_PERMISSION_DENIED: REVOKED,
   CONCORD_CREDENTIALS_MISSING: "Commands now require credentials",
 };
 
 export function withAdmin<T>(options: ClientOptions, use: (admin: AdminClient) => Promise<T>): Promise<T> {
-  return atAnyEndpoint(options, async () => (await import("../client/admin-client.ts")).AdminClient, use);
+  return atAnyEndpoint(options, loadAdminClient, use);
 }
 
 /**

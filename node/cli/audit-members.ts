@@ -39,11 +39,11 @@ export async function* linesOfMembers(
 
 /** Maps the ids of the members that respond to their URLs. */
 async function urlsById(urls: readonly string[], options: ClientOptions): Promise<Map<string, string>> {
-  const requested = urls.map(async (url) => {
+  const lookups = urls.map(async (url) => {
     await using admin = new AdminClient(url, memberOptions(options, url));
     return [(await admin.storeStatus()).memberId, url] as const;
   });
-  return new Map((await Promise.allSettled(requested)).flatMap((each) => ("value" in each ? [each.value] : [])));
+  return new Map((await Promise.allSettled(lookups)).flatMap((each) => ("value" in each ? [each.value] : [])));
 }
 
 async function* pages(

@@ -3,9 +3,9 @@
 // install` downloaded. It has no static imports, because every unneeded module slows startup.
 const NODE_MAJOR = 24;
 /** The Kubernetes commands are in the operator's program. */
-const OF_OPERATOR = ["operator", "report"];
+const OPERATOR_COMMANDS = ["operator", "report"];
 /** The hub's program also contains the commands of the store, so it writes the completion scripts. */
-const OF_HUB = ["hub", "completion"];
+const HUB_COMMANDS = ["hub", "completion"];
 const builtin = (name) => process.getBuiltinModule(name);
 
 /** This variable passes the launcher's process id to its child. `service-manager.ts` has a copy of the name. */
@@ -57,7 +57,7 @@ function limitYoungGeneration() {
 }
 
 function programFor(words) {
-  if (OF_HUB.includes(words[0])) return "hub";
+  if (HUB_COMMANDS.includes(words[0])) return "hub";
   return isAboutKubernetes(words) ? "operator" : "node";
 }
 
@@ -65,7 +65,7 @@ function programFor(words) {
 function isAboutKubernetes([command, ...words]) {
   const takesValue = (word = "") => /^(-[a-z]|--(?!no-)[a-z-]+)$/.test(word);
   if (command === "console") return words.some((word, at) => !word.startsWith("-") && !takesValue(words[at - 1]));
-  return OF_OPERATOR.includes(command);
+  return OPERATOR_COMMANDS.includes(command);
 }
 
 /** Exits when the launcher is killed. Otherwise this process would keep its ports and its data directory. */

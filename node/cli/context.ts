@@ -11,6 +11,7 @@ import { millisecondsOf } from "./flag-units.ts";
 import { CONNECTION_OPTIONS } from "./help.ts";
 import { addOutputOption } from "./output.ts";
 import { StoredLogins } from "./stored-logins.ts";
+import type { AdminClient } from "../client/admin-client.ts";
 import type { Credentials } from "../client/credentials.ts";
 import { type Client as Store, connect } from "../client/connect.ts";
 import type { Transport } from "../client/session/member-connection.ts";
@@ -79,7 +80,7 @@ export function addEndpointOptions(command: Command, io: CommandIo): Command {
 
 /** Adds the connection and credential flags. */
 export function addClientOptions(command: Command, io: CommandIo): Command {
-  const request = async (prompt: string): Promise<string> => {
+  const promptPassword = async (prompt: string): Promise<string> => {
     if (io.terminal?.() !== undefined) return (await import("./password-input.ts")).readPassword(io, prompt);
     // Standard input is reserved for the command, because it may hold the value of a put.
     const message = "No password was given, and there is no terminal to prompt for one. Set CONCORD_PASSWORD";
@@ -87,7 +88,7 @@ export function addClientOptions(command: Command, io: CommandIo): Command {
   };
   return addCredentialOptions(addEndpointOptions(command, io)).hook("preAction", async () => {
     command.setOptionValue("logins", StoredLogins.of(io.env));
-    const credentials = await credentialsOf(command.opts(), io.env, request);
+    const credentials = await credentialsOf(command.opts(), io.env, promptPassword);
     command.setOptionValue("credentials", credentials ?? tokenOfVariable(command.opts(), io));
   });
 }
@@ -178,6 +179,9 @@ function openStore(options: ClientOptions, transport: Transport | undefined): Pr
     ...(transport === undefined ? {} : { transport }),
   });
 }
+
+export const loadAdminClient = async (): Promise<typeof AdminClient> =>
+  (await import("../client/admin-client.ts")).AdminClient;
 
 interface Client {
   close(): Promise<void>;

@@ -21,21 +21,21 @@ export function addCredentialOptions(command: Command): Command {
 /**
  * Returns the credentials from the flags or, if there are none, from the variables.
  *
- * @param request - prompts for a password that neither provides
+ * @param promptPassword - prompts for a password that neither provides
  * @throws ConcordError `CONCORD_USAGE`
  */
 export async function credentialsOf(
   flags: CredentialFlags,
   env: Env,
-  request: (prompt: string) => Promise<string>,
+  promptPassword: (prompt: string) => Promise<string>,
 ): Promise<Credentials | undefined> {
   const own = { user: variable(env, "CONCORD_USER"), tokenFile: variable(env, "CONCORD_TOKEN_FILE") };
-  const { user = "", tokenFile = "" } = [flags, own, ofEtcdctl(env)].find(isGiven) ?? {};
+  const { user = "", tokenFile = "" } = [flags, own, etcdctlCredentials(env)].find(isGiven) ?? {};
   if (user === "") return tokenFile === "" ? undefined : { tokenFile };
   if (tokenFile !== "") throw new ConcordError("CONCORD_USAGE", "Give either a user or a token file, not both");
   const separate = variable(env, "CONCORD_PASSWORD", "ETCDCTL_PASSWORD");
   if (!user.includes(":")) {
-    const password = separate ?? (await request(`Password for ${user}: `));
+    const password = separate ?? (await promptPassword(`Password for ${user}: `));
     if (password !== "") return { user, password };
   }
   // With a separate password, `system:backup` is either a name or name:password. A flag wins over a variable.
@@ -57,7 +57,7 @@ function isGiven({ user = "", tokenFile = "" }: CredentialFlags): boolean {
 }
 
 /** A variable that was set for etcdctl must not make a script prompt for a password. */
-function ofEtcdctl(env: Env): CredentialFlags {
+function etcdctlCredentials(env: Env): CredentialFlags {
   const user = variable(env, "ETCDCTL_USER");
   return user?.includes(":") === true || variable(env, "ETCDCTL_PASSWORD") !== undefined ? { user } : {};
 }

@@ -1,9 +1,5 @@
 import type { MemberStatus } from "../contract/admin.ts";
-import type { AdminClient } from "../client/admin-client.ts";
-import { atAnyEndpoint, type ClientOptions, endpointsOf } from "./context.ts";
-
-export const loadAdminClient = async (): Promise<typeof AdminClient> =>
-  (await import("../client/admin-client.ts")).AdminClient;
+import { atAnyEndpoint, type ClientOptions, endpointsOf, loadAdminClient } from "./context.ts";
 
 /**
  * Orders endpoints so that followers come first, to spare the leader. The most up-to-date follower is preferred,

@@ -110,8 +110,8 @@ export async function buildProgram(
     .exitOverride();
   if (first === "--version" || first === "-V") return program;
   const all = [...options.groups, ...CLIENT_GROUPS];
-  const requested = all.filter(({ names }) => first !== undefined && names.includes(ALIASES.get(first) ?? first));
-  const registrations = await Promise.all((requested.length > 0 ? requested : all).map(({ load }) => load()));
+  const selected = all.filter(({ names }) => first !== undefined && names.includes(ALIASES.get(first) ?? first));
+  const registrations = await Promise.all((selected.length > 0 ? selected : all).map(({ load }) => load()));
   for (const register of registrations) register(program, io, setStatus);
   organizeCommands(program);
   warnOfRepeatedFlags(program, io);

@@ -76,7 +76,7 @@ const QUOTA_SHARE_OF_MEMORY = 0.6;
 /** The disk must hold the state, the checkpoint or snapshot that replaces it, and the log. */
 const QUOTA_SHARE_OF_DISK = 0.3;
 /** Fixed disk overhead of the log and LevelDB. */
-const DISK_BYTES_TAKEN = 32 * 1024 ** 2;
+const DISK_OVERHEAD_BYTES = 32 * 1024 ** 2;
 /** The TTL must cover a retry, which comes within a minute, and need never exceed a year. */
 const IDEMPOTENCY_TTL_MIN_MS = 60_000;
 const IDEMPOTENCY_TTL_MAX_MS = 8760 * 3_600_000;
@@ -89,7 +89,7 @@ export const STOP_MAX_MS = 5_000;
 const HEARTBEATS_PER_ELECTION_MIN = 5;
 
 /** Inputs other than the settings themselves. */
-interface Circumstances {
+interface DeriveContext {
   /** The source of each explicit setting: a flag, a variable, or a line of a file. */
   readonly given: ReadonlyMap<SettingName, string>;
   readonly warnings: readonly string[];
@@ -109,11 +109,11 @@ interface Circumstances {
  *
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID`
  */
-export function derive(settings: Settings, circumstances: Circumstances): Configuration {
+export function derive(settings: Settings, context: DeriveContext): Configuration {
   try {
-    return deriveAll(settings, circumstances);
+    return deriveAll(settings, context);
   } catch (error) {
-    throw ConcordError.is(error) ? withOrigins(error, circumstances.given) : error;
+    throw ConcordError.is(error) ? withOrigins(error, context.given) : error;
   }
 }
 
@@ -130,13 +130,9 @@ function withOrigins(error: ConcordError, given: ReadonlyMap<SettingName, string
   return invalidConfiguration(origins.length === 0 ? message : `${message} (${origins.join(", ")})`);
 }
 
-function deriveAll(settings: Settings, circumstances: Circumstances): Configuration {
-  const { given, configFile } = circumstances;
-  const warnings = [
-    ...circumstances.warnings,
-    ...plainAddresses(settings, "client"),
-    ...plainAddresses(settings, "peer"),
-  ];
+function deriveAll(settings: Settings, context: DeriveContext): Configuration {
+  const { given, configFile } = context;
+  const warnings = [...context.warnings, ...plainAddresses(settings, "client"), ...plainAddresses(settings, "peer")];
   const {
     watchProgressNotifyInterval,
     idempotencyTtl,
@@ -167,8 +163,8 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
   const resolved = {
     ...kept,
     dataDir,
-    advertiseClientUrls: advertisedToClients(settings, circumstances.hostname),
-    initialAdvertisePeerUrls: advertisedToPeers(settings, circumstances.ownAddress, warnings),
+    advertiseClientUrls: advertisedToClients(settings, context.hostname),
+    initialAdvertisePeerUrls: advertisedToPeers(settings, context.ownAddress, warnings),
     snapshotCount: settings.snapshotCount > 0 ? settings.snapshotCount : SNAPSHOT_COUNT_DEFAULT,
     maxKeyBytes: settings.maxKeyBytes > 0 ? settings.maxKeyBytes : Math.min(settings.maxRequestBytes, KEY_BYTES_MAX),
     maxSessionFrameBytes: sessionFrameBytes(settings),
@@ -177,11 +173,7 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
     quotaBackendBytes:
       settings.quotaBackendBytes > 0
         ? settings.quotaBackendBytes
-        : quotaBytes(
-            dataDir,
-            circumstances,
-            settings.quotaBackendBytes < 0 ? Number.MAX_SAFE_INTEGER : QUOTA_BYTES_MAX,
-          ),
+        : quotaBytes(dataDir, context, settings.quotaBackendBytes < 0 ? Number.MAX_SAFE_INTEGER : QUOTA_BYTES_MAX),
   };
   return deepFreeze({
     ...resolved,
@@ -191,7 +183,7 @@ function deriveAll(settings: Settings, circumstances: Circumstances): Configurat
     initialMembers: initialMembers(resolved, given),
     bootstrapAuth: bootstrapAuth(
       { ...resolved, advertiseClientUrls: settings.advertiseClientUrls },
-      circumstances.usesEtcdNames || startedLikeEtcd(given),
+      context.usesEtcdNames || startedLikeEtcd(given),
     ),
     clientTls,
     peerTls,
@@ -217,21 +209,21 @@ function sourceOf(label: string): GivenSetting["from"] {
 }
 
 /** Writes are rejected before the member runs out of memory or disk; reads and deletes still work. */
-function quotaBytes(dataDir: string, { memoryBytes, diskBytes }: Circumstances, most: number): number {
+function quotaBytes(dataDir: string, { memoryBytes, diskBytes }: DeriveContext, maxBytes: number): number {
   const space = Math.min(
     memoryBytes * QUOTA_SHARE_OF_MEMORY,
-    (diskBytes(dataDir) - DISK_BYTES_TAKEN) * QUOTA_SHARE_OF_DISK,
+    (diskBytes(dataDir) - DISK_OVERHEAD_BYTES) * QUOTA_SHARE_OF_DISK,
   );
-  return Math.max(1, Math.min(most, Math.floor(space)));
+  return Math.max(1, Math.min(maxBytes, Math.floor(space)));
 }
 
 /** A frame must be able to hold a request of the maximum size. */
 function sessionFrameBytes({ maxSessionFrameBytes: given, maxRequestBytes }: Settings): number {
-  const least = maxRequestBytes + SESSION_FRAME_OVERHEAD_BYTES;
-  if (given === 0) return least;
-  if (given >= least) return given;
+  const minBytes = maxRequestBytes + SESSION_FRAME_OVERHEAD_BYTES;
+  if (given === 0) return minBytes;
+  if (given >= minBytes) return given;
   throw invalidConfiguration(
-    `--max-session-frame-bytes is ${given}, expected at least ${least} (--max-request-bytes plus 512 KiB)`,
+    `--max-session-frame-bytes is ${given}, expected at least ${minBytes} (--max-request-bytes plus 512 KiB)`,
   );
 }
 

@@ -87,7 +87,7 @@ export const FLAGS_WITHOUT_EFFECT: readonly string[] = [
 ];
 
 /** Hints appended to the warning about an ignored flag. */
-const INSTEAD: Readonly<Record<string, string>> = {
+const HINTS: Readonly<Record<string, string>> = {
   "auth-token": ": login tokens are signed with keys that the members generate",
   "auth-token-ttl": ": a login is valid for 12 hours",
   "bcrypt-cost": ": passwords are hashed with Argon2id",
@@ -109,7 +109,7 @@ interface RejectedFlag {
 
 const OTHER_CLUSTER =
   "list the members in --initial-cluster instead, or this member would bootstrap a separate cluster";
-const LETS_IN = "ignoring it would admit clients that it is meant to block";
+const WEAKENS_ACCESS = "ignoring it would admit clients that it is meant to block";
 
 /** etcd flags that are rejected when set, because ignoring them would change access or the cluster's identity. */
 export const REJECTED_FLAGS: Readonly<Record<string, RejectedFlag>> = {
@@ -121,7 +121,7 @@ export const REJECTED_FLAGS: Readonly<Record<string, RejectedFlag>> = {
     harmless: ["", "false"],
     because: "a flag cannot turn existing data into a new cluster. Use concord snapshot restore",
   },
-  "host-whitelist": { harmless: ["", "*"], because: LETS_IN },
+  "host-whitelist": { harmless: ["", "*"], because: WEAKENS_ACCESS },
   proxy: { harmless: ["", "off"], because: "Concord has no proxy mode. Connect clients to the members directly" },
 };
 
@@ -190,7 +190,7 @@ export function etcdWarnings(
     // Scripts also use ETCD_PROXY for the address of a proxy, which is not one of etcd's modes.
     const isForeign = given.label === "ETCD_PROXY" && !["on", "off", "readonly"].includes(String(given.value));
     const rejected = isForeign ? undefined : REJECTED_FLAGS[flag];
-    if (rejected === undefined) warnings.push(`${given.label} has no effect${INSTEAD[flag] ?? ""}`);
+    if (rejected === undefined) warnings.push(`${given.label} has no effect${HINTS[flag] ?? ""}`);
     else if (!isNoOp(rejected, given.value)) {
       const code = typed === undefined ? "CONCORD_CONFIGURATION_INVALID" : "CONCORD_USAGE";
       const value = String(given.value).slice(0, 200);

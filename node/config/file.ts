@@ -52,15 +52,15 @@ export function readSettingsFile(path: string, readFile: ReadFile = readFileSync
   const others = new Map<string, Given>();
   const byFlag = new Map<string, SettingName>(SETTING_NAMES.map((name) => [flagName(name), name]));
   for (const { key, flag, value, plain, line } of entriesOf(path, bytes)) {
-    const place = `in line ${line} of ${path}`;
+    const location = `in line ${line} of ${path}`;
     const name = byFlag.get(flag) ?? byFlag.get(withoutPrefix(flag));
     if (name !== undefined) {
-      if (!isNothing(value)) settings.set(name, { value: typed(name, value, plain), label: `"${key}" ${place}` });
+      if (!isUnset(value)) settings.set(name, { value: typed(name, value, plain), label: `"${key}" ${location}` });
     } else if ([flag, withoutPrefix(flag)].some((each) => OTHER_ETCD_FLAGS.includes(each))) {
       const other = OTHER_ETCD_FLAGS.includes(flag) ? flag : withoutPrefix(flag);
-      if (!isNothing(value)) others.set(other, { value, label: `"${key}" ${place}` });
+      if (!isUnset(value)) others.set(other, { value, label: `"${key}" ${location}` });
     } else if (!OTHER_SECTIONS.includes(flag)) {
-      throw invalidConfiguration(`"${key}" ${place} is not a setting${suggestion(flag, [...byFlag.keys()])}`);
+      throw invalidConfiguration(`"${key}" ${location} is not a setting${suggestion(flag, [...byFlag.keys()])}`);
     }
   }
   return { ...file, settings, others };
@@ -109,10 +109,10 @@ function entriesOf(path: string, bytes: Uint8Array): readonly Entry[] {
     const { position = 0, plain } = marks.get(key) ?? {};
     const line = lineAt(position);
     if (!SECTIONS.includes(key)) return [{ key, flag: key, value, plain, line }];
-    if (isNothing(value)) return [];
+    if (isUnset(value)) return [];
     if (!isMap(value)) throw invalidConfiguration(`"${key}" in line ${line} of ${path} must be a map of settings`);
     return Object.entries(value)
-      .filter(([, each]) => !isNothing(each))
+      .filter(([, each]) => !isUnset(each))
       .map(([inner, each]) => {
         const mark = marks.get(`${key}.${inner}`);
         const flag = flagInSection(key, inner);
@@ -132,9 +132,9 @@ function hasTooManyValues(content: object): boolean {
 
 /** Maps a section's key to its flag: the peers' `allowed-cn` is `peer-cert-allowed-cn`. */
 function flagInSection(section: string, key: string): string {
-  const isOfPeers = section.startsWith("peer-");
-  if (key.startsWith("allowed-")) return `${isOfPeers ? "peer" : "client"}-cert-${key}`;
-  return isOfPeers ? `peer-${key}` : key;
+  const isPeerSection = section.startsWith("peer-");
+  if (key.startsWith("allowed-")) return `${isPeerSection ? "peer" : "client"}-cert-${key}`;
+  return isPeerSection ? `peer-${key}` : key;
 }
 
 interface Mark {
@@ -191,6 +191,6 @@ function typed(name: SettingName, value: unknown, plain: string | undefined): un
 
 const withoutPrefix = (flag: string): string =>
   flag.startsWith(EXPERIMENTAL) ? flag.slice(EXPERIMENTAL.length) : flag;
-const isNothing = (value: unknown): boolean => value === null || value === "";
+const isUnset = (value: unknown): boolean => value === null || value === "";
 const isMap = (value: unknown): value is Record<string, unknown> =>
   typeof value === "object" && value !== null && !Array.isArray(value);

@@ -21,7 +21,7 @@ import {
 } from "./schema.ts";
 import { SERVICE_VARIABLES } from "./service-variables.ts";
 import { suggestion } from "../text/suggestion.ts";
-import { BadValue, mostAllowed, parseSetting } from "./values.ts";
+import { BadValue, clampedValue, parseSetting } from "./values.ts";
 
 /** The loader's system dependencies, which tests replace. */
 export interface LoadOptions {
@@ -108,16 +108,16 @@ function readConfiguration(
       warnings.push(
         `${found.label} is ${String(found.value)} and is read as decimal, not octal. Remove the leading zeros`,
       );
-    const most = mostAllowed(name, found.value);
-    if (most !== undefined)
-      warnings.push(`${found.label} is ${String(found.value)}, which exceeds the maximum. Using ${most}`);
-    settings[name] = most ?? parse(name, found);
+    const clamped = clampedValue(name, found.value);
+    if (clamped !== undefined)
+      warnings.push(`${found.label} is ${String(found.value)}, which exceeds the maximum. Using ${clamped}`);
+    settings[name] = clamped ?? parse(name, found);
   }
-  const ofEtcd = etcdWarnings(flags, env, SETTING_NAMES, file?.others);
+  const etcdOnlyWarnings = etcdWarnings(flags, env, SETTING_NAMES, file?.others);
   return derive(settings as Settings, {
     given,
-    warnings: [...warnings, ...ofEtcd],
-    usesEtcdNames: ofEtcd.length > 0 || [...given.values()].some((label) => label.startsWith("ETCD_")),
+    warnings: [...warnings, ...etcdOnlyWarnings],
+    usesEtcdNames: etcdOnlyWarnings.length > 0 || [...given.values()].some((label) => label.startsWith("ETCD_")),
     hostname: hostname(),
     memoryBytes: options.memoryBytes ?? availableMemory(),
     diskBytes: options.diskBytes ?? fileSystemBytes,
@@ -140,14 +140,14 @@ function flagOf(name: SettingName): Option {
 }
 
 /** Settings that etcd does not have, and that version 0.1.0 did not read from `ETCD_*` variables. */
-const NOT_OF_ETCD = /^(audit|console|enableConsole)/;
+const CONCORD_ONLY = /^(audit|console|enableConsole)/;
 
 /**
  * Scripts use names such as ETCD_AUDIT for their own purposes, so a value that is invalid here is not meant for
  * Concord.
  */
 function unlessForeign(name: SettingName, found: Given | undefined, warnings: string[]): Given | undefined {
-  if (found?.label.startsWith("ETCD_") !== true || !NOT_OF_ETCD.test(name)) return found;
+  if (found?.label.startsWith("ETCD_") !== true || !CONCORD_ONLY.test(name)) return found;
   try {
     parseSetting(name, found.value);
     return found;

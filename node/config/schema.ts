@@ -7,40 +7,41 @@ import { Type, type Static } from "typebox";
  *
  * Precedence: flag > environment > file > default.
  */
-const urls = (what: string, fallback: readonly string[]) =>
+const urls = (description: string, fallback: readonly string[]) =>
   Type.Array(Type.String({ format: "client-url" }), {
-    description: what,
+    description,
     default: [...fallback],
     maxItems: 8,
     placeholder: "url,...",
   });
-const file = (what: string) => Type.String({ description: what, default: "", placeholder: "path" });
-const choice = <const T extends readonly [string, ...string[]]>(what: string, values: T, fallback: T[number]) =>
+const file = (description: string) => Type.String({ description, default: "", placeholder: "path" });
+const choice = <const T extends readonly [string, ...string[]]>(description: string, values: T, fallback: T[number]) =>
   Type.Unsafe<T[number]>({
     type: "string",
     enum: [...values],
-    description: what,
+    description,
     default: fallback,
     placeholder: values.join("|"),
   });
 const integerSetting = (
-  what: string,
+  description: string,
   options: { minimum: number; maximum: number; default: number; placeholder: string },
-) => Type.Integer({ description: what, ...options });
-const yesNo = (what: string, fallback = false) =>
-  Type.Boolean({ description: what, default: fallback, placeholder: "true|false" });
-const text = (what: string, fallback: string, placeholder: string, pattern?: string) =>
+) => Type.Integer({ description, ...options });
+const yesNo = (description: string, fallback = false) =>
+  Type.Boolean({ description, default: fallback, placeholder: "true|false" });
+const text = (description: string, fallback: string, placeholder: string, pattern?: string) =>
   Type.String({
-    description: what,
+    description,
     default: fallback,
     placeholder,
     maxLength: 4096,
     ...(pattern === undefined ? {} : { pattern }),
   });
 
-const names = (what: string, maxItems: number, placeholder: string) =>
-  Type.Array(Type.String({ format: "name" }), { description: what, default: [], maxItems, placeholder });
-const tlsVersion = (what: string, fallback: string) => text(what, fallback, "TLS1.2|TLS1.3", "^(TLS1\\.[23])?$");
+const names = (description: string, maxItems: number, placeholder: string) =>
+  Type.Array(Type.String({ format: "name" }), { description, default: [], maxItems, placeholder });
+const tlsVersion = (description: string, fallback: string) =>
+  text(description, fallback, "TLS1.2|TLS1.3", "^(TLS1\\.[23])?$");
 
 /** Hard limit on key length, regardless of the settings. */
 export const KEY_BYTES_MAX = 16 * 1024 * 1024;

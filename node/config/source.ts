@@ -7,7 +7,7 @@ import { flagName, isReloadable } from "./schema.ts";
 import { WatchedFiles, type WatchedFilesOptions } from "./watched-files.ts";
 
 /** Interval between checks of the disk size. */
-const DISK_LOOK_MS = 2_000;
+const DISK_CHECK_MS = 2_000;
 
 export interface ConfigurationLogger {
   info(message: string, fields?: Readonly<Record<string, unknown>>): void;
@@ -28,7 +28,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
   readonly #load: () => Configuration;
   #logger: ConfigurationLogger | undefined;
   #files: WatchedFiles | undefined;
-  #diskLook: NodeJS.Timeout | undefined;
+  #diskCheck: NodeJS.Timeout | undefined;
   #rejection: ConcordError | undefined;
 
   /**
@@ -51,11 +51,11 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
     const { configFile, dataDir } = this.configuration;
     this.#logger = logger;
     let diskBytes = fileSystemBytes(dataDir);
-    this.#diskLook = setInterval(() => {
+    this.#diskCheck = setInterval(() => {
       const before = diskBytes;
       diskBytes = fileSystemBytes(dataDir);
       if (diskBytes !== before) this.check();
-    }, DISK_LOOK_MS).unref();
+    }, DISK_CHECK_MS).unref();
     if (configFile === undefined) return;
     const onUnwatched = (directory: string, reason: string): void =>
       logger.info("Cannot watch the configuration file's directory; polling instead", { directory, reason });
@@ -63,7 +63,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
   }
 
   close(): void {
-    clearInterval(this.#diskLook);
+    clearInterval(this.#diskCheck);
     this.#files?.close();
   }
 
@@ -72,8 +72,8 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
     const before = this.configuration.configFile;
     try {
       const next = this.#load();
-      if (next.configFile?.hash !== before?.hash) this.#take(next);
-      else this.#takeQuota(next);
+      if (next.configFile?.hash !== before?.hash) this.#apply(next);
+      else this.#applyQuota(next);
       this.#rejection = undefined;
     } catch (error) {
       if (!ConcordError.is(error)) throw error;
@@ -86,17 +86,17 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
   }
 
   /** The default quota depends on the disk size, and volumes can grow. */
-  #takeQuota({ quotaBackendBytes, idempotency }: Configuration): void {
+  #applyQuota({ quotaBackendBytes, idempotency }: Configuration): void {
     if (quotaBackendBytes === this.configuration.quotaBackendBytes) return;
     Object.assign(this.configuration, { quotaBackendBytes, idempotency });
     this.#logger?.info("The quota was adjusted because the disk size changed", { quotaBackendBytes });
     this.emit("changed");
   }
 
-  #take(next: Configuration): void {
+  #apply(next: Configuration): void {
     // Only the files' own settings are compared. Other changes derive from them, as `dataDir` does from `name`.
-    const reported = [this.configuration, next].flatMap(({ configFile }) => configFile?.settings ?? []);
-    const fixed = [...new Set(reported)].filter(
+    const configured = [this.configuration, next].flatMap(({ configFile }) => configFile?.settings ?? []);
+    const fixed = [...new Set(configured)].filter(
       (name) => !isReloadable(name) && !isSame(name, this.configuration, next),
     );
     if (fixed.length > 0) {

@@ -36,7 +36,7 @@ function flagsOf(settings: Settings, side: TlsSide) {
   return side === "client"
     ? {
         ...{ cert: settings.certFile, key: settings.keyFile, ca: settings.trustedCaFile, crl: settings.clientCrlFile },
-        ...{ asks: settings.clientCertAuth, auto: settings.autoTls, clientCert: "", clientKey: "" },
+        ...{ requiresCertificate: settings.clientCertAuth, auto: settings.autoTls, clientCert: "", clientKey: "" },
         ...{ commonNames: [], hostnames: settings.clientCertAllowedHostname },
         ...{
           listen: [
@@ -50,7 +50,7 @@ function flagsOf(settings: Settings, side: TlsSide) {
       }
     : {
         ...{ cert: settings.peerCertFile, key: settings.peerKeyFile, ca: settings.peerTrustedCaFile },
-        ...{ crl: settings.peerCrlFile, asks: settings.peerClientCertAuth, auto: settings.peerAutoTls },
+        ...{ crl: settings.peerCrlFile, requiresCertificate: settings.peerClientCertAuth, auto: settings.peerAutoTls },
         ...{ clientCert: settings.peerClientCertFile, clientKey: settings.peerClientKeyFile },
         ...{ commonNames: settings.peerCertAllowedCn, hostnames: settings.peerCertAllowedHostname },
         ...{
@@ -77,7 +77,7 @@ export function tlsSettings(settings: Settings, side: TlsSide, dataDir: string):
   const isAuto = flags.auto && flags.cert === "";
   const withTls = flags.cert !== "" || isAuto;
   requireSchemes(flags, withTls, isAuto ? `${prefix}auto-tls` : `${prefix}cert-file`);
-  if (flags.asks && ca === "")
+  if (flags.requiresCertificate && ca === "")
     throw invalidConfiguration(`--${prefix}client-cert-auth requires --${prefix}trusted-ca-file`);
   if (flags.commonNames.length > 0 && flags.hostnames.length > 0)
     throw invalidConfiguration(

@@ -27,12 +27,12 @@ export function parseSetting(name: SettingName, given: unknown): unknown {
 }
 
 /** Limits that etcd does not cap. Higher values are clamped, and a request that needs more gets its own error. */
-const LOWERED: readonly SettingName[] = ["maxTxnOps", "maxRequestBytes", "selfSignedCertValidity"];
+const CLAMPED: readonly SettingName[] = ["maxTxnOps", "maxRequestBytes", "selfSignedCertValidity"];
 
 /** Returns the maximum if the given value must be clamped to it, otherwise undefined. */
-export function mostAllowed(name: SettingName, given: unknown): number | undefined {
+export function clampedValue(name: SettingName, given: unknown): number | undefined {
   const { maximum = Number.MAX_SAFE_INTEGER } = settingSchema(name);
-  if (!LOWERED.includes(name)) return undefined;
+  if (!CLAMPED.includes(name)) return undefined;
   return numberOf(name, given) > maximum ? maximum : undefined;
 }
 
@@ -121,13 +121,13 @@ function entry(given: unknown): string {
   throw new BadValue("a comma-separated list of names");
 }
 
-function list(given: unknown, most: number, read: (entry: unknown) => string): readonly string[] {
+function list(given: unknown, maxItems: number, read: (entry: unknown) => string): readonly string[] {
   const entries: unknown[] = Array.isArray(given)
     ? given
     : typeof given === "string"
       ? given.split(",").filter((part) => part.trim() !== "")
       : [given];
-  if (entries.length > most) throw new BadValue(`at most ${most} entries`);
+  if (entries.length > maxItems) throw new BadValue(`at most ${maxItems} entries`);
   return entries.map((entry) => read(entry));
 }
 

@@ -16,19 +16,19 @@ const SETTLE_MS = 100;
  * Files that may be replaced at any time: by a Kubernetes Secret or ConfigMap, by cert-manager, by an administrator.
  */
 export class WatchedFiles {
-  readonly #look: () => void;
+  readonly #onChange: () => void;
   readonly #options: WatchedFilesOptions;
   readonly #watchers: FSWatcher[] = [];
   readonly #poll: NodeJS.Timeout;
   #settle: NodeJS.Timeout | undefined;
 
-  /** @param look - called when the files may have changed, and on every poll */
-  constructor(paths: readonly string[], look: () => void, options: WatchedFilesOptions) {
-    this.#look = look;
+  /** @param onChange - called when the files may have changed, and on every poll */
+  constructor(paths: readonly string[], onChange: () => void, options: WatchedFilesOptions) {
+    this.#onChange = onChange;
     this.#options = options;
     // Watching the directory, not the file, sees a rename, and the swap of the `..data` link of a Kubernetes volume.
     for (const directory of new Set(paths.map((path) => dirname(path)))) this.#watch(directory);
-    this.#poll = setInterval(look, options.pollIntervalMs ?? POLL_INTERVAL_MS);
+    this.#poll = setInterval(onChange, options.pollIntervalMs ?? POLL_INTERVAL_MS);
     this.#poll.unref();
   }
 
@@ -42,7 +42,7 @@ export class WatchedFiles {
     try {
       const watcher = watch(directory, { persistent: false }, () => {
         clearTimeout(this.#settle);
-        this.#settle = setTimeout(this.#look, SETTLE_MS);
+        this.#settle = setTimeout(this.#onChange, SETTLE_MS);
         this.#settle.unref();
       });
       // Some file systems cannot be watched.

@@ -51,11 +51,11 @@ export async function compare(
     differences += 1;
     if (named.length < NAMED_MAX) named.push(`${nameOf(key)} ${how}`);
   };
-  const requested = rowsOf(machine);
-  let next = requested.next().value;
+  const expected = rowsOf(machine);
+  let next = expected.next().value;
   for await (const rows of source.pages(revision)) {
     for (const row of rows) {
-      for (; next !== undefined && compareBytes(next.key, row.key) < 0; next = requested.next().value)
+      for (; next !== undefined && compareBytes(next.key, row.key) < 0; next = expected.next().value)
         differs(next.key, "is not in the cluster");
       if (next === undefined || compareBytes(next.key, row.key) > 0) {
         differs(row.key, "is not in the file");
@@ -63,12 +63,12 @@ export async function compare(
       }
       const how = difference(next, row, revisionBump);
       if (how !== undefined) differs(row.key, how);
-      next = requested.next().value;
+      next = expected.next().value;
     }
     keys += rows.length;
     report(`${keys} keys`);
   }
-  for (; next !== undefined; next = requested.next().value) differs(next.key, "is not in the cluster");
+  for (; next !== undefined; next = expected.next().value) differs(next.key, "is not in the cluster");
   return { revision, keys, differences, named };
 }
 
@@ -86,11 +86,11 @@ function* rowsOf(machine: Machine): Generator<KeyValue, undefined> {
   }
 }
 
-function difference(requested: KeyValue, row: ImportedRow, bump: number): string | undefined {
-  const value = requested.compressed ? decompressValue(requested.value) : requested.value;
+function difference(expected: KeyValue, row: ImportedRow, bump: number): string | undefined {
+  const value = expected.compressed ? decompressValue(expected.value) : expected.value;
   if (value === undefined || compareBytes(value, row.value) !== 0) return "has a different value";
-  if (row.createRevision !== requested.createRevision + bump) return `was created at revision ${row.createRevision}`;
-  if (row.modRevision !== requested.modRevision + bump) return `was changed at revision ${row.modRevision}`;
-  if (row.version !== requested.version) return `has version ${row.version}`;
-  return row.lease === requested.lease ? undefined : `has lease ${row.lease.toString(16)}`;
+  if (row.createRevision !== expected.createRevision + bump) return `was created at revision ${row.createRevision}`;
+  if (row.modRevision !== expected.modRevision + bump) return `was changed at revision ${row.modRevision}`;
+  if (row.version !== expected.version) return `has version ${row.version}`;
+  return row.lease === expected.lease ? undefined : `has lease ${row.lease.toString(16)}`;
 }

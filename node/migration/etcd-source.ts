@@ -135,10 +135,10 @@ export class EtcdSource {
       const used = this.#connected();
       try {
         await this.#authenticate(used);
-        for await (const together of this.#watch(used, next)) {
+        for await (const changes of this.#watch(used, next)) {
           attempt = 0;
           next += 1;
-          yield together;
+          yield changes;
         }
       } catch (error) {
         await this.#recover(error, used, attempt);
@@ -148,24 +148,24 @@ export class EtcdSource {
 
   async *#watch(channel: GrpcChannel, from: number): AsyncGenerator<readonly ImportedChange[]> {
     const request = { key: FIRST_KEY, range_end: OPEN_END, start_revision: from, fragment: true };
-    const requested = { request_union: "create_request", create_request: request };
-    let together: ImportedChange[] = [];
-    for await (const response of channel.stream<WatchResponse>(WATCH, requested, this.#token)) {
+    const create = { request_union: "create_request", create_request: request };
+    let changes: ImportedChange[] = [];
+    for await (const response of channel.stream<WatchResponse>(WATCH, create, this.#token)) {
       const { canceled, compact_revision: compacted, cancel_reason: reason, fragment, events } = response;
       if (compacted !== "0") throw new ConcordError("CONCORD_COMPACTED");
       if (canceled) throw rejection(reason, STATUS.cancelled);
       for (const { type, kv } of events) {
         const row = rowOf(kv);
-        if (together[0] !== undefined && together[0].row.modRevision !== row.modRevision) {
-          yield together;
-          together = [];
+        if (changes[0] !== undefined && changes[0].row.modRevision !== row.modRevision) {
+          yield changes;
+          changes = [];
         }
-        together.push({ type: type === "PUT" ? "put" : "delete", row });
+        changes.push({ type: type === "PUT" ? "put" : "delete", row });
       }
       // The revision may continue in the next fragment.
-      if (fragment || together.length === 0) continue;
-      yield together;
-      together = [];
+      if (fragment || changes.length === 0) continue;
+      yield changes;
+      changes = [];
     }
   }
 
@@ -213,12 +213,12 @@ export class EtcdSource {
     return this.#request<RangeResponse>(RANGE, request);
   }
 
-  async #request<Response>(requested: Method, request: object): Promise<Response> {
+  async #request<Response>(rpc: Method, request: object): Promise<Response> {
     for (let attempt = 1; ; attempt += 1) {
       const used = this.#connected();
       try {
         await this.#authenticate(used);
-        return await used.unary<Response>(requested, request, this.#token);
+        return await used.unary<Response>(rpc, request, this.#token);
       } catch (error) {
         await this.#recover(error, used, attempt);
       }

@@ -59,11 +59,11 @@ export class GrpcChannel {
     const { signal, timeoutMs } = this.#options;
     if (signal.aborted) throw new ConcordError("CONCORD_CANCELLED");
     let stream: ClientHttp2Stream | undefined;
-    const silent = new ConcordError("CONCORD_TIMEOUT", `${this.#url} did not respond within ${timeoutMs} ms`);
+    const timeoutError = new ConcordError("CONCORD_TIMEOUT", `${this.#url} did not respond within ${timeoutMs} ms`);
     // The timeout does not apply to a slow consumer.
     let isAwaited = true;
     const timer = setTimeout(() => {
-      if (isAwaited) stream?.destroy(silent);
+      if (isAwaited) stream?.destroy(timeoutError);
     }, timeoutMs);
     const cancel = (): void => void stream?.destroy(new ConcordError("CONCORD_CANCELLED"));
     signal.addEventListener("abort", cancel);
@@ -91,7 +91,7 @@ export class GrpcChannel {
           timer.refresh();
         }
       }
-      rejectBad(await status);
+      throwIfFailed(await status);
     } catch (error) {
       if (ConcordError.is(error)) throw error;
       const cause = error instanceof Error ? error : new Error(String(error));
@@ -130,7 +130,7 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
 };
 const PREFIX = "etcdserver: ";
 
-function rejectBad(headers: IncomingHttpHeaders): void {
+function throwIfFailed(headers: IncomingHttpHeaders): void {
   const code = Number(headers["grpc-status"] ?? NaN);
   if (code === STATUS.ok) return;
   if (Number.isNaN(code))

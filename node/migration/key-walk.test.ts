@@ -7,22 +7,22 @@ const LIMIT = 100;
 function walk(keys: readonly Buffer[]): { readonly read: readonly Buffer[]; readonly counted: number } {
   const read: Buffer[] = [];
   let counted = 0;
-  const way = new KeyWalk();
-  for (let { range } = way; range !== undefined; range = way.range) {
+  const walker = new KeyWalk();
+  for (let { range } = walker; range !== undefined; range = walker.range) {
     const { key, range_end: end } = range;
     const isOpen = end.equals(Buffer.of(0));
-    const from = locationOf(keys, key);
-    const found = keys.slice(from, isOpen ? keys.length : locationOf(keys, end));
+    const from = indexOf(keys, key);
+    const found = keys.slice(from, isOpen ? keys.length : indexOf(keys, end));
     const page = found.slice(0, LIMIT);
     counted += found.length;
     read.push(...page);
-    way.advance({ keys: page, limit: LIMIT, count: found.length });
+    walker.advance({ keys: page, limit: LIMIT, count: found.length });
   }
   return { read, counted };
 }
 
 /** Returns the number of keys that sort before `key`. */
-function locationOf(keys: readonly Buffer[], key: Buffer): number {
+function indexOf(keys: readonly Buffer[], key: Buffer): number {
   let [low, high] = [0, keys.length];
   while (low < high) {
     const middle = (low + high) >> 1;
@@ -39,13 +39,13 @@ const numbered = (count: number, name: (at: number) => string): string[] =>
 
 const KEYS = {
   none: sorted([]),
-  "one of them the lowest": sorted([[0], [0, 0], "a"]),
+  "including the lowest key": sorted([[0], [0, 0], "a"]),
   "the highest bytes": sorted(numbered(300, (at) => `\u00ff${at}`).map((key) => [...Buffer.from(key, "latin1")])),
   counted: sorted(numbered(3_000, (at) => `/registry/pods/${at}`)),
-  "in groups of unlike size": sorted(
+  "in groups of different sizes": sorted(
     numbered(3_000, (at) => `/registry/${at % 7 === 0 ? "events" : "pods"}/ns-${at % 13}/${at}`),
   ),
-  "one inside the other": sorted(numbered(500, (at) => "a".repeat(at + 1))),
+  "each a prefix of the next": sorted(numbered(500, (at) => "a".repeat(at + 1))),
 };
 
 test.each(Object.entries(KEYS))("every key is read once and in order: %s", (_name, keys) => {

@@ -7,11 +7,11 @@ const utf16be = Buffer.from(utf16le).swap16();
 
 test.each([
   ["UTF-8", Buffer.from(TEXT)],
-  ["UTF-8 with a mark", Buffer.from(`\ufeff${TEXT}`)],
+  ["UTF-8 with a BOM", Buffer.from(`\ufeff${TEXT}`)],
   ["UTF-16, as PowerShell writes it", Buffer.from(`\ufeff${TEXT}`, "utf16le")],
-  ["UTF-16 of big endian", Buffer.concat([Buffer.from([0xfe, 0xff]), utf16be])],
-  ["UTF-16 without a mark", utf16le],
-  ["UTF-16 of big endian without a mark", utf16be],
+  ["big-endian UTF-16", Buffer.concat([Buffer.from([0xfe, 0xff]), utf16be])],
+  ["UTF-16 without a BOM", utf16le],
+  ["big-endian UTF-16 without a BOM", utf16be],
 ])("decodes %s", (_, bytes) => {
   expect(decodeText(bytes, "It")).toBe(TEXT);
 });
@@ -21,12 +21,12 @@ test("decodes empty input as an empty string", () => {
 });
 
 test.each([
-  ["a code page of Windows", Buffer.from("one\nstra\u00dfe\n", "latin1"), "is not UTF-8 (byte 0xdf in line 2)"],
-  ["a character that is cut off", Buffer.from("a\u20ac").subarray(0, 3), "is not UTF-8 (byte 0xe2 in line 1)"],
+  ["a Windows code page", Buffer.from("one\nstra\u00dfe\n", "latin1"), "is not UTF-8 (byte 0xdf in line 2)"],
+  ["a truncated character", Buffer.from("a\u20ac").subarray(0, 3), "is not UTF-8 (byte 0xe2 in line 1)"],
   ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), "is UTF-32"],
-  ["UTF-32 without a mark", Buffer.from([0x61, 0, 0, 0]), "is UTF-32"],
-  ["half of UTF-16", utf16le.subarray(0, 5), "is UTF-16 with a truncated last character"],
-  ["half a pair in UTF-16", Buffer.from("a\ud800b", "utf16le"), "is UTF-16 with invalid characters"],
+  ["UTF-32 without a BOM", Buffer.from([0x61, 0, 0, 0]), "is UTF-32"],
+  ["truncated UTF-16", utf16le.subarray(0, 5), "is UTF-16 with a truncated last character"],
+  ["a lone surrogate in UTF-16", Buffer.from("a\ud800b", "utf16le"), "is UTF-16 with invalid characters"],
 ])("rejects %s", (_, bytes, reason) => {
   expect(() => decodeText(bytes, 'The file "a.json"', "CONCORD_USAGE")).toThrow(
     expect.objectContaining({ code: "CONCORD_USAGE", message: `The file "a.json" ${reason}; save it as UTF-8` }),

@@ -17,14 +17,14 @@ export function parseJson(text: string, name: string, code: ErrorCode, searchedM
   } catch (cause) {
     if (text.trim() === "") throw new ConcordError(code, `${name} is empty, expected JSON`, { cause });
     if (text.length > searchedMax) throw new ConcordError(code, `${name} is not JSON`, { cause });
-    const at = wrongAt(text);
+    const at = errorOffset(text);
     const before = text.slice(0, at).split(/\r\n|\n|\r/);
-    const place = `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}`;
-    throw new ConcordError(code, `${name} is not JSON in ${place}: ${whatIsWrong(text, at)}`, { cause });
+    const position = `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}`;
+    throw new ConcordError(code, `${name} is not JSON in ${position}: ${describeError(text, at)}`, { cause });
   }
 }
 
-function whatIsWrong(text: string, at: number): string {
+function describeError(text: string, at: number): string {
   const rest = text.slice(at);
   if (rest === "") return "unexpected end of input";
   if (/^[\r\n]/.test(rest)) return "a string cannot contain a line break";
@@ -37,15 +37,15 @@ function whatIsWrong(text: string, at: number): string {
 
 const SPACE = /[ \t\r\n]*/y;
 const PART_OF_STRING = /[ !#-[\]-\uffff]+|\\["\\/bfnrt]|\\u[\da-fA-F]{4}/y;
-const BEGUN_ESCAPE = /\\(?:u[\da-fA-F]*)?/y;
-const BEGUN_NUMBER = /-?(?:0|[1-9]\d*)(?:(?:\.\d+)?[eE][+-]?\d*|\.\d*)?|-/y;
-const BEGUN_WORD = /t(?:r(?:ue?)?)?|f(?:a(?:l(?:se?)?)?)?|n(?:u(?:ll?)?)?/y;
+const PARTIAL_ESCAPE = /\\(?:u[\da-fA-F]*)?/y;
+const PARTIAL_NUMBER = /-?(?:0|[1-9]\d*)(?:(?:\.\d+)?[eE][+-]?\d*|\.\d*)?|-/y;
+const PARTIAL_WORD = /t(?:r(?:ue?)?)?|f(?:a(?:l(?:se?)?)?)?|n(?:u(?:ll?)?)?/y;
 
 /**
  * Returns the length of the longest prefix that could still become valid JSON. Engines word their errors differently,
  * and often omit the position.
  */
-function wrongAt(text: string): number {
+function errorOffset(text: string): number {
   let at = 0;
   const take = (pattern: RegExp): string => {
     pattern.lastIndex = at;
@@ -53,18 +53,18 @@ function wrongAt(text: string): number {
     at += taken.length;
     return taken;
   };
-  const sign = (requested: string): boolean => {
+  const sign = (expected: string): boolean => {
     take(SPACE);
-    if (text[at] !== requested) return false;
+    if (text[at] !== expected) return false;
     at += 1;
     return true;
   };
   const restOfString = (): boolean => {
     while (take(PART_OF_STRING) !== "");
-    return take(BEGUN_ESCAPE) === "" && text[at] === '"' && sign('"');
+    return take(PARTIAL_ESCAPE) === "" && text[at] === '"' && sign('"');
   };
   const scalar = (): boolean =>
-    sign('"') ? restOfString() : /(?:\d|true|false|null)$/.test(take(BEGUN_NUMBER) || take(BEGUN_WORD));
+    sign('"') ? restOfString() : /(?:\d|true|false|null)$/.test(take(PARTIAL_NUMBER) || take(PARTIAL_WORD));
   const closers: string[] = [];
   for (;;) {
     if (closers.at(-1) === "}" && !(sign('"') && restOfString() && sign(":"))) return at;

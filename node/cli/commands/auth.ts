@@ -48,7 +48,7 @@ export function registerAuth(program: Command, io: CommandIo, setStatus: (status
     .option("-y, --yes", "skip the confirmation prompt, even if auth is on")
     .action(async (options: SwitchOptions) => {
       if ((await modeOf(options)) === "on")
-        await confirm(io, options, "Auth is on, and dry-run mode gives every client access to all keys");
+        await confirmSwitch(io, options, "Auth is on, and dry-run mode gives every client access to all keys");
       await switchTo(io, options, { mode: "observe" });
     });
 
@@ -99,7 +99,7 @@ async function enable(io: CommandIo, options: SwitchOptions): Promise<void> {
   if (mode === "observe") io.stderr(observedText(members) + adviceText(members));
   if (!members.every(isClear) || (mode !== "on" && io.terminal?.() !== undefined)) {
     const hint = mode === "off" ? " (concord auth observe finds them first)" : "";
-    await confirm(io, options, `Clients without credentials or permissions will be rejected${hint}`);
+    await confirmSwitch(io, options, `Clients without credentials or permissions will be rejected${hint}`);
   }
   await switchTo(io, options, { mode: "on", force: options.force === true });
 }
@@ -115,7 +115,7 @@ function switchTo(io: CommandIo, options: ClientOptions, request: AuthRequest): 
 }
 
 /** @throws ConcordError `CONCORD_CANCELLED` if the user declines, `CONCORD_USAGE` if there is no terminal */
-async function confirm(io: CommandIo, { yes = false }: SwitchOptions, warning: string): Promise<void> {
+async function confirmSwitch(io: CommandIo, { yes = false }: SwitchOptions, warning: string): Promise<void> {
   if (yes) return;
   if (io.terminal?.() === undefined) throw new ConcordError("CONCORD_USAGE", `${warning}; add --yes to continue`);
   if (!(await promptYesNo(io, `${warning}. Continue?`)))
@@ -135,10 +135,10 @@ async function denialText(access: AccessClient, user: string, action: string, ra
         })),
       );
   if (roles.length === 0) return `The user ${user} has no role\nNext: concord user grant-role ${user} <role>\n`;
-  const requested = Buffer.from(range?.key ?? []).toString();
+  const key = Buffer.from(range?.key ?? []).toString();
   const hints = roles.flatMap(({ permissions }) =>
     permissions
-      .filter(({ verbs, keyText = "" }) => verbs.some((verb) => verb === action) && requested.startsWith(keyText))
+      .filter(({ verbs, keyText = "" }) => verbs.some((verb) => verb === action) && key.startsWith(keyText))
       .map(keysText)
       .filter((keys) => keys.startsWith("key "))
       .map(

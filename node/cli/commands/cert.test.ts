@@ -70,7 +70,7 @@ test("reports an invalid name or an unusable CA [C103]", async () => {
   expect((await concord("client", "../x")).error).toContain('"../x" is not a valid certificate name');
   expect((await concord("client", "x", "--days", "0")).error).toContain('--days is "0"');
   expect((await concord("client", "x", "--ca", join(dir, "n1.crt"), "--ca-key", join(dir, "n1.key"))).error).toContain(
-    'The certificate of "CN=n1" is not that of an authority that may sign',
+    'The certificate of "CN=n1" is not a CA certificate',
   );
   expect((await concord("client", "x", "--ca-key", join(dir, "n1.key"))).error).toContain(
     "does not hold the private key",

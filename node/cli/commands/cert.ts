@@ -131,7 +131,7 @@ function withCa(command: Command): Command {
     .option("--ca-key <path>", "CA private key; default: ca.key in --dir");
 }
 
-interface Requested {
+interface CertificateSpec {
   readonly hosts: readonly string[];
   readonly usages: readonly CertificateUsage[];
   readonly uri: (clusterUid: string | undefined) => string | undefined;
@@ -142,7 +142,7 @@ interface Issued extends SavedPair {
   readonly clusterUid: string | undefined;
 }
 
-async function issue(name: string, options: CertOptions, { hosts, usages, uri }: Requested): Promise<Issued> {
+async function issue(name: string, options: CertOptions, { hosts, usages, uri }: CertificateSpec): Promise<Issued> {
   if (!NAME.test(name))
     throw usageError(
       `"${name}" is not a valid certificate name. Use up to 64 letters, digits, dots, dashes and underscores`,

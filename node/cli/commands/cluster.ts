@@ -5,10 +5,8 @@ import { ConcordError } from "../../contract/errors.ts";
 import { counted } from "../../contract/text.ts";
 import { commaList } from "../access.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
-import { addClientOptions, atAnyEndpoint, type ClientOptions, type CommandIo } from "../context.ts";
+import { addClientOptions, atAnyEndpoint, loadAdminClient, type ClientOptions, type CommandIo } from "../context.ts";
 import { print, formatText, table } from "../output.ts";
-
-const load = async (): Promise<typeof AdminClient> => (await import("../../client/admin-client.ts")).AdminClient;
 
 export function registerCluster(program: Command, io: CommandIo): void {
   const members = program.command("members").description("list and change the members of the cluster");
@@ -16,7 +14,7 @@ export function registerCluster(program: Command, io: CommandIo): void {
   addClientOptions(members.command("list", { isDefault: true }), io)
     .description("list the members of the cluster")
     .action(async (options: ClientOptions) => {
-      const { members: all, leaderId } = await atAnyEndpoint(options, load, membersOf);
+      const { members: all, leaderId } = await atAnyEndpoint(options, loadAdminClient, membersOf);
       print(io, options.output, { members: all, leaderId }, () => memberTable({ members: all, leaderId }));
     });
 
@@ -42,7 +40,7 @@ export function registerCluster(program: Command, io: CommandIo): void {
   addClientOptions(members.command("transfer-leadership [member]"), io)
     .description("make a member (by id or name) the leader; default: the one that is most up to date")
     .action(async (member: string | undefined, options: ClientOptions) => {
-      const response = await atAnyEndpoint(options, load, async (admin) =>
+      const response = await atAnyEndpoint(options, loadAdminClient, async (admin) =>
         admin.transfer(member === undefined ? "" : memberId(await admin.status(), member)),
       );
       print(io, options.output, response, () => `OK, leader is ${response.leaderId}\n`);
@@ -71,7 +69,7 @@ async function remove(member: string, options: ClientOptions & ConfirmFlags, io:
   // A replacement can have the same name, so the member that was shown is removed by its id.
   let displayedId: string | undefined;
   const makePlan = async (): Promise<Plan> => {
-    const list = await atAnyEndpoint(options, load, membersOf);
+    const list = await atAnyEndpoint(options, loadAdminClient, membersOf);
     displayedId = memberId(list, member);
     return removalPlan(list, displayedId);
   };
@@ -99,7 +97,7 @@ async function change(
   done: string,
   use: (admin: AdminClient) => Promise<MembersAnswer>,
 ): Promise<void> {
-  const response = await atAnyEndpoint(options, load, use);
+  const response = await atAnyEndpoint(options, loadAdminClient, use);
   print(io, options.output, response, () => `OK, ${done}; ${response.members.length} members\n`);
 }
 
@@ -115,11 +113,11 @@ function memberTable({ members, leaderId }: MemberList): string {
 }
 
 /** @throws ConcordError `CONCORD_MEMBER_NOT_FOUND` */
-export function memberId({ members }: Pick<MemberStatus, "members">, requested: string): string {
-  const found = members.find((member) => member.id === requested || member.name === requested);
+export function memberId({ members }: Pick<MemberStatus, "members">, idOrName: string): string {
+  const found = members.find((member) => member.id === idOrName || member.name === idOrName);
   if (found !== undefined) return found.id;
   throw new ConcordError(
     "CONCORD_MEMBER_NOT_FOUND",
-    `No member has the id or name "${requested}". See concord members list`,
+    `No member has the id or name "${idOrName}". See concord members list`,
   );
 }

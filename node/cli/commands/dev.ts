@@ -9,7 +9,7 @@ import { LocalSupervisor } from "../local-supervisor.ts";
 import { ServiceManager } from "../service-manager.ts";
 
 const READY_TIMEOUT_MS = 60_000;
-const LOOK_PERIOD_MS = 100;
+const READY_POLL_MS = 100;
 
 interface DevOptions {
   readonly directory: string;
@@ -75,7 +75,7 @@ async function ready(members: readonly LocalMember[], ended: AbortSignal): Promi
       if (ended.aborted) return false;
       if (Date.now() > deadline)
         throw new ConcordError("CONCORD_TIMEOUT", `Member ${name} did not become ready. See its log: ${logFile}`);
-      await new Promise((resolve) => setTimeout(resolve, LOOK_PERIOD_MS));
+      await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
     }
     await connection.close();
   }

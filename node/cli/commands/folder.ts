@@ -15,15 +15,15 @@ export interface FolderFlags extends ClientOptions, Required<Pick<ReadMode, "con
 /** Implements `concord list --separator`. */
 export async function listFolder(prefix: string | Uint8Array, options: FolderFlags, io: CommandIo): Promise<void> {
   const { separator, consistency } = options;
-  const requested = optionalNumber("--limit", options.limit, 1) ?? Infinity;
+  const entriesMax = optionalNumber("--limit", options.limit, 1) ?? Infinity;
   const entries: Entry[] = [];
   const { keys, bytes, revision, cursor } = await withStore(options, async (store) => {
     let page: Folder | undefined;
     do {
-      const limit = Math.min(LIST_LIMIT_MAX, requested - entries.length);
+      const limit = Math.min(LIST_LIMIT_MAX, entriesMax - entries.length);
       page = await store.folder(prefix, { separator, consistency, limit, cursor: page?.cursor });
       entries.push(...page.entries.map(entryJson));
-    } while (page.cursor !== undefined && entries.length < requested);
+    } while (page.cursor !== undefined && entries.length < entriesMax);
     return page;
   });
   print(io, options.output, { entries, keys, bytes, revision, ...(cursor !== undefined && { more: true }) }, () =>

@@ -47,15 +47,15 @@ export function registerHistory(program: Command, io: CommandIo): void {
     .option("--limit <number>", "print at most this many changes", "100")
     .addHelpText("after", examples("history flags/dark-mode", "history flags/ --prefix --limit 20"))
     .action(async (key: string, options: HistoryFlags, command: Command) => {
-      const requested = {
+      const bounds = {
         fromRevision: optionalNumber("--from", options.from, 1) ?? 0,
         toRevision: optionalNumber("--to", options.to, 1) ?? 0,
         limit: parseInteger("--limit", options.limit, 1),
       };
       const { prefix = false } = options;
       const { changes, more } = await (prefix
-        ? prefixHistory(key, requested, options)
-        : withStore(options, (store) => store.history(key, requested)));
+        ? prefixHistory(key, bounds, options)
+        : withStore(options, (store) => store.history(key, bounds)));
       const rows = changes.map(historyJson);
       const origins = await originsOf(options, rows.slice(0, BULK_ITEMS_MAX));
       const items = rows.map((row, at) => ({ ...row, ...origins[at] }));

@@ -100,9 +100,9 @@ function refreshSecondsOf(text: string): number {
   );
 }
 
-function refresh(io: CommandIo, options: KeyOptions, requested: string): Promise<void> {
+function refresh(io: CommandIo, options: KeyOptions, issuerName: string): Promise<void> {
   return changeAccess(io, options, async (access) => {
-    const old = await access.issuer(requested);
+    const old = await access.issuer(issuerName);
     const { name, epoch, ...rules } = old;
     const keys = keysToStore(await currentKeys(io, options, rules), rules.algorithms);
     const isSame = areSameKeys(keys, rules.keys);

@@ -19,9 +19,9 @@ export function registerLease(program: Command, io: CommandIo): void {
     .description("create a lease with a TTL such as 60s or 5m; its keys are deleted when it expires")
     .option("--id <id>", "id with up to 16 hex digits; default: the server chooses one")
     .action(async (duration: string, options: ClientOptions & { readonly id?: string }) => {
-      const requested = options.id === undefined ? {} : { id: leaseId("--id", options.id) };
+      const idOption = options.id === undefined ? {} : { id: leaseId("--id", options.id) };
       const ttl = secondsOf("<duration>", duration, 1);
-      const { id, ttlSeconds } = await withStore(options, (store) => store.lease(ttl, requested));
+      const { id, ttlSeconds } = await withStore(options, (store) => store.lease(ttl, idOption));
       const granted = { id: leaseText(id), ttlSeconds };
       print(io, options.output, granted, () => `OK, lease ${granted.id} for ${ttlSeconds} s\n`);
     });

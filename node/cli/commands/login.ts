@@ -59,10 +59,10 @@ async function logIn(options: ClientOptions & CredentialFlags, io: CommandIo): P
       "CONCORD_USAGE",
       "Cannot store the token without a home directory. Set HOME or XDG_CONFIG_HOME",
     );
-  const ofVariable = variable(io.env, "CONCORD_TOKEN");
+  const variableToken = variable(io.env, "CONCORD_TOKEN");
   const credentials =
     (await credentialsOf(options, io.env, (prompt) => readPassword(io, prompt))) ??
-    (ofVariable === undefined ? undefined : { token: ofVariable });
+    (variableToken === undefined ? undefined : { token: variableToken });
   if (credentials === undefined)
     throw new ConcordError("CONCORD_USAGE", "login needs --user or --token-file, or a token in CONCORD_TOKEN");
   // The file is read once for all endpoints, because it may be a pipe.

@@ -6,6 +6,7 @@ import { addConfirmOptions, confirm, type ConfirmFlags, type Plan, unlessDenied 
 import {
   addClientOptions,
   atAnyEndpoint,
+  loadAdminClient,
   type ClientOptions,
   type CommandIo,
   connectionOptions,
@@ -16,7 +17,6 @@ import { print, formatText, table } from "../output.ts";
 import { memberId } from "./cluster.ts";
 import { clusterHealth } from "./status.ts";
 
-const load = async (): Promise<typeof AdminClient> => (await import("../../client/admin-client.ts")).AdminClient;
 /** Members do not compact simultaneously, so a comparison that overlaps a compaction is retried. */
 const HASH_ROUNDS = 5;
 const NOT_EQUAL = 1;
@@ -50,13 +50,15 @@ export function registerMaintenance(program: Command, io: CommandIo, setStatus: 
     .description("finalize an upgrade of all members; afterwards you cannot downgrade")
     .action(async (options: ClientOptions & ConfirmFlags) => {
       if (!(await confirm(io, options, () => upgradePlan(options)))) return;
-      const response = await atAnyEndpoint(options, load, (admin) => admin.raiseVersion(), { repeatable: true });
+      const response = await atAnyEndpoint(options, loadAdminClient, (admin) => admin.raiseVersion(), {
+        repeatable: true,
+      });
       print(io, options.output, response, () => `OK, the machine version is ${response.machineVersion}\n`);
     });
 }
 
 async function compactionPlan(revision: number, options: ClientOptions): Promise<Plan> {
-  const status = await unlessDenied(atAnyEndpoint(options, load, (admin) => admin.storeStatus()));
+  const status = await unlessDenied(atAnyEndpoint(options, loadAdminClient, (admin) => admin.storeStatus()));
   const { compactRevision = 0, revision: newest = Infinity } = status ?? {};
   if (revision <= compactRevision)
     throw new ConcordError("CONCORD_COMPACTED", undefined, { details: { compactRevision } });
@@ -74,7 +76,7 @@ async function compactionPlan(revision: number, options: ClientOptions): Promise
 }
 
 async function upgradePlan(options: ClientOptions): Promise<Plan> {
-  const status = await unlessDenied(atAnyEndpoint(options, load, (admin) => admin.status()));
+  const status = await unlessDenied(atAnyEndpoint(options, loadAdminClient, (admin) => admin.status()));
   const { machineVersion, machineVersionMax } = status ?? {};
   const json = { machineVersion, machineVersionMax };
   if (machineVersion !== undefined && machineVersion === machineVersionMax)
@@ -98,7 +100,7 @@ function registerAlarm(program: Command, io: CommandIo, setStatus: (status: numb
   addClientOptions(alarm.command("list", { isDefault: true }), io)
     .description("list the active alarms")
     .action(async (options: ClientOptions) => {
-      const response = await atAnyEndpoint(options, load, (admin) => admin.alarms());
+      const response = await atAnyEndpoint(options, loadAdminClient, (admin) => admin.alarms());
       print(io, options.output, response, () => format(response));
     });
 
@@ -107,7 +109,7 @@ function registerAlarm(program: Command, io: CommandIo, setStatus: (status: numb
       "clear the alarm of a member (by id or name), or all alarms; needed only for a lost member, because running members clear their own",
     )
     .action(async (member: string | undefined, options: ClientOptions) => {
-      const left = await atAnyEndpoint(options, load, async (admin) =>
+      const left = await atAnyEndpoint(options, loadAdminClient, async (admin) =>
         admin.disarm(member === undefined ? "" : memberId(await admin.status(), member)),
       );
       const { health } = await clusterHealth(options);
@@ -136,29 +138,29 @@ interface Compared {
 
 /** Queries every member, including those not in `--endpoints`, for the hash of a revision that all of them have. */
 async function compare(options: ClientOptions): Promise<Compared> {
-  const { members } = await atAnyEndpoint(options, load, (admin) => admin.status());
+  const { members } = await atAnyEndpoint(options, loadAdminClient, (admin) => admin.status());
   const known = members.map(({ name, clientUrls }) => ({ name, endpoint: clientUrls[0] ?? "" }));
   for (let round = 1; ; round += 1) {
-    const statuses = await Promise.all(known.map((member) => request(options, member, (admin) => admin.status())));
+    const statuses = await Promise.all(known.map((member) => queryMember(options, member, (admin) => admin.status())));
     const revision = Math.min(...statuses.flatMap(({ answer }) => (answer === undefined ? [] : [answer.revision])));
     const hashes = await Promise.all(
-      known.map((member) => request(options, member, (admin) => admin.hash({ revision }))),
+      known.map((member) => queryMember(options, member, (admin) => admin.hash({ revision }))),
     );
     const responses = hashes.flatMap(({ answer }) => (answer === undefined ? [] : [answer]));
     const compacted = new Set(responses.map(hashedFrom));
-    const whole = responses.length === hashes.length;
-    if (whole && compacted.size > 1 && round < HASH_ROUNDS) continue;
-    const equal = whole && compacted.size === 1 && new Set(responses.map(({ hash }) => hash)).size === 1;
+    const allResponded = responses.length === hashes.length;
+    if (allResponded && compacted.size > 1 && round < HASH_ROUNDS) continue;
+    const equal = allResponded && compacted.size === 1 && new Set(responses.map(({ hash }) => hash)).size === 1;
     return { equal, revision, members: hashes };
   }
 }
 
-async function request<T>(
+async function queryMember<T>(
   options: ClientOptions,
   member: { readonly name: string; readonly endpoint: string },
   use: (admin: AdminClient) => Promise<T>,
 ): Promise<{ readonly name: string; readonly endpoint: string; readonly answer?: T; readonly error?: string }> {
-  const Client = await load();
+  const Client = await loadAdminClient();
   try {
     if (member.endpoint === "")
       throw new ConcordError("CONCORD_UNREACHABLE", "It has not published its client URL yet");

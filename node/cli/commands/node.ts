@@ -31,7 +31,7 @@ export interface RunningNode {
 export type MakeNode = (source: ConfigurationSource, logger: Logger) => Promise<RunningNode>;
 
 /** A slower shutdown is abandoned just before the caller's own timeout. */
-const STOP_CUT_MS = STOP_MAX_MS - 200;
+const STOP_TIMEOUT_MS = STOP_MAX_MS - 200;
 const EXIT_INTERNAL = 70;
 const STDERR = 2;
 /**
@@ -96,7 +96,7 @@ async function runUntilSignal(
   try {
     await node.start();
   } catch (error) {
-    return end(configuration, logger, error);
+    return reportFatal(configuration, logger, error);
   }
   // This is set only after startup, because the data loaded then stays live and collecting would be wasted work.
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
@@ -111,12 +111,12 @@ async function runUntilSignal(
   const ended = await Promise.race([signal, node.failed]);
   manager.stopping();
   if (ended instanceof Error) {
-    await within(STOP_CUT_MS, node.stop());
-    return end(configuration, logger, ended);
+    await within(STOP_TIMEOUT_MS, node.stop());
+    return reportFatal(configuration, logger, ended);
   }
   logger.info("Stopping", { signal: ended });
   if (ended === "SIGTERM") await Promise.race([node.drain(), interrupted, node.failed]);
-  if (!(await within(STOP_CUT_MS, node.stop()))) logger.warn("Shutdown timed out; exiting anyway", {});
+  if (!(await within(STOP_TIMEOUT_MS, node.stop()))) logger.warn("Shutdown timed out; exiting anyway", {});
   return 0;
 }
 
@@ -125,7 +125,7 @@ function signalled(name: NodeJS.Signals): Promise<NodeJS.Signals> {
 }
 
 /** Reports a fatal error in the log and, if configured, in the termination message. Returns the exit status. */
-function end(configuration: Configuration, logger: Logger, error: unknown): number {
+function reportFatal(configuration: Configuration, logger: Logger, error: unknown): number {
   const known = ConcordError.is(error) ? error : undefined;
   const message = error instanceof Error ? error.message : String(error);
   const why = known === undefined ? { error } : { code: known.code, reason: message, next: adviceFor(known.code) };

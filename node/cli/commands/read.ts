@@ -78,7 +78,7 @@ export function registerRead(program: Command, io: CommandIo): void {
           "--raw prints one value and cannot be combined with --prefix, --to, --keys-only or --count",
         );
       const selection = selectionOf(key, "key", options);
-      warnOfIgnored(io, options, "key" in selection);
+      warnAboutIgnored(io, options, "key" in selection);
       if (options.count === true) await count(selection, options, io);
       else if ("key" in selection) await getOne(key, options, io);
       else await getMany(selection, options, io, options.keysOnly === true ? keyLines : rowLines);
@@ -104,7 +104,7 @@ export function registerRead(program: Command, io: CommandIo): void {
     .action(async (prefix: string | undefined, options: ReadFlags) => {
       const selection = selectionOf(prefix ?? "", "prefix", options);
       const { separator } = options;
-      warnOfIgnored(io, options, false);
+      warnAboutIgnored(io, options, false);
       if (separator !== undefined && "prefix" in selection)
         await listFolder(selection.prefix, { ...options, separator }, io);
       else if (options.count === true) await count(selection, options, io);
@@ -149,7 +149,7 @@ function addReadOptions(command: Command): Command {
 }
 
 /** These flags cannot change the output in this combination. Scripts pass them anyway, so they are not rejected. */
-function warnOfIgnored(io: CommandIo, options: ReadFlags, isOneKey: boolean): void {
+function warnAboutIgnored(io: CommandIo, options: ReadFlags, isOneKey: boolean): void {
   const { sort, descending, limit, keysOnly, count, raw, output } = options;
   const warn = (flags: Readonly<Record<string, unknown>>, reason: string): void => {
     for (const [flag, value] of Object.entries(flags))
@@ -201,10 +201,10 @@ async function getMany(
   text: (rows: readonly Row[]) => string,
 ): Promise<void> {
   const { keysOnly = false } = options;
-  const requested = optionalNumber("--limit", options.limit, 1) ?? Infinity;
+  const keysMax = optionalNumber("--limit", options.limit, 1) ?? Infinity;
   const read = { ...readOptions(options), ...orderOptions(options), keysOnly };
   const { items, revision, notes, more } = await withStore(options, (store) =>
-    listing(store, selection, read, requested, io),
+    listing(store, selection, read, keysMax, io),
   );
   print(io, options.output, { items, revision, ...(more && { more }), ...report(io, options, notes) }, () =>
     text(items),
@@ -217,7 +217,7 @@ export async function listing(
   store: Client,
   selection: Selection,
   read: PageOptions,
-  requested: number,
+  keysMax: number,
   io: CommandIo,
 ): Promise<Listing> {
   const items: Row[] = [];
@@ -225,13 +225,13 @@ export async function listing(
   let { revision = 0 } = read;
   let rest: Rest = { selection };
   for (;;) {
-    const limit = Math.min(PAGE, requested - items.length);
+    const limit = Math.min(PAGE, keysMax - items.length);
     const page = await store.page(rest.selection, { ...read, revision, limit, cursor: rest.cursor });
     if (revision === 0) ({ revision } = page);
     items.push(...page.rows.map((row) => rowJson(row, read.keysOnly)));
     notes.push({ unread: page.unread, explanation: page.explanation });
     const { more } = page;
-    if (!more || items.length >= requested) return { items, revision, notes, more };
+    if (!more || items.length >= keysMax) return { items, revision, notes, more };
     if (page.cursor === undefined) {
       io.stderr(`Warning: --sort prints only the first ${items.length} of ${page.count} keys\n`);
       return { items, revision, notes, more };

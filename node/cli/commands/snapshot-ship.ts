@@ -1,9 +1,15 @@
 import type { Command } from "commander";
 import type { Shipped, Shipper as Ship } from "../../backup/shipper.ts";
 import { ConcordError } from "../../contract/errors.ts";
-import { addClientOptions, type ClientOptions, type CommandIo, connectionOptions } from "../context.ts";
+import {
+  addClientOptions,
+  type ClientOptions,
+  type CommandIo,
+  connectionOptions,
+  loadAdminClient,
+} from "../context.ts";
 import { millisecondsOf } from "../flag-units.ts";
-import { followersFirst, loadAdminClient } from "../followers-first.ts";
+import { followersFirst } from "../followers-first.ts";
 import { ENCRYPTION_OPTION, type EncryptionFlags, encryptionOf } from "../encryption-options.ts";
 import { ServiceManager } from "../service-manager.ts";
 import { surviveSignals } from "../signals.ts";
@@ -16,7 +22,7 @@ interface ShipFlags extends ClientOptions, EncryptionFlags {
 
 const REPORT_MS = 60_000;
 /** The timeout of each status request, which limits the delay that an unreachable member can cause. */
-const LOOK_TIMEOUT_MS = "1000";
+const STATUS_TIMEOUT_MS = "1000";
 
 export function registerShip(snapshot: Command, io: CommandIo): void {
   addClientOptions(snapshot.command("ship <prefix>"), io)
@@ -49,7 +55,7 @@ async function ship(prefix: string, flags: ShipFlags, io: CommandIo): Promise<vo
   const shipper = new Shipper({
     folder: await folderOf(prefix, io.env, encryption),
     keyFile: encryption?.file,
-    endpoints: () => followersFirst({ ...flags, timeout: LOOK_TIMEOUT_MS }),
+    endpoints: () => followersFirst({ ...flags, timeout: STATUS_TIMEOUT_MS }),
     open: (url) => new AdminClient(url, connectionOptions(flags, [url])),
     fullEveryMs: duration("--whole-every", flags.wholeEvery),
     keepMs: flags.keep === undefined ? Infinity : duration("--keep", flags.keep),

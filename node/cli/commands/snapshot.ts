@@ -1,12 +1,10 @@
 import type { Command } from "commander";
-import { rangeText, type Target } from "../../backup/archive.ts";
+import type { Target } from "../../backup/archive.ts";
 import type { Folder, BackupLocation, Source } from "../../backup/location.ts";
 import type { PointInTime } from "../../backup/point-in-time.ts";
 import type { Restored } from "../../backup/restore.ts";
 import type { Encryption } from "../../backup/encryption-keys.ts";
-import type { SnapshotInfo } from "../../backup/snapshot-file.ts";
-import type { FolderInfo } from "../../backup/verify.ts";
-import type { AccessSummary, RestoreAnswer } from "../../contract/admin.ts";
+import type { RestoreAnswer } from "../../contract/admin.ts";
 import { ConcordError } from "../../contract/errors.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
 import { durationMs } from "../../text/units.ts";
@@ -16,11 +14,12 @@ import {
   type ClientOptions,
   type CommandIo,
   connectionOptions,
+  loadAdminClient,
   parseInteger,
 } from "../context.ts";
 import { pastTimeMs } from "../flag-units.ts";
-import { followersFirst, loadAdminClient } from "../followers-first.ts";
-import { addOutputOption, print, table } from "../output.ts";
+import { followersFirst } from "../followers-first.ts";
+import { addOutputOption, print } from "../output.ts";
 import { OVERWRITE_OPTION, type OverwriteFlags, replacingOf } from "../overwrite-option.ts";
 import {
   OPEN_OPTION,
@@ -30,6 +29,7 @@ import {
   UNENCRYPTED_OPTION,
 } from "../encryption-options.ts";
 import { registerShip } from "./snapshot-ship.ts";
+import { type BackupInfo, bootstrappedText, infoTable, restoredText } from "./snapshot-text.ts";
 
 /** The flags that select a point in a continuous backup. */
 interface TargetFlags extends EncryptionFlags {
@@ -103,7 +103,7 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     )
     .option("--initial-advertise-peer-urls <url,...>", "peer URLs of this member (CONCORD_INITIAL_ADVERTISE_PEER_URLS)")
     .option("--cluster-uid <uid>", "unique id of the new cluster, as passed to its members (CONCORD_CLUSTER_UID)")
-    .option("--revision-bump <number>", REVISION_BUMP_MEANING, String(REVISION_BUMP_DEFAULT))
+    .option("--revision-bump <number>", REVISION_BUMP_HELP, String(REVISION_BUMP_DEFAULT))
     .option(...NEW_CREDENTIALS_OPTION)
     .action(async (file: string, options: RestoreFlags) => {
       const restored = await restore(file, options, io);
@@ -122,7 +122,7 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     )
     .option("--cluster-uid <uid>", "unique id of the new cluster, as passed to its members", "")
     .option("--size <number>", "number of voters required before the first write", "1")
-    .option("--revision-bump <number>", REVISION_BUMP_MEANING, String(REVISION_BUMP_DEFAULT))
+    .option("--revision-bump <number>", REVISION_BUMP_HELP, String(REVISION_BUMP_DEFAULT))
     .option(...NEW_CREDENTIALS_OPTION)
     .action(async (file: string, options: ClientOptions & TargetFlags & BootstrapFlags) => {
       const bootstrapped = await bootstrap(file, options, io);
@@ -139,7 +139,7 @@ export function registerSnapshot(program: Command, io: CommandIo): void {
     .option(OPEN_OPTION[0], `with --cluster-id: ${OPEN_OPTION[1]}`)
     .action(async (file: string, options: EncryptionFlags & { readonly clusterId?: string }) => {
       const { clusterId = io.env["CONCORD_CLUSTER_ID"] } = options;
-      const location = await placeOf(file, io, await encryptionOf(options));
+      const location = await backupLocation(file, io, await encryptionOf(options));
       if (clusterId === undefined) await location.remove();
       else if (!(await (await import("../../backup/owner.ts")).removeOf(location, clusterId)))
         io.stderr(`"${file}" was not deleted, because it is a backup of another cluster\n`);
@@ -156,7 +156,7 @@ const NEW_CREDENTIALS_OPTION = [
   "drop all API tokens and passwords, so that those revoked since the backup are not restored",
 ] as const;
 
-const REVISION_BUMP_MEANING =
+const REVISION_BUMP_HELP =
   "amount to add to every revision; drops history and makes existing clients list their keys again; 0 keeps revisions and history";
 
 interface BootstrapFlags {
@@ -169,8 +169,11 @@ interface BootstrapFlags {
   readonly newCredentials?: true;
 }
 
-const placeOf = async (name: string, { env }: CommandIo, encryption: Encryption | undefined): Promise<BackupLocation> =>
-  (await import("../../backup/locations.ts")).locationOf(name, env, encryption);
+const backupLocation = async (
+  name: string,
+  { env }: CommandIo,
+  encryption: Encryption | undefined,
+): Promise<BackupLocation> => (await import("../../backup/locations.ts")).locationOf(name, env, encryption);
 
 function addTargetOptions(command: Command): Command {
   return command
@@ -213,7 +216,7 @@ async function folderAt(
   return clusterUid === "" ? folder : (await import("../../backup/owner.ts")).shippedBy(folder, clusterUid);
 }
 
-function warnOfShippedBy(name: string, { shippedBy }: TargetFlags, io: CommandIo): void {
+function warnAboutShippedBy(name: string, { shippedBy }: TargetFlags, io: CommandIo): void {
   if (shippedBy !== undefined)
     io.stderr(`Warning: --shipped-by is ignored, because "${name}" is not a continuous backup\n`);
 }
@@ -243,16 +246,14 @@ async function sourceOf(name: string, flags: TargetFlags, io: CommandIo): Promis
   const encryption = await encryptionOf(flags);
   const member = target === undefined ? await stoppedMemberAt(name, encryption) : undefined;
   if (member !== undefined || (target === undefined && !(await isFolder(name)))) {
-    warnOfShippedBy(name, flags, io);
-    return member ?? placeOf(name, io, encryption);
+    warnAboutShippedBy(name, flags, io);
+    return member ?? backupLocation(name, io, encryption);
   }
   const { pointInTime } = await import("../../backup/point-in-time.ts");
   const source = await pointInTime(await folderAt(name, flags, io, encryption), target ?? {});
   if (source.warning !== undefined) io.stderr(`Warning: ${source.warning}\n`);
   return source;
 }
-
-type BackupInfo = SnapshotInfo & Partial<Pick<FolderInfo, "ranges" | "gaps">>;
 
 async function verify(
   name: string,
@@ -267,9 +268,9 @@ async function verify(
     const { verifyFolder } = await import("../../backup/verify.ts");
     return verifyFolder(await folderAt(name, flags, io, encryption), target);
   }
-  warnOfShippedBy(name, flags, io);
+  warnAboutShippedBy(name, flags, io);
   const { verifySnapshotFile } = await import("../../backup/snapshot-file.ts");
-  return verifySnapshotFile(member ?? (await placeOf(name, io, encryption)));
+  return verifySnapshotFile(member ?? (await backupLocation(name, io, encryption)));
 }
 
 async function save(
@@ -278,14 +279,17 @@ async function save(
   io: CommandIo,
   encryption: Encryption | undefined,
 ): Promise<SavedBackup> {
-  const [{ saveSnapshot }, place] = await Promise.all([import("../../backup/save.ts"), placeOf(file, io, encryption)]);
+  const [{ saveSnapshot }, location] = await Promise.all([
+    import("../../backup/save.ts"),
+    backupLocation(file, io, encryption),
+  ]);
   const replacing = replacingOf(options, io);
   const report = (bytes: number, about: number): void =>
     io.progress(`${Math.floor(bytes / MIB)} MiB of about ${Math.ceil(Math.max(bytes, about) / MIB)}`);
   try {
     return await atAnyEndpoint(options, loadAdminClient, async (admin) => {
       const { databaseBytes } = await admin.status();
-      return saveSnapshot(admin, () => place, { ...replacing, report: (bytes) => report(bytes, databaseBytes) });
+      return saveSnapshot(admin, () => location, { ...replacing, report: (bytes) => report(bytes, databaseBytes) });
     });
   } finally {
     io.progress("");
@@ -309,7 +313,7 @@ async function bootstrap(
       "CONCORD_USAGE",
       `--to-revision and --to-time need a continuous backup, but "${file}" is a member. Omit them to copy its newest state`,
     );
-  if (isMember(file)) warnOfShippedBy(file, options, io);
+  if (isMember(file)) warnAboutShippedBy(file, options, io);
   const source = await (isMember(file) ? survivorAt(file, options) : sourceOf(file, options, io));
   const { unpacked } = await import("../../backup/packing.ts");
   const request = {
@@ -384,72 +388,4 @@ async function restore(file: string, flags: RestoreFlags, io: CommandIo): Promis
     revisionBump,
     newCredentials: flags.newCredentials ?? false,
   });
-}
-
-function infoTable(info: BackupInfo): string {
-  const { format, wallTimeMs, members, ranges = [], gaps = [] } = info;
-  return table([
-    ["File", info.file],
-    ["Size", `${info.bytes} bytes`],
-    ["SHA-256", info.sha256],
-    ...(info.sealKeyId === undefined ? [] : [["Encrypted", `with the key ${info.sealKeyId}`]]),
-    ["Format", `version ${format.version}, saved by ${format.savedBy}; state machine version ${info.machineVersion}`],
-    ["Cluster", info.clusterId],
-    ["Last entry", `${info.lastEntry.index} in term ${info.lastEntry.term}`],
-    ["Members", members.map(({ name }) => name).join(", ")],
-    ["Last write", wallTimeMs === 0 ? "-" : new Date(wallTimeMs).toISOString()],
-    [
-      "Revision",
-      `${info.revision}, ${info.compactRevision < 0 ? "never compacted" : `compacted at ${info.compactRevision}`}`,
-    ],
-    ["Keys", String(info.keys)],
-    ["Leases", String(info.leases)],
-    ...(info.access.users === 0 ? [] : [["Access", accessText(info.access)]]),
-    ["Data", `${info.databaseBytes} bytes in memory`],
-    ...ranges.map((range) => ["Restorable", rangeText(range)]),
-    ...gaps.map(({ first, last }) => ["Missing", `entries ${first} to ${last} of the log`]),
-  ]);
-}
-
-function accessText({ auth, users, passwords, tokens }: AccessSummary): string {
-  return `auth: ${auth}, users: ${users}, passwords: ${passwords}, API tokens: ${tokens}`;
-}
-
-function accessLines(access: AccessSummary | undefined, newCredentials: boolean): string[] {
-  if (access === undefined || access.users === 0) return [];
-  const lines = [
-    `Restored access control (${accessText(access)}). All users must log in again`,
-    "Users, roles and issuers are as in the backup: repeat any revocations made since",
-  ];
-  if (newCredentials) lines.push("All passwords and API tokens were dropped");
-  else if (access.passwords + access.tokens > 0)
-    lines.push("Passwords and API tokens that were revoked after the backup work again. --new-credentials drops all");
-  return lines;
-}
-
-function bootstrappedText({ name, clusterId, revision, access }: RestoreAnswer, newCredentials = false): string {
-  const lines = [`Cluster ${clusterId} at revision ${revision}`, ...accessLines(access, newCredentials)];
-  if (newCredentials && access?.auth === "on")
-    lines.push(`For a new root token, run "concord auth recover --data-dir <path>" on "${name}", and restart it`);
-  return `${lines.join("\n")}\n`;
-}
-
-function restoredText(restored: Restored, { newCredentials, revisionBump }: RestoreFlags): string {
-  const { dataDir, clusterId, revision, keys, leases, access, rootToken, memberId, members } = restored;
-  const lines = [`Restored ${keys} keys and ${leases} leases at revision ${revision} to "${dataDir}"`];
-  lines.push(`Cluster ${clusterId}, this member is ${memberId}`, ...accessLines(access, newCredentials ?? false));
-  if (rootToken !== undefined) {
-    const { member, file = `the file root-token in the data directory of "${member}"` } = rootToken;
-    lines.push(`Once the cluster is running, a new root token is written to ${file}`);
-  }
-  if (members.length > 1)
-    lines.push(
-      `Restore the other ${members.length - 1} members from the same file with the same options, then start all members`,
-    );
-  lines.push(
-    Number(revisionBump) === 0
-      ? "Revisions were not bumped, so restart all programs that used the old cluster"
-      : "Running clients of the old cluster can continue at the same addresses. Their watches fail with a compaction error, and they lose their locks",
-  );
-  return `${lines.join("\n")}\n`;
 }

@@ -25,15 +25,15 @@ export function registerStatus(program: Command, io: CommandIo, setStatus: (stat
     .description("show cluster health, recommended actions and all members; exit status 0 means healthy")
     .option("--cluster", "with --output=json: print an entry for every member, not only for those in --endpoints")
     .action(async (options: ClientOptions & { readonly cluster?: boolean }) => {
-      const { asked, named, health } = await clusterHealth(options);
-      const displayed = options.cluster === true ? asked : named;
+      const { perMember, named, health } = await clusterHealth(options);
+      const displayed = options.cluster === true ? perMember : named;
       const entries = displayed.map(({ endpoint, status, error }) => ({ endpoint, status, error, health }));
       print(io, options.output, entries, () => healthText(health));
       setStatus(STATUS_OF[health.state]);
     });
 }
 
-interface Requested {
+interface MemberResult {
   readonly endpoint: string;
   /** This is also undefined if the member shows its status only to administrators. */
   readonly status?: MemberStatus;
@@ -41,28 +41,28 @@ interface Requested {
   readonly view?: View;
 }
 
-interface Found {
+interface ClusterReport {
   /** The results in the order of `--endpoints`. */
-  readonly named: readonly Requested[];
+  readonly named: readonly MemberResult[];
   /** One result for each known member. */
-  readonly asked: readonly Requested[];
+  readonly perMember: readonly MemberResult[];
   readonly health: Health;
 }
 
 /** Queries the members in `--endpoints`, and then the other members that they report. */
-export async function clusterHealth(options: ClientOptions): Promise<Found> {
-  const named = await Promise.all(endpointsOf(options).map(async (endpoint) => request(endpoint, options)));
-  const heard = (): readonly View[] => [...named, ...others].flatMap(({ view }) => view ?? []);
+export async function clusterHealth(options: ClientOptions): Promise<ClusterReport> {
+  const named = await Promise.all(endpointsOf(options).map(async (endpoint) => queryMember(endpoint, options)));
+  const views = (): readonly View[] => [...named, ...others].flatMap(({ view }) => view ?? []);
   // A member that rejects the credentials is not down.
   const rejection = named.flatMap(({ error }) => error ?? []).find(({ code }) => isAuthenticationFailure(code));
   if (rejection !== undefined && named.every(({ view }) => view === undefined))
     throw new ConcordError(rejection.code, rejection.message);
-  const others: Requested[] = [];
-  const known = new Set(heard().map(({ memberId }) => memberId));
+  const others: MemberResult[] = [];
+  const known = new Set(views().map(({ memberId }) => memberId));
   const urls = new Set(named.map(({ endpoint }) => endpoint));
-  const missing = mergeViews(heard()).members.filter(({ id }) => !known.has(id));
+  const missing = mergeViews(views()).members.filter(({ id }) => !known.has(id));
   others.push(...(await Promise.all(missing.map(async (member) => queryOther(member, urls, options)))));
-  const info = mergeViews(heard());
+  const info = mergeViews(views());
   // Members that are known to be down are reported by name rather than by URL.
   const down = new Set(info.members.flatMap(({ answers, clientUrls }) => (answers ? [] : clientUrls)));
   const unreachable = named.flatMap(({ endpoint: url, view, error }) =>
@@ -71,26 +71,26 @@ export async function clusterHealth(options: ClientOptions): Promise<Found> {
   const reached = [...named, ...others].find(({ view }) => view !== undefined)?.endpoint;
   const health = assess({ ...info, unreachable, flags: flagsOf(options, reached), now: Date.now() });
   const all = [...named.filter(({ view }) => view !== undefined), ...others];
-  return { named, asked: all.length === 0 ? named : all, health };
+  return { named, perMember: all.length === 0 ? named : all, health };
 }
 
 async function queryOther(
   { clientUrls }: MemberHealth,
   tried: ReadonlySet<string>,
   options: ClientOptions,
-): Promise<Requested> {
-  let last: Requested = {
+): Promise<MemberResult> {
+  let last: MemberResult = {
     endpoint: clientUrls[0] ?? "",
     error: { code: "CONCORD_UNREACHABLE", message: "It has not published its client URL yet" },
   };
   for (const url of clientUrls.filter((each) => !tried.has(each))) {
-    last = await request(url, options);
+    last = await queryMember(url, options);
     if (last.view !== undefined) break;
   }
   return last;
 }
 
-async function request(url: string, options: ClientOptions): Promise<Requested> {
+async function queryMember(url: string, options: ClientOptions): Promise<MemberResult> {
   const { AdminClient } = await import("../../client/admin-client.ts");
   await using admin = new AdminClient(url, memberOptions(options, url));
   const { url: endpoint } = admin;
@@ -101,7 +101,7 @@ async function request(url: string, options: ClientOptions): Promise<Requested> 
   };
   try {
     const status = await admin.status();
-    return { endpoint, status, view: viewOf(status.id, status.clusterId, status.health ?? healthOfOld(status)) };
+    return { endpoint, status, view: viewOf(status.id, status.clusterId, status.health ?? legacyHealth(status)) };
   } catch (error) {
     if (!ConcordError.is(error)) throw error;
     const { code, message } = error;
@@ -115,7 +115,7 @@ async function request(url: string, options: ClientOptions): Promise<Requested> 
 }
 
 /** Derives the health report for an older member that does not send one. */
-function healthOfOld(status: MemberStatus): Health {
+function legacyHealth(status: MemberStatus): Health {
   const { id, name, version, state, databaseBytes, revision, leaderId } = status;
   const own = { state, version, databaseBytes };
   const members = status.members.map((member): MemberHealth => ({
@@ -129,9 +129,9 @@ function healthOfOld(status: MemberStatus): Health {
     ...(member.id === id ? own : {}),
   }));
   const nowhere = { peerUrls: [], clientUrls: [], alarms: [] };
-  const stranger: MemberHealth = { id, name, role: "learner", answers: true, ...nowhere, ...own };
+  const unlisted: MemberHealth = { id, name, role: "learner", answers: true, ...nowhere, ...own };
   return assess({
-    members: members.length === 0 ? [stranger] : members,
+    members: members.length === 0 ? [unlisted] : members,
     revision,
     awaited: [],
     flags: "",

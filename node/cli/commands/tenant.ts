@@ -138,8 +138,8 @@ function limitsOf({ keys, bytes, historyBytes, requestsPerSecond: rate }: LimitO
 }
 
 function tenantsText(tenants: readonly TenantInfo[]): string {
-  const share = (used: number, most: number, text: (amount: number) => string): string =>
-    most === 0 ? text(used) : `${text(used)} of ${text(most)}`;
+  const share = (used: number, maximum: number, text: (amount: number) => string): string =>
+    maximum === 0 ? text(used) : `${text(used)} of ${text(maximum)}`;
   const rows = tenants.map(({ name, prefix, limits, usage }) => [
     name,
     prefix,

@@ -19,7 +19,7 @@ export interface Head {
 }
 
 /** Members of release 0.1.0 ignore `Forwarded`, and treat requests to these host names as local and privileged. */
-const THIS_MACHINE = /^(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/;
+const LOOPBACK_HOST = /^(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/;
 
 /** Sends requests to one member. After `CONCORD_UNREACHABLE`, the request may be retried on another member. */
 export class Member {
@@ -75,8 +75,8 @@ export class Member {
    *
    * @throws ConcordError from the member, or `CONCORD_UNREACHABLE`
    */
-  async ask(path: string, json?: object): Promise<{ readonly status: number; readonly text: string }> {
-    const { status, text } = await this.#inTime(async (signal) => {
+  async query(path: string, json?: object): Promise<{ readonly status: number; readonly text: string }> {
+    const { status, text } = await this.#withTimeout(async (signal) => {
       const [method, headers] = json === undefined ? ["GET", {}] : ["POST", { "content-type": "application/json" }];
       const requesting = request({ ...this.#optionsOf({ method, path, headers, signal }), agent: this.#reads });
       const response = await responseTo(requesting.end(JSON.stringify(json)));
@@ -95,15 +95,15 @@ export class Member {
   #optionsOf({ isForwarded = false, headers, ...head }: Head): Head {
     const { host } = this.#route;
     if (!isForwarded) return { ...head, headers: { ...headers, host } };
-    const stranger = { forwarded: "for=unknown", host: THIS_MACHINE.test(host) ? "concord-console" : host };
-    return { ...head, headers: { ...headers, ...stranger } };
+    const anonymous = { forwarded: "for=unknown", host: LOOPBACK_HOST.test(host) ? "concord-console" : host };
+    return { ...head, headers: { ...headers, ...anonymous } };
   }
 
   #connect(): Promise<Socket> {
-    return this.#inTime((signal) => this.#route.connect(signal));
+    return this.#withTimeout((signal) => this.#route.connect(signal));
   }
 
-  async #inTime<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #withTimeout<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const late = new AbortController();
     const timeout = new StallTolerantTimeout(() => late.abort(), this.#timeoutMs);
     try {

@@ -4,14 +4,14 @@ import { Member } from "./member.ts";
 import type { Route } from "./route.ts";
 
 /** While there are requests, the readiness of the current member is checked at this interval. */
-const LOOK_PERIOD_MS = 2000;
+const CHECK_INTERVAL_MS = 2000;
 const ATTEMPTS_MAX = 3;
 /** The other members are checked only if the current one has not reported ready within this time. */
 const HEAD_START_MS = 2000;
 /** Once any member responds, unreachable members delay the choice by at most this time. */
 const STRAGGLERS_MS = 300;
 
-type State = "ready" | "answers" | ConcordError;
+type State = "ready" | "responding" | ConcordError;
 
 /**
  * Chooses the member for requests. It prefers a ready member but accepts any that responds, so that the console works
@@ -25,8 +25,8 @@ export class Members {
   #known: readonly Member[] = [];
   #chosen: Member | undefined;
   #hasFailed = false;
-  #lookedAt = -Infinity;
-  #looking: Promise<Member> | undefined;
+  #checkedAt = -Infinity;
+  #checking: Promise<Member> | undefined;
 
   /** @param routes - called again whenever the current member is not ready, because pods come and go */
   constructor(routes: () => Promise<readonly Route[]>, timeoutMs: number) {
@@ -58,41 +58,41 @@ export class Members {
   }
 
   async #choose(): Promise<Member> {
-    if (this.#chosen === undefined || this.#hasFailed) return this.#look();
+    if (this.#chosen === undefined || this.#hasFailed) return this.#check();
     // Requests do not wait for this check, because without a quorum it takes a second.
-    if (performance.now() - this.#lookedAt > LOOK_PERIOD_MS) void Promise.allSettled([this.#look()]);
+    if (performance.now() - this.#checkedAt > CHECK_INTERVAL_MS) void Promise.allSettled([this.#check()]);
     return this.#chosen;
   }
 
-  #look(): Promise<Member> {
-    this.#looking ??= this.#best()
+  #check(): Promise<Member> {
+    this.#checking ??= this.#best()
       .then((member) => {
         this.#hasFailed = false;
         return (this.#chosen = member);
       })
       .finally(() => {
-        this.#lookedAt = performance.now();
-        this.#looking = undefined;
+        this.#checkedAt = performance.now();
+        this.#checking = undefined;
       });
-    return this.#looking;
+    return this.#checking;
   }
 
   async #best(): Promise<Member> {
     const states = new Map<Member, State>();
-    const requested = new Map<Member, Promise<Member>>();
+    const checks = new Map<Member, Promise<Member>>();
     let onResponse = (): void => undefined;
     const someResponse = new Promise<void>((resolve) => (onResponse = resolve));
     const ifReady = async (member: Member): Promise<Member> => {
       const state = await stateOf(member);
       states.set(member, state);
       if (state === "ready") return member;
-      if (state === "answers") onResponse();
+      if (state === "responding") onResponse();
       else this.#giveUp(member);
       throw new Error(`${member.name} is not ready`);
     };
     const firstReady = (some: readonly Member[], enough: Promise<undefined>): Promise<Member | undefined> => {
-      for (const member of some) requested.set(member, requested.get(member) ?? ifReady(member));
-      return Promise.race([Promise.any(requested.values()).catch(() => undefined), enough]);
+      for (const member of some) checks.set(member, checks.get(member) ?? ifReady(member));
+      return Promise.race([Promise.any(checks.values()).catch(() => undefined), enough]);
     };
     const after = (ms: number): Promise<undefined> => delay(ms, undefined, { ref: false });
     const inUse = this.#known.filter((member) => member === this.#chosen);
@@ -102,7 +102,7 @@ export class Members {
         await this.#list(),
         someResponse.then(() => after(STRAGGLERS_MS)),
       ));
-    const best = ready ?? [...states.keys()].find((member) => states.get(member) === "answers");
+    const best = ready ?? [...states.keys()].find((member) => states.get(member) === "responding");
     if (best !== undefined) return best;
     const failures = [...states.values()].filter((state) => typeof state !== "string");
     // A rejection is more informative than the other members' connection failures.
@@ -130,9 +130,9 @@ export class Members {
 
 async function stateOf(member: Member): Promise<State> {
   try {
-    const { status } = await member.ask("/readyz");
+    const { status } = await member.query("/readyz");
     if (status === 200) return "ready";
-    if (status === 503) return "answers";
+    if (status === 503) return "responding";
     return new ConcordError(
       "CONCORD_UNREACHABLE",
       `${member.name} is not a Concord member: /readyz returned status ${status}`,

@@ -19,9 +19,9 @@ export interface ProxyOptions {
 }
 
 /** Hop-by-hop headers, which a proxy must not forward (RFC 9110, section 7.6.1). */
-const OF_CONNECTION = ["connection", "keep-alive", "proxy-connection", "te", "trailer", "upgrade", "expect"];
+const HOP_BY_HOP_HEADERS = ["connection", "keep-alive", "proxy-connection", "te", "trailer", "upgrade", "expect"];
 /** The member would reject this origin. The referrer holds the secret, and cookies belong to other local servers. */
-const OF_BROWSER = ["origin", "referer", "cookie"];
+const BROWSER_HEADERS = ["origin", "referer", "cookie"];
 
 /** Forwards requests and sessions to a member. Bodies are streamed both ways, and writes are never retried. */
 export class Proxy {
@@ -46,7 +46,7 @@ export class Proxy {
   /** @throws ConcordError before anything was written to `response` */
   async request(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const reply = await this.#send(request, {}, abortedWith(response));
-    response.writeHead(reply.statusCode ?? 0, without(reply.headers, [...OF_CONNECTION, "transfer-encoding"]));
+    response.writeHead(reply.statusCode ?? 0, without(reply.headers, [...HOP_BY_HOP_HEADERS, "transfer-encoding"]));
     // A watch may stay idle for a long time.
     response.flushHeaders();
     pipeline(reply, response, () => undefined);
@@ -70,7 +70,7 @@ export class Proxy {
     const isForwarded = !this.#options.isPrivate || !requestInfo(request).local;
     const tokens = presentedToken(request.headers) === undefined ? this.#options.tokens : undefined;
     // This proxy needs status 401 to know when to renew its own token.
-    const dropped = [...OF_CONNECTION, ...OF_BROWSER, ...(tokens === undefined ? [] : [NO_CHALLENGE_HEADER])];
+    const dropped = [...HOP_BY_HOP_HEADERS, ...BROWSER_HEADERS, ...(tokens === undefined ? [] : [NO_CHALLENGE_HEADER])];
     const headers = { ...without(request.headers, dropped), ...more };
     const hasBody = (headers["content-length"] ?? headers["transfer-encoding"]) !== undefined;
     const isRead = (method === "GET" || method === "HEAD") && !hasBody;
@@ -97,7 +97,7 @@ export class Proxy {
   /** This runs for every request, because auth can be disabled at any time. */
   async #admit(member: Member): Promise<void> {
     if (!this.#options.needsAuth) return;
-    const status = await member.ask("/admin/v1/auth").catch(unless("CONCORD_NOT_FOUND"));
+    const status = await member.query("/admin/v1/auth").catch(unless("CONCORD_NOT_FOUND"));
     if (status !== undefined && (JSON.parse(status.text) as AuthStatus).mode === "on") return;
     const message = `Auth is not enabled on ${member.name}, so --no-path-secret would open the cluster to everyone. Enable auth first`;
     throw new ConcordError("CONCORD_PERMISSION_DENIED", message);
@@ -106,7 +106,7 @@ export class Proxy {
   async #token(member: Member): Promise<string | undefined> {
     return this.#options.tokens?.token(async (name, password) => {
       const noUsers = unless("CONCORD_AUTH_NOT_ENABLED", "CONCORD_NOT_FOUND");
-      const login = await member.ask("/api/v1/login", { name, password }).catch(noUsers);
+      const login = await member.query("/api/v1/login", { name, password }).catch(noUsers);
       return login === undefined ? undefined : (JSON.parse(login.text) as LoginAnswer).token;
     });
   }

@@ -103,7 +103,7 @@ export class ConsoleServer {
     const files = new ConsoleFiles(this.#options.folder);
     const app = express().disable("x-powered-by").disable("etag").enable("strict routing");
     app.use((request, _response, next) => {
-      this.#enter(request);
+      this.#stripSecret(request);
       next();
     });
     app.get(["/", "/console"], (_request, response) => response.set(CONSOLE_HEADERS).redirect("console/"));
@@ -133,7 +133,7 @@ export class ConsoleServer {
   async #upgrade(request: IncomingMessage, socket: Duplex, early: Buffer): Promise<void> {
     socket.on("error", () => socket.destroy()).unshift(early);
     try {
-      this.#enter(request);
+      this.#stripSecret(request);
       if (request.url !== SESSION_PATH || request.method !== "GET") throw notFound();
       this.#pages.check(request);
       await this.#proxy.session(request, socket);
@@ -145,7 +145,7 @@ export class ConsoleServer {
   }
 
   /** Strips the secret from the path. @throws ConcordError if it is missing or wrong */
-  #enter(request: IncomingMessage): void {
+  #stripSecret(request: IncomingMessage): void {
     if (this.#secret !== undefined) {
       const [, given = "", rest] = /^\/([^/]*)(\/.*)$/s.exec(request.url ?? "") ?? [];
       if (!timingSafeEqual(digest(given), digest(this.#secret))) throw notFound();
@@ -156,7 +156,7 @@ export class ConsoleServer {
 
   async #about(): Promise<About> {
     const response = await this.#members
-      .use((member) => member.ask("/console/about.json"))
+      .use((member) => member.query("/console/about.json"))
       .catch(unless("CONCORD_NOT_FOUND"));
     if (response !== undefined) return JSON.parse(response.text) as About;
     return { ...this.#options.cluster, label: "", version: "", features: [], links: [] };

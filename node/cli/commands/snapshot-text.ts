@@ -1,0 +1,80 @@
+/** The text output of the snapshot commands. */
+import { rangeText } from "../../backup/archive.ts";
+import type { Restored } from "../../backup/restore.ts";
+import type { SnapshotInfo } from "../../backup/snapshot-file.ts";
+import type { FolderInfo } from "../../backup/verify.ts";
+import type { AccessSummary, RestoreAnswer } from "../../contract/admin.ts";
+import { table } from "../output.ts";
+
+export type BackupInfo = SnapshotInfo & Partial<Pick<FolderInfo, "ranges" | "gaps">>;
+
+export function infoTable(info: BackupInfo): string {
+  const { format, wallTimeMs, members, ranges = [], gaps = [] } = info;
+  return table([
+    ["File", info.file],
+    ["Size", `${info.bytes} bytes`],
+    ["SHA-256", info.sha256],
+    ...(info.sealKeyId === undefined ? [] : [["Encrypted", `with the key ${info.sealKeyId}`]]),
+    ["Format", `version ${format.version}, saved by ${format.savedBy}; state machine version ${info.machineVersion}`],
+    ["Cluster", info.clusterId],
+    ["Last entry", `${info.lastEntry.index} in term ${info.lastEntry.term}`],
+    ["Members", members.map(({ name }) => name).join(", ")],
+    ["Last write", wallTimeMs === 0 ? "-" : new Date(wallTimeMs).toISOString()],
+    [
+      "Revision",
+      `${info.revision}, ${info.compactRevision < 0 ? "never compacted" : `compacted at ${info.compactRevision}`}`,
+    ],
+    ["Keys", String(info.keys)],
+    ["Leases", String(info.leases)],
+    ...(info.access.users === 0 ? [] : [["Access", accessText(info.access)]]),
+    ["Data", `${info.databaseBytes} bytes in memory`],
+    ...ranges.map((range) => ["Restorable", rangeText(range)]),
+    ...gaps.map(({ first, last }) => ["Missing", `entries ${first} to ${last} of the log`]),
+  ]);
+}
+
+function accessText({ auth, users, passwords, tokens }: AccessSummary): string {
+  return `auth: ${auth}, users: ${users}, passwords: ${passwords}, API tokens: ${tokens}`;
+}
+
+function accessLines(access: AccessSummary | undefined, newCredentials: boolean): string[] {
+  if (access === undefined || access.users === 0) return [];
+  const lines = [
+    `Restored access control (${accessText(access)}). All users must log in again`,
+    "Users, roles and issuers are as in the backup: repeat any revocations made since",
+  ];
+  if (newCredentials) lines.push("All passwords and API tokens were dropped");
+  else if (access.passwords + access.tokens > 0)
+    lines.push("Passwords and API tokens that were revoked after the backup work again. --new-credentials drops all");
+  return lines;
+}
+
+export function bootstrappedText({ name, clusterId, revision, access }: RestoreAnswer, newCredentials = false): string {
+  const lines = [`Cluster ${clusterId} at revision ${revision}`, ...accessLines(access, newCredentials)];
+  if (newCredentials && access?.auth === "on")
+    lines.push(`For a new root token, run "concord auth recover --data-dir <path>" on "${name}", and restart it`);
+  return `${lines.join("\n")}\n`;
+}
+
+export function restoredText(
+  restored: Restored,
+  { newCredentials, revisionBump }: { readonly newCredentials?: true; readonly revisionBump: string },
+): string {
+  const { dataDir, clusterId, revision, keys, leases, access, rootToken, memberId, members } = restored;
+  const lines = [`Restored ${keys} keys and ${leases} leases at revision ${revision} to "${dataDir}"`];
+  lines.push(`Cluster ${clusterId}, this member is ${memberId}`, ...accessLines(access, newCredentials ?? false));
+  if (rootToken !== undefined) {
+    const { member, file = `the file root-token in the data directory of "${member}"` } = rootToken;
+    lines.push(`Once the cluster is running, a new root token is written to ${file}`);
+  }
+  if (members.length > 1)
+    lines.push(
+      `Restore the other ${members.length - 1} members from the same file with the same options, then start all members`,
+    );
+  lines.push(
+    Number(revisionBump) === 0
+      ? "Revisions were not bumped, so restart all programs that used the old cluster"
+      : "Running clients of the old cluster can continue at the same addresses. Their watches fail with a compaction error, and they lose their locks",
+  );
+  return `${lines.join("\n")}\n`;
+}
