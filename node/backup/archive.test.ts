@@ -7,7 +7,7 @@ const CLUSTER = "00000000000000ab";
 const HOUR = 3_600_000;
 const T0 = Date.UTC(2026, 11, 17);
 
-/** Entries and revisions go hand in hand, ten an hour. */
+/** In this fixture the revision equals the index, and there are ten entries per hour. */
 const point = (index: number) => ({ clusterId: CLUSTER, index, revision: index, timeMs: T0 + (index * HOUR) / 10 });
 const snapshot = (index: number): Stored => named({ type: "snapshot", after: index, ...point(index) });
 const log = (first: number, last: number): Stored => named({ type: "log", after: first - 1, ...point(last) });

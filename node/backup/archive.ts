@@ -3,16 +3,16 @@ import type { Index } from "../raft/types.ts";
 import type { Folder } from "./location.ts";
 
 /**
- * What `concord snapshot ship` puts under a prefix: whole backups of a cluster, and behind them its log in segments. Names
- * say what is in them, so that a list is enough to know what can be restored:
+ * A file of a continuous backup (`concord snapshot ship`): a full backup, or a segment of the log after it. File names
+ * describe the contents, so a listing is enough to know what can be restored:
  *
  *     <cluster id>/snapshot-<index>-r<revision>-<time>.zst
  *     <cluster id>/log-<first index>-<last index>-r<revision>-<time>.zst
  *
- * Nothing is ever changed. Segments may overlap: an entry is the same in all of them.
+ * Files are immutable. Segments may overlap, and an entry is identical in all that contain it.
  */
 export interface Stored extends Contents {
-  /** In the folder. */
+  /** The path relative to the folder. */
   readonly name: string;
 }
 
@@ -20,26 +20,26 @@ export interface Contents extends Point {
   readonly type: "snapshot" | "log";
   /** 16 hex digits. */
   readonly clusterId: string;
-  /** The first entry is the one behind it; of a snapshot, the last one that is in it. */
+  /** The index before a segment's first entry. For a snapshot, it is the index of the last included entry. */
   readonly after: Index;
 }
 
-/** A state of a cluster: everything up to `index` is in it. */
+/** A state of a cluster, which includes every entry up to `index`. */
 export interface Point {
   readonly index: Index;
   readonly revision: number;
-  /** Everything that happened by then is in it, unix ms. */
+  /** The state includes everything that happened up to this Unix time in milliseconds. */
   readonly timeMs: number;
 }
 
-/** What to restore: the first state with a revision, or the last one by a time. @default the newest there is */
+/** The state to restore: the first with a revision, or the last at a time. @default the newest state */
 export interface Target {
   readonly revision?: number | undefined;
-  /** Unix ms. */
+  /** Unix time in milliseconds. */
   readonly timeMs?: number | undefined;
 }
 
-/** Every state from the first to the last can be restored. */
+/** A span in which every state can be restored. */
 export interface Range {
   readonly clusterId: string;
   readonly from: Point;
@@ -61,7 +61,7 @@ export interface Chain {
 const STORED =
   /(?:^|\/)([0-9a-f]{16})\/(?:snapshot|log-(\d{16}))-(\d{16})-r(\d+)-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)\.(\d{3})Z\.zst$/;
 
-/** Gives contents their name. */
+/** Derives the file name from the contents. */
 export function named(contents: Contents): Stored {
   const { type, clusterId, after, index, revision, timeMs } = contents;
   const digits = (position: Index): string => String(position).padStart(16, "0");
@@ -70,7 +70,11 @@ export function named(contents: Contents): Stored {
   return { ...contents, name: `${clusterId}/${kind}-${digits(index)}-r${revision}-${time}.zst` };
 }
 
-/** Undefined for whatever else lies there. @param path - with the folder's name, which may end with the cluster's id */
+/**
+ * Parses a file name. Returns undefined for files that are not part of a backup.
+ *
+ * @param path - includes the folder's name, which may end with the cluster id
+ */
 export function contentsOf(path: string): Contents | undefined {
   const match = STORED.exec(path);
   if (match === null) return undefined;
@@ -82,14 +86,14 @@ export function contentsOf(path: string): Contents | undefined {
   return { type: "log", after: Number(first) - 1, ...shared };
 }
 
-/** What there is of one cluster. */
+/** The backup files of one cluster. */
 export class Archive {
   readonly clusterId: string;
-  /** Ascending. */
+  /** Sorted by index. */
   readonly snapshots: readonly Stored[];
-  /** By their first entries, ascending. */
+  /** Sorted by their first entry. */
   readonly segments: readonly Stored[];
-  /** Where the log has no gap, ascending. */
+  /** The gapless stretches of the log, in ascending order. */
   readonly runs: readonly { readonly after: Index; readonly end: Point }[];
 
   constructor(clusterId: string, stored: readonly Stored[]) {
@@ -105,13 +109,13 @@ export class Archive {
     this.runs = runs;
   }
 
-  /** What is left when these go. */
+  /** Returns the archive that remains after these files are removed. */
   without(names: readonly string[]): Archive {
     const left = [...this.snapshots, ...this.segments].filter(({ name }) => !names.includes(name));
     return new Archive(this.clusterId, left);
   }
 
-  /** The newest state there is anything of. */
+  /** The newest state that any file reaches, even if it cannot be restored. */
   get end(): Point | undefined {
     const ends = [...this.runs.map(({ end }) => end), ...this.snapshots];
     return ends.length === 0 ? undefined : ends.reduce(later);
@@ -134,7 +138,7 @@ export class Archive {
     return ranges;
   }
 
-  /** Entries that are missing between others, or in front of a whole backup. */
+  /** Returns the entries that are missing between segments or before a full backup. */
   gaps(): readonly Gap[] {
     const alone = this.snapshots.filter(({ index }) => this.#runWith(index) === undefined);
     const known = [...this.runs, ...alone.map((snapshot) => ({ after: snapshot.index, end: snapshot }))];
@@ -145,7 +149,7 @@ export class Archive {
     });
   }
 
-  /** The segment that leads furthest from an entry on. */
+  /** Returns the segment that continues furthest after this entry. */
   segmentAfter(index: Index): Stored | undefined {
     let best: Stored | undefined;
     for (const segment of this.segments) {
@@ -160,7 +164,7 @@ export class Archive {
   }
 }
 
-/** Of all clusters in a folder, the one with the newest state first. */
+/** Returns an archive for each cluster in a folder, starting with the one that has the newest state. */
 export async function archivesIn(folder: Folder): Promise<readonly Archive[]> {
   const clusters = new Map<string, Stored[]>();
   for (const name of await folder.list()) {
@@ -176,9 +180,9 @@ export async function archivesIn(folder: Folder): Promise<readonly Archive[]> {
 }
 
 /**
- * The whole backup to begin with. Of several clusters, the newest that was ever in that state.
+ * Chooses the full backup to start from. If several clusters reached the target, the newest one wins.
  *
- * @throws ConcordError `CONCORD_FILE_FAILED` when there is none; it says what can be restored
+ * @throws ConcordError `CONCORD_FILE_FAILED` if the target is unreachable. The message lists what can be restored.
  */
 export function chainTo(target: Target, archives: readonly Archive[], folder: string): Chain {
   for (const archive of archives) {
@@ -194,7 +198,7 @@ export function chainTo(target: Target, archives: readonly Archive[], folder: st
 function chainIn(chains: readonly Chain[], { revision, timeMs }: Target): Chain | undefined {
   if (revision !== undefined) {
     const reaching = chains.filter(({ snapshot, end }) => snapshot.revision <= revision && revision <= end.revision);
-    // The first state with that revision, whichever backups are there: members that are restored one by one must agree.
+    // Members are restored separately and must agree, so a revision always means the first state that has it.
     return reaching.findLast(({ snapshot }) => snapshot.revision < revision) ?? reaching[0];
   }
   if (timeMs !== undefined)

@@ -1,17 +1,17 @@
 import { Readable, type Duplex, pipeline } from "node:stream";
 import { createZstdCompress, createZstdDecompress } from "node:zlib";
 
-/** What a file compressed with zstd begins with (RFC 8878, section 3.1.1). */
+/** The first bytes of a zstd frame (RFC 8878, section 3.1.1). */
 const ZSTD_MAGIC = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
 
-/** Backups whose names end so are compressed. Reading looks at what is there, not at the name. */
+/** Backups with this suffix are written compressed. Readers detect compression from the contents instead. */
 export const COMPRESSED_SUFFIX = ".zst";
 
 export function compressed(bytes: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   return through(bytes, createZstdCompress());
 }
 
-/** The bytes as they were before they were compressed, if they were. */
+/** Decompresses zstd data, and passes anything else through. */
 export async function* decompressed(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const iterator = bytes[Symbol.asyncIterator]();
   let head = Buffer.alloc(0);

@@ -14,7 +14,7 @@ const [KEY] = ENCRYPTION.file.keys;
 const REJECTION: unknown = expect.objectContaining({ code: "CONCORD_FILE_FAILED" });
 const TEXT = Buffer.from("some bytes");
 
-/** The header, then each chunk. */
+/** Returns the header, followed by each chunk. */
 function encrypted(pieces: readonly Uint8Array[], random?: Prng): Uint8Array[] {
   const encryptor = new Encryptor(KEY, random && ((bytes) => random.bytes(bytes)));
   return [encryptor.header, ...pieces.flatMap((piece) => [...encryptor.push(piece)]), encryptor.finish()];
@@ -59,7 +59,7 @@ test.each(Array.from({ length: sized(30, 1_000) }, (_, seed) => seed))(
     for (const changed of [...changes, [whole.subarray(0, random.below(whole.length))], [whole, Buffer.of(0)]]) {
       const given: Uint8Array[] = [];
       expect(() => opened(piecesOf(Buffer.concat(changed), random), ENCRYPTION, given)).toThrow(REJECTION);
-      // What came out before is true, and never all: nobody takes it for a whole backup.
+      // The output before the error is authentic but incomplete, so it cannot be mistaken for a full backup.
       const part = Buffer.concat(given);
       expect(part.equals(plain.subarray(0, part.length))).toBe(true);
       expect(part.length).toBeLessThan(Math.max(1, length));

@@ -2,11 +2,11 @@ import { type CipherKey, createCipheriv, createDecipheriv, randomBytes } from "n
 import { ConcordError } from "../contract/errors.ts";
 import { KEY_BYTES, KEY_ID_BYTES, type Encryption, type EncryptionKey } from "./encryption-keys.ts";
 
-// A sealed object, as docs/operate/backups.md describes it:
+// The format of an encrypted object, as described in docs/operate/backups.md:
 //
 //     "CONCSEAL" | version | key id | nonce | wrapped data key, tag | chunk, tag | ... | last chunk, tag
 //
-// The nonce of a chunk is its number and whether it is the last, so it opens at its own place only.
+// A chunk's nonce encodes its number and whether it is the last, so reordering and truncation are detected.
 
 const CIPHER = "aes-256-gcm";
 const MAGIC = Buffer.from("CONCSEAL");
@@ -17,13 +17,13 @@ const NONCE_AT = KEY_ID_AT + KEY_ID_BYTES;
 const DATA_KEY_AT = NONCE_AT + NONCE_BYTES;
 export const TAG_BYTES = 16;
 export const HEADER_BYTES = DATA_KEY_AT + KEY_BYTES + TAG_BYTES;
-/** Of every chunk but the last, without its tag. */
+/** The size of every chunk but the last, without its tag. */
 export const CHUNK_BYTES = 1 << 16;
 
-/** Stands for the id of the key where there is none. */
+/** The key id of an unencrypted object. */
 export const UNENCRYPTED = "";
 
-/** Seals one object, with a data key of its own. */
+/** Encrypts one object with its own data key. */
 export class Encryptor {
   readonly header: Uint8Array;
   readonly #dataKey: Uint8Array;
@@ -50,8 +50,8 @@ export class Encryptor {
 }
 
 /**
- * Opens one object, and gives out no byte of a chunk before its tag is checked. What is not sealed passes as it is, where
- * that is allowed. All methods throw ConcordError `CONCORD_FILE_FAILED`.
+ * Decrypts one object, and yields a chunk only after verifying its tag. Unencrypted data passes through if that is
+ * allowed. All methods throw ConcordError `CONCORD_FILE_FAILED`.
  */
 export class Opener {
   readonly #name: string;
@@ -67,7 +67,7 @@ export class Opener {
     this.#encryption = encryption;
   }
 
-  /** Of the key that it is sealed with, or `UNENCRYPTED`; undefined until the header has come. */
+  /** The id of the object's key, or `UNENCRYPTED`. It is undefined until the header has arrived. */
   get keyId(): string | undefined {
     return this.#keyId;
   }
@@ -86,7 +86,7 @@ export class Opener {
     if (this.#dataKey !== undefined) yield this.#open(this.#dataKey, this.#chunks.last, true);
   }
 
-  /** @returns what has come behind the header */
+  /** Parses the header, and returns the buffered bytes that follow it. */
   #begin(): Uint8Array {
     const head = this.#head;
     if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
@@ -143,13 +143,13 @@ export const notEncrypted = (name: string): ConcordError =>
     { details: { sealKeyId: UNENCRYPTED } },
   );
 
-/** Of an object that was refused for its key: the id of that, or `UNENCRYPTED`. Undefined for every other error. */
+/** Returns the key id (or `UNENCRYPTED`) if an object was rejected for its key, and otherwise undefined. */
 export function rejectedKeyId(error: unknown): string | undefined {
   const id = ConcordError.is(error) ? error.details["sealKeyId"] : undefined;
   return typeof id === "string" ? id : undefined;
 }
 
-/** Cuts bytes into chunks of one size. A full one is held back until more comes: it may be the last. */
+/** Splits bytes into fixed-size chunks. A full chunk is held until more data arrives, because it may be the last. */
 class Chunks {
   readonly #held: Uint8Array;
   #filled = 0;
@@ -162,7 +162,7 @@ class Chunks {
     return this.#held.subarray(0, this.#filled);
   }
 
-  /** Each is overwritten by the next. */
+  /** The yielded chunks share one buffer, so each is overwritten by the next. */
   *push(bytes: Uint8Array): Generator<Uint8Array> {
     for (let from = 0; from < bytes.length;) {
       if (this.#filled === this.#held.length) {
@@ -190,7 +190,7 @@ function encrypt(key: CipherKey, nonce: Uint8Array, bytes: Uint8Array, label?: U
   return Buffer.concat([cipher.update(bytes), cipher.final(), cipher.getAuthTag()]);
 }
 
-/** Undefined when the tag does not fit. */
+/** Returns undefined if authentication fails. */
 function decrypt(key: CipherKey, nonce: Uint8Array, bytes: Uint8Array, label?: Uint8Array): Uint8Array | undefined {
   if (bytes.length < TAG_BYTES) return undefined;
   const cipher = createDecipheriv(CIPHER, key, nonce, { authTagLength: TAG_BYTES });

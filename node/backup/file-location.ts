@@ -13,11 +13,11 @@ const TIMESTAMP_GRAIN_MS = 2_000;
 /** Each writer has its own partial file. Those of 0.1.0 lack the random part. */
 const PARTIAL_SUFFIX = /(\.[0-9a-f]{8})?\.partial$/;
 
-/** The name that a partial file was going to get. Undefined for every other file. */
+/** Returns the final name of a partial file, or undefined for any other file. */
 export const targetOfPartial = (name: string): string | undefined =>
   PARTIAL_SUFFIX.test(name) ? name.replace(PARTIAL_SUFFIX, "") : undefined;
 
-/** A file that only its owner may read. It gets its name once it is complete and on disk. */
+/** A file that only its owner may read. It gets its final name once it is complete and synced. */
 export function fileLocation(path: string): BackupLocation {
   const file = plainFile(path);
   return {
@@ -37,7 +37,7 @@ export function fileLocation(path: string): BackupLocation {
 }
 
 function plainFile(path: string): BackupLocation {
-  // An error of the file shows at its first byte.
+  // The file is opened lazily, so errors appear at the first read.
   const read: BackupLocation["read"] = () => Promise.resolve(readFile(path));
   return {
     name: path,
@@ -94,7 +94,7 @@ async function removePartials(path: string, modifiedBeforeMs: number): Promise<v
   );
 }
 
-/** A directory. It is made with what is first written to it. @param path - with a slash at its end */
+/** A directory that is created on the first write. @param path - must end with a slash */
 export function fileFolder(path: string): Folder {
   return {
     name: path,

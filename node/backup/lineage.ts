@@ -38,8 +38,8 @@ export function continues(state: SnapshotState, backup: SnapshotState): boolean 
 }
 
 /**
- * Restores by 0.1.0 did not record their source, but the id that they derived proves it. These are the options that can be
- * reconstructed from the two states. A wrong guess only yields another id.
+ * Restores by 0.1.0 did not record their source, but the id that they derived proves it. This returns the options that
+ * can be reconstructed from the two states. A wrong guess only yields another id.
  */
 function likelyRestores(
   { clusterId, cluster, compactRevision }: SnapshotState,

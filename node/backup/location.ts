@@ -1,33 +1,36 @@
 import { ConcordError } from "../contract/errors.ts";
 import type { Encryption } from "./encryption-keys.ts";
 
-/** Where a backup lies, or is to lie. All methods reject with ConcordError `CONCORD_FILE_FAILED`, besides what `bytes` throws. */
+/**
+ * A location that a backup is read from or written to. Methods reject with ConcordError `CONCORD_FILE_FAILED`, or with
+ * an error that `bytes` throws.
+ */
 export interface BackupLocation {
-  /** As people write it. */
+  /** The path or URL as the user wrote it. */
   readonly name: string;
-  /** For `packed` and `unpacked`: `read` and `write` take the bytes as they lie there. */
+  /** Used by `packed` and `unpacked`. `read` and `write` handle the stored bytes unchanged. */
   readonly seal?: Encryption | undefined;
   read(): Promise<AsyncIterable<Uint8Array>>;
-  /** Atomic: a failure leaves what was there. Without a guard, it replaces anything. */
+  /** Writes atomically: a failure keeps the previous contents. Without a guard, it overwrites anything. */
   write(bytes: AsyncIterable<Uint8Array>, guard?: Guard): Promise<void>;
-  /** Also succeeds when nothing is there. */
+  /** Also succeeds if nothing is stored there. */
   remove(guard?: Guard): Promise<void>;
 }
 
-/** Decides whether what is stored under a name may be replaced or removed. A place may consult it several times. */
+/** Decides whether the stored data may be replaced or removed. A location may consult it several times. */
 export interface Guard {
-  /** Rejects to keep it. @param read - rejects if it cannot be read */
+  /** Rejects if the data must be kept. @param read - rejects if the data cannot be read */
   check(read: BackupLocation["read"]): Promise<void>;
   /** Called when a write proceeds although the storage offers no way to find out whether the name is taken. */
   skipped?(): void;
 }
 
-/** What can be read like a backup. */
+/** Anything that can be read like a backup. */
 export type Source = Pick<BackupLocation, "name" | "seal" | "read">;
 
-/** Places that lie together: a directory, or a prefix of a bucket. */
+/** A group of locations: a directory, or a prefix in a bucket. */
 export interface Folder {
-  /** As people write it, with a slash at its end. */
+  /** The path or URL as the user wrote it, with a trailing slash. */
   readonly name: string;
   /**
    * Returns the relative names of all files in the folder, at any depth. A missing folder is empty.
@@ -37,14 +40,14 @@ export interface Folder {
   list(below?: string): Promise<readonly string[]>;
   /** Reads the last bytes of a file, or all of it if it is shorter. */
   readEnd(name: string, bytes: number): Promise<Uint8Array>;
-  /** @param name - as `list` gives it */
+  /** @param name - a relative name, as returned by `list` */
   place(name: string): BackupLocation;
 }
 
-/** Whether a place could not be read because nothing is there. */
+/** Whether a read failed because the file or object does not exist. */
 export const isMissing = (error: unknown): boolean => hasCause(error, 404, "ENOENT");
 
-/** Whether a read failed for a reason that a retry does not change: permissions, an archived object, or its encryption. */
+/** Whether a read failed permanently, because of permissions, an archived object or server-side encryption. */
 export const isDenied = (error: unknown): boolean => hasCause(error, 400, 401, 403, "EACCES", "EPERM");
 
 function hasCause(error: unknown, ...values: readonly unknown[]): boolean {
@@ -52,7 +55,7 @@ function hasCause(error: unknown, ...values: readonly unknown[]): boolean {
   return values.includes(status) || values.includes(code);
 }
 
-/** The one error of a place that does not do what it should. */
+/** Wraps a storage failure in a ConcordError. */
 export function locationError(what: string, cause: unknown): ConcordError {
   const text = cause instanceof Error ? cause.message : String(cause);
   return new ConcordError("CONCORD_FILE_FAILED", `${what}: ${text}`, { cause });

@@ -8,8 +8,8 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const isInBucket = (name: string): boolean => name.startsWith("s3://");
 
 /**
- * @param name - path of a file, or `s3://<bucket>/<key>`
- * @param env - for buckets, the variables that AWS's own tools know
+ * @param name - a file path, or `s3://<bucket>/<key>`
+ * @param env - the standard AWS variables, used for buckets
  * @throws ConcordError `CONCORD_USAGE`
  */
 export async function locationOf(name: string, env: Environment, seal?: Encryption): Promise<BackupLocation> {
@@ -19,7 +19,7 @@ export async function locationOf(name: string, env: Environment, seal?: Encrypti
 }
 
 /**
- * @param name - path of a directory, or `s3://<bucket>/<prefix>`; a slash at its end makes no difference
+ * @param name - a directory path, or `s3://<bucket>/<prefix>`; a trailing slash is optional
  * @throws ConcordError `CONCORD_USAGE`
  */
 export async function folderOf(name: string, env: Environment, seal?: Encryption): Promise<Folder> {
@@ -34,7 +34,7 @@ export async function isFile(name: string): Promise<boolean> {
   return !isInBucket(name) && (await stat(name).catch(() => undefined))?.isFile() === true;
 }
 
-/** Whether a name is that of a folder: it ends with a slash, or is that of a directory. */
+/** Whether the name ends with a slash or refers to a directory. */
 export async function isFolder(name: string): Promise<boolean> {
   if (name.endsWith("/") || isInBucket(name)) return name.endsWith("/");
   return stat(name).then(

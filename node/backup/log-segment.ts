@@ -7,9 +7,9 @@ import type { Folder } from "./location.ts";
 import { unreadable } from "./snapshot-file.ts";
 
 /**
- * The entries of a segment, as they are read.
+ * Streams the entries of a segment.
  *
- * @throws ConcordError `CONCORD_FILE_FAILED`, which names the segment, when it cannot be read or is not what its name says
+ * @throws ConcordError `CONCORD_FILE_FAILED` if the segment is unreadable or its contents do not match its name.
  */
 export async function* segmentEntries(folder: Folder, segment: Stored): AsyncGenerator<readonly Entry[]> {
   const location = folder.place(segment.name);
@@ -17,7 +17,7 @@ export async function* segmentEntries(folder: Folder, segment: Stored): AsyncGen
   try {
     for await (const chunk of unpacked(location)) {
       const records = decoder.push(chunk);
-      // Before the first entry: a reader that has come to its target does not read to the end.
+      // The header is checked before any entry is yielded, because a reader stops as soon as it reaches its target.
       const { clusterId, after } = decoder.header ?? segment;
       if (clusterId !== segment.clusterId || after !== segment.after)
         throw new CodecError(`It starts after entry ${after} of cluster ${clusterId}`);

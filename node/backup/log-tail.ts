@@ -6,31 +6,31 @@ import { packed } from "./packing.ts";
 import type { Folder } from "./location.ts";
 
 /**
- * A segment that has come to this size is not touched any more. Until then a longer one takes its place again and again, so
- * that a quiet cluster does not fill a bucket with small objects.
+ * A segment is final once it reaches this size. Until then each save replaces it with a longer one, so that a quiet
+ * cluster does not fill a bucket with small objects.
  */
 const SEGMENT_BYTES = 1 << 20;
-/** A segment says until when nothing more happened. While nothing happens it is written so often. */
+/** An idle segment is rewritten at this interval, to record that nothing has happened up to a later time. */
 const QUIET_MS = 15_000;
 
-/** The end of a cluster's log on its way into a folder. */
+/** Buffers the newest part of a cluster's log and saves it to a folder. */
 export class LogTail {
   readonly clusterId: string;
   readonly #folder: Folder;
-  /** The segment that is being filled begins behind it. */
+  /** The open segment starts after this index. */
   #after: Index;
-  /** Of entries, as they came. */
+  /** The encoded entry records, as received. */
   #records: Uint8Array[] = [];
   #bytes = 0;
   #last: Index;
-  /** The last mark, and how many records are in front of it. */
+  /** The last mark, and the number of records before it. */
   #mark: LogMark | undefined;
   #marked = 0;
-  /** The last segment that was written, and whether it is the one that is being filled. */
+  /** The last saved segment, and whether it is still open for more entries. */
   #saved: Stored | undefined;
   #isOpen = false;
 
-  /** @param after - the first entry that comes is the one behind it */
+  /** @param after - the index before the first entry that will be added */
   constructor(folder: Folder, clusterId: string, after: Index) {
     this.#folder = folder;
     this.clusterId = clusterId;
@@ -38,22 +38,22 @@ export class LogTail {
     this.#last = after;
   }
 
-  /** Index of the last entry that has come. */
+  /** The index of the last received entry. */
   get index(): Index {
     return this.#last;
   }
 
-  /** In memory. */
+  /** The size of the buffered records. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Everything up to the last mark is in the folder. */
+  /** Whether everything up to the last mark has been saved. */
   get isSaved(): boolean {
     return this.#mark === undefined || this.#saved?.index === this.#mark.index;
   }
 
-  /** What is in the folder: revision of the last state, and until when nothing more happened, unix ms. */
+  /** The revision of the last saved state, and the Unix time in milliseconds up to which it was current. */
   get saved(): Pick<Point, "revision" | "timeMs"> | undefined {
     const saved = this.#saved;
     if (saved === undefined || this.#mark?.index !== saved.index) return saved;
@@ -64,7 +64,7 @@ export class LogTail {
     if (record.type === "mark") {
       const { mark } = record;
       const known = this.#mark;
-      // Another member may not know yet that nothing has happened since.
+      // After a switch to another member, a mark for the same index may carry an earlier time.
       if (known?.index !== mark.index || known.wallTimeMs < mark.wallTimeMs) this.#mark = mark;
       this.#marked = this.#records.length;
       return;
@@ -74,7 +74,7 @@ export class LogTail {
     this.#last = record.entries.at(-1)?.index ?? this.#last;
   }
 
-  /** Writes what has come up to the last mark. More may come meanwhile. */
+  /** Saves everything up to the last mark. Records may be added while it runs. */
   async save(): Promise<void> {
     const [mark, last, records] = [this.#mark, this.#saved, this.#records.slice(0, this.#marked)];
     if (mark === undefined) return;
@@ -91,7 +91,7 @@ export class LogTail {
     if (former !== undefined) await this.#folder.place(former.name).remove();
   }
 
-  /** Begins the next segment when this one is full. */
+  /** Starts the next segment if this one is full, and returns whether it did. */
   #finish(records: readonly Uint8Array[], last: Index): boolean {
     const bytes = records.reduce((sum, { length }) => sum + length, 0);
     if (bytes < SEGMENT_BYTES) return false;

@@ -32,7 +32,7 @@ import { stoppedMember } from "./stopped-member.ts";
 const RELEASED = fileURLToPath(new URL("../../test/compat/released/0.1.0/backups/whole.snap", import.meta.url));
 const [EAST, WEST] = ["000000000000000e", "000000000000000f"];
 const OBJECT = "s3://bucket/b";
-/** More than one part of an upload. */
+/** A backup of this size needs a multipart upload. */
 const LARGE = 16 << 20;
 
 const headerAt = async (source: Source) => (await readSnapshotFile(source, () => ({ page: () => undefined }))).header;
@@ -60,7 +60,7 @@ function backupOf(clusterId: string, bytes = 1): Buffer {
   return Buffer.concat([...encoder.push([{ number: 1, bytes: new Uint8Array(bytes) }]), ...encoder.finish()]);
 }
 
-/** @param beforeEnd - runs after the first check, while the backup is on its way */
+/** @param beforeEnd - runs after the first check, while the backup is being uploaded */
 async function save(name: string, backup: Buffer, options?: SaveOptions, beforeEnd?: () => unknown): Promise<unknown> {
   async function* chunks(): AsyncGenerator<Uint8Array> {
     yield backup.subarray(0, -1);

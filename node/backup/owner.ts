@@ -8,15 +8,15 @@ import { rejectedKeyId } from "./encryption.ts";
 import { type SnapshotState, stateOf, unreadable } from "./snapshot-file.ts";
 
 /**
- * What a backup says of itself at its beginning; no more of it is read.
+ * Reads only the header of a backup.
  *
- * @returns undefined when there is none, or an empty file
- * @throws ConcordError `CONCORD_FILE_FAILED` when it cannot be read, or is no backup of Concord
+ * @returns undefined if the file is missing or empty
+ * @throws ConcordError `CONCORD_FILE_FAILED` if it is unreadable or not a Concord backup.
  */
 async function stateAt(location: Source): Promise<SnapshotState | undefined> {
   const decoder = new SnapshotDecoder({ restBytesMax: ETCDCTL_REST_BYTES_MAX });
   let isEmpty = true;
-  // Nothing is restored from here, and a sealed backup may take the place of one from before there was a key.
+  // Nothing is restored from this read, and an encrypted backup may replace one made before there was a key.
   const seal = location.seal && { ...location.seal, allowUnsealed: true };
   try {
     for await (const chunk of unpacked({ ...location, seal })) {
@@ -42,8 +42,8 @@ export interface Replacing {
 const ADVICE = "Choose another name, or replace it with --overwrite";
 
 /**
- * Lets a save replace only a backup of the same cluster, or of one that it was restored from. Any other backup may be all
- * that is left of its cluster, and so may a file that cannot be read.
+ * Lets a save replace only a backup of the same cluster, or of one that it was restored from. Any other backup may be
+ * all that is left of its cluster, and so may a file that cannot be read.
  *
  * @param saved - the state that is being saved, or only the id of a cluster that is not Concord's
  */
@@ -92,9 +92,9 @@ export async function removeOf(location: BackupLocation, clusterId: string): Pro
   }
 }
 
-/** A folder that several clusters ship to, as if only those with this unique id did. */
+/** Restricts a folder that several clusters ship to, so that it lists only those with this cluster UID. */
 export function shippedBy(folder: Folder, clusterUid: string): Folder {
-  /** By cluster id: it never gets another unique id. */
+  /** Ownership is cached by cluster id, because a cluster's UID never changes. */
   const known = new Map<string, boolean>();
   return {
     ...folder,
@@ -102,12 +102,13 @@ export function shippedBy(folder: Folder, clusterUid: string): Folder {
       const names: string[] = [];
       for (const { clusterId, snapshots, segments } of await archivesIn(folder)) {
         const [whole] = snapshots.slice(-1);
-        // Without a whole backup, nothing of it can be restored.
+        // Nothing can be restored without a full backup.
         if (whole === undefined) continue;
         let isOwn = known.get(clusterId);
         if (isOwn === undefined) {
           isOwn = await isShippedBy(folder.place(whole.name), clusterUid).catch((error: unknown) => {
-            // The newest come first. To pass over one that may be the newest of its own would restore an old state unnoticed.
+            // Archives are sorted newest first. Skipping one that may be our newest would silently restore an old
+            // state.
             if (rejectedKeyId(error) !== undefined && names.length > 0) return false;
             throw locationError(
               `Cannot determine who owns the backup of cluster ${clusterId}; if it is not yours, specify your cluster's subfolder`,

@@ -3,7 +3,7 @@ import { compressed, COMPRESSED_SUFFIX, decompressed } from "./compression.ts";
 import { isDenied, isMissing, type BackupLocation, type Source } from "./location.ts";
 import { Opener, rejectedKeyId, Encryptor } from "./encryption.ts";
 
-/** Bytes as they are to lie at a place: compressed if its name says so, then sealed if it has a key. */
+/** Prepares bytes for storage: compresses them if the name asks for it, then encrypts them if there is a key. */
 export async function* packed(
   { name, seal }: Pick<BackupLocation, "name" | "seal">,
   bytes: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
@@ -15,7 +15,7 @@ export async function* packed(
   if (encryptor !== undefined) yield encryptor.finish();
 }
 
-/** What lies at a place, as it was before it was packed. */
+/** Reads a source and reverses `packed`. */
 export async function* unpacked(source: Source): AsyncGenerator<Uint8Array> {
   yield* decompressed(opened(await source.read(), new Opener(source.name, source.seal)));
 }
@@ -26,9 +26,11 @@ export async function* opened(bytes: AsyncIterable<Uint8Array>, opener: Opener):
 }
 
 /**
- * Id of the key that something is encrypted with, or `UNENCRYPTED`. Undefined if it is missing, damaged or may not be read.
+ * Returns the id of a file's encryption key, or `UNENCRYPTED`. Returns undefined if the file is missing or damaged, or
+ * if access is denied.
  *
- * @throws ConcordError `CONCORD_FILE_FAILED` when the storage fails, so that an outage is not taken for a missing encryption
+ * @throws ConcordError `CONCORD_FILE_FAILED` if the storage fails, so that an outage is not mistaken for an unencrypted
+ * file.
  */
 export async function keyIdAt(source: Source): Promise<string | undefined> {
   const opener = new Opener(source.name, source.seal);

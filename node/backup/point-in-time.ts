@@ -7,7 +7,7 @@ import { type Folder, locationError, type Source } from "./location.ts";
 import { Replay } from "./replay.ts";
 import { unreadable } from "./snapshot-file.ts";
 
-/** A state of the past, to be read like a backup that was taken then. */
+/** A past state, which reads like a backup taken at that time. */
 export interface PointInTime extends Source {
   readonly chain: Chain;
   /** Set if the newest state was requested, and a missing file makes it unreachable. */
@@ -15,10 +15,10 @@ export interface PointInTime extends Source {
 }
 
 /**
- * Finds the whole backup and the log that lead to a state.
+ * Finds the full backup and the log that lead to a state.
  *
- * @throws ConcordError `CONCORD_FILE_FAILED` when nothing does; it says what can be restored. `read` gives it for what is
- * damaged or missing, and names that.
+ * @throws ConcordError `CONCORD_FILE_FAILED` if the state is unreachable; the message lists what can be restored.
+ * `read` fails with the same code for a damaged or missing file.
  */
 export async function pointInTime(folder: Folder, target: Target): Promise<PointInTime> {
   const archives = await archivesIn(folder);
@@ -54,7 +54,7 @@ async function* stateAt(folder: Folder, { snapshot, end }: Chain, target: Target
   for (const chunks of snapshotChunks(replay.machine, replay.term)) yield* chunks;
 }
 
-/** The segments of a cluster as they lie there now: they may be replaced while they are read. */
+/** Tracks a cluster's current segments, which may be replaced while they are being read. */
 class LogReader {
   readonly #folder: Folder;
   readonly #clusterId: string;

@@ -7,7 +7,7 @@ import type { Target } from "./archive.ts";
 import type { Source } from "./location.ts";
 import { loadSnapshotFile, unreadable } from "./snapshot-file.ts";
 
-/** Applies the log to a whole backup, as members did, until it has come to the target. */
+/** Applies the log to a full backup, as the members did, until it reaches the target. */
 export class Replay {
   readonly machine: Machine;
   readonly #queue: ApplyQueue;
@@ -22,12 +22,12 @@ export class Replay {
     this.#queue = new ApplyQueue(() => machine, { applied: nobody, configurationApplied: nobody });
   }
 
-  /** Resumes from a machine's state. @param term - of the last entry that it has applied */
+  /** Resumes from a machine's state. @param term - the term of its last applied entry */
   static of(machine: Machine, term: Term): Replay {
     return new Replay(machine, term, {});
   }
 
-  /** @param expected - what the backup is said to be */
+  /** @param expected - the cluster and index according to the backup's file name */
   static async from(
     location: Source,
     target: Target,
@@ -47,7 +47,7 @@ export class Replay {
     return this.machine.appliedIndex;
   }
 
-  /** Of the last entry. */
+  /** The term of the last applied entry. */
   get term(): Term {
     return this.#term;
   }
@@ -56,7 +56,7 @@ export class Replay {
     return this.machine.revision === this.#target.revision;
   }
 
-  /** Passes over entries that it has already. @returns whether it has come to the target, or to the entry `last` */
+  /** Skips entries that are already applied. @returns whether the target or the entry `last` was reached */
   apply(entries: readonly Entry[], last: Index): boolean {
     const { timeMs = Infinity } = this.#target;
     for (const entry of entries) {
@@ -68,7 +68,7 @@ export class Replay {
       this.#term = entry.term;
       if (this.isThere) return true;
     }
-    // What was compacted would fill the memory.
+    // Compacted history would otherwise accumulate in memory.
     this.machine.sweep(Infinity);
     return false;
   }

@@ -24,7 +24,7 @@ export interface RestoreOptions extends ClusterIdOptions {
   readonly from: Source;
   /** Must be empty, or hold a restore that did not finish. */
   readonly dataDir: string;
-  /** Name of the member whose data directory this becomes; one of `initialCluster`. */
+  /** The member that will use this data directory. It must be in `initialCluster`. */
   readonly name: string;
 }
 
@@ -36,7 +36,7 @@ export interface Restored {
   readonly keys: number;
   readonly leases: number;
   readonly access: AccessSummary;
-  /** If root needs a new token: the member that makes it once the cluster runs, and its file if that is this member. */
+  /** Set if root needs a new token: the member that creates it after startup, and its file if that is this member. */
   readonly rootToken: { readonly member: string; readonly file?: string } | undefined;
   readonly members: readonly { readonly id: string; readonly name: string; readonly peerUrls: readonly string[] }[];
 }
@@ -45,12 +45,12 @@ const CHECKPOINT = "checkpoint-1";
 const FIRST_TERM = 1;
 
 /**
- * Makes the data directory of one member of a new cluster from a backup. The backup is read and judged before anything
- * is written. The members are restored one by one, so all of it follows from the state and the options: the same cluster
- * id, the same members, the same state at index 1. What is interrupted leaves a directory that no member starts in.
+ * Creates the data directory of one member of a new cluster from a backup. The backup is validated before anything is
+ * written. Members are restored separately, so the cluster id, the member list and the state at index 1 depend only on
+ * the backup and the options. An interrupted restore leaves a directory in which no member starts.
  *
- * @throws ConcordError `CONCORD_FILE_FAILED` for a bad backup, `CONCORD_USAGE` for a directory that holds something,
- * `CONCORD_DATA_DIR_LOCKED`, `CONCORD_STORAGE_FAILED`
+ * @throws ConcordError `CONCORD_FILE_FAILED` for an invalid backup, `CONCORD_USAGE` for a directory that is not empty,
+ * `CONCORD_DATA_DIR_LOCKED` or `CONCORD_STORAGE_FAILED`.
  */
 export async function restoreMember(options: RestoreOptions): Promise<Restored> {
   const { from, name, revisionBump, clusterUid, newCredentials } = options;
@@ -86,15 +86,15 @@ export async function restoreMember(options: RestoreOptions): Promise<Restored> 
 }
 
 /**
- * A secret cannot be part of a state that every member computes by itself, so root's token comes later, through the log.
- * Only one member makes it, because each such token revokes the one before.
+ * A secret cannot be part of a state that every member computes by itself, so root's token is added later through the
+ * log. Only one member creates it, because each such token revokes the previous one.
  */
 function rootTokenMaker({ newCredentials, initialCluster }: RestoreOptions, machine: Machine): Restored["rootToken"] {
   const [member = ""] = initialCluster.map(({ name }) => name).sort();
   return newCredentials && machine.access.mode === "on" ? { member } : undefined;
 }
 
-/** The state of a backup, made into that of a new cluster. */
+/** Loads a backup and converts its state into that of a new cluster. */
 async function readMachine(from: Source, restorationOf: (header: SnapshotHeader) => Restoration): Promise<Machine> {
   let restorer: MachineRestorer<Machine> | undefined;
   await readSnapshotFile(
@@ -109,7 +109,7 @@ async function readMachine(from: Source, restorationOf: (header: SnapshotHeader)
   }
 }
 
-/** Ids that nobody had before, and that every member of the list comes to by itself. */
+/** Derives new cluster and member ids deterministically, so that every member computes the same ones. */
 function newCluster(
   options: RestoreOptions,
   { clusterId: former, snapshot }: SnapshotHeader,
@@ -126,7 +126,7 @@ function newCluster(
   return { clusterId, members };
 }
 
-/** Writes the state, reads it back, and says what the log is to name. */
+/** Writes the state, verifies it by reading it back, and returns the checkpoint reference for the log. */
 async function writeCheckpoint(dataDir: string, machine: Machine): Promise<NonNullable<LogGroup["checkpoint"]>> {
   const meta = { index: RESTORED_INDEX, term: FIRST_TERM, configuration: membersConfiguration(machine.members()) };
   const store = await new Promise<CheckpointStore>((resolve, reject) => {

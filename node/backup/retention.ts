@@ -1,24 +1,24 @@
 import { type Archive, contentsOf, type Stored } from "./archive.ts";
 import { targetOfPartial } from "./file-location.ts";
 
-/** What a write left that was cut off. Nobody writes for so long. */
+/** A partial file of this age was left by an interrupted write, because no write takes that long. */
 const LEFTOVER_MS = 86_400_000;
 
 /**
- * What nobody needs to restore the states since `sinceMs`. The last whole backup before it stays, and all behind that: it
- * leads to them.
+ * Returns the files that are not needed to restore any state since `sinceMs`. The last full backup before that time is
+ * kept, along with everything after it.
  */
 export function outdated({ snapshots, segments }: Archive, sinceMs: number): readonly Stored[] {
   const base = snapshots.findLast(({ timeMs }) => timeMs <= sinceMs);
   if (base === undefined) return [];
   return [
-    // Also those of the same state: they may be unsealed, or need a former key.
+    // This includes earlier backups of the same state, which may be unencrypted or need an old key.
     ...snapshots.slice(0, snapshots.indexOf(base)),
     ...segments.filter(({ index }) => index <= base.index),
   ];
 }
 
-/** Parts of files that are to be seen in directories alone. */
+/** Returns the abandoned partial files. They occur only in directories, not in buckets. */
 export function leftovers(names: readonly string[], now: number): readonly string[] {
   return names.filter((name) => {
     const target = targetOfPartial(name);

@@ -11,10 +11,10 @@ export interface SaveOptions extends Replacing {
 }
 
 /**
- * Takes a backup from a member. What comes is checked on its way, so that what is saved can be restored.
+ * Takes a backup from a member. The stream is verified as it arrives, so that a saved backup can be restored.
  *
- * @param locationFor - told what it is a backup of
- * @throws ConcordError of the member or of the place; `CONCORD_UNREACHABLE` when the member was lost on the way
+ * @param locationFor - chooses the location once the snapshot's header has arrived
+ * @throws ConcordError from the member or the location, or `CONCORD_UNREACHABLE` if the stream is interrupted.
  */
 export async function saveSnapshot(
   member: { snapshot(): Promise<AsyncIterable<unknown>> },
@@ -30,7 +30,7 @@ export async function saveSnapshot(
       bytes += chunk.length;
       options.report?.(bytes);
     }
-    // Before the place hears of the end: a part is never taken for the whole.
+    // This throws before the location sees the end of the stream, so a partial backup is never published.
     check.finish();
   }
   const chunks = checked();

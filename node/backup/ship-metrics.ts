@@ -13,15 +13,14 @@ const GAUGES: readonly (readonly [name: string, help: string, value: (shipped: S
   ["concord_ship_whole_backup_age_seconds", "Age of the last full backup", (shipped) => shipped.wholeBackupSeconds],
 ];
 
-/** Some time for a whole backup on its way to a slow place. */
+/** The lag up to which the shipper is ready. It allows for a full backup to a slow location. */
 const READY_SECONDS = 60;
 
 /**
- * Serves `/metrics`, `/livez` while the process answers, `/readyz` while what can be restored is not much behind, and
- * `/status` with what can be restored.
+ * Serves `/metrics`, `/livez`, `/readyz` (ready while the backup's lag is small) and `/status` (the restorable range).
  *
- * @param shipped - undefined while nothing can be restored
- * @throws the error of the address
+ * @param shipped - returns undefined while nothing can be restored
+ * @throws the listen error if the address is unavailable.
  */
 export async function serveShipMetrics(
   { host, port }: { readonly host: string; readonly port: number },

@@ -15,57 +15,57 @@ import type { KeyFile } from "./encryption-keys.ts";
 import { UNENCRYPTED } from "./encryption.ts";
 import type { SnapshotState } from "./snapshot-file.ts";
 
-/** What has come is written so often. With the second in which a member looks, that is well below the 5 s that are promised. */
+/** The interval between saves. With the member's delay of up to 1 s, the lag stays well below the promised 5 s. */
 const SAVE_MS = 1_500;
 const LOOK_MS = 500;
-/** Entries that wait for a folder that does not answer. More are left with the member, which keeps them for a while. */
+/** The limit on entries buffered while the folder is unavailable. The member retains further ones for a while. */
 const WAITING_BYTES_MAX = 32 << 20;
-/** A member says every half second that it is there. After this the next one is asked. */
+/** A member sends a heartbeat every half second. After this much silence, the shipper tries the next member. */
 const SILENCE_MS = 2_000;
-/** From the loss of a member to the next one. */
+/** The delay before reconnecting after a log stream ends. */
 const AGAIN_MS = 100;
 const RETRY_MS = 500;
 const RETRY_MAX_MS = 10_000;
 
 export interface ShipperOptions {
   readonly folder: Folder;
-  /** That which the folder seals with. It is read again and again, so that a new key needs no restart. */
+  /** The folder's key file. It is reloaded periodically, so that rotating the key needs no restart. */
   readonly keyFile?: KeyFile | undefined;
-  /** Client URLs of the members, those first that are to be asked first. */
+  /** Returns the members' client URLs in order of preference. */
   readonly endpoints: () => Promise<readonly string[]>;
   readonly open: (url: string) => AdminClient;
-  /** Age of the last whole backup at which the next one is taken. */
+  /** The interval between full backups. */
   readonly fullEveryMs: number;
-  /** Age of the oldest state that must be restorable. Infinity: nothing is removed. */
+  /** The age of the oldest state that must be restorable. With Infinity, nothing is removed. */
   readonly keepMs: number;
   readonly logger: Logger;
 }
 
-/** How far the backup is. */
+/** The progress of a continuous backup. */
 export interface Shipped {
-  /** Of the last state that can be restored. */
+  /** The revision of the last restorable state. */
   readonly revision: number;
-  /** What the cluster did in this time would be lost with it. */
+  /** The seconds of writes that would be lost if the cluster failed now. */
   readonly secondsBehind: number;
-  /** Age of the last whole backup. */
+  /** The age of the last full backup. */
   readonly wholeBackupSeconds: number;
 }
 
-/** What can be restored, and what keeps it from being more. */
+/** The restorable range, and the failure that keeps it from advancing. */
 export interface ShipperState {
-  /** 16 hex digits; undefined until a member has answered. */
+  /** 16 hex digits; undefined until a member has responded. */
   readonly clusterId: string | undefined;
-  /** Every state from here on can be restored. */
+  /** The first state of the newest gapless range. */
   readonly from: State | undefined;
-  /** Up to this one. */
+  /** The last state of that range. */
   readonly to: State | undefined;
-  /** What failed and has not worked since, in the same words for as long; empty: nothing. */
+  /** The current failure, or empty. The text stays the same for as long as the failure lasts. */
   readonly fault: string;
 }
 
 export interface State {
   readonly revision: number;
-  /** Unix ms. */
+  /** Unix time in milliseconds. */
   readonly timeMs: number;
 }
 
@@ -76,25 +76,25 @@ export interface State {
 export class Shipper {
   readonly #options: ShipperOptions;
   #tail: LogTail | undefined;
-  /** The log in the folder has no gap behind this entry. */
+  /** The shipped log has no gap after this index. */
   #gapless: Index = 0;
   #whole: Stored | undefined;
   #fullAt = 0;
   /** Ids of the keys that the newest state in the folder needs. */
   #neededKeys: readonly string[] = [];
-  /** No member has what comes next. */
+  /** Whether no member has the next entries any more. */
   #isTruncated = false;
-  /** The states that can be restored, as the folder was when it was looked at. */
+  /** The restorable range at the last listing of the folder. */
   #from: State | undefined;
   #to: State | undefined;
-  /** By what could not be done. */
+  /** The current error message of each failing task. */
   readonly #faults = new Map<string, string>();
 
   constructor(options: ShipperOptions) {
     this.#options = options;
   }
 
-  /** Undefined until something can be restored up to now. */
+  /** Returns undefined until there is a full backup from which the shipped log continues. */
   shipped(): Shipped | undefined {
     const saved = this.#tail?.saved;
     if (saved === undefined || this.#lacksFull) return undefined;
@@ -113,7 +113,7 @@ export class Shipper {
     return { clusterId, from: point(this.#from), to: point(to), fault: [...this.#faults.values()][0] ?? "" };
   }
 
-  /** Until it is aborted. What fails is tried again for ever. */
+  /** Runs until the signal aborts, and retries failures indefinitely. */
   async run(signal: AbortSignal): Promise<void> {
     await Promise.all([
       this.#repeat(UNREADABLE, AGAIN_MS, signal, () => this.#follow(signal)),
@@ -149,7 +149,7 @@ export class Shipper {
     }
   }
 
-  /** Asks one member after the other, until one does it. */
+  /** Tries the members in order until one succeeds. */
   async #atAnyMember(signal: AbortSignal, use: (admin: AdminClient) => Promise<void>): Promise<void> {
     let failure: unknown;
     for (const url of await this.#options.endpoints()) {
@@ -160,7 +160,7 @@ export class Shipper {
         await use(admin);
         return;
       } catch (error) {
-        // Another member does not help where the folder fails.
+        // Another member would not help if the folder has failed.
         if (signal.aborted || !ConcordError.is(error) || error.code === "CONCORD_FILE_FAILED") throw error;
         failure = error;
       } finally {
@@ -171,7 +171,7 @@ export class Shipper {
     throw failure;
   }
 
-  /** Reads the log from a member that has it, until that is gone. */
+  /** Streams the log from a member that has it, until the stream ends. */
   async #follow(signal: AbortSignal): Promise<void> {
     let isTruncated = false;
     try {
@@ -213,12 +213,12 @@ export class Shipper {
     }
   }
 
-  /** Where to resume the log. @param now - index of the last entry that the member has */
+  /** Determines where to resume the log. @param now - the index of the member's last applied entry */
   async #tailOf(clusterId: string, now: Index, signal: AbortSignal): Promise<LogTail> {
     const { folder, keyFile, logger } = this.#options;
     const former = this.#tail;
     if (former?.clusterId === clusterId && !this.#isTruncated) return former;
-    // What has come already belongs to the backup, whatever follows.
+    // The entries already received belong in the backup, so they are saved before the tail is replaced.
     while (former?.isSaved === false && !signal.aborted) await sleep(LOOK_MS);
     const archive = (await archivesIn(folder)).find((each) => each.clusterId === clusterId);
     const [run, whole] = [archive?.runs.at(-1), archive?.snapshots.at(-1)];
@@ -232,7 +232,7 @@ export class Shipper {
     const neededKeys = keyIds.map((id) => id ?? UNENCRYPTED);
     if (keyFile === undefined && neededKeys.some((id) => id !== UNENCRYPTED)) throw keyMissing(folder);
     this.#neededKeys = neededKeys;
-    // No member has what is behind this entry.
+    // No member has the entries directly after this index.
     const cutAt = this.#isTruncated ? (former?.index ?? 0) : -1;
     let [after, gapless] = [now, now];
     if (run !== undefined && run.end.index > cutAt) [after, gapless] = [run.end.index, run.after];
@@ -249,7 +249,7 @@ export class Shipper {
     return this.#tail;
   }
 
-  /** Another key begins with a whole backup behind all that was shipped, so that it alone restores what follows. */
+  /** After a key change, forces a full backup after all shipped entries, so that later states need only the new key. */
   #followKey(tail: LogTail): void {
     const { keyFile, logger } = this.#options;
     const sealKeyId = keyFile?.keys[0].id ?? UNENCRYPTED;
@@ -302,15 +302,15 @@ export class Shipper {
   }
 }
 
-/** A flag that was forgotten must not put all data in the clear where it was meant to be sealed. */
+/** A forgotten flag must not write plaintext data into a backup that was meant to be encrypted. */
 function keyMissing({ name }: Folder): ConcordError {
   const message = `The backup in "${name}" is encrypted, so nothing can be added to it without a key. Pass one with --seal-key-file (on Kubernetes: sealKeySecretRef), or ship to another location`;
   return new ConcordError("CONCORD_FILE_FAILED", message);
 }
 
-/** Another one for every attempt. */
+/** File names differ on every attempt, so they are removed to keep the fault text stable. */
 const STORED_NAME = /(log|snapshot)-\d[\w.-]*/g;
 const UNREADABLE = "Cannot read the log";
 
-/** A function of its own: the compiler would take what it saw before an `await` for what is there behind it. */
+/** This is a function because TypeScript would keep its narrowing of `signal.aborted` across an `await`. */
 const isAborted = (signal: AbortSignal): boolean => signal.aborted;

@@ -23,37 +23,37 @@ export const BACKUP_MACHINE: MachineOptions = {
 };
 
 const SHA256_BYTES = 32;
-/** Where a database of etcd says what it is, and what it says (bbolt's first meta page). */
+/** The offset and value of the magic number in an etcd database (bbolt's first meta page). */
 const BOLT_MAGIC_AT = 16;
 const BOLT_MAGIC = 0xed0cdaed;
 
-/** Everything that a file says of itself, once all of it was found to be right. */
+/** The metadata of a backup that has been fully verified. */
 export interface SnapshotInfo {
   readonly file: string;
   readonly bytes: number;
-  /** Of the file. */
+  /** The hash of the file as stored. */
   readonly sha256: string;
-  /** Of the key that the file is sealed with. */
+  /** The id of the file's encryption key. */
   readonly sealKeyId: string | undefined;
-  /** Of the stream, and who saved it. */
+  /** The version of the snapshot format, and the program that saved the file. */
   readonly format: { readonly version: number; readonly savedBy: "concord" | "etcdctl" };
   readonly clusterId: string;
-  /** Of the last entry in it: of two members, the one with the higher term, then the higher index, has more. */
+  /** The last included entry. Between two members, the higher term and then the higher index is more up to date. */
   readonly lastEntry: { readonly term: Term; readonly index: Index };
   readonly revision: number;
   readonly compactRevision: number;
   readonly keys: number;
   readonly leases: number;
   readonly access: AccessSummary;
-  /** Of all rows and their history in memory. */
+  /** The in-memory size of all keys and their history. */
   readonly databaseBytes: number;
   readonly machineVersion: number;
-  /** Time of the last write in it, unix ms; 0 when there was none. */
+  /** The Unix time of the last write in milliseconds, or 0 if there was none. */
   readonly wallTimeMs: number;
   readonly members: readonly { readonly id: string; readonly name: string }[];
 }
 
-/** What reads pages as they come. */
+/** Receives the pages of a snapshot as they are read. */
 export interface PageSink {
   page(number: number, bytes: Uint8Array): void;
 }
@@ -67,10 +67,10 @@ export interface ReadFile {
 }
 
 /**
- * Reads a backup from its first byte to its last and checks every checksum in it.
+ * Reads an entire backup and verifies every checksum.
  *
  * @param begin - called with the header before the first page
- * @throws ConcordError `CONCORD_FILE_FAILED` when it cannot be read, is damaged or cut, or is no backup of Concord
+ * @throws ConcordError `CONCORD_FILE_FAILED` if it is unreadable, damaged, truncated or not a Concord backup.
  */
 export async function readSnapshotFile(
   location: Source,
@@ -100,7 +100,7 @@ export async function readSnapshotFile(
   }
 }
 
-/** Counts and hashes what passes. */
+/** Counts and hashes the bytes that pass through. */
 export class Measured implements AsyncIterable<Uint8Array> {
   readonly #source: AsyncIterable<Uint8Array>;
   readonly #hash = createHash("sha256");
@@ -118,13 +118,13 @@ export class Measured implements AsyncIterable<Uint8Array> {
     }
   }
 
-  /** Once, after the last byte. */
+  /** Call this only once, after the last byte. */
   measure(): { readonly bytes: number; readonly sha256: string } {
     return { bytes: this.#bytes, sha256: this.#hash.digest("hex") };
   }
 }
 
-/** SHA-256 of everything but the last 32 bytes, of a stream whose length nobody knows. */
+/** Computes the SHA-256 of all but the last 32 bytes of a stream of unknown length. */
 class HashBeforeEnd {
   readonly #hash = createHash("sha256");
   #held: Uint8Array = new Uint8Array(0);
@@ -141,7 +141,7 @@ class HashBeforeEnd {
   }
 }
 
-/** Reads a backup and builds the state in it. @throws ConcordError as `readSnapshotFile`, also when it does not fit together */
+/** Reads a backup and builds its state. @throws as `readSnapshotFile`, and also if the state is inconsistent. */
 export async function loadSnapshotFile(location: Source): Promise<ReadFile & { readonly machine: Machine }> {
   const loader = Machine.loader(BACKUP_MACHINE);
   const file = await readSnapshotFile(location, () => loader);
@@ -152,7 +152,7 @@ export async function loadSnapshotFile(location: Source): Promise<ReadFile & { r
   }
 }
 
-/** What is in a backup that is whole, fits together, and has values that can be read. */
+/** Verifies that a backup is complete and consistent and that its values are readable, and describes it. */
 export async function verifySnapshotFile(location: Source): Promise<SnapshotInfo> {
   const { header, bytes, sha256, sealKeyId, savedBy, machine } = await loadSnapshotFile(location);
   const stats = machine.stats();
@@ -180,7 +180,7 @@ export async function verifySnapshotFile(location: Source): Promise<SnapshotInfo
 export class SnapshotCheck {
   readonly #decoder = new SnapshotDecoder();
 
-  /** What it is a snapshot of; undefined until that has come. */
+  /** The state that the snapshot holds, or undefined until its header has arrived. */
   get state(): SnapshotState | undefined {
     const { header } = this.#decoder;
     return header && stateOf(header);
@@ -191,7 +191,7 @@ export class SnapshotCheck {
     this.#decoder.push(chunk);
   }
 
-  /** @throws CodecError when the end is missing */
+  /** @throws CodecError if the stream is truncated. */
   finish(): void {
     this.#decoder.finish();
   }
@@ -207,7 +207,7 @@ export function stateOf({ clusterId, snapshot, machine }: SnapshotHeader): Snaps
   return { ...decodeMeta(machine, Machine.versionMax), clusterId, index: snapshot.index };
 }
 
-/** Says why a backup cannot be used; a bug stays what it is. */
+/** Converts decoding and decompression errors to a ConcordError. Other errors, including bugs, pass through. */
 export function unreadable(file: string, error: unknown): unknown {
   if (error instanceof CodecError || error instanceof CorruptPageError)
     return new ConcordError("CONCORD_FILE_FAILED", `"${file}" is not a complete Concord backup: ${error.message}`, {

@@ -22,8 +22,8 @@ const LOG = "log";
 export const isDataDirectory = (path: string): boolean => existsSync(join(path, LOG)) && existsSync(join(path, "lock"));
 
 /**
- * All that a stopped member has, to be read like a backup: as `survivor` gives it of one that runs, with the end of its log
- * that nobody may have confirmed. The directory is locked meanwhile; its log and its state stay as they are.
+ * Reads a stopped member's data like a backup. As with `survivor`, this includes the tail of its log, which may be
+ * uncommitted. The directory is locked while it is read, and its log and state are not modified.
  */
 export const stoppedMember = (path: string): Source => ({
   name: path,

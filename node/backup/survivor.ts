@@ -6,8 +6,8 @@ import { Replay } from "./replay.ts";
 import { unreadable } from "./snapshot-file.ts";
 
 /**
- * All that a member has of a cluster that lost its majority, to be read like a backup. What its log holds behind the last
- * entry that it knows to be committed is in it: clients may have been told that it was done, and nobody can say any more.
+ * Reads a running member's data like a backup, after its cluster has lost its majority. This includes log entries that
+ * the member does not know to be committed, because they may have been acknowledged to clients.
  */
 export const survivor = (admin: AdminClient): Source => ({
   name: admin.url,

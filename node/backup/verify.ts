@@ -7,16 +7,16 @@ import { rejectedKeyId } from "./encryption.ts";
 import { readSnapshotFile, type SnapshotInfo, verifySnapshotFile } from "./snapshot-file.ts";
 
 export interface FolderInfo extends SnapshotInfo {
-  /** What can be restored; the newest cluster first. */
+  /** The restorable ranges, starting with the newest cluster. */
   readonly ranges: readonly Range[];
-  /** What the log lacks; a whole backup behind it leads on. */
+  /** The missing parts of the log. States after a gap need a later full backup. */
   readonly gaps: readonly Gap[];
 }
 
 /**
- * Makes the state that is asked for, and says what is in it. Without a target every file in the folder is read too.
+ * Rebuilds the target state and describes it. Without a target, it also verifies every file in the folder.
  *
- * @throws ConcordError `CONCORD_FILE_FAILED`, which names everything that is damaged
+ * @throws ConcordError `CONCORD_FILE_FAILED` that names every damaged file.
  */
 export async function verifyFolder(folder: Folder, target: Target | undefined): Promise<FolderInfo> {
   const archives = await archivesIn(folder);
@@ -37,7 +37,7 @@ async function verifyFiles(folder: Folder, archives: readonly Archive[]): Promis
       await readFull(folder, stored);
     } catch (error) {
       if (!ConcordError.is(error)) throw error;
-      // One file stands for all that lack the same key: there may be thousands.
+      // Each missing key is reported once, because thousands of files may need it.
       const keyId = rejectedKeyId(error);
       if (keyId !== undefined && rejectedKeys.has(keyId)) continue;
       // A shipper that is still running may have replaced it.

@@ -32,11 +32,11 @@ import type { Call, CallOptions } from "./http-connection.ts";
 import { escapeBytes, namedPath } from "./named-path.ts";
 
 export interface ChangeOptions extends CallOptions {
-  /** Fails with `CONCORD_CONDITION_FAILED` unless the object has this `epoch`; 0: unless it does not exist. */
+  /** Fails with `CONCORD_CONDITION_FAILED` unless the object has this `epoch`. With 0, it must not exist. */
   readonly ifEpoch?: number | undefined;
 }
 
-/** A verb needs `key`, `key` and `rangeEnd`, or `prefix`. */
+/** A permission to check. A verb requires `key`, `key` and `rangeEnd`, or `prefix`. */
 export interface AccessQuestion {
   readonly user: string;
   readonly action: Verb | Capability;
@@ -51,9 +51,9 @@ const ISSUERS = "/admin/v1/issuers";
 const TENANTS = "/admin/v1/tenants";
 const AUTH = "/admin/v1/auth";
 
-/** Users, roles, tokens, and whether auth is on: `AdminClient.access`. */
+/** Manages users, roles, tokens, tenants, JWT issuers and the auth mode. See `AdminClient.access`. */
 export class AccessClient {
-  /** Of all users; needs the capability `access`. */
+  /** The tokens of all users. Requires the `access` capability. */
   readonly tokens: TokenClient;
   readonly ownTokens: TokenClient;
   readonly #json: JsonCaller;
@@ -68,7 +68,7 @@ export class AccessClient {
     return this.#json(Caller, get("/api/v1/me"), options);
   }
 
-  /** Ends all logins of the caller, this client's too. */
+  /** Changes the caller's password and revokes all of the caller's logins, including this client's. */
   async changeOwnPassword(request: PasswordRequest, options?: CallOptions): Promise<void> {
     await this.#json(Type.Object({}), put("/api/v1/me/password", request), change(options));
   }
@@ -81,17 +81,17 @@ export class AccessClient {
     return this.#json(UserInfo, get(named(USERS, name)), options);
   }
 
-  /** Creates the user, or replaces all of it but a password that is left out. */
+  /** Creates or replaces a user. An omitted password stays unchanged. */
   putUser(name: string, user: UserRequest, options?: ChangeOptions): Promise<UserInfo> {
     return this.#json(UserInfo, conditional(put(named(USERS, name), user), options), change(options));
   }
 
-  /** Deletes its tokens too. */
+  /** Deletes a user and its tokens. */
   deleteUser(name: string, options?: ChangeOptions): Promise<UserInfo> {
     return this.#json(UserInfo, conditional({ method: "DELETE", path: named(USERS, name) }, options), change(options));
   }
 
-  /** Ends all of its logins. Its API tokens stay valid. */
+  /** Revokes all logins of a user. Its API tokens stay valid. */
   logOutUser(name: string, options?: CallOptions): Promise<UserInfo> {
     return this.#json(UserInfo, post(namedPath(`${USERS}/{name}/logout`, name)), change(options));
   }
@@ -108,7 +108,7 @@ export class AccessClient {
     return this.#json(RoleInfo, conditional(put(named(ROLES, name), role), options), change(options));
   }
 
-  /** Takes it from its users too. */
+  /** Deletes a role and removes it from its users. */
   deleteRole(name: string, options?: ChangeOptions): Promise<RoleInfo> {
     return this.#json(RoleInfo, conditional({ method: "DELETE", path: named(ROLES, name) }, options), change(options));
   }
@@ -121,12 +121,12 @@ export class AccessClient {
     return this.#json(TenantInfo, get(named(TENANTS, name)), options);
   }
 
-  /** Creates the tenant and the role of its name, or replaces all of its limits. */
+  /** Creates a tenant and a role of the same name, or replaces the limits of an existing tenant. */
   putTenant(name: string, tenant: TenantRequest, options?: ChangeOptions): Promise<TenantInfo> {
     return this.#json(TenantInfo, conditional(put(named(TENANTS, name), tenant), options), change(options));
   }
 
-  /** Deletes its users, roles and tokens too. Its keys stay. */
+  /** Deletes a tenant with its users, roles and tokens. Its keys are kept. */
   deleteTenant(name: string, options?: ChangeOptions): Promise<TenantInfo> {
     return this.#json(
       TenantInfo,
@@ -135,7 +135,7 @@ export class AccessClient {
     );
   }
 
-  /** Needs no credentials. */
+  /** Returns the auth mode. Requires no credentials. */
   auth(options?: CallOptions): Promise<AuthStatus> {
     return this.#json(AuthStatus, get(AUTH), options);
   }
@@ -152,12 +152,12 @@ export class AccessClient {
     return this.#json(IssuerInfo, get(named(ISSUERS, name)), options);
   }
 
-  /** Needs the role root. */
+  /** Creates or replaces a JWT issuer. Requires the root role. */
   putIssuer(name: string, issuer: IssuerRequest, options?: ChangeOptions): Promise<IssuerInfo> {
     return this.#json(IssuerInfo, conditional(put(named(ISSUERS, name), issuer), options), change(options));
   }
 
-  /** Ends all of its JWTs. Users keep their subjects. */
+  /** Deletes an issuer, which invalidates all of its JWTs. Users keep their subjects. */
   deleteIssuer(name: string, options?: ChangeOptions): Promise<IssuerInfo> {
     return this.#json(
       IssuerInfo,
@@ -166,7 +166,7 @@ export class AccessClient {
     );
   }
 
-  /** What this one member would have refused while auth was observed. */
+  /** Returns the requests that this member would have rejected while auth was in dry-run (`observe`) mode. */
   async observations(options?: CallOptions): Promise<Observation[]> {
     return (await this.#json(ObservationsAnswer, get(`${AUTH}/observations`), options)).observations;
   }
@@ -206,7 +206,7 @@ export class TokenClient {
     return this.#json(CreatedToken, conditional(post(`${this.#pathOf(id)}/rotate`, request), options), change(options));
   }
 
-  /** A whole token that is given by mistake must get neither into a URL nor into the message. */
+  /** A full token that is passed by mistake must not end up in a URL or an error message. */
   #pathOf(id: string): string {
     if (/^[0-9a-f]{12}$/.test(id)) return named(this.#path, id);
     throw new ConcordError("CONCORD_INVALID_ARGUMENT", "Expected a token id: the 12 hex digits after cnc_");

@@ -1,10 +1,10 @@
-/** JSON requests to the admin door, and their checked answers. */
+/** Sends JSON requests to the admin API and validates the responses. */
 import type { Static, TSchema } from "typebox";
 import { Value } from "typebox/value";
 import { ConcordError } from "../contract/errors.ts";
 import type { Call, CallOptions, HttpConnection, SlowCallOptions } from "./http-connection.ts";
 
-/** Leaves room for the server's own limit of a transfer (10 s) and of other changes. */
+/** This is longer than the server's own timeouts for a leadership transfer (10 s) and other changes. */
 const CHANGE_TIMEOUT_MS = 15_000;
 
 export type JsonCaller = <T extends TSchema>(schema: T, call: Call, options?: SlowCallOptions) => Promise<Static<T>>;

@@ -18,13 +18,13 @@ import { AccessClient } from "./access-client.ts";
 import { change, type JsonCaller, jsonCaller, post } from "./admin-call.ts";
 import { HttpConnection, type Call, type CallOptions, type ConnectionOptions } from "./http-connection.ts";
 
-/** For the largest store over a slow line. */
+/** This allows for the largest store over a slow network. */
 const RESTORE_TIMEOUT_MS = 3_600_000;
 
 /**
- * The admin door of one member. All methods reject with ConcordError only: the member's own code, or
- * `CONCORD_UNREACHABLE`, `CONCORD_TIMEOUT` (reads), `CONCORD_OUTCOME_UNKNOWN` (changes). Nothing is retried: every change
- * can be repeated after a look at `status()`.
+ * A client for one member's admin API. Methods reject only with a ConcordError: the member's own code, or
+ * `CONCORD_UNREACHABLE`, `CONCORD_TIMEOUT` (reads) or `CONCORD_OUTCOME_UNKNOWN` (changes). Nothing is retried; check
+ * `status()` and then repeat the change if necessary.
  *
  * @example
  * ```ts
@@ -36,7 +36,7 @@ const RESTORE_TIMEOUT_MS = 3_600_000;
  * ```
  */
 export class AdminClient {
-  /** Users, roles, tokens, and whether auth is on. */
+  /** Manages users, roles, tokens and the auth mode. */
   readonly access: AccessClient;
   readonly #connection: HttpConnection;
   readonly #json: JsonCaller;
@@ -55,22 +55,22 @@ export class AdminClient {
     return this.#json(MemberStatus, { method: "GET", path: "/admin/v1/status" }, options);
   }
 
-  /** What every client may know of the member and its cluster. */
+  /** Returns the status of the member and its cluster that any client may read. */
   storeStatus(options?: CallOptions): Promise<StoreStatus> {
     return this.#json(StoreStatus, { method: "GET", path: "/api/v1/status" }, options);
   }
 
-  /** Founds the cluster at this waiting member. `CONCORD_ALREADY_FOUNDED` when it belongs to a cluster. */
+  /** Bootstraps a cluster at this waiting member. Fails with `CONCORD_ALREADY_FOUNDED` if it is in a cluster. */
   grant(request: GrantRequest, options?: CallOptions): Promise<MemberStatus> {
     return this.#json(MemberStatus, post("/admin/v1/grant", request), change(options));
   }
 
   /**
-   * Founds a cluster at this waiting member with the data of a backup.
+   * Bootstraps a cluster from a backup at this waiting member.
    *
-   * @param snapshot - as `snapshot()` gives it
-   * @throws ConcordError `CONCORD_ALREADY_FOUNDED`; `CONCORD_INVALID_ARGUMENT` for another member than the one meant, and for
-   * a backup that is not whole
+   * @param snapshot - a stream in the format that `snapshot()` returns
+   * @throws ConcordError `CONCORD_ALREADY_FOUNDED`, or `CONCORD_INVALID_ARGUMENT` if the request is for a different
+   * member or the backup is incomplete.
    */
   restore(request: RestoreRequest, snapshot: AsyncIterable<Uint8Array>, options?: CallOptions): Promise<RestoreAnswer> {
     const query = new URLSearchParams(
@@ -85,12 +85,12 @@ export class AdminClient {
     return this.#json(RestoreAnswer, call, { timeoutMs: RESTORE_TIMEOUT_MS, ...options });
   }
 
-  /** Adds the waiting member at `peerUrls` as a learner; any member takes the request. */
+  /** Adds the waiting member at `peerUrls` as a learner. Any member accepts this request. */
   addLearner(request: AddLearnerRequest, options?: CallOptions): Promise<MembersAnswer> {
     return this.#json(MembersAnswer, post("/admin/v1/members", request), change(options));
   }
 
-  /** `CONCORD_LEARNER_NOT_READY` (retryable) until the learner has caught up. */
+  /** Promotes a learner to a voter. Fails with the retryable `CONCORD_LEARNER_NOT_READY` until it has caught up. */
   async promote(id: string, options?: CallOptions): Promise<MembersAnswer> {
     return this.#json(MembersAnswer, post(`${memberPath(id)}/promote`), change(options));
   }
@@ -99,12 +99,16 @@ export class AdminClient {
     return this.#json(MembersAnswer, { method: "DELETE", path: memberPath(id) }, change(options));
   }
 
-  /** Hands leadership over. @param to - Raft id; empty: the voter that is furthest. */
+  /** Transfers leadership. @param to - a member id; if empty, the most up-to-date voter is chosen */
   transfer(to = "", options?: CallOptions): Promise<TransferAnswer> {
     return this.#json(TransferAnswer, post("/admin/v1/transfer", { to }), change(options));
   }
 
-  /** Ends the way back to older releases. `CONCORD_MEMBERS_TOO_OLD` names a member that has to be upgraded first. */
+  /**
+   * Finalizes an upgrade by raising the machine version, after which older releases cannot run the cluster.
+   *
+   * @throws ConcordError `CONCORD_MEMBERS_TOO_OLD` that names a member to upgrade first.
+   */
   raiseVersion(options?: CallOptions): Promise<MachineVersionAnswer> {
     return this.#json(MachineVersionAnswer, post("/admin/v1/raise-version"), change(options));
   }
@@ -114,10 +118,10 @@ export class AdminClient {
   }
 
   /**
-   * Lowers the alarm of a member, which it does by itself once it has room: for one that does not answer any more. A member
-   * that is full sets its alarm again.
+   * Clears a member's alarm. A member does this itself once it has free space, so use it for one that no longer
+   * responds. A member that is still full raises its alarm again.
    *
-   * @param memberId - empty: of all members
+   * @param memberId - if empty, the alarms of all members are cleared
    */
   async disarm(memberId = "", options?: CallOptions): Promise<AlarmsAnswer> {
     const query = memberId === "" ? "" : `?memberId=${encodeURIComponent(memberId)}`;
@@ -125,7 +129,7 @@ export class AdminClient {
       return await this.#json(AlarmsAnswer, { method: "DELETE", path: `/admin/v1/alarms${query}` }, change(options));
     } catch (error) {
       if (memberId !== "" || !ConcordError.is(error) || error.code !== "CONCORD_NOT_FOUND") throw error;
-      // A member of an older version, which an operator may meet, takes it at etcd's door alone.
+      // The operator may manage older members, which support this only through the etcd API.
       const request = { action: "DEACTIVATE", memberID: "0", alarm: "NOSPACE" };
       await this.#connection.call(post("/v3/maintenance/alarm", request), change(options));
       return { alarms: [] };
@@ -133,17 +137,18 @@ export class AdminClient {
   }
 
   /**
-   * Drops the history before a revision.
+   * Discards the history before a revision.
    *
-   * @throws ConcordError `CONCORD_COMPACTED` when it is dropped already, `CONCORD_FUTURE_REVISION`
+   * @throws ConcordError `CONCORD_COMPACTED` if it is already compacted, or `CONCORD_FUTURE_REVISION`.
    */
   async compact(revision: number, options?: CallOptions): Promise<void> {
     await this.#connection.call(post("/api/v1/compact", { revision }), change(options));
   }
 
   /**
-   * @param options - `revision`: of the data as it was then; without it, the newest that the member has
-   * @throws ConcordError `CONCORD_COMPACTED`, `CONCORD_FUTURE_REVISION`
+   * Hashes the member's data at `options.revision`, or by default at its newest revision.
+   *
+   * @throws ConcordError `CONCORD_COMPACTED` or `CONCORD_FUTURE_REVISION`.
    */
   hash(options: CallOptions & { readonly revision?: number } = {}): Promise<HashAnswer> {
     const { revision, ...rest } = options;
@@ -151,25 +156,29 @@ export class AdminClient {
     return this.#json(HashAnswer, { method: "GET", path: `/admin/v1/hash${query}` }, change(rest));
   }
 
-  /** A page of this member's audit log. @throws ConcordError `CONCORD_NOT_FOUND` when that goes to standard output */
+  /**
+   * Reads a page of this member's audit log.
+   *
+   * @throws ConcordError `CONCORD_NOT_FOUND` if the log is written to standard output.
+   */
   audit(query: AuditQuery = {}, options?: CallOptions): Promise<AuditPage> {
     const given = Object.entries(query).filter(([, value]) => value !== undefined);
     const text = given.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
     return this.#json(AuditPage, { method: "GET", path: `/admin/v1/audit${text === "" ? "" : "?"}${text}` }, options);
   }
 
-  /** The snapshot as it comes. Read it to the end or destroy it; the frames inside carry their own checksums. */
+  /** Streams a snapshot. Read the stream to its end or destroy it. Its frames carry their own checksums. */
   snapshot(options?: CallOptions): Promise<Readable> {
     return this.#connection.stream({ method: "GET", path: "/admin/v1/snapshot" }, options);
   }
 
   /**
-   * What was written behind an entry of the log, and what is written from then on: it has no end of its own
-   * (codec/log-stream.ts). Destroy it to end it.
+   * Streams the log entries after an index, and then follows new entries until you destroy the stream. The format is
+   * defined in `codec/log-stream.ts`.
    *
-   * @param options - `uncommitted`: all that this member's log holds, and then an end; for one whose cluster is lost
-   *
-   * @throws ConcordError `CONCORD_COMPACTED` when this member has let go of the entry behind `after`
+   * @param options - with `uncommitted`, the stream has all of this member's entries and then ends. Use it to recover a
+   * cluster that has lost its majority.
+   * @throws ConcordError `CONCORD_COMPACTED` if the member has discarded the entry that follows `after`.
    */
   log(after: number, options: CallOptions & { readonly uncommitted?: boolean } = {}): Promise<Readable> {
     const { uncommitted = false, ...rest } = options;
@@ -177,7 +186,7 @@ export class AdminClient {
     return this.#connection.stream({ method: "GET", path }, rest);
   }
 
-  /** Ends the connections; what is under way is rejected. */
+  /** Closes the connections and rejects requests in flight. */
   close(): Promise<void> {
     return this.#connection.close();
   }
@@ -187,7 +196,7 @@ export class AdminClient {
   }
 }
 
-/** The member checks the id. Anything but a word is rejected here, because a proxy could resolve it to another route. */
+/** The member validates the id. This only rejects characters with which a proxy could resolve another route. */
 function memberPath(id: string): string {
   if (/^\w+$/.test(id)) return `/admin/v1/members/${id}`;
   throw new ConcordError(

@@ -5,7 +5,7 @@ import { looksLikePem, type PemSource, pemOf, readCertificates } from "../certif
 import { tlsFailure } from "../certificates/tls-failure.ts";
 import { warnOnce } from "./store/warnings.ts";
 
-/** The text or the bytes of PEM files, not their paths. Without `cert` and `key` no client certificate is shown. */
+/** The contents of PEM files, not their paths. Without `cert` and `key`, no client certificate is sent. */
 export interface ClientTls {
   readonly ca?: string | Uint8Array | undefined;
   readonly cert?: string | Uint8Array | undefined;
@@ -14,7 +14,7 @@ export interface ClientTls {
   readonly serverName?: string | undefined;
 }
 
-/** The same as node:tls takes it; what is undefined there has its default. */
+/** The settings in the form that node:tls accepts. Missing ones get its defaults. */
 export interface ClientMaterial {
   readonly ca?: string;
   readonly cert?: string;
@@ -22,7 +22,7 @@ export interface ClientMaterial {
   readonly servername?: string;
 }
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the setting and what is wrong with it. */
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the invalid setting and the cause. */
 export function clientMaterial(tls?: ClientTls): ClientMaterial {
   const { ca, cert, key, serverName } = tls ?? {};
   return {
@@ -40,12 +40,12 @@ function sourceOf(name: string, given: Pem | readonly Pem[] | null | undefined):
   return { name, content: (given as readonly Pem[]).map((each) => Buffer.from(each).toString()).join("\n") };
 }
 
-/** Whether anything is given that only matters with TLS. */
+/** Whether any TLS setting is given. */
 export function hasTls(tls: ClientTls | undefined): boolean {
   return Object.values(tls ?? {}).some((value) => value !== undefined);
 }
 
-/** TLS material from files, as the command line names them. @throws ConcordError `CONCORD_USAGE` */
+/** Reads TLS settings from PEM files. @throws ConcordError `CONCORD_USAGE` */
 export function clientTlsFromFiles(files: {
   readonly ca?: string | undefined;
   readonly cert?: string | undefined;
@@ -83,15 +83,15 @@ function pemMaterial(
 }
 
 /**
- * Why a server could not be reached, in words for who configured the connection.
+ * Explains a connection failure in terms of the client's configuration.
  *
- * @param displayed - the client certificate
+ * @param displayed - the client certificate as PEM
  */
 export function connectionFailure(error: unknown, displayed?: string): string {
   const message = error instanceof Error ? error.message : String(error);
   const known = tlsFailure(error, "its certificate");
   if (known !== undefined) return known;
-  // Servers that do not accept a certificate often just hang up.
+  // Servers that reject a certificate often close the connection without an alert.
   const fault = displayed === undefined || !HUNG_UP.test(message) ? undefined : faultOf(displayed);
   return fault === undefined ? message : `${message}; ${fault}`;
 }

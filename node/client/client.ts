@@ -17,7 +17,7 @@ import { RANGE_OPTIONS } from "./store/operations.ts";
 import type { Row } from "./store/row.ts";
 import { KeyValueStore } from "./store/store.ts";
 
-// The console runs this file and all that it imports in browsers, so nothing of Node.js may be among that.
+// The console runs this file and its imports in browsers, so none of them may depend on Node.js.
 
 /** In version 0.1.0, `get` passed its options on to an eventual `list`. */
 const GET_OPTIONS = { ...RANGE_OPTIONS, minRevision: true, maxStalenessMs: true, ...REQUEST_OPTIONS } as const;
@@ -60,7 +60,7 @@ export class Client extends KeyValueStore {
 
 class RemoteBackend implements StoreBackend {
   readonly #link: SessionLink;
-  /** Newest revision that an answer had. */
+  /** The highest revision seen in any response. */
   #seen = 0;
 
   constructor(link: SessionLink) {

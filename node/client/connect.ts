@@ -16,7 +16,7 @@ import { choiceOf, type Converters, lenientOptions, numberOrNothing } from "./st
 export { Client };
 
 export interface ConnectOptions {
-  /** `https://host:2379`, `host:2379` or `unix:///path` of members, in any order; one is enough, more are better. */
+  /** Member addresses in any order: `https://host:2379`, `host:2379` or `unix:///path`. List several for failover. */
   readonly endpoints: readonly string[];
   /** TLS settings for `https` endpoints. If set, endpoints without a scheme use `https`. */
   readonly tls?: ClientTls;
@@ -126,7 +126,7 @@ async function openMember(
   } catch (error) {
     if (transport === "session" || !isSessionRejected(error)) throw error;
     return RestConnection.open(url, settings).catch((second: unknown) => {
-      // When REST does not reach a member either, the first refusal says more.
+      // If REST does not reach a member either, the first error is more informative.
       throw ConcordError.is(second) && isRejection(second.code) ? second : error;
     });
   }

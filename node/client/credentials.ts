@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { ConcordError, type ErrorCode } from "../contract/errors.ts";
 import { decodeText } from "../text/file-text.ts";
 
-/** Proves a user. While auth is off the cluster does not need them, so they can be rolled out before it is switched on. */
+/** Authenticates a user. Credentials are ignored while auth is off, so you can deploy them before enabling it. */
 export type Credentials =
   | { readonly token: string }
   /** Path of a file that contains a token. It may be replaced while the client runs. */
@@ -32,14 +32,14 @@ export async function logInWith<T>(
   }
 }
 
-/** Logs in at one member. Resolves with undefined if the member asks for no token. */
+/** Logs in at one member. Resolves with undefined if the member needs no token. */
 export type LogIn = (name: string, password: string) => Promise<string | undefined>;
 
 /** Supplies the token for all connections of one client. */
 export interface TokenSource {
   /** @throws ConcordError if the login fails. */
   token(logIn: LogIn): Promise<string | undefined>;
-  /** A member has refused this token: the next call of `token` looks for another. */
+  /** Reports that a member rejected this token, so that the next call of `token` tries to get another. */
   refused(token: string | undefined): void;
 }
 
@@ -49,7 +49,7 @@ const FILE_FRESH_MS = 1000;
 const LOGIN_PAUSE_MS = 1000;
 const LOGIN_PAUSE_MAX_MS = 30_000;
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT`, which never shows what was given; `CONCORD_FILE_FAILED` */
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT`, which never includes the input, or `CONCORD_FILE_FAILED`. */
 export function tokenSourceOf(credentials: Credentials | undefined): TokenSource | undefined {
   if (credentials === undefined) return undefined;
   // JavaScript callers can pass values of any type.
@@ -77,7 +77,7 @@ export function readTokenFile(path: string): string {
   try {
     bytes = readFileSync(path);
   } catch (cause) {
-    // The usual message would put a token that was mistaken for a path into somebody's log.
+    // The usual message would leak a token that was passed instead of a path into logs.
     if (/^(cnc_|eyJ)/.test(path))
       throw new ConcordError("CONCORD_FILE_FAILED", "A token was given in place of the path of a token file");
     const reason = (cause as NodeJS.ErrnoException).code ?? "unknown reason";
@@ -128,7 +128,7 @@ class TokenFile implements TokenSource {
 
 class PasswordLogin implements TokenSource {
   readonly #credentials: PasswordCredentials;
-  /** The requests of a connection share a login. Other connections do not wait for it: its member may hang. */
+  /** Requests on one connection share a login. Other connections do not wait for it, because its member may hang. */
   readonly #pending = new Map<LogIn, Promise<string | undefined>>();
   #login: { readonly token: string | undefined } | undefined;
   #failure: { readonly error: ConcordError; readonly at: number; readonly pauseMs: number } | undefined;
@@ -157,7 +157,7 @@ class PasswordLogin implements TokenSource {
       return this.#login.token;
     } catch (cause) {
       const earlier = this.#failure;
-      // A member that has had enough of a wrong password no longer says that it is wrong.
+      // Once a member throttles a wrong password, it no longer reports that the password is wrong.
       const error = ConcordError.is(cause) && cause.code === "CONCORD_TOO_MANY_LOGINS" ? earlier?.error : cause;
       if (!ConcordError.is(error) || error.code !== "CONCORD_LOGIN_FAILED") throw cause;
       const pauseMs = earlier === undefined ? LOGIN_PAUSE_MS : Math.min(2 * earlier.pauseMs, LOGIN_PAUSE_MAX_MS);

@@ -4,7 +4,7 @@ import { ConcordError, ERROR_TABLE, exitStatus, isErrorCode, type ErrorCode } fr
 import { AdminClient } from "./admin-client.ts";
 import { HttpConnection, type Call } from "./http-connection.ts";
 
-/** A server that does with a request whatever the test wants, once the request is there. */
+/** Each test sets what the server does once a request has arrived. */
 let onRequest: (socket: Socket) => void;
 let server: Server;
 let sockets: Set<Socket>;

@@ -15,9 +15,9 @@ import { USER_AGENT } from "./user-agent.ts";
 export interface ConnectionOptions {
   readonly tls?: ClientTls | undefined;
   readonly credentials?: Credentials | undefined;
-  /** Milliseconds a request may take, the body of the answer included. @default 5000 */
+  /** Timeout of a request in milliseconds, including the response body. @default 5000 */
   readonly timeoutMs?: number | undefined;
-  /** Requests at a time, Infinity for any number; further ones wait. @default 4 */
+  /** Maximum number of concurrent requests, or Infinity. Further requests wait. @default 4 */
   readonly connectionsMax?: number | undefined;
   /** Names this client in `concord auth status`. @default `concord-kv (<file name of the script>)` */
   readonly userAgent?: string | undefined;
@@ -25,16 +25,16 @@ export interface ConnectionOptions {
 
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Overrides the connection's, milliseconds. */
+  /** Overrides the connection's timeout, in milliseconds. */
   readonly timeoutMs?: number | undefined;
 }
 
 export interface Call {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
-  /** Percent-encoded path and query, from the slash on. */
+  /** The percent-encoded path and query, starting with a slash. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** A stream is sent as it comes. */
+  /** A stream is sent without buffering. */
   readonly body?: Uint8Array | string | Readable | undefined;
 }
 
@@ -48,7 +48,7 @@ export interface BodyReaders {
   dump(): Promise<void>;
 }
 
-/** What a server says, of whatever status. Its body is read or destroyed. */
+/** A response with any status. The caller must read or destroy its body. */
 export interface HttpResponse {
   readonly statusCode: number;
   readonly headers: IncomingHttpHeaders;
@@ -56,7 +56,7 @@ export interface HttpResponse {
 }
 
 export interface SlowCallOptions extends CallOptions {
-  /** For a request that may take long: a shorter timeout of the connection is raised to this, milliseconds. */
+  /** The minimum timeout of a slow request in milliseconds. A shorter connection timeout is raised to it. */
   readonly timeoutMinMs?: number;
 }
 
@@ -64,17 +64,17 @@ export const REQUEST_TIMEOUT_MS = 5000;
 const CONNECT_TIMEOUT_MS = 3000;
 const CONNECTIONS_MAX = 4;
 const LOGIN_PATH = "/api/v1/login";
-/** Tokens that one request tries: the second may be revoked on its way, too. */
+/** The number of tokens that one request tries. The second may also be revoked while it is in flight. */
 const TOKENS_MAX = 3;
 /** A body of this size reaches the member together with its headers. */
 const SMALL_BODY_BYTES_MAX = 16 * 1024;
-/** Largest answer that is read into memory. Snapshots are streamed and have no limit here. */
+/** The largest response that is read into memory. Snapshots are streamed, so it does not apply to them. */
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * One member, reached over HTTP/1.1. Every failure is a ConcordError: the server's own code where it gave one, otherwise
- * `CONCORD_UNREACHABLE` (nothing was sent, or the request changes nothing) or `CONCORD_OUTCOME_UNKNOWN`.
- * A request is sent again only if its token was refused and there is a new one.
+ * An HTTP/1.1 client for one member. Every failure is a ConcordError with the server's code if there is one. Otherwise
+ * the code is `CONCORD_UNREACHABLE` (nothing was sent, or the request is a read) or `CONCORD_OUTCOME_UNKNOWN`. A
+ * request is retried only if its token was rejected and a new one is available.
  */
 export class HttpConnection {
   readonly url: string;
@@ -83,13 +83,14 @@ export class HttpConnection {
   readonly #requests = new Set<ClientRequest>();
   readonly #timeoutMs: number;
   readonly #tokens: TokenSource | undefined;
-  /** Shown to the server, PEM. */
+  /** The client certificate as PEM. */
   readonly #certificate: string | undefined;
 
   /**
-   * @param url - `https://host:2379`, `unix:///path`, or `host:2379`, which is https when there is `tls`.
-   * @param tokens - for connections that share a login
-   * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for any other address; `CONCORD_FILE_FAILED` for a token file.
+   * @param url - `https://host:2379`, `unix:///path`, or `host:2379`, which uses https if `tls` is set
+   * @param tokens - lets several connections share a login
+   * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for an invalid address, or `CONCORD_FILE_FAILED` for an unusable
+   * token file.
    */
   constructor(url: string, options: ConnectionOptions = {}, tokens = tokenSourceOf(options.credentials)) {
     this.#tokens = tokens;
@@ -98,7 +99,7 @@ export class HttpConnection {
     const { protocol, hostname, port } = new URL(this.url);
     const tls = protocol === "https:" ? clientMaterial(options.tls) : {};
     this.#certificate = tls.cert;
-    // Not imported: with its exports, Node.js would load a client of its own that costs more than the rest of a start.
+    // An import would evaluate all exports and load Node's fetch client, which takes longer than the rest of startup.
     const { Agent, request } = process.getBuiltinModule(protocol === "https:" ? "node:https" : "node:http");
     this.#agent = new Agent({
       keepAlive: true,
@@ -106,16 +107,16 @@ export class HttpConnection {
       ...tls,
     });
     const socketPath = socketPathOf(this.url);
-    // An address of IPv6 has brackets in a URL only.
+    // An IPv6 address has brackets in a URL, but not in `hostname`.
     const location = socketPath === undefined ? { hostname: hostname.replace(/^\[|\]$/g, ""), port } : { socketPath };
     const member = { agent: this.#agent, ...location };
     const { userAgent = USER_AGENT } = options;
     this.#begin = ({ method, path, headers = {} }, signal) =>
-      // By path, not as a URL: a URL parser would resolve dot segments, which are parts of keys here.
+      // The path is passed as is, because a URL parser would resolve dot segments, which can be parts of keys.
       request({ ...member, method, path, headers: { "user-agent": userAgent, ...headers }, signal });
   }
 
-  /** The answer's body and headers. Throws for every status from 400 on. */
+  /** Returns the response's body and headers. Throws for a status of 400 or above. */
   async call(
     call: Call,
     options: SlowCallOptions = {},
@@ -133,7 +134,7 @@ export class HttpConnection {
     }
   }
 
-  /** The answer's body as it comes; the deadline covers the wait for the first byte only. The caller reads or destroys it. */
+  /** Streams the response body, which the caller must read or destroy. The timeout covers only the headers. */
   async stream(call: Call, options: CallOptions = {}): Promise<Readable> {
     const deadline = withDeadline(options, this.#timeoutMs);
     try {
@@ -147,7 +148,7 @@ export class HttpConnection {
     }
   }
 
-  /** Ends the connections; what is under way is rejected. */
+  /** Closes the connections and rejects requests in flight. */
   close(): Promise<void> {
     for (const request of this.#requests) request.destroy(new Error("The connection was closed"));
     this.#agent.destroy();
@@ -155,8 +156,8 @@ export class HttpConnection {
   }
 
   /**
-   * An answer as it comes. Rejects with whatever the connection fails with. A connection with credentials rejects with a
-   * ConcordError for 401 and 403, and a request with a name in its query for 400; every other status is an answer.
+   * Returns the raw response, and rejects with the connection's own error if that fails. It also rejects with a
+   * ConcordError for 401 and 403 if there are credentials, and for 400 if the request has a name in its query.
    */
   send(call: Call, signal: AbortSignal): Promise<HttpResponse> {
     if (!hasNameInQuery(call.path)) return this.#sendWithToken(call, signal);
@@ -189,9 +190,9 @@ export class HttpConnection {
   }
 
   /**
-   * Calls `attempt` with the current token, and again if the member refuses it and there is another.
+   * Calls `attempt` with the current token, and again if the member rejects it and another is available.
    *
-   * @param signal - ends the wait for a login
+   * @param signal - cancels the wait for a login
    * @internal
    */
   async withToken<T>(
@@ -215,7 +216,7 @@ export class HttpConnection {
     }
   }
 
-  /** Whatever becomes of a login, the request that waits for it was not carried out. */
+  /** The waiting request has not been sent, so a failed login never makes its outcome unknown. */
   async #token(tokens: TokenSource, signal: AbortSignal | undefined): Promise<string | undefined> {
     using wait = new Deadline(Infinity, signal);
     try {
@@ -232,7 +233,7 @@ export class HttpConnection {
       return (await restCall<{ readonly token: string }>(this, "POST", LOGIN_PATH, { json: { name, password } })).token;
     } catch (error) {
       const code = ConcordError.is(error) ? error.code : undefined;
-      // A member of a release without users does not know the route.
+      // Releases without user management do not have this route.
       if (code === "CONCORD_AUTH_NOT_ENABLED" || code === "CONCORD_NOT_FOUND") return undefined;
       throw error;
     }
@@ -244,7 +245,7 @@ export class HttpConnection {
       this.#requests.add(request);
       request.once("close", () => this.#requests.delete(request));
       request.once("socket", limitConnecting);
-      // It may come behind the answer too, whose body tells of it.
+      // An error can also occur after the response has started. Its body stream reports it then.
       request.on("error", reject);
       request.once("response", (message: IncomingMessage) => {
         const { statusCode = 0, headers } = message;
@@ -252,7 +253,7 @@ export class HttpConnection {
       });
       const { body } = call;
       if (!isStream(body)) request.end(body);
-      // What it fails with, the request fails with.
+      // An error in the pipeline also fails the request, which reports it.
       else pipeline(body, request, () => undefined);
     });
   }
@@ -303,18 +304,18 @@ function isStream(body: Call["body"]): body is Readable {
   return typeof body === "object" && !(body instanceof Uint8Array);
 }
 
-/** Without a token, the member has judged the client certificate, and denies permission if that names no user. */
+/** Without a token, the member checks the client certificate, and denies permission if it matches no user. */
 function needsAnotherToken(error: unknown, token: string | undefined): boolean {
   if (!ConcordError.is(error)) return false;
   return token === undefined ? isRejection(error.code) : error.code === "CONCORD_TOKEN_INVALID";
 }
 
-/** An aborted request does not say why it was aborted. */
+/** An aborted request's error does not include the abort reason. */
 function reasonOf(error: unknown, deadline: AbortSignal): unknown {
   return deadline.aborted && !ConcordError.is(error) ? deadline.reason : error;
 }
 
-/** A server that is not there may leave a connection without any answer. */
+/** Limits the time to connect, because an unreachable host may never respond. */
 function limitConnecting(socket: Socket): void {
   if (!socket.connecting) return;
   const timeout = new StallTolerantTimeout(() => {
@@ -324,7 +325,7 @@ function limitConnecting(socket: Socket): void {
   socket.once("encrypted" in socket ? "secureConnect" : "connect", stop).once("close", stop);
 }
 
-/** One signal that ends with the caller's, or with a TimeoutError after the deadline. */
+/** Returns a signal that aborts with the caller's signal, or with a TimeoutError at the deadline. */
 function withDeadline(options: CallOptions, fallbackMs: number): { signal: AbortSignal; clear(): void } {
   const controller = new AbortController();
   const onAbort = (): void => controller.abort(options.signal?.reason);
@@ -356,11 +357,11 @@ export async function collect(body: Readable, bytesMax = RESPONSE_BYTES_MAX): Pr
   return Buffer.concat(chunks, length);
 }
 
-/** Whatever answered with a status that is no success. */
+/** Converts an error response from a member or a proxy. */
 function errorOf(status: number, body: Buffer, call: Call, url: string): ConcordError {
   const known = problemError(status, body.toString("utf8"), url);
   if (known !== undefined) return known;
-  // A gateway that gave up says nothing about what stands behind it.
+  // A 5xx from a proxy does not show whether the member applied the request.
   const lost = call.method === "GET" ? "CONCORD_UNREACHABLE" : "CONCORD_OUTCOME_UNKNOWN";
   const code = status >= 500 ? lost : "CONCORD_INVALID_ARGUMENT";
   return new ConcordError(code, `HTTP status ${status} from a proxy or server that is not Concord`, {
@@ -371,13 +372,13 @@ function errorOf(status: number, body: Buffer, call: Call, url: string): Concord
 const CONNECT_ERRORS =
   /^(ECONNREFUSED|ENOTFOUND|EAI_|EHOSTUNREACH|ENETUNREACH|ERR_TLS_|ERR_SSL_|CERT_|UNABLE_TO_|DEPTH_ZERO_|SELF_SIGNED_|HOSTNAME_MISMATCH)/;
 
-/** True when no byte of the request can have been acted on: the connection was never there, or TLS refused it. */
+/** Whether the request certainly had no effect, because the connection or the TLS handshake failed. */
 export function neverSent(
   error: Error & { code?: unknown; syscall?: unknown; cause?: unknown; errors?: unknown },
 ): boolean {
   if (typeof error.code === "string" && CONNECT_ERRORS.test(error.code)) return true;
   if (error.syscall === "connect" || error.syscall === "getaddrinfo") return true;
-  // Happy Eyeballs: one error for each address that was tried.
+  // With Happy Eyeballs, there is one error for each address that was tried.
   if (Array.isArray(error.errors)) return error.errors.every((each) => each instanceof Error && neverSent(each));
   return error.cause instanceof Error && neverSent(error.cause);
 }

@@ -5,7 +5,7 @@ import { prefixRange } from "./store/prefix-range.ts";
 
 export type PermittedKeys = Omit<Permission, "verbs">;
 
-/** A range as members show it in a permission: as a prefix and as text wherever it can be. Equal ranges look equal. */
+/** Converts a range to its canonical form in a permission: a prefix and text wherever possible. */
 export function permittedKeys({ key, rangeEnd }: KeyRange): PermittedKeys {
   if (rangeEnd.length === 0) return field("key", key);
   const prefix = [new Uint8Array(0), key].find((each) => {

@@ -1,14 +1,14 @@
 import { ConcordError, type ErrorCode, isErrorCode } from "../contract/errors.ts";
 
-/** Title of the problem with which a member refuses a connection, whatever was asked. */
+/** The problem title with which a member rejects a connection, regardless of the request. */
 export const REJECTED_CONNECTION = "connection refused";
 
-/** Whether a request was refused for who sent it. */
+/** Whether a request failed authentication or authorization. */
 export function isRejection(code: ErrorCode): boolean {
   return code === "CONCORD_PERMISSION_DENIED" || isAuthenticationFailure(code);
 }
 
-/** Whether the credentials are missing or wrong. Every member would say the same. */
+/** Whether the credentials are missing or invalid. Trying another member would not help. */
 export function isAuthenticationFailure(code: ErrorCode): boolean {
   return code === "CONCORD_CREDENTIALS_MISSING" || code === "CONCORD_TOKEN_INVALID" || code === "CONCORD_LOGIN_FAILED";
 }
@@ -22,9 +22,9 @@ interface ProblemFields {
 }
 
 /**
- * The error in a problem+json body; undefined for a body that is something else, and not of a Concord door.
+ * Parses a problem+json body. Returns undefined if the body is not a Concord error.
  *
- * @param url - of the server, which does not know itself by which name it was called
+ * @param url - the server's URL for the message, since the server does not know how it was addressed
  */
 export function problemError(status: number, body: string, url: string): ConcordError | undefined {
   let problem: ProblemFields;

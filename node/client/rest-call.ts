@@ -1,16 +1,16 @@
 import type { CallOptions, HttpConnection } from "./http-connection.ts";
 import type { SessionWrite } from "../contract/wire/types.ts";
 
-/** What a REST request may carry besides its path. */
+/** The headers and body of a REST request. */
 export interface RestRequest {
   readonly headers?: Readonly<Record<string, string>>;
-  /** Bytes as they are. */
+  /** Sent unchanged. */
   readonly body?: Uint8Array | string | undefined;
   /** Sent as JSON. */
   readonly json?: object | undefined;
 }
 
-/** Sends one request of the REST door and reads its JSON answer. The server of this package gives the types it promises. */
+/** Sends a REST request and parses its JSON response, which is trusted to be a `T`. */
 export async function restCall<T>(
   connection: HttpConnection,
   method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE",
@@ -27,30 +27,30 @@ export async function restCall<T>(
   return JSON.parse(response.body.toString("utf8")) as T;
 }
 
-/** A query of the parameters that are given; their values are escaped already. */
+/** Builds a query string from the defined parameters. Their values must already be escaped. */
 export function queryOf(parameters: Readonly<Record<string, string | number | undefined>>): string {
   const pairs = Object.entries(parameters).filter((pair) => pair[1] !== undefined);
   return pairs.length === 0 ? "" : `?${pairs.map(([name, value]) => `${name}=${value ?? ""}`).join("&")}`;
 }
 
-/** A key or a value in JSON. */
+/** Encodes a key or a value for JSON. */
 export function base64(bytes: Uint8Array | string): string {
   return Buffer.from(bytes as Uint8Array).toString("base64");
 }
 
-/** What comes through a header as it was. */
+/** Whether the text survives unchanged as an HTTP header value. */
 export function isHeaderText(text: string): boolean {
   return /^[!-~]([ -~]*[!-~])?$/.test(text);
 }
 
-/** An idempotency key: as it is where it is text, else as the byte sequence of RFC 9651. */
+/** Sends an idempotency key as plain text if possible, and otherwise as an RFC 9651 byte sequence. */
 export function idempotencyHeader(key: Uint8Array): Readonly<Record<"idempotency-key", string>> {
   const text = Buffer.from(key).toString("latin1");
   const asText = text === "" || (isHeaderText(text) && !text.startsWith(":"));
   return { "idempotency-key": asText ? text : `:${base64(key)}:` };
 }
 
-/** The place of a write in a write session: an item of RFC 9651. */
+/** Encodes a write's session and sequence number as an RFC 9651 item. */
 export function writeSessionHeader(write: SessionWrite): Readonly<Record<"write-session", string>> {
   const { session, sequence, acknowledgedBelow } = write;
   return { "write-session": `:${base64(session)}:;number=${sequence};acknowledged=${acknowledgedBelow}` };

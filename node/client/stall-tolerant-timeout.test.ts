@@ -22,7 +22,7 @@ test("waits once more if the process stalled", () => {
   const onOver = vi.fn();
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
   new StallTolerantTimeout(onOver, 5_000);
-  // Ten seconds are gone when the timer is looked at.
+  // Ten seconds have passed when the timer fires.
   now.mockReturnValue(10_000);
   vi.advanceTimersByTime(5_000);
   expect(onOver).not.toHaveBeenCalled();

@@ -1,8 +1,8 @@
 import { STALL_MS } from "../contract/timing.ts";
 
 /**
- * `setTimeout` for deadlines. When the timer fires much too late, the whole process stood still: it was paused, or moved to
- * another machine. The answer may have arrived, or be on its way, so the timer starts once more.
+ * A `setTimeout` for deadlines. If the timer fires much too late, the process was stalled, for example paused or
+ * migrated. The response may already be on its way, so the timer restarts once.
  */
 export class StallTolerantTimeout {
   #timer: ReturnType<typeof setTimeout>;
@@ -25,7 +25,6 @@ export class StallTolerantTimeout {
     return Math.max(0, this.#dueAt - performance.now());
   }
 
-  /** Ends the wait. */
   clear(): void {
     clearTimeout(this.#timer);
   }

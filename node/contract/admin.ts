@@ -177,7 +177,7 @@ export const TransferAnswer = Type.Object({ leaderId: Type.String() });
 export type TransferAnswer = Static<typeof TransferAnswer>;
 
 /**
- * A hash of the rows at a revision, as if compacted there, which is equal on all members. Older members also hash the
+ * A hash of the keys at a revision, as if compacted there, which is equal on all members. Older members also hash the
  * history since their own `compactRevision`, so they are comparable only with each other.
  */
 export const HashAnswer = Type.Object({

@@ -152,7 +152,7 @@ export const ERROR_TABLE = {
 
 export type ErrorCode = keyof typeof ERROR_TABLE;
 
-/** Exit statuses (sysexits.h where it has one) by the gRPC status of a row. */
+/** Exit statuses by gRPC status, following sysexits.h where it defines one. */
 const EXIT_BY_GRPC: Readonly<Record<number, number>> = {
   1: 130, // cancelled
   2: 65, // etcd's elections

@@ -21,9 +21,9 @@ export interface PutOperation extends KeyOnly {
   readonly previous: boolean;
   readonly ignoreValue: boolean;
   readonly ignoreLease: boolean;
-  /** Time to live in ms of cluster time. If omitted, the row never expires. */
+  /** TTL in ms of cluster time. If omitted, the key never expires. */
   readonly ttlMs?: number;
-  /** Keeps the row's current expiry. Mutually exclusive with `ttlMs`. */
+  /** Keeps the key's current expiry. Mutually exclusive with `ttlMs`. */
   readonly keepTtl?: true;
   /** Media type of the value: printable ASCII, at most `CONTENT_TYPE_MAX` characters. */
   readonly contentType?: string;
@@ -31,17 +31,14 @@ export interface PutOperation extends KeyOnly {
   readonly compressed?: true;
 }
 
-/**
- * Adds to a counter (see machine/counter.ts); a missing row counts as 0. Keeps the lease, the time to live and the content
- * type.
- */
+/** Adds to a counter (see machine/counter.ts); a missing key counts as 0. Keeps the lease, TTL and content type. */
 export interface AddOperation extends KeyOnly {
   readonly type: "add";
   /** Signed, 64 bits. */
   readonly delta: bigint;
 }
 
-/** Resets a row's time to live without creating a revision or an event. */
+/** Resets a key's TTL without creating a revision or an event. */
 export interface TouchOperation extends KeyOnly {
   readonly type: "touch";
   /** 0 = never expires. */
@@ -89,7 +86,7 @@ export type Operation = PutOperation | AddOperation | RangeOperation | DeleteOpe
 /** Reads a key's changes since the last compaction, newest first. Served from memory, never through the log. */
 export interface HistoryOperation extends KeyOnly {
   readonly type: "history";
-  /** First revision to include. 0 returns all retained history, including the row as of the compaction. */
+  /** First revision to include. 0 returns all retained history, including the version retained by the compaction. */
   readonly fromRevision: number;
   /** Up to this revision; 0 = the newest. */
   readonly toRevision: number;
@@ -109,7 +106,7 @@ export type Compare = KeyRange & {
     | { readonly target: "value"; readonly operand: Bytes }
   );
 
-/** A row as a reader sees it. */
+/** A key with its value and metadata, as a reader sees it. */
 export interface KeyValue {
   readonly key: Bytes;
   readonly value: Bytes;
@@ -117,7 +114,7 @@ export interface KeyValue {
   readonly modRevision: number;
   readonly version: number;
   readonly lease: bigint;
-  /** Remaining time to live in ms when read. Absent for historical rows and rows that never expire. */
+  /** Remaining TTL in ms when read. Absent for past versions and for keys that never expire. */
   readonly ttlMs?: number;
   /** Absent when the put named none. */
   readonly contentType?: string;
@@ -132,7 +129,7 @@ export type OperationReply =
   | { readonly type: "put"; readonly previous: KeyValue | undefined }
   | { readonly type: "range"; readonly rows: readonly KeyValue[]; readonly count: number; readonly more: boolean }
   | { readonly type: "delete"; readonly deleted: number; readonly previous: readonly KeyValue[] }
-  /** False: there is no such row. */
+  /** `touched` is false if the key does not exist. */
   | { readonly type: "touch"; readonly touched: boolean }
   | { readonly type: "add"; readonly sum: bigint }
   | { readonly type: "txn"; readonly succeeded: boolean; readonly replies: readonly OperationReply[] };

@@ -1,5 +1,5 @@
 /**
- * Prefix of the rows that Concord's own features use. They are ordinary rows, covered by backups, history and
+ * Prefix of the keys that Concord's own features use. They are ordinary keys, covered by backups, history and
  * permissions. A tenant has the same folders under its own prefix, such as `shop/.concord/index/`.
  */
 export const RESERVED_PREFIX = ".concord/";

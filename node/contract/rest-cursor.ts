@@ -39,7 +39,7 @@ export function decodeCursor(pages: Pages, text: string): Position {
   );
 }
 
-/** Includes an FNV-1a hash of the selection, so that a later page that omits the `where` cannot change every row. */
+/** Includes an FNV-1a hash of the selection, so that a later page that omits the `where` cannot change every key. */
 function headOf(pages: Pages): Buffer {
   if (pages === "list") return Buffer.of(OF_LIST);
   const { type, key, rangeEnd, where } = pages;

@@ -14,7 +14,7 @@ export const FOLDER_LIMIT_DEFAULT = 200;
 export const SEPARATOR_BYTES_MAX = 16;
 /** Maximum number of separate ranges that a user may read within one folder. Each costs as much as an entry. */
 export const FOLDER_RANGES_MAX = 2000;
-/** Maximum TTL of a row or a lease: about 285 years. The store enforces it, so every API reports the same code. */
+/** Maximum TTL of a key or a lease: about 285 years. The store enforces it, so every API reports the same code. */
 export const TTL_SECONDS_MAX = 9_000_000_000;
 /** Largest number of seconds that is still a safe integer in milliseconds. */
 export const SECONDS_MAX = Math.floor(Number.MAX_SAFE_INTEGER / 1000);

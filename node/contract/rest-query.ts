@@ -1,4 +1,4 @@
-/** REST responses to requests that select rows by their content. See rest.ts for the conventions. */
+/** REST responses to requests that select keys by their content. See rest.ts for the conventions. */
 import { type Static, Type } from "typebox";
 import { Deleted, Revision, Row, RowPage, Written } from "./rest.ts";
 import { INDEX_STATES } from "./wire/query-types.ts";

@@ -87,7 +87,7 @@ export const RowPage = Type.Object({
 });
 export type RowPage = Static<typeof RowPage>;
 
-/** A past version of a row, or its deletion at `modRevision`, which has neither a value nor a version. */
+/** A past version of a key, or its deletion at `modRevision`, which has neither a value nor a version. */
 export const HistoryRow = Type.Object({
   ...Row.properties,
   type: Type.Enum(["put", "delete"]),
@@ -190,7 +190,7 @@ export const TxnPut = request({
 });
 /** A string, because most JSON parsers round numbers beyond 2^53. */
 const Int64 = Type.String({ pattern: "^-?[0-9]{1,19}$", description: "A signed 64-bit integer, in decimal" });
-/** Adds to a row whose value is a decimal integer; a missing row starts at 0. */
+/** Adds to a key whose value is a decimal integer; a missing key starts at 0. */
 export const TxnAdd = request({
   ...KeyFields,
   delta: Type.Union([Type.Integer({ minimum: Number.MIN_SAFE_INTEGER, maximum: Number.MAX_SAFE_INTEGER }), Int64]),
@@ -222,7 +222,7 @@ export const TxnGet = request({
   maxCreateRevision: Type.Optional(Revision),
 });
 export const TxnDelete = request({ ...RangeFields, previous: Type.Optional(Type.Boolean()) });
-/** Sets a row's TTL from now, and changes nothing else; 0 removes the TTL. */
+/** Sets a key's TTL from now, and changes nothing else; 0 removes the TTL. */
 export const TouchItem = request({
   ...KeyFields,
   ttlSeconds: Type.Number({

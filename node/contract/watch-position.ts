@@ -1,4 +1,4 @@
-/** The JSON value of the row in which a durable watch stores its position. Clients write it; compaction reads it. */
+/** The JSON value of the key in which a durable watch stores its position. Clients write it; compaction reads it. */
 export interface WatchPosition {
   /** All changes up to this revision were processed. */
   readonly revision: number;
@@ -8,7 +8,7 @@ export interface WatchPosition {
 
 export const POSITION_BYTES_MAX = 256;
 
-/** Returns undefined for an invalid value, since any user who may write the row can store anything in it. */
+/** Returns undefined for an invalid value, since any user who may write the key can store anything in it. */
 export function readWatchPosition(value: Uint8Array): WatchPosition | undefined {
   if (value.length > POSITION_BYTES_MAX) return undefined;
   try {

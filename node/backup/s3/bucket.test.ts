@@ -21,7 +21,7 @@ let bucket: FakeBucket;
 let restoreVariables: () => void;
 
 beforeEach(async () => {
-  // The client of AWS reads the variables of the process, so they are set there: the next test has others.
+  // The AWS SDK reads `process.env`, so the variables are reset for each test.
   restoreVariables = awsVariables({});
   bucket = await FakeBucket.open();
 });

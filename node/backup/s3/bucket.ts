@@ -11,25 +11,24 @@ import { explained } from "./failure.ts";
 import { type Contact, Retries } from "./retries.ts";
 import { addressing, corrected, profileCaBundle, type Settings, settingsOf } from "./settings.ts";
 
-/** How long something is waited for. */
 export interface Timeouts {
-  /** In which not a byte comes or goes. However long a request takes as a whole, it ends by this alone. */
+  /** The idle timeout, which applies while no byte is sent or received. A request has no total time limit. */
   readonly silenceMs: number;
-  /** In which a request is tried again that failed on its way, or on a bad day of the service. */
+  /** How long a request is retried after network errors or transient service errors. */
   readonly retryMs: number;
 }
 
 const TIMEOUTS: Timeouts = { silenceMs: 300_000, retryMs: 180_000 };
 const CONNECT_MS = 10_000;
-/** The region, and the form of addresses. */
+/** A service may correct the region and the addressing style, once each. */
 const CORRECTIONS_MAX = 2;
 
-/** A command of the SDK with what it answers. */
+/** An SDK command with its input and output types. */
 type Command<Input extends ServiceInputTypes, Output extends ServiceOutputTypes> = Parameters<
   typeof S3Client.prototype.send<Input, Output>
 >[0];
 
-/** A bucket of Amazon S3, or of a service that speaks its protocol. */
+/** A bucket in Amazon S3 or an S3-compatible service. */
 export class Bucket {
   readonly name: string;
   readonly #credentials: Credentials;
@@ -56,20 +55,20 @@ export class Bucket {
     };
   }
 
-  /** @throws ConcordError `CONCORD_USAGE` when a variable is wrong */
+  /** @throws ConcordError `CONCORD_USAGE` if an environment variable is invalid. */
   static async open(name: string, env: Environment, gracePeriod = TIMEOUTS): Promise<Bucket> {
-    // The SDK reads the process's own, each time it renews credentials. These are the same, without line ends.
+    // The SDK reads `process.env` whenever it renews credentials. `env` has the same values without line breaks.
     for (const [variable, value] of Object.entries(env))
       if (variable.startsWith("AWS_") && value !== undefined) process.env[variable] = value;
     return new Bucket(name, await settingsOf(name, env), env, await trustedCas(env), gracePeriod);
   }
 
-  /** The key under which an endpoint that names the bucket too once led to an object. */
+  /** Returns the key that earlier releases wrote an object to, if the endpoint's host includes the bucket name. */
   formerKey(key: string): string | undefined {
     return this.#settings.isEndpointOfBucket ? `${this.name}/${key}` : undefined;
   }
 
-  /** Rejects with an error that says what to do, and has the `status` of the answer, if there was one. */
+  /** Rejects with a `BucketFailure`, which has advice and the response's `status`, if there was a response. */
   async send<Input extends ServiceInputTypes, Output extends ServiceOutputTypes>(
     command: Command<Input, Output>,
     gracePeriod = this.#gracePeriod,
@@ -81,7 +80,7 @@ export class Bucket {
       } catch (error) {
         const better = corrections < CORRECTIONS_MAX ? corrected(settings, error) : undefined;
         if (better === undefined) throw explained(error, this.name, settings, this.#credentials.source);
-        // Another request may have found it out meanwhile.
+        // A concurrent request may already have corrected the settings.
         if (this.#settings === settings) this.#settings = better;
         this.#clients.clear();
       }
@@ -100,7 +99,7 @@ export class Bucket {
         socketTimeout: gracePeriod.silenceMs,
       }),
       retryStrategy: new Retries(gracePeriod.retryMs, this.#contact),
-      // Not every service knows the newer checksums, and some refuse them. All know the MD5 that uploads have.
+      // Some services reject the newer checksums. All of them support the MD5 that uploads carry.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
       expectContinueHeader: false,

@@ -10,7 +10,7 @@ export interface Condition {
   readonly IfNoneMatch?: "*";
 }
 
-/** What a check found under a key. */
+/** The result of checking a key. */
 interface Checked {
   readonly condition: Condition;
   /** Set when the credentials can neither read the object nor find out whether it exists. */
@@ -25,7 +25,7 @@ const UNSUPPORTED = /^(NotImplemented|NotSupported|Unsupported\w*|InvalidArgumen
 const UNKNOWN_OUTCOME =
   "a retry found the name taken by an object that may be this backup, but the credentials cannot read it. Save under another name";
 
-/** An object that may only be replaced or deleted with the consent of a guard. */
+/** An object that is replaced or deleted only if a guard allows it. */
 export class GuardedObject {
   readonly #bucket: Bucket;
   readonly #key: string;
@@ -37,7 +37,7 @@ export class GuardedObject {
     this.#guard = guard;
   }
 
-  /** Shows the object to the guard, unless there is none, or nothing reveals whether there is one. */
+  /** Passes the object to the guard, unless it does not exist or its existence cannot be determined. */
   async check(): Promise<Checked> {
     const [bucket, Key] = [this.#bucket, this.#key];
     try {
@@ -55,9 +55,7 @@ export class GuardedObject {
     }
   }
 
-  /**
-   * Sends the request that replaces the object. The check comes right before it, because some services ignore conditions.
-   */
+  /** Sends the request that replaces the object. It checks right before, because some services ignore conditions. */
   async write(send: (condition: Condition) => Promise<unknown>): Promise<void> {
     await this.#change(async ({ condition }) => send(condition), send);
   }
@@ -88,7 +86,7 @@ export class GuardedObject {
         if (!(isConflict || isUnsupported || error.isNoSuchKey) || attempt === ATTEMPTS_MAX) throw error;
         const { IfMatch } = checked.condition;
         checked = await this.check();
-        // Some services fail a condition that holds: they compare ETags without their quotes, or expect the key to exist.
+        // Some services fail a condition that is met: they compare ETags without quotes, or expect the key to exist.
         const isUnchanged = checked.condition.IfMatch === IfMatch;
         const isSpurious = IfMatch === undefined ? error.isNoSuchKey : error.status === 412;
         if (!isUnchanged || !(isUnsupported || isSpurious)) continue;

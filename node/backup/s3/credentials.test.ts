@@ -11,7 +11,7 @@ import { createCa, issueCertificate } from "../../certificates/pki.ts";
 import { s3Folder, s3Location } from "./location.ts";
 
 const HOUR = 3_600_000;
-/** Nothing listens there: whatever a test does not serve itself fails on this machine. */
+/** Nothing listens on this port, so any request that a test does not serve fails locally. */
 const NOWHERE = { HTTPS_PROXY: "http://127.0.0.1:9" };
 let bucket: FakeBucket;
 let identities: IdentityService;
@@ -31,7 +31,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** Keys that the bucket takes. */
+/** Returns keys that the bucket accepts. */
 function allowed(id: string, endsMs = Date.now() + HOUR): TemporaryKeys {
   const keys = { id, secret: `secret of ${id}`, token: `token of ${id}`, endsMs };
   bucket.keys.set(id, keys);
@@ -49,7 +49,7 @@ const save = async (env: Record<string, string>): Promise<void> => {
   await location.write(Readable.from([Buffer.from("abc")]));
 };
 
-/** By source: the variables, and what the identity service is asked. */
+/** For each source: its variables, and the requests that the identity service should receive. */
 const SOURCES: Readonly<Record<string, () => readonly [env: Record<string, string>, requests: readonly string[]]>> = {
   "temporary keys in environment variables": () => {
     const { id, secret, token } = allowed("temporary");
@@ -131,7 +131,7 @@ describe("a long-running backup", () => {
     identities.keys.push(allowed("first", Date.now() + 60_000), allowed("second"));
     const folder = await s3Folder("s3://bucket/", pod());
     await folder.list();
-    // The first are still good, and the next are fetched meanwhile.
+    // The first credentials are still valid, and the next ones are fetched in the background.
     await expect.poll(() => folder.list().then(() => identities.requests.length)).toBe(2);
     bucket.keys.delete("first");
     expect(await folder.list()).toEqual([]);

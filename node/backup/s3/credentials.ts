@@ -4,20 +4,20 @@ import { ConcordError } from "../../contract/errors.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Credentials, and in words where they come from. */
+/** Credentials, with a description of their source for error messages. */
 export interface Credentials {
   readonly provider: NonNullable<S3ClientConfig["credentials"]>;
   readonly source: string;
 }
 
-/** There are none, or what should give them does not. */
+/** No credentials were found, or their source failed. */
 export class CredentialsFailure extends Error {}
 
 /**
- * Those in the variables, else the first that the SDK of AWS finds: a profile, a role for a token of Kubernetes, the service of
- * a container, that of an instance. The SDK renews them before they end.
+ * Uses the keys in the environment, or else the AWS SDK's default chain: a profile, a web identity role, container
+ * credentials or the instance role. The SDK renews credentials before they expire.
  *
- * @throws ConcordError `CONCORD_USAGE` for one half of a pair
+ * @throws ConcordError `CONCORD_USAGE` if only one of the access key id and the secret is set.
  */
 export function credentialsOf(env: Environment): Credentials {
   const { AWS_ACCESS_KEY_ID: id = "", AWS_SECRET_ACCESS_KEY: secret = "", AWS_SESSION_TOKEN: token = "" } = env;
@@ -33,7 +33,7 @@ export function credentialsOf(env: Environment): Credentials {
   const named = sourceIn(env);
   const chain = defaultProvider();
   const provider = new Proxy(chain, {
-    // What else the SDK asks of a chain, such as to forget what was refused, it still finds there.
+    // A proxy keeps the chain's other members, such as the one with which the SDK discards rejected credentials.
     apply: async (target, _, argv: Parameters<typeof chain>) => {
       try {
         return await target(...argv);
@@ -45,7 +45,7 @@ export function credentialsOf(env: Environment): Credentials {
   return { provider, source: named ?? "the default profile or the instance role" };
 }
 
-/** What the variables lead to; without any, whatever this machine has. */
+/** Describes the source that the variables select. Returns undefined if they select none. */
 function sourceIn(env: Environment): string | undefined {
   const set = (name: string): boolean => (env[name] ?? "") !== "";
   if (set("AWS_PROFILE")) return `the profile "${env["AWS_PROFILE"]}"`;

@@ -6,11 +6,11 @@ import { locationError } from "../location.ts";
 import type { Bucket } from "./bucket.ts";
 import { BucketFailure } from "./failure.ts";
 
-/** In a row, without a byte between them. */
+/** The maximum number of consecutive interruptions without any progress. */
 const BREAKS_MAX = 8;
 const PAUSE_MS = 200;
 
-/** The bytes of an object, however long that takes. Where the connection breaks, the rest is asked for. */
+/** Streams an object without a total time limit. If the connection breaks, it resumes with a range request. */
 export async function download(bucket: Bucket, key: string): Promise<AsyncIterable<Uint8Array>> {
   return bytesOf(bucket, key, await bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key: key })));
 }
@@ -56,7 +56,7 @@ async function* resumed(bucket: Bucket, Key: string, first: GetObjectCommandOutp
       if (breaks === BREAKS_MAX) throw error;
     }
     await sleep(withJitter(backoffMs(breaks, PAUSE_MS)));
-    // Whatever took the object's place meanwhile does not continue it.
+    // `IfMatch` prevents resuming from an object that has replaced this one.
     const rest = { Range: `bytes=${at}-`, ...(ETag === undefined ? {} : { IfMatch: ETag }) };
     const next = await bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key, ...rest }));
     if (next.ContentRange?.startsWith(`bytes ${at}-`) !== true)

@@ -1,9 +1,9 @@
 import { CredentialsFailure } from "./credentials.ts";
 import type { Settings } from "./settings.ts";
 
-/** Why a bucket did not do what it should, and what helps. */
+/** A failed S3 request. The message includes the cause and advice. */
 export class BucketFailure extends Error {
-  /** Of the answer; undefined when there was none. */
+  /** The HTTP status, or undefined if there was no response. */
   readonly status: number | undefined;
 
   constructor(message: string, status: number | undefined, cause: unknown) {
@@ -30,14 +30,14 @@ export class BucketFailure extends Error {
 
 interface FailureInfo {
   readonly bucket: string;
-  /** Where requests go. */
+  /** The endpoint that requests are sent to. */
   readonly address: string;
   readonly region: string;
-  /** Of the credentials. */
+  /** The source of the credentials. */
   readonly source: string;
 }
 
-/** By the code of S3's error, or of the failure of the connection. */
+/** Advice by S3 error code or connection error code. */
 const ADVICE: Readonly<Record<string, (info: FailureInfo) => string>> = {
   AccessDenied: ({ source }) => `the credentials (${source}) are not permitted to do this: allow it in their policy`,
   InvalidObjectState: () => "the object is archived: restore it from its storage class first",
@@ -59,11 +59,11 @@ const NO_S3 = "the response is not from an S3 API: set AWS_ENDPOINT_URL to the s
 const UNTRUSTED =
   "its certificate authority is not trusted: add it to AWS_CA_BUNDLE, or on Kubernetes to s3.caSecretRef";
 
-/** @param source - of the credentials */
+/** @param source - describes where the credentials come from */
 export function explained(error: unknown, bucket: string, settings: Settings, source: string): BucketFailure {
   const { region, endpoint } = settings;
   if (error instanceof CredentialsFailure) {
-    // A private store issues credentials too, and is asked for them first.
+    // A private service can issue the credentials too, so its certificate may already fail at this step.
     const advice = isUntrusted((error.cause as NodeJS.ErrnoException | undefined)?.code) ? `; ${UNTRUSTED}` : "";
     return new BucketFailure(connectionText(error.message) + advice, undefined, error);
   }
@@ -85,7 +85,7 @@ export function explained(error: unknown, bucket: string, settings: Settings, so
   return new BucketFailure(`${reason} (${location})${advice === undefined ? "" : `; ${advice}`}`, status, error);
 }
 
-/** Without the places in the sources of OpenSSL and of the SDK that it names, and without flags of Node.js. */
+/** Removes source locations of OpenSSL and the SDK, and hints about Node.js flags, from a message. */
 const connectionText = (message: string): string =>
   message
     .replace(/^@smithy\S* - /, "")

@@ -26,7 +26,7 @@ const whole = async (length: number): Promise<Buffer> => buffer(bytes(length));
 
 describe("an S3 object", () => {
   test("is uploaded in one request if small and in parts if large, and can be read back", async () => {
-    // As buckets with Object Lock do.
+    // Buckets with Object Lock require a checksum on every upload.
     bucket.isLocked = true;
     for (const [length, requests] of [
       [5, 1],

@@ -8,16 +8,18 @@ import { download, downloadEnd } from "./download.ts";
 import { BucketFailure } from "./failure.ts";
 import { upload } from "./upload.ts";
 
-/** Where many small objects follow each other, who writes them tries again itself, and tells meanwhile how far it is. */
+/** Timeouts for the frequent small objects of a shipper are short, because it retries and reports its own lag. */
 const SMALL_OBJECT: Timeouts = { silenceMs: 30_000, retryMs: 20_000 };
-/** Wider than Amazon's current rules: other services, and old Amazon buckets, allow underscores, capitals and long names. */
+/**
+ * This is laxer than Amazon's rules, because other services and old buckets allow underscores, capitals and long names.
+ */
 const LOCATION = /^s3:\/\/([A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9])(?:\/+(.*))?$/;
 
 /**
- * An object of a bucket of Amazon S3 or whatever speaks its protocol. A large one is uploaded in parts and appears once the
- * last one is there.
+ * An object in Amazon S3 or an S3-compatible service. A large object is uploaded in parts, and becomes visible when the
+ * upload completes.
  *
- * @param env - the variables that the tools of AWS know
+ * @param env - the standard AWS variables
  * @throws ConcordError `CONCORD_USAGE`
  */
 export async function s3Location(name: string, env: Environment): Promise<BackupLocation> {
@@ -26,7 +28,7 @@ export async function s3Location(name: string, env: Environment): Promise<Backup
   return objectLocation(bucket, name, key);
 }
 
-/** Objects whose names begin in the same way. @param name - with a slash at its end */
+/** The objects under a common prefix. @param name - must end with a slash */
 export async function s3Folder(name: string, env: Environment): Promise<Folder> {
   const { bucket, key: prefix } = await bucketOf(name, env);
   return {
@@ -92,7 +94,7 @@ async function list(bucket: Bucket, prefix: string): Promise<string[]> {
   return names;
 }
 
-/** Says what failed, when it was the bucket. */
+/** Adds the failed operation to S3 errors, and passes other errors through. */
 async function guarded<T>(what: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();

@@ -7,29 +7,29 @@ type Failure = Parameters<Strategy["refreshRetryTokenForRetry"]>[1];
 
 const PAUSE_MS = 200;
 const PAUSE_MAX_MS = 20_000;
-/** For an address that never answered: it is more likely wrong than busy, and somebody waits for the reason. */
+/** The retry limit for an endpoint that has never responded, which is more likely misconfigured than busy. */
 const FIRST_RESPONSE_MS = 5_000;
 
 interface Attempt extends Token {
-  /** Of the first attempt. */
+  /** The time of the first attempt. */
   readonly startedMs: number;
 }
 
-/** Whether a service has ever answered, known to all clients of a bucket. */
+/** Records whether the service has ever responded. All clients of a bucket share it. */
 export interface Contact {
   hasSentResponse: boolean;
 }
 
 /**
- * Tries a request again for some time, after pauses that double and are never quite the same: a service that asks for less gets
- * less, and many clients do not come back at once.
+ * Retries a request for a limited time with exponential backoff and jitter, so that a throttling service gets less load
+ * and clients do not retry in lockstep.
  */
 export class Retries implements Strategy {
   readonly #limitMs: number;
   readonly #contact: Contact;
   readonly #now: () => number;
 
-  /** @param limitMs - after the first attempt; the last one may begin by then */
+  /** @param limitMs - the time after the first attempt by which the last one must start */
   constructor(limitMs: number, contact: Contact, now: () => number = Date.now) {
     this.#limitMs = limitMs;
     this.#contact = contact;
@@ -40,7 +40,7 @@ export class Retries implements Strategy {
     return Promise.resolve(attempt(0, 0, this.#now()));
   }
 
-  /** Rejects when the failure is final. */
+  /** Rejects if the request must not be retried. */
   refreshRetryTokenForRetry(token: Token, failure: Failure): Promise<Attempt> {
     const { startedMs } = token as Attempt;
     const count = token.getRetryCount();
@@ -66,9 +66,9 @@ const attempt = (count: number, delayMs: number, startedMs: number): Attempt => 
   startedMs,
 });
 
-/** Whether the same request may well succeed later. */
+/** Whether a retry of the same request may succeed. */
 function isPassing({ errorType }: Failure, status: number | undefined): boolean {
   if (errorType === "THROTTLING" || errorType === "TRANSIENT") return true;
-  // Gateways have numbers of their own above 500. 501 says that the service does not know the request.
+  // Gateways use their own status codes above 500. A 501 means that the service does not support the request.
   return status === 408 || (status !== undefined && status >= 500 && status !== 501);
 }

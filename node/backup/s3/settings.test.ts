@@ -11,7 +11,7 @@ let restore: () => void;
 beforeEach(() => (restore = awsVariables({})));
 afterEach(() => restore());
 
-/** Where the request for `key` of the bucket `backups` would go. Nothing is sent. */
+/** Returns the URL that a request for `key` in the bucket `backups` would use, without sending it. */
 async function addressOf(env: Environment, change = (settings: Settings) => settings): Promise<string> {
   const requests: string[] = [];
   const client = new S3Client({
@@ -39,7 +39,7 @@ test("sends requests to the region's host or to the configured endpoint", async 
     [{ AWS_ENDPOINT_URL: "https://proxy.example/s3" }, "https://proxy.example/s3/backups/key"],
     [{ AWS_ENDPOINT_URL: "http://other", AWS_ENDPOINT_URL_S3: "http://minio" }, "http://minio/backups/key"],
     [{ AWS_ENDPOINT_URL: "http://minio", AWS_ENDPOINT_URL_S3: "" }, "http://minio/backups/key"],
-    // A host that begins as the bucket is called is no address of the bucket, but at Amazon.
+    // A host that starts with the bucket's name counts as the bucket's own address only at Amazon.
     [{ AWS_ENDPOINT_URL: "http://backups.storage.svc:9000" }, "http://backups.storage.svc:9000/backups/key"],
     [
       { AWS_ENDPOINT_URL: "https://backups.s3.eu-west-1.amazonaws.com", AWS_REGION: "eu-west-1" },

@@ -3,14 +3,14 @@ import { loadConfig } from "@smithy/core/config";
 import { ConcordError } from "../../contract/errors.ts";
 import type { Environment } from "./credentials.ts";
 
-/** Where the requests for a bucket go. */
+/** The addressing of a bucket's requests. */
 export interface Settings {
   readonly region: string;
-  /** Undefined: Amazon's, of the region. */
+  /** Undefined selects Amazon's endpoint for the region. */
   readonly endpoint: string | undefined;
-  /** The bucket stands in the path of a URL, not in its host. */
+  /** Whether the bucket name is in the URL's path instead of its host. */
   readonly pathStyle: boolean;
-  /** `AWS_ENDPOINT_URL` names the bucket too. */
+  /** Whether the host in `AWS_ENDPOINT_URL` includes the bucket name. */
   readonly isEndpointOfBucket: boolean;
 }
 
@@ -18,9 +18,9 @@ const REGION_DEFAULT = "us-east-1";
 const BUCKET_AT_AMAZON = /^([a-z0-9][a-z0-9.-]*)\.(s3[.-][a-z0-9.-]*amazonaws\.com(?:\.cn)?)$/;
 
 /**
- * The variables of AWS's own tools, then the profile.
+ * Reads the settings from the standard AWS variables, and then from the profile.
  *
- * @throws ConcordError `CONCORD_USAGE` when the endpoint is no URL
+ * @throws ConcordError `CONCORD_USAGE` if the endpoint is not a URL.
  */
 export async function settingsOf(bucket: string, env: Environment): Promise<Settings> {
   const given = (...names: readonly string[]): string | undefined => {
@@ -43,14 +43,14 @@ export async function settingsOf(bucket: string, env: Environment): Promise<Sett
   return { ...settings, endpoint: url.href.replace(/\/+$/, ""), pathStyle: true };
 }
 
-/** The same for the SDK, which knows Amazon's addresses in all its partitions. */
+/** Converts the settings for the SDK, which knows Amazon's endpoints in all partitions. */
 export const addressing = ({ region, endpoint, pathStyle }: Settings) => ({
   region,
   ...(endpoint === undefined ? {} : { endpoint }),
   forcePathStyle: pathStyle,
 });
 
-/** Where a request has to go instead, when the answer tells that. Undefined: nowhere else. */
+/** Returns new settings if the response names another region or addressing style, and otherwise undefined. */
 export function corrected(settings: Settings, error: unknown): Settings | undefined {
   const { name, Region, $metadata, $response } = error as {
     readonly name?: string;
@@ -62,7 +62,7 @@ export function corrected(settings: Settings, error: unknown): Settings | undefi
   const isElsewhere = [301, 307, 400].includes($metadata?.httpStatusCode ?? 0);
   if (isElsewhere && typeof region === "string" && region !== "" && region !== settings.region)
     return { ...settings, region };
-  // Alibaba Cloud and Tencent Cloud.
+  // Alibaba Cloud and Tencent Cloud reject path-style requests with these codes.
   if (settings.pathStyle && /^(SecondLevelDomainForbidden|PathStyleDomainForbidden)$/.test(name ?? ""))
     return { ...settings, pathStyle: false };
   return undefined;

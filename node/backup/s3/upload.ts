@@ -13,31 +13,31 @@ import type { Bucket, Timeouts } from "./bucket.ts";
 import type { Condition, GuardedObject } from "./conditional.ts";
 import { BucketFailure } from "./failure.ts";
 
-/** A bucket takes 10 000 parts: enough for the largest store. */
+/** S3 allows 10,000 parts, which at this size is enough for the largest store. */
 const PART_BYTES = 16 << 20;
 const CONTENT_TYPE = "application/octet-stream";
-/** To put the parts together takes some services minutes, in which they say nothing. */
+/** Some services take minutes to assemble the parts, and send nothing in that time. */
 const COMPLETION: Timeouts = { silenceMs: 900_000, retryMs: 900_000 };
-/** No upload takes so long: who began it has ended. */
+/** An upload of this age was abandoned, because none takes that long. */
 const ABANDONED_MS = 86_400_000;
-/** A folder that only backups of one cluster are in: it has the cluster's id. */
+/** Matches a folder that is named after a cluster id, and so holds only that cluster's backups. */
 const CLUSTER_FOLDER = /^(?:.*\/)?[0-9a-f]{16}\//;
 
 export interface UploadOptions {
   /** Timeouts for an object that fits into one request. */
   readonly small: Timeouts | undefined;
-  /** Undefined replaces whatever has the key. */
+  /** If undefined, the upload overwrites any existing object. */
   readonly existing: GuardedObject | undefined;
 }
 
-/** Writes an object that appears once all of it is there. */
+/** Uploads an object atomically: it becomes visible only when it is complete. */
 export async function upload(
   bucket: Bucket,
   key: string,
   bytes: AsyncIterable<Uint8Array>,
   { small, existing }: UploadOptions,
 ): Promise<void> {
-  // An early check spares an upload that would be rejected at its end.
+  // An early check avoids an upload that would be rejected on completion.
   await existing?.check();
   const parts = partsOf(bytes);
   const first = await parts.next();
@@ -77,7 +77,7 @@ async function uploadParts(
     };
     await (existing?.write(finish) ?? finish({}));
   } catch (error) {
-    // What stays of an upload that nobody ends costs money.
+    // The parts of an unfinished upload are billed until it is aborted.
     await bucket.send(new AbortMultipartUploadCommand(id)).catch(() => undefined);
     throw error;
   }
@@ -92,7 +92,7 @@ async function complete(
   try {
     await bucket.send(command, COMPLETION);
   } catch (error) {
-    // A retry after a lost response finds that the upload is gone, or that the key is taken: the upload became the object.
+    // If the response was lost, the retry finds the upload gone or the key taken, although the upload succeeded.
     if (!(error instanceof BucketFailure && error.isRetried && [404, 412].includes(error.status ?? 0))) throw error;
     // Another cluster's backup may have the same size.
     if ((await existing?.check())?.denial !== undefined) throw error;
@@ -102,7 +102,7 @@ async function complete(
   }
 }
 
-/** Ends uploads that a process left when it was killed: of this very object, or in a folder that has nothing but backups. */
+/** Aborts uploads left by killed processes, either of this object or in a folder that holds only backups. */
 async function endAbandoned(bucket: Bucket, key: string): Promise<void> {
   const Prefix = CLUSTER_FOLDER.exec(key)?.[0] ?? key;
   try {
@@ -113,18 +113,18 @@ async function endAbandoned(bucket: Bucket, key: string): Promise<void> {
       await bucket.send(new AbortMultipartUploadCommand({ Bucket: bucket.name, Key, UploadId }));
     }
   } catch {
-    // Not every key may list them, and not every service can.
+    // This is best effort: the credentials may lack the permission, or the service the feature.
   }
 }
 
-/** With the checksum that every service knows, and that buckets with Object Lock ask for. */
+/** Adds an MD5 checksum, which every service supports and buckets with Object Lock require. */
 function checked(bytes: Uint8Array): { readonly Body: Uint8Array; readonly ContentMD5: string } {
   return { Body: bytes, ContentMD5: createHash("md5").update(bytes).digest("base64") };
 }
 
 /**
- * The same bytes in pieces of `PART_BYTES`; the last one is shorter, and there is at least one. The first buffer grows
- * on demand, because allocating a whole part for each small object causes frequent full garbage collections.
+ * Splits the bytes into at least one part of `PART_BYTES`; the last may be shorter. The first buffer grows on demand,
+ * because allocating a full part for each small object causes frequent full garbage collections.
  */
 async function* partsOf(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array<ArrayBuffer>> {
   let part = new Uint8Array(0);

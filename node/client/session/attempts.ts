@@ -5,7 +5,7 @@ import { isRejection } from "../rejections.ts";
 import type { Deadline } from "./deadline.ts";
 import type { WriteSession } from "./write-session.ts";
 
-/** After them the same request may be sent again, here or elsewhere: it certainly was not carried out. */
+/** After these errors the request was certainly not applied, so it can be retried at any member. */
 export const AGAIN: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_NO_LEADER",
   "CONCORD_NOT_LEADER",
@@ -14,10 +14,10 @@ export const AGAIN: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_UNHEALTHY",
   "CONCORD_TOO_MANY_REQUESTS",
   "CONCORD_TOO_MANY_LOGINS",
-  // The member gave up before the client does.
+  // The member's timeout expired before the client's.
   "CONCORD_TIMEOUT",
 ]);
-/** So, but at another member. */
+/** After these errors the request can be retried, but only at another member. */
 export const ELSEWHERE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_STOPPED",
   "CONCORD_WAITING",
@@ -26,15 +26,15 @@ export const ELSEWHERE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_UNREACHABLE",
 ]);
 
-/** What is known of a request that may be sent more than once. */
+/** Tracks the outcome of a request across its retries. */
 export class Attempts implements Disposable {
   readonly #request: SessionRequest;
   readonly #settings: RequestSettings;
   readonly #sessionOf: () => WriteSession;
-  /** A write without a key of its caller's: it has a number in a session from its first attempt on. */
+  /** A write without an idempotency key gets a sequence number in a write session at its first attempt. */
   #isNumbered: boolean;
   #number: { readonly session: WriteSession; readonly sequence: number } | undefined;
-  /** Sent, and not answered. */
+  /** Whether an attempt was sent and has no response yet. */
   #open = false;
   #uncertain: ConcordError | undefined;
   /** The number of restores that the client had followed at the previous attempt. */
@@ -47,7 +47,7 @@ export class Attempts implements Disposable {
     this.#isNumbered = settings.idempotencyKey === undefined && takesKey(request);
   }
 
-  /** Whether carrying it out twice is as good as once. */
+  /** Whether the request is safe to send twice. */
   get repeatable(): boolean {
     return this.#isNumbered || this.#settings.idempotencyKey !== undefined || !takesKey(this.#request);
   }
@@ -79,7 +79,7 @@ export class Attempts implements Disposable {
     return { level, minRevision, maxStalenessMs, valueBytesMax, idempotencyKey, sessionWrite, timeoutMs, compress };
   }
 
-  /** The connection ended without an answer. @returns whether it may be sent again. */
+  /** Records that the connection closed without a response. @returns whether the request may be retried */
   lost(reason: ConcordError): boolean {
     if (!this.#open) return true;
     this.#uncertain = reason;
@@ -88,17 +88,17 @@ export class Attempts implements Disposable {
 
   refused(error: ConcordError): void {
     this.#open = false;
-    // That a row does not fit is recorded under the number or key, so an earlier attempt can no longer be applied.
+    // A failed `where` is recorded under the number or key, so an earlier attempt can no longer be applied.
     if (error.code === "CONCORD_CONDITION_FAILED" && ["putWhere", "merge"].includes(this.#request.type))
       this.#uncertain = undefined;
     if (error.outcome === "unknown") this.#uncertain = error;
-    // It was certainly not done: while it waits, its number would hold up those behind it.
+    // The write was certainly not applied. Keeping its number until the retry would hold up later writes.
     else if (this.#uncertain === undefined) this.#endNumber();
   }
 
   /**
-   * When there is no room for another session, a write goes without: its client did not ask for one. What becomes of it
-   * when its connection ends is unknown then.
+   * If the session table is full, the write is sent without deduplication, since the caller did not request it. If the
+   * connection then drops, the outcome is unknown.
    */
   goesWithoutNumber(error: ConcordError): boolean {
     if (error.code !== "CONCORD_IDEMPOTENCY_FULL" || !this.#isNumbered || this.#uncertain !== undefined) return false;
@@ -106,10 +106,10 @@ export class Attempts implements Disposable {
     return true;
   }
 
-  /** What to tell of the request as a whole. */
+  /** Returns the error to report for the request, taking all attempts into account. */
   failure(error: unknown): unknown {
     if (!ConcordError.is(error) || isRead(this.#request)) return error;
-    // One attempt may have been carried out, whatever the last one says; or the last one was sent, and has no answer.
+    // The outcome is unknown if an earlier attempt may have been applied, or if the last one has no response.
     if (error.outcome === "unknown" || (this.#uncertain === undefined && !this.#open)) return error;
     const unknown = `No response to the ${this.#request.type} request; it may have been applied`;
     const message =
@@ -128,8 +128,8 @@ export class Attempts implements Disposable {
 }
 
 /**
- * Writes that are done again when they are sent again. A renewal and a lock on a lease are as good twice as once, and
- * so are a delete with a `where` and a revert, which test the rows anew.
+ * Whether a request is a write that is not idempotent. Renewals and locks on a lease are idempotent, and so are a
+ * delete with a `where` and a revert, which evaluate the keys again.
  */
 function takesKey(request: SessionRequest): boolean {
   switch (request.type) {
@@ -156,7 +156,7 @@ function writes(operation: Operation): boolean {
   return operation.type !== "range";
 }
 
-/** Nothing is left of it when nobody heard the answer. A lock or a lead that was not heard of ends with its lease. */
+/** Whether a lost response leaves no lasting effect. An unnoticed lock or leadership expires with its lease. */
 function isRead(request: SessionRequest): boolean {
   return !takesKey(request) && !["leaseKeepAlive", "unlock", "resign", "deleteWhere", "revert"].includes(request.type);
 }

@@ -2,7 +2,7 @@ import type { ClientTls } from "../client-tls.ts";
 import type { TokenSource } from "../credentials.ts";
 import type { Timeouts } from "./member-connection.ts";
 
-/** How Node.js reaches a member. */
+/** The settings for connecting to a member from Node.js. */
 export interface ConnectionSettings extends Timeouts {
   readonly tls: ClientTls | undefined;
   readonly tokens?: TokenSource | undefined;

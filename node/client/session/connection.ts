@@ -33,7 +33,7 @@ interface HeldRequest {
   readonly resolve: (outcome: RequestOutcome) => void;
 }
 
-/** Requests of one turn go into one frame up to about this size. */
+/** Requests made in the same tick are batched into frames of about this size. */
 const BATCH_BYTES = 128 * 1024;
 /** Most requests are shorter than this, so the buffer of a frame rarely has to grow. */
 const RECORD_BYTES = 512;
@@ -45,7 +45,7 @@ export class SessionConnection implements MemberConnection {
   readonly #welcome: Welcome;
   readonly #socket: Socket;
   readonly #requests = new InFlight<number, (outcome: RequestOutcome) => void>();
-  /** Beyond what the member takes at a time. */
+  /** Requests that wait because the member's limit on requests in flight is reached. */
   readonly #held: HeldRequest[] = [];
   readonly #watches = new Map<number, WatchListener>();
   readonly #silence: ReturnType<typeof setInterval>;
@@ -67,11 +67,11 @@ export class SessionConnection implements MemberConnection {
   }
 
   /**
-   * Says hello on a new socket, and waits for the welcome.
+   * Opens a socket, sends `hello` and waits for `welcome`.
    *
-   * @param url - `http(s)://host:port` of a member's client address.
-   * @param token - for sockets whose handshake cannot carry it
-   * @throws ConcordError `CONCORD_UNREACHABLE`, or what the member refuses the session with.
+   * @param url - the member's client URL, `http(s)://host:port`
+   * @param token - for sockets whose handshake cannot carry the token
+   * @throws ConcordError `CONCORD_UNREACHABLE`, or the error with which the member rejects the session.
    */
   static open(url: string, dial: Dial, gracePeriod: Timeouts, token?: string): Promise<SessionConnection> {
     return new Promise((resolve, reject) => {
@@ -147,7 +147,7 @@ export class SessionConnection implements MemberConnection {
     return { id, outcome };
   }
 
-  /** As many as the member takes. */
+  /** Sends waiting requests, up to the member's limit. */
   #sendHeld(): void {
     while (this.#requests.size < this.#welcome.limits.requestsMax) {
       const held = this.#held.shift();
@@ -191,7 +191,7 @@ export class SessionConnection implements MemberConnection {
     return this.#nextId;
   }
 
-  /** What is said in one turn goes into one frame. */
+  /** Queues a message. Messages queued in the same tick are sent together. */
   #send(message: ClientMessage): void {
     if (this.#reason !== undefined) return;
     this.#outbox.push(message);
@@ -225,7 +225,7 @@ export class SessionConnection implements MemberConnection {
     if (records > 0 && this.#reason === undefined) this.#socket.send(writer.finish());
   }
 
-  /** A message that has no form on the wire is refused here, as the member would do it. */
+  /** Rejects a message that cannot be encoded, in the same way as the member would. */
   #reject(id: number, error: unknown): void {
     const known = ConcordError.is(error)
       ? error
@@ -253,7 +253,7 @@ export class SessionConnection implements MemberConnection {
     listener?.(message);
   }
 
-  /** What was sent has its answer here; everything else is for another member. */
+  /** Drains the session: requests in flight get their responses here, and all others go to another member. */
   #leave(): void {
     this.#leaving = true;
     this.#sendHeld();

@@ -3,7 +3,7 @@ import { StallTolerantTimeout } from "../stall-tolerant-timeout.ts";
 
 /** Limits consecutive waits by one timeout and one abort signal. It supports one wait at a time. */
 export class Deadline implements Disposable {
-  /** Undefined for a wait without an end. */
+  /** Undefined if there is no time limit. */
   readonly #timeout: StallTolerantTimeout | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = (): void => {
@@ -21,17 +21,17 @@ export class Deadline implements Disposable {
     else signal?.addEventListener("abort", this.#onAbort, { once: true });
   }
 
-  /** Why it is over, when it is. */
+  /** The timeout or cancellation error, once the deadline has expired. */
   get error(): ConcordError | undefined {
     return this.#error;
   }
 
-  /** Whole milliseconds; 0 when it is over. */
+  /** The remaining time, rounded up to milliseconds; 0 once the deadline has expired. */
   get leftMs(): number {
     return this.#signal?.aborted === true ? 0 : Math.ceil(this.#timeout?.leftMs ?? Infinity);
   }
 
-  /** @throws ConcordError `CONCORD_TIMEOUT`, `CONCORD_CANCELLED` when the deadline comes first. */
+  /** @throws ConcordError `CONCORD_TIMEOUT` or `CONCORD_CANCELLED` if the deadline expires first. */
   race<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#interrupt = reject;
@@ -50,7 +50,7 @@ export class Deadline implements Disposable {
     }
   }
 
-  /** Resolves when it has come. */
+  /** Resolves when the deadline expires. */
   async over(): Promise<void> {
     if (this.#error === undefined) await new Promise((resolve) => (this.#interrupt = resolve));
     this[Symbol.dispose]();

@@ -3,19 +3,19 @@ import { keyValue } from "../../contract/rest-row.ts";
 import type { WatchChange, WatchChanges, WatchCompacted, WatchProgress } from "../../contract/rest.ts";
 import type { Change } from "../../contract/wire/types.ts";
 
-/** What a watch over Server-Sent Events tells. */
+/** A message of a watch over Server-Sent Events. */
 export type EventMessage =
   | { readonly type: "changes"; readonly revision: number; readonly changes: readonly Change[] }
   | { readonly type: "progress"; readonly revision: number; readonly unread?: number }
   | { readonly type: "compacted"; readonly compactRevision: number };
 
-/** Longest message: all changes of one txn, with the rows before them. */
+/** The longest message, which holds all changes of one txn and their previous values. */
 const MESSAGE_LENGTH_MAX = 256 * 1024 * 1024;
 
 /**
- * The messages of a stream of events. The door sends each with its name and one line of data; comments are passed over.
+ * Parses an event stream. The server sends each event with a name and one line of data. Comments are skipped.
  *
- * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE`, and whatever ends the stream too early.
+ * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE`, or the error that interrupts the stream.
  */
 export async function* eventMessages(body: AsyncIterable<Uint8Array>): AsyncGenerator<EventMessage, undefined> {
   const decoder = new TextDecoder("utf-8", { fatal: true });
@@ -30,7 +30,7 @@ export async function* eventMessages(body: AsyncIterable<Uint8Array>): AsyncGene
         "CONCORD_REQUEST_TOO_LARGE",
         `A watch message is longer than ${MESSAGE_LENGTH_MAX} characters`,
       );
-    // Joined only when something can end in it: a large message comes in many pieces.
+    // A large message arrives in many pieces, so they are joined only when a piece may complete it.
     if (!text.includes("\n")) continue;
     const blocks = pieces.join("").split("\n\n");
     const rest = blocks.pop() ?? "";
@@ -39,7 +39,7 @@ export async function* eventMessages(body: AsyncIterable<Uint8Array>): AsyncGene
     for (const block of blocks) {
       const data = /^data: (.*)$/m.exec(block)?.[1];
       const event = /^event: (.*)$/m.exec(block)?.[1] ?? "";
-      // The watch is resumed as after any other end: with a new token, or to get the refusal as the answer.
+      // The watch then resumes as usual. It either succeeds with a new token or gets the rejection as its response.
       if (event === "refused") return undefined;
       if (data !== undefined) yield messageOf(event, JSON.parse(data));
     }

@@ -13,27 +13,27 @@ import { WriteSession } from "./write-session.ts";
 export interface LinkOptions {
   /** Opens a connection with the member at this URL. @throws ConcordError */
   readonly open: (url: string) => Promise<MemberConnection>;
-  /** `http(s)://host:port` of members, in any order: any of them can do everything. */
+  /** The members' URLs in any order. Every member can serve every request. */
   readonly endpoints: readonly string[];
   readonly timeoutMs: number;
-  /** A member at which nothing that needs the others was done for as long is left: it hangs, or is cut off from them. */
+  /** The client leaves a member that completes no quorum request for this long, as it is hung or partitioned. */
   readonly gracePeriodMs: number;
-  /** Longest pause between two attempts to find a member. */
+  /** The maximum delay between attempts. */
   readonly backoffMaxMs: number;
-  /** From 0 up to 1. */
+  /** Returns a number in [0, 1). */
   readonly random: () => number;
 }
 
 const BACKOFF_MS = 25;
 const CLUSTER_POLL_MS = 250;
-/** What a retry is given at least for its answer; of a short timeout, a fifth. */
+/** The minimum time that a retry needs for its response, capped at a fifth of a short timeout. */
 const RESPONSE_MS = 250;
-/** Longest that a member works on a request. */
+/** The maximum time that a member spends on a request. */
 const REQUEST_TIMEOUT_MAX_MS = 60_000;
 
 /**
- * The session of a client with a cluster: one connection at a time, to whichever member answers. What may be sent again
- * without harm is sent again until its time is over: reads, and writes that have a number or a key.
+ * Connects a client to a cluster through one member at a time. Requests that are safe to retry are retried until their
+ * timeout: reads, and writes with a sequence number or an idempotency key.
  */
 export class SessionLink {
   readonly cluster = new ClusterIdentity();
@@ -44,10 +44,10 @@ export class SessionLink {
   #next: number;
   /** Usually one. A write that waits a long time does not block later ones: they use another session. */
   readonly #writeSessions: WriteSession[] = [];
-  /** When something was last done that needs more than one member, and since when it is tried in vain. */
+  /** The time of the last successful quorum request, and the time since which such requests have been failing. */
   #doneAt = 0;
   #stuckSince: number | undefined;
-  /** Why no member could be reached, while that is so. */
+  /** The last connection error, while no member is reachable. */
   #lastFailure: ConcordError | undefined;
   #closed: ConcordError | undefined;
   readonly #stop = new AbortController();
@@ -57,7 +57,7 @@ export class SessionLink {
     this.#next = Math.floor(options.random() * options.endpoints.length);
   }
 
-  /** Resolves with the member's answer. @throws ConcordError */
+  /** Resolves with the member's response. @throws ConcordError */
   async request(request: SessionRequest, options: BackendOptions): Promise<ResponseMessage> {
     const { signal, timeoutMs = this.#options.timeoutMs } = options;
     using deadline = new Deadline(timeoutMs, signal);
@@ -66,7 +66,7 @@ export class SessionLink {
     for (let failures = 0; ; failures += 1) {
       if (failures > 0) await this.#pause(deadline, failures, attempts, last);
       const connection = await (this.current ?? this.#connection(deadline, attempts, last));
-      // A retry that the deadline cuts off would turn a write that has certainly failed into one of unknown outcome.
+      // A retry that is interrupted by the deadline would turn a certain failure into an unknown outcome.
       while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < Math.min(RESPONSE_MS, timeoutMs / 5))
         await this.#pause(deadline, 0, attempts, last);
       attempts.check(deadline, this.cluster.restores);
@@ -101,9 +101,9 @@ export class SessionLink {
       last = error;
       attempts.refused(error);
       if (error.outcome === "unknown" && attempts.repeatable) continue;
-      // The member ends a session whose credential is gone. Opening the next one shows whether the client has another.
+      // A member closes a session whose credential was revoked. Reconnecting shows whether the client has another.
       if (isRejection(error.code) && !connection.open) continue;
-      // It waited for the founding itself, and would answer too late another time: whom it waits for is worth more.
+      // The member already waited for bootstrap, and a retry would time out. This error names the missing members.
       if (error.code === "CONCORD_FOUNDING" && deadline.leftMs < performance.now() - sentAt)
         throw attempts.failure(error);
       if (attempts.goesWithoutNumber(error)) failures -= 1;
@@ -113,7 +113,7 @@ export class SessionLink {
     }
   }
 
-  /** A connection that works, however long it takes. @throws ConcordError when the link is closed. */
+  /** Waits for a working connection. @throws ConcordError if the deadline expires or the link is closed. */
   async connection(deadline: Deadline): Promise<MemberConnection> {
     if (this.#closed !== undefined) throw this.#closed;
     if (this.#current?.open === true) return this.#current;
@@ -125,19 +125,19 @@ export class SessionLink {
     }
   }
 
-  /** One that works, after each member was asked once at most. @throws ConcordError what the last one said. */
+  /** Opens the first connection, trying each member at most once. @throws ConcordError from the last member. */
   first(): Promise<MemberConnection> {
     return (this.#dialing ??= this.#dial());
   }
 
-  /** The connection that there is, for what must not overtake anything. */
+  /** The open connection, if any. Using it synchronously keeps requests in order. */
   get current(): MemberConnection | undefined {
     return this.#current?.open === true ? this.#current : undefined;
   }
 
-  /** This member is of no use now: the next attempt goes to another one. */
+  /** Abandons a member, so that the next attempt goes to another one. */
   leave(connection: MemberConnection, reason: ConcordError): void {
-    // One that takes nothing new ends by itself, when what was sent before has its answer.
+    // A draining connection closes itself once its requests in flight have completed.
     if (connection.open) connection.close(reason);
   }
 
@@ -157,7 +157,7 @@ export class SessionLink {
     this.#current?.close(this.#closed);
   }
 
-  /** @param last - what a member refused this very request with */
+  /** @param last - the error of this request's previous attempt */
   async #connection(deadline: Deadline, attempts: Attempts, last: ConcordError | undefined): Promise<MemberConnection> {
     try {
       return await this.connection(deadline);
@@ -181,7 +181,7 @@ export class SessionLink {
     }
   }
 
-  /** Tries one member after the other for as long as somebody waits for it. */
+  /** Tries the members in turn for as long as a request is waiting. */
   async #dial(): Promise<MemberConnection> {
     const { endpoints } = this.#options;
     try {
@@ -198,7 +198,7 @@ export class SessionLink {
         } catch (error) {
           if (!ConcordError.is(error) || isAuthenticationFailure(error.code)) throw error;
           this.#lastFailure = error;
-          // The first round asks each member once, without a pause between; a refusal that would stay ends it.
+          // The first round tries each member without a delay. After it, an error that is not retryable is final.
           const isLastOfRound = attempt + 1 >= endpoints.length;
           if (isLastOfRound && (!error.retryable || this.#waiting === 0)) throw error;
           if (isLastOfRound) await new Deadline(this.#backoffMs(attempt), this.#stop.signal).over();
@@ -243,7 +243,7 @@ export class SessionLink {
   }
 }
 
-/** What kept a request from being done says more than that its time is over. */
+/** Replaces a timeout with the error that caused it, which is more informative. */
 function reasonOf(error: unknown, last: ConcordError | undefined): unknown {
   return ConcordError.is(error) && error.code === "CONCORD_TIMEOUT" ? (last ?? error) : error;
 }

@@ -9,55 +9,55 @@ import type {
   WatchRequest,
 } from "../../contract/wire/types.ts";
 
-/** How a client reaches the members: over a WebSocket each, or with requests of HTTP/1.1. */
+/** How a client talks to members: over a WebSocket (`session`), or with HTTP/1.1 requests (`rest`). */
 export type Transport = "session" | "rest";
 
 export interface Timeouts {
-  /** For the member to answer at all. */
+  /** The time allowed for a member's first response. */
   readonly connectTimeoutMs: number;
-  /** A connection on which nothing comes for as long is given up; members say something every 15 s. */
+  /** A connection that is idle for this long is closed. Members send a heartbeat every 15 s. */
   readonly silenceMs: number;
 }
 
-/** Undefined: the connection ended first. */
+/** Undefined means that the connection closed before the response. */
 export type RequestOutcome = ResponseMessage | ErrorMessage | undefined;
 export type WatchMessage = Extract<
   ServerMessage,
   { readonly type: "watching" | "changes" | "progress" | "ended" | "error" }
 >;
-/** Told of every message of a watch; undefined when the connection ended, and then no more. */
+/** Receives each message of a watch, and finally undefined if the connection closes. */
 export type WatchListener = (message: WatchMessage | undefined) => void;
 
-/** One member, for as long as it answers. It ends once, and never comes back: see SessionLink. */
+/** A connection to one member. Once closed, it stays closed; `SessionLink` reconnects. */
 export interface MemberConnection {
   readonly url: string;
   readonly transport: Transport;
-  /** 16 hex digits; empty while the member belongs to none. */
+  /** 16 hex digits; empty until the member has joined a cluster. */
   readonly clusterId: string;
   readonly lineage?: Lineage | undefined;
   readonly open: boolean;
-  /** @param settings - asked for when the request is sent, which may be later. Undefined: nobody waits for it any more. */
+  /** @param settings - called when the request is sent, which may be later. It returns undefined to drop it. */
   request(
     request: SessionRequest,
     settings: () => RequestSettings | undefined,
   ): { readonly id: number; readonly outcome: Promise<RequestOutcome> };
-  /** Begins before any request that is made later. @returns its id. */
+  /** Starts a watch before any later request, and returns its id. */
   watch(watch: WatchRequest, listener: WatchListener): number;
-  /** Nobody waits any more for the answer to a request, or for the changes of a watch. */
+  /** Cancels a request or a watch. */
   cancel(id: number): void;
-  /** Ends it as from the other side. */
+  /** Closes the connection as if the member had dropped it. */
   close(reason: ConcordError): void;
 }
 
-/** The error that a member answered with. */
+/** Converts a member's error message. */
 export function errorOf({ code, message, revision, compactRevision }: ErrorMessage): ConcordError {
-  // Such a member can name only the number of what it does not know.
+  // An older member can report only the number of a field or kind that it does not support.
   const isOlder = code === "CONCORD_UNIMPLEMENTED" && /^(Field|\w+ of kind) \d+ /.test(message);
   const text = isOlder ? `The member is too old for this request; upgrade it (${message})` : message;
   return new ConcordError(code, text, { details: { revision, compactRevision } });
 }
 
-/** @param reason - in place of the message of the cause */
+/** @param reason - replaces the message of the cause */
 export function unreachable(url: string, cause: unknown, reason?: string): ConcordError {
   const text = reason ?? (cause instanceof Error ? cause.message : String(cause));
   return new ConcordError("CONCORD_UNREACHABLE", `${url} is not responding: ${text}`, { cause });

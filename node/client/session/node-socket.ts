@@ -10,29 +10,29 @@ import { SessionConnection } from "./connection.ts";
 import { unreachable } from "./member-connection.ts";
 import { closedError, type Dial } from "./socket.ts";
 
-/** Largest frame of a server: rows of 64 MiB, and what is around them. */
+/** The largest frame from a server: 64 MiB of keys and values, plus overhead. */
 const FRAME_BYTES_MAX = 256 * 1024 * 1024;
 const REJECTION_BYTES_MAX = 16 * 1024;
 
 /**
  * Opens a session from Node.js.
  *
- * @param url - `http(s)://host:port` of a member's client address.
- * @throws ConcordError `CONCORD_UNREACHABLE`, or what the member refuses the session with.
+ * @param url - the member's client URL, `http(s)://host:port`
+ * @throws ConcordError `CONCORD_UNREACHABLE`, or the error with which the member rejects the session.
  */
 export async function openSession(
   url: string,
   settings: ConnectionSettings,
   token?: string,
 ): Promise<SessionConnection> {
-  // Loaded when it is first needed: a member that serves never is a client.
+  // The module is loaded lazily, because a process that only serves never opens a session.
   const { WebSocket } = await import("ws");
   const tls = url.startsWith("https:") ? clientMaterial(settings.tls) : {};
   const socketPath = socketPathOf(url);
   const address = socketPath === undefined ? url.replace(/^http/, "ws") : "ws://localhost";
   const dial: Dial = (listener) => {
     const socket = new WebSocket(`${address}${SESSION_PATH}`, SUBPROTOCOL, {
-      // A WebSocket's own way to name such a socket ends at the first colon of its path.
+      // The `ws+unix:` scheme cannot express a socket path that contains a colon.
       ...(socketPath === undefined
         ? {}
         : { createConnection: () => process.getBuiltinModule("node:net").connect(socketPath) }),
@@ -56,7 +56,7 @@ export async function openSession(
   return SessionConnection.open(url, dial, settings);
 }
 
-/** What a member says in HTTP instead of opening the session. */
+/** Converts the HTTP response with which a server declined the WebSocket upgrade. */
 async function rejectionOf(
   url: string,
   response: NodeJS.ReadableStream & { readonly statusCode?: number | undefined },
@@ -68,21 +68,21 @@ async function rejectionOf(
       if (body.length > REJECTION_BYTES_MAX) break;
     }
   } catch {
-    // What came of it may be enough.
+    // The partial body may be enough.
   }
   const { statusCode: status = 0 } = response;
-  // Without a problem it is no Concord door: a proxy between, or another program on this port.
+  // A body that is not a Concord error comes from a proxy, or from another program on this port.
   return problemError(status, body, url) ?? new NoSession(url, status);
 }
 
-/** Something answered that knows no WebSockets; REST may reach the member behind it. */
+/** The server or proxy does not support WebSockets. REST may still reach the member. */
 class NoSession extends ConcordError {
   constructor(url: string, status: number) {
     super("CONCORD_UNREACHABLE", `${url} did not open a session: HTTP status ${status} instead of a WebSocket upgrade`);
   }
 }
 
-/** Whether a session was refused for being one, and not for who asks or how the member is. */
+/** Whether a session was rejected because it is a WebSocket, and not for credentials or the member's state. */
 export function isSessionRejected(error: unknown): boolean {
   return error instanceof NoSession || (ConcordError.is(error) && error.code === "CONCORD_UPGRADE_REQUIRED");
 }

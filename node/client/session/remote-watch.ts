@@ -7,9 +7,9 @@ import { Deadline } from "./deadline.ts";
 import type { SessionLink } from "./link.ts";
 import { errorOf, type MemberConnection, type WatchMessage } from "./member-connection.ts";
 
-/** Changes that wait for the program to take them; beyond it the watch is let go of, and taken up again later. */
+/** The limit on changes that the program has not consumed. Above it, the watch is suspended until they are. */
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024;
-/** Before a watch that ended is taken up again. */
+/** The delay before an interrupted watch resumes. */
 const RESUME_MS = 20;
 /** Delay before a watch that a limit has rejected tries again. */
 const LIMITED_MS = 250;
@@ -20,7 +20,7 @@ const LIMITED_MS = 250;
  */
 export class RemoteWatch implements BackendWatch {
   readonly started: Promise<number>;
-  /** Parts of a revision are put together here. */
+  /** This class reassembles fragmented revisions, so a batch is never partial. */
   readonly isPartial = false;
   onConnection?: (isConnected: boolean) => void;
   readonly #link: SessionLink;
@@ -30,9 +30,9 @@ export class RemoteWatch implements BackendWatch {
   #failed: (error: unknown) => void = () => undefined;
   #queue: (readonly Change[])[] = [];
   #queuedBytes = 0;
-  /** Part of a revision whose rest has not come. */
+  /** The changes received so far of a fragmented revision. */
   #partial: Change[] = [];
-  /** First revision that is still wanted; 0: the watch has not begun anywhere. */
+  /** The next revision to deliver, or 0 until the watch has started at some member. */
   #next: number;
   #id = 0;
   #connection: MemberConnection | undefined;
@@ -52,7 +52,7 @@ export class RemoteWatch implements BackendWatch {
       this.#failed = reject;
     });
     const { current } = link;
-    // At once where that is possible, so that no later request of the program overtakes it.
+    // The watch opens synchronously if possible, so that no later request overtakes it.
     if (current === undefined) this.#resume(0);
     else this.#open(current);
   }
@@ -85,7 +85,7 @@ export class RemoteWatch implements BackendWatch {
     this.#end(undefined);
   }
 
-  /** Ends for the program; what has come by then is still taken. */
+  /** Ends the watch. Changes that are already queued are still delivered. */
   #end(error: Error | undefined): void {
     if (this.#over) return;
     this.#over = true;
@@ -105,7 +105,7 @@ export class RemoteWatch implements BackendWatch {
       if (!this.#over) this.#open(connection);
     };
     find().catch((error: unknown) => {
-      // A closed client ends its watches as a closed store does.
+      // Closing a client ends its watches without an error, as closing an embedded store does.
       const stopped = ConcordError.is(error) && error.code === "CONCORD_STOPPED";
       this.#end(stopped ? undefined : error instanceof Error ? error : new Error(String(error)));
     });
@@ -115,7 +115,7 @@ export class RemoteWatch implements BackendWatch {
     this.#connection = connection;
     const request = { ...this.#request, startRevision: this.#next, fragment: true };
     const id = connection.watch(request, (message) => {
-      // What comes late of a watch that was left is not of this one.
+      // Late messages from a previous connection or watch id are ignored.
       if (!this.#over && this.#connection === connection && this.#id === id) this.#take(connection, message);
     });
     this.#id = id;

@@ -20,9 +20,9 @@ import { freshnessOf, replyOf, replyOfNothing } from "./rest-response.ts";
 import { blameOlderMember } from "./rest-older-member.ts";
 import { callOf, watchCallOf } from "./rest-request.ts";
 
-/** Requests at a time; further ones wait. */
+/** The maximum number of concurrent requests. Further ones wait. */
 const REQUESTS_MAX = 16;
-/** Rows of 64 MiB in JSON: in base64, and as text of which each byte may be an escape. */
+/** This allows for 64 MiB of keys and values in JSON, both as base64 and as text in which every byte is escaped. */
 const RESPONSE_BYTES_MAX = 512 * 1024 * 1024;
 
 /**
@@ -39,11 +39,11 @@ export class RestConnection implements MemberConnection {
   readonly #tls: ConnectionSettings["tls"];
   readonly #tokens: ConnectionSettings["tokens"];
   readonly #http: HttpConnection;
-  /** For what takes long: watches, and waits for a lock or a lead, have a connection of their own. */
+  /** Watches and waits for a lock or election run for a long time, so each gets its own socket. */
   #long: HttpConnection | undefined;
   readonly #running = new InFlight<number, AbortController>();
   readonly #listeners = new Map<number, WatchListener>();
-  /** Watches that have not begun; no later request overtakes them. */
+  /** Watches that are still starting. Later requests wait for them, so that they do not overtake them. */
   readonly #beginnings = new Set<Promise<void>>();
   #nextId = 0;
   #reason: ConcordError | undefined;
@@ -60,8 +60,8 @@ export class RestConnection implements MemberConnection {
   }
 
   /**
-   * @param url - `http(s)://host:port` of a member's client address.
-   * @throws ConcordError `CONCORD_UNREACHABLE`, or what the member refuses.
+   * @param url - the member's client URL, `http(s)://host:port`
+   * @throws ConcordError `CONCORD_UNREACHABLE`, or the error with which the member rejects the client.
    */
   static async open(url: string, settings: ConnectionSettings): Promise<RestConnection> {
     const http = new HttpConnection(url, { tls: settings.tls, connectionsMax: REQUESTS_MAX }, settings.tokens);
@@ -184,7 +184,7 @@ export class RestConnection implements MemberConnection {
       : { ...call, headers: { ...call.headers, [CLUSTER_ID_HEADER]: this.clusterId } };
   }
 
-  /** The member would end the connection while the request is still being sent, and its answer might not be heard. */
+  /** The member would close the connection during the upload, and its error response could be lost. */
   #isTooLarge({ body }: Call): boolean {
     if (typeof body === "string") return body.length > jsonBytesMax(this.#valueBytesMax);
     return body instanceof Uint8Array && body.length > this.#valueBytesMax;
@@ -200,12 +200,12 @@ export class RestConnection implements MemberConnection {
     return undefined;
   }
 
-  /** An answer of something between here and the member. */
+  /** Handles a response that came from a proxy instead of the member. */
   #strange(id: number, status: number): RequestOutcome {
     const message = `HTTP status ${status} from a proxy or server that is not Concord`;
     if (status === 429) return rejection(id, new ConcordError("CONCORD_TOO_MANY_REQUESTS", message));
     if (status < 500) return rejection(id, new ConcordError("CONCORD_INVALID_ARGUMENT", message));
-    // It says nothing about what became of the request behind it.
+    // A 5xx from a proxy does not show whether the member applied the request.
     this.#end(unreachable(this.url, new Error(message)));
     return undefined;
   }

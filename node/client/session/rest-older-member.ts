@@ -1,6 +1,6 @@
 import { ConcordError, type ErrorCode } from "../../contract/errors.ts";
 
-/** How a member refuses what it does not know. Release 0.1.0 has no code for that, only these sentences. */
+/** The messages with which a member rejects unknown features. Release 0.1.0 has no error code for this. */
 const UNKNOWN: Partial<Record<ErrorCode, RegExp>> = {
   CONCORD_NOT_FOUND: /^There is nothing at /,
   CONCORD_URI_TOO_LONG: /at most 8192 are allowed$/,

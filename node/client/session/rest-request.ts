@@ -11,8 +11,8 @@ import type { RequestSettings, SessionRequest, WatchRequest } from "../../contra
 type Query = Parameters<typeof queryOf>[0];
 
 /**
- * The request of the REST door that is the same command as this one: an idempotency key stands for the same write over a
- * session and over REST.
+ * Converts a session request to the REST request for the same command, so that an idempotency key identifies the same
+ * write over both transports.
  */
 export function callOf(request: SessionRequest, settings: RequestSettings): Call {
   const call = plainCallOf(request, settings);
@@ -109,7 +109,7 @@ function plainCallOf(request: SessionRequest, settings: RequestSettings): Call {
 
 function pageCallOf(request: RequestWithPages, settings: RequestSettings): Call {
   const { cursor: lastKey } = request;
-  /** @param revision - that all pages keep to */
+  /** @param revision - the revision that all pages read */
   const pageQuery = (revision: number, others: Query): string =>
     queryOf({
       ...whereQuery(request.where),
@@ -134,7 +134,7 @@ function pageCallOf(request: RequestWithPages, settings: RequestSettings): Call 
       return { method: "GET", path: `/api/v1/kv${query}` };
     }
     case "deleteWhere":
-      // Even an empty one is sent: without it, this would be a plain delete.
+      // An empty `where` is sent too, because without the parameter this would be a plain delete.
       return { method: "DELETE", path: `/api/v1/kv${pageQuery(0, { where: escapeBytes(request.where) })}` };
     case "diff": {
       const { fromRevision: from, toRevision: to, limit } = request;
@@ -209,12 +209,12 @@ function writeQuery({ compress }: RequestSettings): Query {
   return { compress: compress === undefined ? undefined : String(compress) };
 }
 
-/** Media types that say nothing to the door: it takes them for those that programs send unasked. */
+/** The REST API ignores these media types in a header, because HTTP clients send them by default. */
 const MUTE_TYPES = ["application/octet-stream", "application/x-www-form-urlencoded"];
 
 const fitsHeader = (contentType: string): boolean => isHeaderText(contentType) && !MUTE_TYPES.includes(contentType);
 
-/** Whether members of every release take it as a PUT. */
+/** Whether members of every release accept this put as a PUT request. */
 function isPlain({ previous, ignoreValue, ignoreLease, keepTtl, contentType }: PutOperation): boolean {
   const sayable = contentType === undefined || fitsHeader(contentType);
   return !previous && !ignoreValue && !ignoreLease && keepTtl !== true && sayable;

@@ -31,10 +31,10 @@ import type { Freshness, ReadLevel, SessionReply, SessionRequest } from "../../c
 
 type Headers = Readonly<Record<string, string | string[] | undefined>>;
 
-/** What the door of this package sends: the types that it promises. */
+/** A response body. It is trusted to match the schema of its route. */
 type Body = unknown;
 
-/** The reply to a request, from the JSON that the REST door answered it with. */
+/** Converts the JSON of a REST response to the session reply for the same request. */
 export function replyOf(request: SessionRequest, body: Body): SessionReply {
   switch (request.type) {
     case "put":
@@ -103,7 +103,7 @@ export function replyOf(request: SessionRequest, body: Body): SessionReply {
   }
 }
 
-/** What is an answer over a session, and a refusal over REST: that there is no such thing. */
+/** Converts a "not found" error from REST to the empty reply that a session returns in that case. */
 export function replyOfNothing({ type }: SessionRequest, code: ErrorCode): SessionReply | undefined {
   if (type === "touch" && code === "CONCORD_KEY_NOT_FOUND") return { type, touched: false };
   if (type === "writeRevision" && code === "CONCORD_NOT_FOUND") return { type, writtenAt: undefined };

@@ -1,9 +1,9 @@
 import type { ConcordError } from "../../contract/errors.ts";
 
-/** What a session needs of a WebSocket. Node.js has it in `node-socket.ts`, and the console has one for browsers. */
+/** The part of a WebSocket that a session uses. `node-socket.ts` and the console each implement it. */
 export interface Socket {
   send(frame: Uint8Array): void;
-  /** Ends it without waiting for the other side. */
+  /** Closes the socket without waiting for the peer. */
   close(): void;
 }
 
@@ -12,11 +12,11 @@ export interface SocketListener {
   received(frame: Uint8Array): void;
   /** Browsers hide pings, so there only frames prove that the member is alive. */
   pinged(): void;
-  /** It may be told more than once; the first reason counts. */
+  /** This may be called more than once. Only the first reason counts. */
   ended(reason: ConcordError): void;
 }
 
-/** Begins to connect. The listener hears nothing before this returns. */
+/** Starts connecting. The listener is not called before this returns. */
 export type Dial = (listener: SocketListener) => Socket;
 
 export function closedError(code: number, reason: string): Error {

@@ -2,10 +2,10 @@ import { SESSION_WINDOW, type SessionWrite } from "../../contract/wire/types.ts"
 
 const ID_BYTES = 16;
 
-/** Numbers the writes of a client, so that the cluster does each once and need not remember those that are over. */
+/** Numbers a client's writes, so that the cluster applies each once and can forget those that have finished. */
 export class WriteSession {
   readonly #id: Uint8Array;
-  /** Numbers of writes that are not over. */
+  /** The sequence numbers of pending writes. */
   readonly #open = new Set<number>();
   #next = 1;
   #acknowledgedBelow = 1;
@@ -14,12 +14,12 @@ export class WriteSession {
     this.#id = id;
   }
 
-  /** The next number is too far ahead of the oldest write that is not over. */
+  /** Whether the next number would be too far ahead of the oldest pending write. */
   get isFull(): boolean {
     return this.#next - this.#acknowledgedBelow >= SESSION_WINDOW;
   }
 
-  /** Begins a write. @returns its number; give it back with `end`. */
+  /** Starts a write and returns its sequence number. Pass that to `end` when the write has finished. */
   begin(): number {
     const sequence = this.#next;
     this.#next += 1;
@@ -27,12 +27,12 @@ export class WriteSession {
     return sequence;
   }
 
-  /** What an attempt at an open write says. */
+  /** Returns the session fields for an attempt at a pending write. */
   attempt(sequence: number): SessionWrite {
     return { session: this.#id, sequence, acknowledgedBelow: this.#acknowledgedBelow };
   }
 
-  /** Nobody waits for this write any more, and it is not sent again. */
+  /** Marks a write as finished. It must not be sent again. */
   end(sequence: number): void {
     this.#open.delete(sequence);
     while (this.#acknowledgedBelow < this.#next && !this.#open.has(this.#acknowledgedBelow))

@@ -38,11 +38,11 @@ export interface CampaignOptions extends ContestOptions {
   readonly waitMs?: number;
 }
 
-/** First place in the queue of a lock or election. */
+/** An acquired lock or leadership. */
 interface Won {
   readonly name: string;
   readonly lease: Lease;
-  /** The lease was granted automatically: it is renewed while the place is held, then revoked. */
+  /** Whether the lease was granted automatically. If so, it is renewed while held, and revoked afterwards. */
   readonly ownLease: boolean;
   readonly key: Uint8Array;
   readonly fencingToken: number;
@@ -113,7 +113,7 @@ class Held {
         });
   }
 
-  /** @param leave - gives the place up and keeps the lease, which is the caller's. */
+  /** @param leave - releases the lock or leadership without revoking the caller's own lease */
   protected async end(leave: () => Promise<unknown>): Promise<void> {
     this.#forget();
     this.#stop.abort();
@@ -206,7 +206,7 @@ export async function contend(
   const lease = given ?? (await grantLease(backend, ttlSeconds));
   const { restores } = backend;
   const over = new AbortController();
-  // When this fails, so does the wait.
+  // If renewal fails, the wait fails too and reports the error.
   if (given === undefined) lease.keepAlive(over.signal).catch(() => undefined);
   let keptLocation = false;
   let holder = wish.type === "lock" ? (options.holder ?? holderLabel()) : "";
@@ -232,7 +232,7 @@ export async function contend(
       }
     }
   } catch (error) {
-    // When this fails too, the place ends with the lease.
+    // If this cleanup fails too, the queue entry expires with the lease.
     if (given === undefined) await lease.revoke().catch(() => undefined);
     else if (keptLocation || !isHeld(error))
       await backend.carryOut({ type: "unlock", name, lease: lease.id }, {}).catch(() => undefined);
@@ -246,7 +246,7 @@ export async function contend(
   }
 }
 
-/** As `KeyValueStore.observe`. */
+/** Implements `KeyValueStore.observe`. */
 export async function* observe(
   backend: StoreBackend,
   name: string,
@@ -266,7 +266,7 @@ export async function* observe(
     for await (const { row } of leaders(bytesOf(textOf("name", name)), { leader: present, changes }))
       yield new Leader(row);
   } catch (error) {
-    // It ends as a watch does: with its signal, and with the store.
+    // Like a watch, it ends without an error when the signal aborts or the store closes.
     const isClosed = ConcordError.is(error) && error.code === "CONCORD_STOPPED";
     if (!isClosed && signal?.aborted !== true) throw error;
   }

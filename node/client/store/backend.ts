@@ -11,9 +11,9 @@ import type {
 } from "../../contract/wire/types.ts";
 
 export interface RequestOptions {
-  /** Ends the wait. A write that may have been applied by then is `CONCORD_OUTCOME_UNKNOWN`. */
+  /** Cancels the request. A write that may already have been applied fails with `CONCORD_OUTCOME_UNKNOWN`. */
   readonly signal?: AbortSignal | undefined;
-  /** Milliseconds until the request gives up. @default 5000 */
+  /** Timeout of the request in milliseconds. @default 5000 */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -28,17 +28,17 @@ export interface BackendResponse {
   readonly freshness?: Freshness | undefined;
 }
 
-/** A watch as it comes, in order and without a gap. */
+/** A stream of changes, in order and without gaps. */
 export interface BackendWatch {
-  /** The first revision that this watch tells of; known when it has begun. */
+  /** Resolves with the first revision that the watch covers, once it has started. */
   readonly started: Promise<number>;
-  /** Undefined: it is over. One call at a time. */
+  /** Returns the next changes, or undefined when the watch has ended. Calls must not overlap. */
   next(): Promise<readonly WireChange[] | undefined>;
-  /** Whether more changes of the last revision follow what `next` gave last; never when there are none. */
+  /** Whether the last revision that `next` returned has more changes. It is never true if none follow. */
   readonly isPartial: boolean;
   /**
-   * A revision up to which `next` has given everything. It advances while nothing changes for this watch: at a member
-   * elsewhere, whenever that member reports how far the watch has come.
+   * Returns a revision up to which `next` has delivered everything. It also advances without matching changes; for a
+   * remote watch, it does so whenever the member reports progress.
    */
   progress(): Promise<number>;
   /** A remote watch calls this when a member accepts it, and when it loses that member or is rejected. */
@@ -46,7 +46,7 @@ export interface BackendWatch {
   cancel(): void;
 }
 
-/** Where a store's requests go: to a member in this process, or over a session to one elsewhere. */
+/** Executes a store's requests, either at the embedded member or at a remote one. */
 export interface StoreBackend {
   /** `OWNED` if the caller may keep the bytes of the rows that a range or a query returns. */
   readonly rows?: typeof OWNED;
@@ -54,7 +54,7 @@ export interface StoreBackend {
   readonly restores?: number;
   /** @throws ConcordError */
   carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendResponse>;
-  /** Begins before it returns, or before any request that is made later. */
+  /** The watch starts before this returns, or at least before any later request. */
   watch(request: Omit<WatchRequest, "fragment">): BackendWatch;
   close(): Promise<void>;
 }
@@ -63,7 +63,7 @@ export interface StoreBackend {
  * Yields a watch's changes one by one until it ends. The watch is cancelled when `signal` aborts or the consumer stops
  * iterating.
  *
- * @param shape - makes what is yielded; a second generator for that would cost more than all the rest
+ * @param shape - converts each change. Wrapping this in a second generator would cost more than all the other work.
  */
 export async function* changesOf<T>(
   watch: BackendWatch,
@@ -88,7 +88,7 @@ export async function* changesOf<T>(
   }
 }
 
-/** Returns the next changes, up to the end of a revision. Returns none when the watch is over. */
+/** Returns the next changes, up to the end of a revision. The result is empty when the watch has ended. */
 export async function completeRevisions(watch: BackendWatch): Promise<WireChange[]> {
   const parts = [];
   for (let part = await watch.next(); part !== undefined; part = await watch.next()) {
@@ -99,7 +99,7 @@ export async function completeRevisions(watch: BackendWatch): Promise<WireChange
 }
 
 /**
- * Carries a request out whose answer has this type.
+ * Executes a request and checks the type of its reply.
  *
  * @throws ConcordError
  */

@@ -1,6 +1,7 @@
 /**
- * What programs give a store is judged here, before it goes anywhere: by the same rules for a member elsewhere and for one in
- * this process, whose loop ends with a value that no entry of its log can hold. What comes back is a copy that nobody changes.
+ * Validates the arguments of a store before they are sent. Remote and embedded stores share these rules. An embedded
+ * member depends on them, because a value that its log cannot encode would stop it. The checks return copies, so later
+ * changes by the caller have no effect.
  */
 import { ConcordError } from "../../contract/errors.ts";
 import type {
@@ -33,14 +34,14 @@ import { alternatives } from "./option-names.ts";
 import { convertedTo } from "./warnings.ts";
 import { utf8Of } from "./row.ts";
 
-/** Text is taken as UTF-8. */
+/** A string is encoded as UTF-8. */
 export type Bytes = string | Uint8Array;
 
 const LEASE_ID_MIN = -(2n ** 63n);
 const LEASE_ID_END = 2n ** 64n;
 const DISPLAYED_MAX = 64;
 
-/** For an argument that cannot be meant; to be thrown. `expected` ends a sentence. */
+/** Returns the error for an invalid argument. `expected` completes the sentence "..., expected ...". */
 export function unexpected(name: string, value: unknown, expected: string): ConcordError {
   return new ConcordError("CONCORD_INVALID_ARGUMENT", `${name} is ${format(value)}, expected ${expected}`);
 }
@@ -62,13 +63,13 @@ export function format(value: unknown): string {
   }
 }
 
-/** All names that an object may have. The type sees to it that none is missing. */
+/** The set of allowed property names. The type ensures that none is missing. */
 export type Names<T> = Readonly<Record<keyof T, true>>;
 
 /**
  * Rejects unknown options, which are usually misspelled. Methods that version 0.1.0 had use `lenientOptions` instead.
  *
- * @param what - whose they are: `put`
+ * @param what - the method's name, such as `put`
  */
 export function optionsOf<T extends object>(what: string, options: T | null | undefined, names: Names<T>): Partial<T> {
   if (options === undefined || options === null) return {};
@@ -78,7 +79,7 @@ export function optionsOf<T extends object>(what: string, options: T | null | un
   return knownOf(what, options, names);
 }
 
-/** An object, once it has no other names than these. */
+/** Returns the object if it has no properties other than `names`. */
 export function knownOf<T extends object>(what: string, given: T, names: Names<T>): T {
   for (const name of Object.keys(given)) {
     const value = (given as Readonly<Record<string, unknown>>)[name];
@@ -92,7 +93,7 @@ export function unknownName(what: string, name: string, value: unknown, names: o
   return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }
 
-/** Those of another realm too, such as a test's. */
+/** Also accepts arrays from another realm, such as a test runner's VM context. */
 export function isBytes(value: unknown): value is Uint8Array {
   if (!ArrayBuffer.isView(value)) return false;
   return value instanceof Uint8Array || Object.prototype.toString.call(value) === "[object Uint8Array]";
@@ -106,7 +107,7 @@ export function bytesOf(value: Bytes, name = "key"): Uint8Array {
   throw unexpected(name, value, "a string or a Uint8Array");
 }
 
-/** Version 0.1.0 also took these containers. Arrays of wider elements are excluded because their bytes are ambiguous. */
+/** Version 0.1.0 also accepted these containers. Arrays of wider elements are excluded as ambiguous. */
 function otherBytes(value: unknown): Uint8Array | undefined {
   if (value instanceof ArrayBuffer) return new Uint8Array(value);
   if (value instanceof DataView || value instanceof Int8Array || value instanceof Uint8ClampedArray)
@@ -129,7 +130,7 @@ export function textOf(name: string, value: string): string {
   throw unexpected(name, value, "a string");
 }
 
-/** Half of a surrogate pair would reach a member elsewhere as another character. */
+/** Rejects lone surrogates, which would reach a remote member as a different character. */
 export function unicodeOf(name: string, value: string): string {
   if (!/\p{Surrogate}/u.test(textOf(name, value))) return value;
   throw unexpected(name, value, "well-formed Unicode");
@@ -140,7 +141,7 @@ export function objectOf<T extends object>(name: string, value: T, expected = "a
   throw unexpected(name, value, expected);
 }
 
-/** REST and etcdctl print an id in hex; as a number it may be more than 2^63, and is the same lease. */
+/** REST and etcdctl print ids as unsigned hex, so an id of 2^63 or more means the same lease as its signed form. */
 export function leaseIdOf(name: string, id: bigint): bigint {
   if (id === 0n) return id;
   if (typeof id === "bigint" && id >= LEASE_ID_MIN && id < LEASE_ID_END) return BigInt.asIntN(64, id);
@@ -173,13 +174,13 @@ export function isSignal(value: unknown): boolean {
   return typeof aborted === "boolean" && typeof addEventListener === "function";
 }
 
-/** Whatever JavaScript takes for true. */
+/** Accepts any truthy value. */
 export const flagOf = (value: unknown): boolean => Boolean(value);
 
 function listOf<T>(name: string, list: readonly T[], budget: Budget, check: (each: T) => T): readonly T[] {
   if (!Array.isArray(list)) throw unexpected(name, list, "an array");
   budget.parts -= list.length;
-  // What is left out of an array is seen here, and would be passed over by `map`.
+  // Unlike `map`, `Array.from` visits the holes of a sparse array, so they are rejected.
   if (budget.parts >= 0) return Array.from(list as readonly T[], (each) => check(each));
   throw new ConcordError(
     "CONCORD_TOO_MANY_OPERATIONS",
@@ -270,7 +271,7 @@ function checkedTxn(txn: TxnOperation, budget: Budget, depth: number): TxnOperat
 
 function checkedOperation(operation: Operation, budget: Budget, depth: number): Operation {
   objectOf("An operation", operation);
-  // Other stray members are dropped, but without this one the operation would reach more rows than it was meant to.
+  // Other unknown fields are dropped, but dropping this one would apply the operation to more keys than intended.
   if ("where" in operation && operation.where !== undefined)
     throw unexpected("The where of an operation", operation.where, "none: in a txn, use when.modRevision");
   switch (operation.type) {
@@ -310,7 +311,7 @@ function leadingOf({ name, lease, fencingToken }: Leading): Leading {
   return { name: textOf("name", name), lease: leaseIdOf("lease", lease), fencingToken: token };
 }
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the argument, and what was expected. */
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the argument and the expected value. */
 export function checkedRequest(request: SessionRequest): SessionRequest {
   switch (request.type) {
     case "put":
@@ -364,7 +365,7 @@ export function checkedRequest(request: SessionRequest): SessionRequest {
   }
 }
 
-/** A `where`, a cursor and a merge were checked when they were made of what the program gave. */
+/** A `where`, a cursor and a merge patch were already validated when they were built from the caller's input. */
 function checkedDataRequest(request: DataRequest): DataRequest {
   switch (request.type) {
     case "query":
@@ -398,7 +399,7 @@ function checkedDataRequest(request: DataRequest): DataRequest {
 
 /** @throws as `checkedRequest` */
 export function checkedOptions(options: BackendOptions): BackendOptions {
-  // Programs in JavaScript leave an option out with null, too.
+  // JavaScript callers may also pass null to omit an option.
   const level = options.level ?? undefined;
   const minRevision = options.minRevision ?? undefined;
   const maxStalenessMs = options.maxStalenessMs ?? undefined;
@@ -418,7 +419,7 @@ export function checkedOptions(options: BackendOptions): BackendOptions {
   };
 }
 
-/** What is left of a time may be less than nothing. */
+/** Callers may pass the time left until a deadline, which can be negative. */
 function timeoutOf(ms: number): number {
   if (typeof ms !== "number" || Number.isNaN(ms)) throw unexpected("timeoutMs", ms, "a number");
   return Math.min(Math.max(0, Math.ceil(ms)), TIMER_MS_MAX);

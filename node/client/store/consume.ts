@@ -18,18 +18,18 @@ export interface ConsumeOptions extends WhereOption {
   readonly keepSeconds?: number;
   /** How long the next consumer waits after this one is killed or disconnected. @default 15 */
   readonly ttlSeconds?: number;
-  /** For each read and write of the position. */
+  /** Timeout of each read and write of the position, in milliseconds. */
   readonly timeoutMs?: number;
-  /** Ends the loop, or the wait for the consumer before. */
+  /** Ends the loop, or cancels the wait for the previous consumer. */
   readonly signal?: AbortSignal;
 }
 
 export interface ConsumedBatch {
-  /** There is no history to continue from: list the rows at `revision` instead. `changes` is empty then. */
+  /** If true, there is no history to resume from, and `changes` is empty. List the keys at `revision` instead. */
   readonly resync: boolean;
   /** The batch covers everything up to this revision. */
   readonly revision: number;
-  /** In order, and of whole revisions. */
+  /** The changes in order. A revision is never split across batches. */
   readonly changes: readonly Change[];
   /**
    * Saves the position: this batch and all before it are not delivered again.
@@ -39,7 +39,7 @@ export interface ConsumedBatch {
   readonly done: () => Promise<void>;
 }
 
-/** Shorter than that of a lock: a consumer that loses its place only causes changes to be delivered again. */
+/** This is shorter than a lock's default, because losing the lease only causes changes to be delivered again. */
 const TTL_SECONDS = 15;
 
 const CONSUME_OPTIONS: Names<ConsumeOptions> = {
@@ -54,7 +54,7 @@ const CONSUME_OPTIONS: Names<ConsumeOptions> = {
 type Watched = Omit<WatchRequest, "fragment" | "startRevision">;
 type Batches = AsyncGenerator<ConsumedBatch, void>;
 
-/** As `KeyValueStore.consume`. */
+/** Implements `KeyValueStore.consume`. */
 export async function* consume(
   locks: { lock(name: string, options: LockOptions): Promise<Lock> },
   backend: StoreBackend,
@@ -89,12 +89,12 @@ export async function* consume(
     const position = new SavedPosition(backend, lock, { ...settings, tenantPrefix: held.prefix });
     void lock.lost.then((reason) => lost.abort(is(reason, "CONCORD_STOPPED") ? reason : lockLost(name, reason)));
     yield* resume(backend, watched, position, AbortSignal.any([requested, lost.signal]));
-    // A store that is closed ends its watches without an error.
+    // Closing the store ends its watches without an error.
     if (!is(lost.signal.reason, "CONCORD_STOPPED")) lost.signal.throwIfAborted();
   } catch (error) {
     if (!requested.aborted) throw error;
   } finally {
-    // If this fails, the lock ends with its lease.
+    // If this fails, the lock expires with its lease.
     await lock?.release().catch(() => undefined);
   }
 }
@@ -109,13 +109,13 @@ async function* resume(backend: StoreBackend, watched: Watched, position: SavedP
     const cancel = (): void => watch.cancel();
     signal.addEventListener("abort", cancel);
     try {
-      // A wrong `where` or a missing right is reported before the program reloads anything.
+      // An invalid `where` or a missing permission is reported before the program reloads anything.
       await watch.started;
       if (resync) yield { resync, revision: newest, changes: [], done: position.give(newest) };
       yield* follow(watch, position, signal);
       return;
     } catch (error) {
-      // The signal has cancelled a watch that had not begun yet.
+      // The signal cancelled the watch before it started.
       if (is(error, "CONCORD_CANCELLED")) return;
       if (!is(error, "CONCORD_COMPACTED")) throw error;
     } finally {

@@ -9,7 +9,7 @@ import { Row } from "./row.ts";
 import { READ_MODE, type ReadMode, readOptions } from "./settings.ts";
 import { type WhereOption, whereOfMany, whereText } from "./where.ts";
 
-/** `where` selects a row that fits at either revision. `timeoutMs` applies to each page. */
+/** `where` selects keys that match at either revision. `timeoutMs` applies to each page. */
 export interface DiffOptions extends ReadMode, WhereOption {
   /** @default the current revision */
   readonly toRevision?: number | undefined;
@@ -26,32 +26,32 @@ export interface Difference {
 }
 
 export interface Diff {
-  /** In key order. */
+  /** Sorted by key. */
   readonly differences: readonly Difference[];
   readonly toRevision: number;
-  /** Rows that `where` could not judge. */
+  /** The number of keys skipped because `where` could not evaluate them. */
   readonly unread: number;
 }
 
-/** `where` selects a row that fits at either revision. `timeoutMs` applies to each page. */
+/** `where` selects keys that match at either revision. `timeoutMs` applies to each page. */
 export interface RevertOptions extends RequestOptions, WhereOption {
-  /** Rows that changed after this revision stay as they are. @default the current revision when the call begins */
+  /** Keys that changed after this revision are not reverted. @default the current revision when the call starts */
   readonly until?: number | undefined;
 }
 
-/** If an answer was lost and its page was sent again, the rows that it had reverted count as `skippedChanged`. */
+/** The result of a revert. If a lost response causes a retry, the keys of that page count as `skippedChanged`. */
 export interface Reverted {
-  /** Of the store afterwards. */
+  /** The store's revision after the revert. */
   readonly revision: number;
   readonly until: number;
   /** The revisions that were written. */
   readonly revisions: readonly number[];
   readonly reverted: number;
-  /** Rows that changed after `until`. */
+  /** The number of keys skipped because they changed after `until`. */
   readonly skippedChanged: number;
-  /** Rows that have a TTL, or have or had a lease. */
+  /** The number of keys skipped because they have a TTL, or have or had a lease. */
   readonly skippedAlive: number;
-  /** Rows that `where` could not judge. */
+  /** The number of keys skipped because `where` could not evaluate them. */
   readonly unread: number;
 }
 
@@ -102,10 +102,10 @@ export async function revert(
   const settings = { signal: given.signal, timeoutMs: given.timeoutMs };
   const request = { type: "revert", ...keyRange(selection), where: whereOfMany(given), revision } as const;
   let until = checkedInteger("until", given.until ?? 0);
-  // Left to the member, a retry would get a later one, and undo what others have written since the first attempt.
+  // If the member chose `until`, a retry would get a later one and undo writes made since the first attempt.
   if (until === 0) {
     until = (await readPage(backend, selection, { ...settings, countOnly: true })).revision;
-    // The member would blame an until that the caller never gave.
+    // The member's error would mention an `until` that the caller never passed.
     if (checkedInteger("revision", revision, 1) > until)
       throw new ConcordError("CONCORD_FUTURE_REVISION", undefined, { details: { revision: until } });
   }

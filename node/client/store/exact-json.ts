@@ -1,19 +1,19 @@
 import { invalidArgument } from "../../contract/errors.ts";
 import { unexpected } from "./checks.ts";
 
-/** More than members accept. It ends the walk through an object that contains itself. */
+/** This is deeper than members accept. It stops the recursion on circular objects. */
 const DEPTH_MAX = 128;
 const EXPECTED = "a string, a finite number, a bigint, a boolean, null, an array or a plain object";
 
 /**
- * Like `JSON.stringify`, but refuses what that would leave out or turn into something else: with `{ "/owner": undefined }`
- * sent as `{}`, a delete would take every row.
+ * Like `JSON.stringify`, but rejects values that it would drop or change. For example, if `{ "/owner": undefined }`
+ * were sent as `{}`, a delete would remove every key.
  *
- * @param name - of the argument, for the message
+ * @param name - the argument's name, for error messages
  * @param options.safeNumbersOnly - rejects a number beyond ±(2^53 − 1), which JavaScript may already have rounded
- * @param options.isDocument - for a value that `JSON.parse` will read back: leaves out undefined fields and calls
- * `toJSON`, as `JSON.stringify` does, and rejects a bigint
- * @throws ConcordError `CONCORD_INVALID_ARGUMENT` with the place
+ * @param options.isDocument - for a value that `JSON.parse` will read back: omits undefined fields and calls `toJSON`,
+ * as `JSON.stringify` does, and rejects a bigint
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT` with the path of the invalid value.
  */
 export function exactJson(name: string, whole: unknown, { safeNumbersOnly = false, isDocument = false } = {}): string {
   const write = (given: unknown, location: string, depth: number): string => {
@@ -56,7 +56,7 @@ function membersOf(value: object, location: string): readonly (readonly [string,
   throw invalidArgument(`${location} has a symbol or non-enumerable property, which JSON cannot represent`);
 }
 
-/** Those of another realm too, which has its own `Object.prototype`. */
+/** Also accepts objects from another realm, which has its own `Object.prototype`. */
 function isPlain(value: object): boolean {
   const prototype = Reflect.getPrototypeOf(value);
   return prototype === null || (Reflect.getPrototypeOf(prototype) === null && Object.keys(prototype).length === 0);

@@ -7,11 +7,11 @@ import { keyText, Row } from "./row.ts";
 import { READ_MODE, type ReadMode, readOptions } from "./settings.ts";
 
 export interface FolderOptions extends ReadMode {
-  /** What ends the name of a sub-folder: 1 to 16 bytes. @default "/" */
+  /** The bytes that end the name of a subfolder: 1 to 16. @default "/" */
   readonly separator?: Bytes | undefined;
-  /** Skips the entries whose name, which is what follows the prefix, comes before this. */
+  /** Skips entries whose name (the part after the prefix) sorts before this. */
   readonly startAt?: Bytes | undefined;
-  /** Continues after the page that had this cursor, whatever `startAt` says. */
+  /** Continues after the page that returned this cursor. It takes precedence over `startAt`. */
   readonly cursor?: string | undefined;
   /** Maximum number of entries, at most 1000. @default 200 */
   readonly limit?: number | undefined;
@@ -19,17 +19,17 @@ export interface FolderOptions extends ReadMode {
 
 export interface SubFolder extends FolderSize {
   readonly type: "folder";
-  /** The whole prefix, which ends with the separator. If it is not UTF-8, use `prefixBytes`. */
+  /** The full prefix, which ends with the separator. If it is not UTF-8, use `prefixBytes`. */
   readonly prefix: string;
   readonly prefixBytes: Uint8Array;
 }
 
-/** The row of a key has an empty `value`; `valueBytes` tells its length. */
+/** A subfolder or a key. A key's row has an empty `value`; `valueBytes` is the value's length. */
 export type FolderEntry = SubFolder | { readonly type: "key"; readonly row: Row };
 
-/** A page of a folder. `keys` and `bytes` are those of the whole folder. */
+/** A page of a folder. `keys` and `bytes` are totals for the entire folder. */
 export interface Folder extends FolderSize, Pick<Page, "revision" | "consistency" | "term" | "stalenessMs"> {
-  /** In byte order of their keys and prefixes. */
+  /** Sorted by the bytes of their keys and prefixes. */
   readonly entries: readonly FolderEntry[];
   /** Present if more entries follow. */
   readonly cursor?: string;

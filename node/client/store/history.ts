@@ -5,7 +5,7 @@ import { type Change, changeOf } from "./row.ts";
 import { type CutOption, READ_OPTIONS, type ReadMode, readOptions } from "./settings.ts";
 
 export interface HistoryOptions extends ReadMode, CutOption {
-  /** Oldest revision to return. If omitted: all changes since the last compaction, and the row it retained. */
+  /** Oldest revision to return. If omitted: all changes since the last compaction, and the version it retained. */
   readonly fromRevision?: number;
   /** Newest revision to return. If omitted: the current one. */
   readonly toRevision?: number;

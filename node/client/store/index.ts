@@ -1,4 +1,4 @@
-/** What a program has of a store, wherever the store is. */
+/** The public API that the embedded store and the remote client share. */
 export type { Compare, CompareResult, Operation, OperationReply } from "../../contract/operations.ts";
 export type { RequestOptions } from "./backend.ts";
 export { type CampaignOptions, type ContestOptions, Leader, Leadership, Lock, type LockOptions } from "./acquire.ts";

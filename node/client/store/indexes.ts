@@ -7,9 +7,9 @@ import { inOwnFolder } from "./tenant-folder.ts";
 import type { Path } from "./where.ts";
 
 export interface IndexDefinition {
-  /** The index covers the keys that begin with it. */
+  /** The index covers the keys that start with this prefix. */
   readonly prefix: string;
-  /** The place in their values that queries test. */
+  /** The JSON Pointer of the field to index. */
   readonly path: Path;
 }
 
@@ -17,7 +17,7 @@ const DEFINITION: Names<IndexDefinition> = { prefix: true, path: true };
 const NAME_BYTES_MAX = 128;
 const BYTES_MAX = 1024;
 
-/** A definition is an ordinary row, so a member would store a wrong one and only list its index as `invalid`. */
+/** A definition is an ordinary key, so a member would store an invalid one and only list its index as `invalid`. */
 export function putIndexOf(name: string, definition: IndexDefinition, tenantPrefix = ""): PutOperation {
   if (!/^\P{Cc}+$/u.test(unicodeOf("name", name)) || bytesOf(name).length > NAME_BYTES_MAX)
     throw unexpected("name", name, `printable text of 1 to ${NAME_BYTES_MAX} bytes`);

@@ -39,7 +39,7 @@ export interface JsonWatching<T> extends AsyncIterableIterator<JsonChange<T>> {
 }
 
 export interface JsonListOptions extends Omit<QueryOptions, "keysOnly" | "valueBytesMax" | "cursor"> {
-  /** Receives each invalid row, which is then left out. Without it, an invalid row fails the whole call. */
+  /** Receives each invalid entry, which is then omitted. Without it, an invalid entry fails the call. */
   readonly onInvalid?: (error: ConcordError, row: Row) => void;
 }
 
@@ -110,7 +110,7 @@ export class JsonView<T, Input = T> {
   /**
    * Reads all entries, or those that match `where`. By default they are in key order.
    *
-   * @throws ConcordError `CONCORD_VALUE_INVALID` for an invalid row, unless you pass `onInvalid`.
+   * @throws ConcordError `CONCORD_VALUE_INVALID` for an invalid entry, unless you pass `onInvalid`.
    */
   async list(options?: JsonListOptions): Promise<JsonEntry<T>[]> {
     const { onInvalid, ...query } = optionsOf("list", options, LIST_OPTIONS);
@@ -184,7 +184,7 @@ export class JsonView<T, Input = T> {
   }
 
   /**
-   * Returns a map of all valid values that keeps itself up to date; see `KeyValueStore.live`. An invalid row is left
+   * Returns a map of all valid values that keeps itself up to date; see `KeyValueStore.live`. An invalid entry is left
    * out and passed to `onInvalid`, which by default emits a process warning.
    */
   async live(options: Omit<LiveOptions<T>, "decode" | "relativeKeys"> = {}): Promise<LiveMap<T>> {

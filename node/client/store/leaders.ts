@@ -3,20 +3,20 @@ import type { KeyRange, KeyValue } from "../../contract/operations.ts";
 import { quotedText } from "../../contract/text.ts";
 import { prefixRange } from "./prefix-range.ts";
 
-/** The leader's row, and the revision of the store when it was seen. */
+/** The leader's key, and the store's revision when it was read. */
 export interface LeaderSeen {
   readonly revision: number;
   readonly row: KeyValue;
 }
 
-/** Where an election is seen. */
+/** The reads that observing an election needs. */
 export interface LeaderSource {
-  /** Who leads now; without a row, that nobody does. */
+  /** Returns the current leader. `row` is undefined if there is none. */
   leader(): Promise<{ readonly revision: number; readonly row: KeyValue | undefined }>;
   /**
-   * Rows as they change, in order; version 0 for a delete. Ends when there is nobody left to observe.
+   * Streams changes in order, with version 0 for a delete. It ends when the observer goes away.
    *
-   * @throws ConcordError `CONCORD_COMPACTED` when compaction overtakes it.
+   * @throws ConcordError `CONCORD_COMPACTED` if compaction overtakes it.
    */
   changes(range: KeyRange, startRevision: number): AsyncIterable<LeaderSeen>;
 }
@@ -24,7 +24,7 @@ export interface LeaderSource {
 const SLASH = 0x2f;
 const NO_BYTES = new Uint8Array(0);
 
-/** The keys of all who want the same lock, or to lead the same election: the smallest create revision is first. */
+/** Returns the key range of a lock's or election's queue. The key with the lowest create revision is the holder. */
 export function contenders(name: Uint8Array): KeyRange {
   return prefixRange(Uint8Array.from([...name, SLASH]));
 }
@@ -40,7 +40,7 @@ export async function* leaders(name: Uint8Array, source: LeaderSource): AsyncGen
       const seen = row === undefined ? await firstPut(source, contenders(name), revision + 1) : { revision, row };
       if (seen === undefined) return undefined;
       yield seen;
-      // Whatever was put before was seen: the row is the newest of its key at `seen.revision`, or the put itself.
+      // No earlier put is missed: the row is either the newest version at `seen.revision`, or the put itself.
       const from = row === undefined ? seen.row.modRevision + 1 : revision + 1;
       let deposed = false;
       for await (const change of source.changes({ key: seen.row.key, rangeEnd: NO_BYTES }, from)) {
@@ -50,7 +50,7 @@ export async function* leaders(name: Uint8Array, source: LeaderSource): AsyncGen
       }
       if (!deposed) return undefined;
     } catch (error) {
-      // What was missed is over: who leads now is asked for again.
+      // After a compaction, the missed leaders no longer matter, so the loop reads the current one.
       if (!ConcordError.is(error) || error.code !== "CONCORD_COMPACTED") throw error;
     }
   }

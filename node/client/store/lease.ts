@@ -5,13 +5,12 @@ import { lenientOptions, numeric } from "./lenient.ts";
 import { pause } from "./timers.ts";
 import { warnOnce } from "./warnings.ts";
 
-/** Renewals per TTL. */
 const RENEWALS_PER_TTL = 3;
 /** Maximum renewal interval: a Node timer supports at most 24.8 days, and fires immediately if given more. */
 const RENEWAL_PERIOD_MS_MAX = 24 * 60 * 60 * 1000;
 /** Delay before retrying a failed renewal. */
 const RETRY_MS = 200;
-/** No lease is granted for less. */
+/** The minimum TTL that a member grants. */
 const TTL_SECONDS_MIN = 2;
 /** Version 0.1.0 passed an idempotency key on to the member. */
 const REVOKE_OPTIONS = { ...REQUEST_OPTIONS, idempotencyKey: true } as const;

@@ -40,7 +40,7 @@ export function integerFrom(minimum: number, name: string, value: unknown): unkn
   return integer === value ? value : convertedTo(integerText(minimum), name, integer);
 }
 
-/** Converts what has a meaningful text form: a number, UTF-8 bytes, or an object with its own `toString`. */
+/** Converts values that have a meaningful text form: a number, UTF-8 bytes, or an object with its own `toString`. */
 export function textual(name: string, value: unknown): unknown {
   if (typeof value === "number" || typeof value === "bigint") return convertedTo("a string", name, String(value));
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
@@ -56,7 +56,7 @@ export function textual(name: string, value: unknown): unknown {
   }
 }
 
-/** The name of a lock or an election. */
+/** Converts the name of a lock or an election to a string. */
 export const queueName = (name: string): string => textual("name", name) as string;
 
 export function choiceOf(choices: readonly string[]): Converter {
@@ -66,7 +66,7 @@ export function choiceOf(choices: readonly string[]): Converter {
       : ignored(name, `one of ${choices.join(", ")}`);
 }
 
-/** A revision or a limit, for which 0 means none. */
+/** Converts a revision or a limit, for which 0 means none. */
 export const bound: Converter = (name, value) => {
   const number = numeric(name, value);
   return Number.isInteger(number) ? integerFrom(0, name, number) : number;
@@ -74,7 +74,7 @@ export const bound: Converter = (name, value) => {
 
 const sortField = choiceOf(SORT_TARGETS);
 
-/** For options that mean the same in every method. */
+/** The converters for options that mean the same in every method. */
 export const CONVERTERS: Converters = {
   timeoutMs: numberOrNothing,
   consistency: choiceOf(READ_LEVELS),

@@ -237,11 +237,11 @@ export class LiveMap<T = Row> implements ReadonlyMap<string, T>, Disposable, Asy
   async #replace(revision: number, rows: readonly Row[]): Promise<void> {
     const decoded = await this.#decode(rows.map((row) => ({ keyBytes: row.keyBytes, row })));
     for (const key of [...this.#rows.keys(), ...this.#invalid]) if (!decoded.has(key)) decoded.set(key, undefined);
-    // A restore gives every row new revisions. The map takes those, but only other contents are reported as changes.
+    // A restore gives every key new revisions. The map adopts them, but reports only changes of content.
     this.#commit(revision, decoded, isSameContent);
   }
 
-  /** Decodes the last change of each key. The map is not touched, so nobody sees a part of a revision meanwhile. */
+  /** Decodes the last change of each key. It does not modify the map, so readers never see a partial revision. */
   async #decode(changes: readonly RowChange[]): Promise<Map<string, Entry<T> | "invalid" | undefined>> {
     const { decode = (row: Row) => row as T, onInvalid = warnOfInvalid, relativeKeys = false } = this.#options;
     const decoded = new Map<string, Entry<T> | "invalid" | undefined>();

@@ -28,7 +28,7 @@ export interface LiveSink {
 
 export interface LiveQuery {
   readonly prefix: Uint8Array;
-  /** The JSON text of the filter, or empty for all rows. */
+  /** The JSON text of the filter, or empty for all keys. */
   readonly where: string;
   readonly timeoutMs: number | undefined;
   readonly signal: AbortSignal;
@@ -77,10 +77,10 @@ export class LiveSource {
   }
 
   /**
-   * A watch is silent about writes that do not concern it, so two counts show that none did.
+   * A watch does not report unrelated writes, so two counts are used to prove that no write affected the result.
    *
-   * @param size - the number of matching rows at `revision`
-   * @returns the current revision if the matching rows are the same as at `revision`, otherwise undefined.
+   * @param size - the number of matching keys at `revision`
+   * @returns the current revision if the matching keys are the same as at `revision`, otherwise undefined.
    */
   async unchangedUntil(revision: number, size: number): Promise<number | undefined> {
     const now = await this.#read({ countOnly: true });

@@ -35,21 +35,21 @@ export type Selection =
 
 /** Options for a put. */
 export interface PutOptions {
-  /** The row is deleted this many milliseconds after the write. If omitted, the row has no TTL. */
+  /** The key is deleted this many milliseconds after the write. If omitted, the key has no TTL. */
   readonly ttlMs?: number;
   /** Media type of the value: printable ASCII, at most 255 characters. */
   readonly contentType?: string;
-  /** Id of a lease; the row is deleted when it ends. */
+  /** Id of a lease. The key is deleted when the lease expires or is revoked. */
   readonly lease?: bigint;
 }
 
 /** Options for reading a selection. */
 export interface RangeOptions {
-  /** Maximum number of rows to return; 0 for all. @default 0 */
+  /** Maximum number of keys to return; 0 for all. @default 0 */
   readonly limit?: number;
-  /** Read as of this revision; 0 for now. @default 0 */
+  /** Reads at this revision; 0 for the current one. @default 0 */
   readonly revision?: number;
-  /** Rows without their values. @default false */
+  /** Omits the values. @default false */
   readonly keysOnly?: boolean;
   /** The field to sort by, before the limit is applied. @default key */
   readonly sortBy?: SortTarget;
@@ -76,7 +76,7 @@ export const RANGE_OPTIONS: Names<RangeOptions> = {
 const PREVIOUS_OPTION: Names<PreviousOption> = { previous: true };
 const OP_PUT_OPTIONS = { ...PUT_OPTIONS, ...PREVIOUS_OPTION };
 
-/** As `op.put`, for a request: the store checks that itself. */
+/** Like `op.put`, but without validation, because the backend validates every request. */
 export function putOf(
   key: Bytes,
   value: Bytes,
@@ -95,7 +95,7 @@ export function putOf(
   };
 }
 
-/** As `op.get`, for a request. */
+/** Like `op.get`, but without validation. */
 export function getOf(selection: Selection, options: RangeOptions, countOnly = false): RangeOperation {
   const { key, rangeEnd } = keyRange(selection);
   return {
@@ -119,9 +119,9 @@ export function getOf(selection: Selection, options: RangeOptions, countOnly = f
 export const op = {
   put: (key: Bytes, value: Bytes, options: PutOptions & PreviousOption = {}): PutOperation =>
     checkedPut(putOf(key, value, lenientOptions("op.put", options, OP_PUT_OPTIONS))),
-  /** Sets the row's TTL, counted from now; 0 removes the TTL. Creates no revision and no watch event. */
+  /** Sets a key's TTL, counted from now; 0 removes the TTL. Creates no revision and no watch event. */
   touch: (key: Bytes, ttlMs: number): TouchOperation => checkedTouch({ type: "touch", key: bytesOf(key), ttlMs }),
-  /** Adds to a row whose value is a decimal integer. If it is something else, the whole txn is refused. */
+  /** Adds to a key whose value is a decimal integer. For any other value, the entire txn is rejected. */
   add: (key: Bytes, delta: number | bigint): AddOperation => ({
     type: "add",
     key: bytesOf(key),

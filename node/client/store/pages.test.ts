@@ -6,7 +6,7 @@ import { diff, revert } from "./differences.ts";
 import { readAll, readPage } from "./reads.ts";
 import { deleteRows } from "./writes.ts";
 
-// A real member ends a page only after 100 000 rows or 8 MiB, and cannot be made to fail between two of them.
+// A real member ends a page only after 100,000 keys or 8 MiB, and cannot be made to fail between two pages.
 
 const ALL = { prefix: "" };
 const where = { "/n": 1 };
@@ -75,7 +75,7 @@ test("a delete or revert that is rejected on its first page has the outcome fail
   await expect(revert(responding(), ALL, 2, { until: 5 })).rejects.toMatchObject({ outcome: "failed" });
 });
 
-// A page whose answer was lost is sent again, and then does not count the rows that it changed the first time.
+// After a lost response, the retried page does not count the keys that the first attempt changed.
 test.each([0, 3])("a rejection after a page that counted %i keys has an unknown outcome", async (rows) => {
   const page = { cursor, unread: 0 };
   const deleting = responding({ type: "deleteWhere", deleted: rows, ...page });

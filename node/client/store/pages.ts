@@ -1,10 +1,10 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { PagedReply } from "../../contract/wire/query-types.ts";
 
-/** The cursor to begin with. */
+/** The cursor of the first page. */
 export const FIRST_PAGE: Uint8Array = new Uint8Array(0);
 
-/** Asks for one page after the other, up to the last. */
+/** Requests all pages in sequence. */
 export async function* pages<T extends { readonly reply: PagedReply }>(
   requestFor: (cursor: Uint8Array) => Promise<T>,
 ): AsyncGenerator<T, undefined> {
@@ -18,11 +18,11 @@ export async function* pages<T extends { readonly reply: PagedReply }>(
 }
 
 /**
- * The error of a write that stopped between its pages. The outcome `failed` promises that nothing was changed, so it
- * cannot stand after the first page. Not even if that page counted no rows: its first answer may have been lost.
+ * Returns the error for a paged write that was interrupted. The outcome `failed` promises that nothing changed, so it
+ * becomes `unknown` after the first page. That holds even if the page counted no keys, since it may be a retry.
  *
- * @param changed - rows that the answers so far have counted; undefined before the first answer
- * @param advice - how to finish the work, as a sentence
+ * @param changed - the keys counted by the responses so far; undefined before the first response
+ * @param advice - a sentence that explains how to finish the work
  */
 export function interrupted(error: unknown, changed: number | undefined, advice: string): unknown {
   if (!ConcordError.is(error) || (changed === undefined && error.outcome !== "unknown")) return error;

@@ -1,4 +1,4 @@
-/** How the position of a durable watch is written: by its consumer, and by the console. */
+/** Writes the position of a durable watch. Its consumer and the console share this code. */
 import type { Compare, PutOperation } from "../../contract/operations.ts";
 import type { WatchPosition } from "../../contract/watch-position.ts";
 import type { Acquisition, WatchRequest } from "../../contract/wire/types.ts";
@@ -13,7 +13,7 @@ export function checkWatchName(name: string): void {
   if (!/^[^/]+$/.test(textOf("name", name))) throw unexpected("name", name, "a name without a slash");
 }
 
-/** With other keys or another `where`, the old position would hide the rows that fit only now. */
+/** Identifies a watch's range and filter. If either changes, the old position would skip keys that now match. */
 export async function digestOf({
   key,
   rangeEnd,

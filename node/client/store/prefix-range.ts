@@ -1,9 +1,9 @@
 import type { KeyRange } from "../../contract/operations.ts";
 
-/** A range end that means "everything from the key on"; as the key itself, the first key there can be. */
+/** As a range end, a zero byte means "unbounded". As a key, it is the lowest possible key. */
 const ZERO_BYTE = Uint8Array.of(0);
 
-/** All keys that begin with the prefix, as a range; every key for an empty one. */
+/** Returns the range of all keys with a prefix. An empty prefix covers every key. */
 export function prefixRange(prefix: Uint8Array): KeyRange {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length -= 1;

@@ -1,16 +1,19 @@
 import { ConcordError } from "../../contract/errors.ts";
 import { pause } from "./timers.ts";
 
-/** Longest that closing a store waits for them. Without an answer by then, their leases end by themselves. */
+/** The maximum time that closing a store waits for releases. After that, the leases are left to expire. */
 const GIVE_UP_MS = 2_000;
 
-/** The places in queues that a store holds or waits for. They are given up with it: else the next one waits for their leases. */
+/**
+ * Tracks the locks and elections that a store holds or waits for. Closing the store releases them, so that the next
+ * waiter does not have to wait for their leases to expire.
+ */
 export class QueueEntries {
   readonly #closing = new AbortController();
   readonly #waits = new Set<Promise<unknown>>();
   readonly #held = new Set<() => Promise<void>>();
 
-  /** @param wait - ends with its signal, and leaves nothing behind then */
+  /** @param wait - must stop and clean up when its signal aborts */
   async waiting<T>(signal: AbortSignal | undefined, wait: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const closing = this.#closing.signal;
     const waiting = wait(signal === undefined ? closing : AbortSignal.any([signal, closing]));
@@ -24,7 +27,7 @@ export class QueueEntries {
     }
   }
 
-  /** @returns what is to be called when the place is no longer held. */
+  /** Registers a release to run on close, and returns a function that unregisters it. */
   hold(giveUp: () => Promise<void>): () => void {
     this.#held.add(giveUp);
     return () => void this.#held.delete(giveUp);

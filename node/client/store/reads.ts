@@ -18,18 +18,20 @@ export interface ListOptions extends ReadMode, RangeOptions, CutOption {}
 export interface QueryOptions extends Omit<ListOptions, "sortBy">, WhereOption {
   /**
    * The field or the path to sort by, before the limit is applied. With a path or a `where`, any order other than `key`
-   * returns at most 1000 rows and has no further pages.
+   * returns at most 1000 keys and has no further pages.
    * @default key
    */
   readonly sortBy?: SortTarget | Path;
-  /** Continues after the page that had this cursor, at its revision. Pass the same selection, `where` and order. */
+  /**
+   * Continues after the page that returned this cursor, at its revision. Pass the same selection, `where` and order.
+   */
   readonly cursor?: string | undefined;
 }
 
 export interface PageOptions extends QueryOptions {
-  /** Counts the rows of the whole selection that fit, and returns none. @default false */
+  /** Counts the matching keys in the entire selection, and returns no rows. @default false */
   readonly countOnly?: boolean;
-  /** Adds how the answer was found. @default false */
+  /** Adds an `explanation` of how the query was executed. @default false */
   readonly explain?: boolean;
 }
 
@@ -39,16 +41,16 @@ export interface CountOptions extends ReadMode, WhereOption, Pick<RangeOptions, 
 export interface Page {
   readonly rows: readonly Row[];
   /**
-   * Number of rows in the selection that fit, including those beyond the limit. A page in key order that was read with
-   * `where`, `cursor` or `explain` counts only its own rows.
+   * The number of matching keys in the selection, including those beyond the limit. A page in key order that was read
+   * with `where`, `cursor` or `explain` counts only its own keys.
    */
   readonly count: number;
   readonly more: boolean;
   /** Present if another page follows, even if this one is empty. */
   readonly cursor?: string;
-  /** Rows that `where` could not judge, such as JSON longer than 1 MiB. They are neither returned nor counted. */
+  /** The number of keys skipped because `where` could not evaluate them, such as JSON longer than 1 MiB. */
   readonly unread: number;
-  /** Rows that were examined for this page, whether they fit or not. Present with `where`, `cursor` or `explain`. */
+  /** The number of keys examined for this page, matching or not. Present with `where`, `cursor` or `explain`. */
   readonly looked?: number;
   /** Present with the option `explain`. */
   readonly explanation?: Explanation;
@@ -70,12 +72,12 @@ export const QUERY_OPTIONS: Names<QueryOptions> = {
 export const PAGE_OPTIONS: Names<PageOptions> = { ...QUERY_OPTIONS, countOnly: true, explain: true };
 export const COUNT_OPTIONS: Names<CountOptions> = { where: true, revision: true, ...READ_MODE };
 
-/** A read that needs nothing of a query is sent as a range, which members of every release know. */
+/** A read that uses no query feature is sent as a range, which members of every release support. */
 export function readPage(backend: StoreBackend, selection: Selection, options: PageOptions): Promise<Page> {
   return isRange(options) ? range(backend, selection, options) : query(backend, selection, options);
 }
 
-/** The rows of all pages, up to the limit. */
+/** Reads all pages, up to the limit. */
 export async function readAll(backend: StoreBackend, selection: Selection, options: QueryOptions): Promise<Row[]> {
   const limit = options.limit ?? 0;
   let page = await readPage(backend, selection, options);
@@ -161,7 +163,7 @@ async function query(backend: StoreBackend, selection: Selection, options: PageO
   };
 }
 
-/** A member says this too, but a client gives up at the same moment and does not hear it. */
+/** The member gives the same advice, but the client times out at the same moment and does not receive it. */
 function withAdvice(error: unknown): unknown {
   if (!ConcordError.is(error) || error.code !== "CONCORD_TIMEOUT") return error;
   if (error.message !== ERROR_TABLE.CONCORD_TIMEOUT.message) return error;
@@ -177,7 +179,7 @@ export function freshnessOf(
   return { consistency, term, stalenessMs };
 }
 
-/** It holds the revision too, so that all pages show the same one without the caller's help. */
+/** The cursor includes the revision, so that all pages read the same one automatically. */
 function cursorText(revision: number, key: Uint8Array): string {
   return `${revision}.${toBase64Url(key)}`;
 }

@@ -20,7 +20,7 @@ export const OWNED = Symbol("owned");
 export class Row {
   readonly keyBytes: Uint8Array;
   readonly value: Uint8Array;
-  /** Length of the whole value. More than `value.length` if `valueBytesMax` or `keysOnly` has cut it. */
+  /** The value's full length. It exceeds `value.length` if `valueBytesMax` or `keysOnly` truncated the value. */
   readonly valueBytes: number;
   /** Revision that created the key, after its last deletion. */
   readonly createRevision: number;
@@ -140,7 +140,7 @@ export interface Change {
   /** The previous row, if requested and not compacted. */
   readonly previous: Row | undefined;
   readonly revision: number;
-  /** In a watch with a `where`: the row fits from now on (`enter`), still fits (`change`), or no longer does (`leave`). */
+  /** Set in a watch with a `where`: the key starts matching (`enter`), still matches (`change`) or stops (`leave`). */
   readonly match?: Match;
 }
 

@@ -6,7 +6,7 @@ import type { Lock } from "./acquire.ts";
 import { op } from "./operations.ts";
 import { putPositionOf, stillHolds } from "./position-row.ts";
 
-/** How often the position of a watch advances while no change concerns it. */
+/** How often the position of a watch advances while it has no matching changes. */
 const IDLE_MS = 60_000;
 
 export interface PositionSettings {
@@ -24,10 +24,10 @@ export class SavedPosition {
   readonly #lock: Lock;
   readonly #settings: PositionSettings;
   readonly #key: string;
-  /** Revision of the last batch that the program was given, and of the last one that it has called done. */
+  /** The revisions of the last batch delivered to the program, and of the last batch that it marked done. */
   #given = 0;
   #done = 0;
-  /** The first save is due at once, or a program that runs only briefly would let its position expire. */
+  /** The first save is due immediately. Otherwise a short-lived program would let its position expire. */
   #savedAt = -Infinity;
 
   constructor(backend: StoreBackend, lock: Lock, settings: PositionSettings) {
@@ -42,12 +42,12 @@ export class SavedPosition {
     return key.startsWith(this.#settings.tenantPrefix + RESERVED_PREFIX);
   }
 
-  /** Until `pass` has something to do. */
+  /** The time until `pass` next saves the position. */
   get dueInMs(): number {
     return Math.max(0, this.#savedAt + Math.min(IDLE_MS, this.#settings.keepMs / 3) - performance.now());
   }
 
-  /** The position, unless it is missing or belongs to other rows, and the newest revision. */
+  /** Returns the newest revision and the saved position, unless that is missing or was saved for other keys. */
   async load(): Promise<{ saved: number | undefined; newest: number }> {
     const { of, timeoutMs } = this.#settings;
     const { revision: newest, reply } = await send(this.#backend, "range", op.get({ key: this.#key }), { timeoutMs });
@@ -55,19 +55,21 @@ export class SavedPosition {
     return { saved: position?.of === of && position.revision <= newest ? position.revision : undefined, newest };
   }
 
-  /** @returns the `done` of a batch that ends with this revision */
+  /** Records that a batch up to this revision was delivered, and returns its `done` function. */
   give(revision: number): () => Promise<void> {
     this.#given = revision;
     return () => this.#save(revision);
   }
 
-  /** Nothing up to this revision is left to give. That is saved now and then, but never ahead of an unfinished batch. */
+  /**
+   * Advances over revisions without matching changes. This is saved periodically, but never past an unfinished batch.
+   */
   async pass(revision: number): Promise<void> {
     if (this.dueInMs > 0) return;
     this.#savedAt = performance.now();
     if (this.#done < this.#given) return;
     await this.#save(revision).catch((error: unknown) => {
-      // Nobody waits for this write, and the next one makes up for it.
+      // This save is best effort, and the next one makes up for it.
       if (!ConcordError.is(error) || error.code === "CONCORD_CONDITION_FAILED") throw error;
     });
   }

@@ -28,7 +28,7 @@ export interface ReadMode extends RequestOptions {
 
 /** An option of reads and watches. */
 export interface CutOption {
-  /** Returns at most this many bytes of each value; 0 for none. `Row.valueBytes` tells the whole length. @default all */
+  /** Returns at most this many bytes of each value; 0 for none. `Row.valueBytes` has the full length. @default all */
   readonly valueBytesMax?: number | undefined;
 }
 

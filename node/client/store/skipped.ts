@@ -1,8 +1,6 @@
 import { warn } from "./warnings.ts";
 
-/**
- * Emits a process warning for a result that has no field for the number of rows that a `where` skipped.
- */
+/** Emits a process warning for a result that has no field for the number of keys that a `where` skipped. */
 export function warnOfSkipped(method: "list" | "count" | "watch", unread: number): void {
   if (unread === 0) return;
   const message =
@@ -11,7 +9,7 @@ export function warnOfSkipped(method: "list" | "count" | "watch", unread: number
   warn("CONCORD_ROWS_UNREAD", message);
 }
 
-/** Returns a function that warns only once, because a watch may skip rows for as long as it runs. */
+/** Returns a function that warns only once, because a watch may skip keys for as long as it runs. */
 export function watchWarning(): (unread: number | undefined) => void {
   let hasWarned = false;
   return (unread = 0) => {

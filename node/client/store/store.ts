@@ -99,12 +99,14 @@ export abstract class KeyValueStore implements AsyncDisposable {
     return readPage(this.#backend, selection, lenientOptions("page", options, PAGE_OPTIONS));
   }
 
-  /** Reads a page of the keys and sub-folders directly below a prefix. Keys that the caller may not read do not count. */
+  /**
+   * Reads a page of the keys and subfolders directly below a prefix. Keys that the caller may not read are excluded.
+   */
   async folder(prefix: Bytes, options: FolderOptions = {}): Promise<Folder> {
     return folder(this.#backend, prefix, options);
   }
 
-  /** Counts the rows of a selection, or those that fit `where`. */
+  /** Counts the keys in a selection, or only those that match `where`. */
   async count(selection: Selection, options: CountOptions = {}): Promise<number> {
     const given = optionsOf("count", options, COUNT_OPTIONS);
     return countRows(this.#backend, selection, given);
@@ -158,11 +160,11 @@ export abstract class KeyValueStore implements AsyncDisposable {
   }
 
   /**
-   * Changes some members of a JSON value, atomically (RFC 7396); `null` removes a member. Creates a missing row, unless
-   * there is a `where`. The row keeps its lease, content type and TTL.
+   * Atomically changes fields of a JSON value (RFC 7396); `null` removes a field. A missing key is created, unless
+   * there is a `where`. The key keeps its lease, content type and TTL.
    *
    * @param patch - a plain object, or JSON text as a string or bytes
-   * @throws ConcordError `CONCORD_CONDITION_FAILED` if the row does not fit `where`, or its value is not JSON.
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` if the key does not match `where`, or its value is not JSON.
    */
   async merge(key: Bytes, patch: object | string, options: MergeOptions = {}): Promise<{ readonly revision: number }> {
     const given = optionsOf("merge", options, MERGE_OPTIONS);
@@ -171,19 +173,19 @@ export abstract class KeyValueStore implements AsyncDisposable {
   }
 
   /**
-   * Replaces a value with what `updater` computes from the row. If another write comes in between, it pauses and calls
+   * Replaces a value with the result of `updater`. If a concurrent write changes the key, it backs off and calls
    * `updater` again with the newer row, so the function should have no side effects.
    *
-   * @throws ConcordError `CONCORD_CONDITION_FAILED` after 100 such attempts.
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` after 100 conflicting attempts.
    */
   async update(key: Bytes, updater: Updater, options: UpdateOptions = {}): Promise<Updated> {
     return update(this.#backend, key, updater, options);
   }
 
   /**
-   * Adds to a row whose value is a decimal integer, atomically. A missing row counts as 0. Needs machine version 2.
+   * Atomically adds to a key whose value is a decimal integer. A missing key counts as 0. Requires machine version 2.
    *
-   * @throws ConcordError `CONCORD_CONDITION_FAILED` if the value is something else, or the sum exceeds 64 bits.
+   * @throws ConcordError `CONCORD_CONDITION_FAILED` if the value is not an integer, or the sum exceeds 64 bits.
    */
   async add(
     key: Bytes,
@@ -196,9 +198,9 @@ export abstract class KeyValueStore implements AsyncDisposable {
   }
 
   /**
-   * Sets a row's TTL, counted from now; 0 removes the TTL. Creates no revision and no watch event.
+   * Sets a key's TTL, counted from now; 0 removes the TTL. Creates no revision and no watch event.
    *
-   * @returns false when there is no such row.
+   * @returns false if the key does not exist.
    */
   async touch(key: Bytes, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
     const settings = writeOptions(lenientOptions("touch", options, WRITE_OPTIONS));
@@ -206,8 +208,8 @@ export abstract class KeyValueStore implements AsyncDisposable {
   }
 
   /**
-   * Deletes one key, or all keys of a selection, in one revision. With `where` it deletes the rows that fit, page by
-   * page and in as many revisions as it takes; that is safe to repeat, and takes no idempotency key.
+   * Deletes one key, or all keys of a selection, in one revision. With `where`, it deletes the matching keys page by
+   * page, possibly in several revisions. That is safe to repeat, and accepts no idempotency key.
    */
   async delete(what: Bytes | Selection, options: WriteOptions & WhereOption & ConditionOptions = {}): Promise<Deleted> {
     return deleteRows(this.#backend, selectionOf(what), lenientOptions("delete", options, DELETE_OPTIONS));
@@ -267,17 +269,17 @@ export abstract class KeyValueStore implements AsyncDisposable {
     return LiveMap.open(this.#backend, prefix, options);
   }
 
-  /** Returns the keys whose value or content type differs from what it was at `fromRevision`, with both rows. */
+  /** Returns the keys whose value or content type has changed since `fromRevision`, with their old and new rows. */
   async diff(selection: Selection, fromRevision: number, options: DiffOptions = {}): Promise<Diff> {
     return diff(this.#backend, selection, fromRevision, options);
   }
 
-  /** Brings the rows of a selection back to what they were at `revision`, with new writes. The history stays. */
+  /** Restores the keys of a selection to their state at `revision`. It uses new writes, so the history is kept. */
   async revert(selection: Selection, revision: number, options: RevertOptions = {}): Promise<Reverted> {
     return revert(this.#backend, selection, revision, options);
   }
 
-  /** Defines an index, or replaces the one of this name. Members build it in the background, and scan until then. */
+  /** Creates or replaces an index. Members build it in the background, and queries scan until it is ready. */
   async createIndex(
     name: string,
     definition: IndexDefinition,
@@ -287,21 +289,21 @@ export abstract class KeyValueStore implements AsyncDisposable {
     return { revision: await createIndex(this.#backend, name, definition, settings) };
   }
 
-  /** The indexes, and their state at the member that answers. */
+  /** Lists the indexes, with their state at the responding member. */
   async indexes(options: RequestOptions = {}): Promise<readonly IndexStatus[]> {
     const settings = optionsOf("indexes", options, REQUEST_OPTIONS);
     return (await this.#request("indexes", { type: "indexes" }, settings)).reply.indexes;
   }
 
-  /** Removes an index. @returns false when there is none of this name. */
+  /** Deletes an index. @returns false if it does not exist. */
   async deleteIndex(name: string, options: WriteOptions = {}): Promise<boolean> {
     const settings = writeOptions(optionsOf("deleteIndex", options, WRITE_OPTIONS));
     return deleteIndex(this.#backend, name, settings);
   }
 
   /**
-   * A watch with a name, which keeps its position in the store. One program holds it at a time, and the others wait. The
-   * next holder gets every change since the last `done()`, in order, so a change can arrive twice.
+   * Consumes a durable watch, which has a name and saves its position in the store. One program holds it at a time, and
+   * the others wait. The next holder gets every change since the last `done()`, in order, so a change can arrive twice.
    *
    * @throws ConcordError `CONCORD_CONDITION_FAILED` during iteration if this program no longer holds the watch.
    */
@@ -329,7 +331,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
     return new Lease(this.#backend, leaseIdOf("id", id), assumedTtl(ttlSeconds));
   }
 
-  /** The ids of all leases. */
+  /** Lists the ids of all leases. */
   async leases(options: RequestOptions = {}): Promise<readonly bigint[]> {
     return (await this.#request("leases", { type: "leases" }, lenientOptions("leases", options, REQUEST_OPTIONS))).reply
       .ids;

@@ -1,11 +1,11 @@
-// Timers for Node.js and browsers alike.
+// These timers work in both Node.js and browsers.
 
-/** The timer keeps no process alive. In a browser it is a number, and never did. */
+/** Stops a timer from keeping the process alive. In a browser the timer is a number, and this does nothing. */
 export function inBackground(timer: number | { unref(): unknown }): void {
   if (typeof timer === "object") timer.unref();
 }
 
-/** Resolves after `ms`, or as soon as the signal aborts. @returns whether the whole time has passed. */
+/** Resolves after `ms`, or as soon as the signal aborts. @returns whether the full time has elapsed. */
 export function pause(ms: number, signal?: AbortSignal, { background = false } = {}): Promise<boolean> {
   if (signal?.aborted === true) return Promise.resolve(false);
   return new Promise((resolve) => {

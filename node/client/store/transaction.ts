@@ -10,10 +10,10 @@ export interface Transaction {
 }
 
 const TRANSACTION: Names<Transaction> = { if: true, then: true, else: true };
-/** What etcd and the REST API call the parts of a txn. Ignoring one would skip its conditions or its writes. */
+/** The names that etcd and the REST API use for a txn's parts. Ignoring one would skip its conditions or writes. */
 const FOREIGN_PARTS = ["compare", "compares", "success", "failure"];
 
-/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` if conditions or operations are in a place where they would not run. */
+/** @throws ConcordError `CONCORD_INVALID_ARGUMENT` if conditions or operations are misplaced and would be ignored. */
 export function partsOf(transaction: Transaction): Transaction {
   const form = "{ if, then, else }";
   const isFilled = (value: unknown): boolean => Array.isArray(value) && value.length > 0;

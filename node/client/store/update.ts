@@ -12,7 +12,7 @@ import { pause } from "./timers.ts";
 /** Computes the new value from the row, which is undefined for a missing key. Return undefined to write nothing. */
 export type Updater = (row: Row | undefined) => Bytes | undefined | Promise<Bytes | undefined>;
 
-/** The row keeps its lease, content type and TTL, except those given here. `timeoutMs` applies to each request. */
+/** The key keeps its lease, content type and TTL, except those given here. `timeoutMs` applies to each request. */
 export interface UpdateOptions extends PutOptions, Omit<WriteOptions, "idempotencyKey"> {}
 
 export interface Updated {
@@ -48,7 +48,7 @@ export async function update(
   throw new ConcordError("CONCORD_CONDITION_FAILED", message);
 }
 
-/** Writes only if the row is still the one that was read. */
+/** Writes only if the key has not changed since it was read. */
 async function replace(
   backend: StoreBackend,
   { row, readAt }: { readonly row: Row | undefined; readonly readAt: number },
@@ -70,17 +70,17 @@ async function replace(
   };
   if (put.ttlMs !== undefined) return write(kept);
   try {
-    // Also for a row that had no TTL: a touch may have given it one since, which no compare notices.
+    // This also applies to a key that had no TTL: a touch may have set one since, which no compare can detect.
     return await write({ ...kept, keepTtl: true });
   } catch (error) {
     if (!ConcordError.is(error) || error.code !== "CONCORD_UNIMPLEMENTED") throw error;
   }
-  // Before machine version 2, the closest to keeping a TTL is to set what is left of it.
+  // Before machine version 2, keeping a TTL is approximated by setting its remaining time.
   if (ttlMs === undefined) return write(kept);
   return write({ ...kept, ttlMs: Math.max(1, Math.ceil(ttlMs - (performance.now() - readAt))) });
 }
 
-/** Random, so that writers who collided do not collide again. */
+/** The delay is random, so that writers that collided do not collide again. */
 async function backOff(attempt: number, signal: AbortSignal | undefined): Promise<void> {
   if (!(await pause(Math.random() * backoffMs(attempt, 1, BACKOFF_MAX_MS), signal)))
     throw new ConcordError("CONCORD_CANCELLED", undefined, { cause: signal?.reason });

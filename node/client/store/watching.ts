@@ -11,7 +11,7 @@ export interface WatchOptions extends WhereOption, CutOption {
   readonly fromRevision?: number;
   /** Includes the previous row in each change. @default false */
   readonly previous?: boolean;
-  /** Only changes of this type. */
+  /** Delivers only changes of this type. */
   readonly only?: "put" | "delete";
   /** Ends the watch. */
   readonly signal?: AbortSignal;

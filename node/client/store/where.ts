@@ -1,13 +1,13 @@
 import { unexpected, unicodeOf } from "./checks.ts";
 import { exactJson } from "./exact-json.ts";
 
-/** A place in the JSON of a value, as a JSON Pointer (RFC 6901): `/spec/image`. The empty path is the whole value. */
+/** A JSON Pointer (RFC 6901) into a value, such as `/spec/image`. The empty path is the entire value. */
 export type Path = "" | `/${string}`;
 
 /** Pass an integer beyond ±(2^53 − 1) as a bigint. */
 export type Scalar = string | number | bigint | boolean | null;
 
-/** All that are given must hold. Types are not converted: the string `"8080"` is not greater than 80. */
+/** All given operators must match. Types are not converted: the string `"8080"` is not greater than 80. */
 export interface Operators<T extends Scalar = Scalar> {
   readonly eq?: T;
   /** Equal to one of at most 100 values. */
@@ -23,17 +23,17 @@ export interface Operators<T extends Scalar = Scalar> {
   readonly exists?: boolean;
 }
 
-/** A value to be equal to, or operators. */
+/** A value to compare for equality, or a set of operators. */
 export type WhereTest<T extends Scalar = Scalar> = T | Operators<T>;
 
-/** Selects rows by their content: `{ "/env": "prod", "/port": { gte: 8000 } }`. A row fits when every member holds. */
+/** Filters keys by their content: `{ "/env": "prod", "/port": { gte: 8000 } }`. All given fields must match. */
 export interface Where {
-  /** A place in the value's JSON. If it has an array, one element has to pass. */
+  /** Tests a field of the JSON value. If the field is an array, one matching element is enough. */
   readonly [path: `/${string}`]: WhereTest;
-  /** The whole value, as JSON. */
+  /** Tests the entire value as JSON. */
   readonly ""?: WhereTest;
   readonly key?: WhereTest<string>;
-  /** The whole value, as text. */
+  /** Tests the entire value as text. */
   readonly value?: WhereTest<string>;
   readonly contentType?: WhereTest<string>;
   readonly createRevision?: WhereTest<number>;
@@ -45,14 +45,14 @@ export interface Where {
 }
 
 export interface WhereOption {
-  /** Only rows that fit. A string is taken as the JSON text of a `Where`. */
+  /** Selects only matching keys. A string is treated as the JSON text of a `Where`. */
   readonly where?: Where | string | undefined;
 }
 
 /**
- * The JSON text for a request; empty for undefined. The member judges the paths and operators in it.
+ * Serializes a filter for a request; undefined becomes empty text. The member validates its paths and operators.
  *
- * @throws ConcordError `CONCORD_INVALID_ARGUMENT` if the text would not say the same as `where`.
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT` if JSON cannot represent the filter exactly.
  */
 export function whereText(where: unknown): string {
   if (where === undefined) return "";
@@ -62,7 +62,9 @@ export function whereText(where: unknown): string {
   throw unexpected("where", where, 'an object such as { "/state": "ready" }');
 }
 
-/** For writes of many rows. Elsewhere undefined means "not given"; here a filter that is missing by mistake would change them all. */
+/**
+ * Rejects an explicit `where: undefined` in a bulk write, where an accidentally missing filter would change all keys.
+ */
 export function whereOfMany(options: WhereOption): string {
   if ("where" in options && options.where === undefined)
     throw unexpected("where", undefined, "a filter; omit it to select all keys");

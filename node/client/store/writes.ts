@@ -10,15 +10,15 @@ import { WRITE_OPTIONS, type WriteOptions, writeOptions } from "./settings.ts";
 import { type WhereOption, whereOfMany, whereText } from "./where.ts";
 
 export interface MergeOptions extends WriteOptions, WhereOption {
-  /** A new TTL, counted from the write. If omitted, the row keeps its TTL. */
+  /** A new TTL, counted from the write. If omitted, the key keeps its TTL. */
   readonly ttlMs?: number | undefined;
 }
 
 export interface Deleted {
   readonly revision: number;
-  /** With a `where`, rows are missing from this count if the answer to their delete was lost. */
+  /** The number of deleted keys. With a `where`, it omits the keys of a page whose response was lost. */
   readonly deleted: number;
-  /** With a `where`: rows that it could not judge. They stay. */
+  /** Set with a `where`: the number of keys that it could not evaluate. They are not deleted. */
   readonly unread?: number;
 }
 

@@ -105,7 +105,7 @@ describe("an unavailable cluster", () => {
   const gone = { answers: false, role: "follower" as const };
   test.each([
     ["noLeader", [member("n1", { role: "follower" }), member("n2", gone), member("n3", gone)], {}],
-    // It leads until it notices.
+    // A leader keeps its role until it notices that it has lost its majority.
     ["noLeader", [member("n1"), member("n2", gone), member("n3", gone)], {}],
     ["noLeader", [member("n1", { role: "follower" }), member("n2"), member("n3")], {}],
     ["waiting", [member("n1", { state: "waiting" })], {}],

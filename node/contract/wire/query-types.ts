@@ -1,11 +1,11 @@
 /**
- * Requests that select rows by their content, and their replies. None is an operation, so neither a txn nor the log can
+ * Requests that select keys by their content, and their replies. None is an operation, so neither a txn nor the log can
  * contain a `where`. A member that does not know them rejects them, so a filter is never ignored.
  */
 import type { KeyRange, KeyValue, PutOperation } from "../operations.ts";
 
 export interface Filtered {
-  /** JSON text, see docs/develop/queries.md. An empty filter matches every row. */
+  /** JSON text, see docs/develop/queries.md. An empty filter matches every key. */
   readonly where: string;
 }
 
@@ -18,7 +18,7 @@ export interface PagedRequest extends KeyRange, Filtered {
 export interface PagedReply {
   /** The last key that this page covers, which need not be among its rows. Undefined on the last page. */
   readonly cursor: Uint8Array | undefined;
-  /** Rows of this page that the `where` could not evaluate. They are neither returned nor changed. */
+  /** Keys of this page that the `where` could not evaluate. They are neither returned nor changed. */
   readonly unread: number;
 }
 
@@ -40,9 +40,9 @@ export interface QueryRequest extends PagedRequest {
 export interface QueryReply extends PagedReply {
   readonly type: "query";
   readonly rows: readonly KeyValue[];
-  /** Number of matching rows: in the whole range for a count or a sort, otherwise on this page. */
+  /** Number of matching keys: in the whole range for a count or a sort, otherwise on this page. */
   readonly count: number;
-  /** Number of rows examined for this response, whether or not they matched. */
+  /** Number of keys examined for this response, whether or not they matched. */
   readonly looked: number;
   /** The revision at which the rows were read. */
   readonly readRevision: number;
@@ -61,19 +61,19 @@ export interface Explanation {
   readonly micros: number;
 }
 
-/** A put that is applied only if the row matches. Its reply is that of a put. */
+/** A put that is applied only if the key matches. Its reply is that of a put. */
 export interface PutWhereRequest extends Filtered {
   readonly type: "putWhere";
   readonly put: PutOperation;
 }
 
-/** Applies a JSON merge patch (RFC 7396) to the value of a row. Its reply is that of a put. */
+/** Applies a JSON merge patch (RFC 7396) to the value of a key. Its reply is that of a put. */
 export interface MergeRequest extends Filtered {
   readonly type: "merge";
   readonly key: Uint8Array;
   /** JSON text. */
   readonly patch: Uint8Array;
-  /** A new time to live. 0: the row keeps the one it has. */
+  /** A new TTL, or 0 to keep the current one. */
   readonly ttlMs: number;
 }
 
@@ -96,7 +96,7 @@ export interface DiffRequest extends PagedRequest {
   readonly limit: number;
 }
 
-/** A key at two revisions. Undefined: it had no row then. */
+/** A key at two revisions. A side is undefined if the key did not exist then. */
 export interface RowDifference {
   readonly before: KeyValue | undefined;
   readonly after: KeyValue | undefined;
@@ -113,7 +113,7 @@ export interface RevertRequest extends PagedRequest {
   readonly type: "revert";
   /** The revision to restore. */
   readonly revision: number;
-  /** Rows that changed after this revision stay as they are. 0 = the newest. */
+  /** Keys that changed after this revision are not reverted. 0 means the newest revision. */
   readonly until: number;
 }
 
@@ -123,9 +123,9 @@ export interface RevertReply extends PagedReply {
   /** The revisions that were written. */
   readonly revisions: readonly number[];
   readonly reverted: number;
-  /** Rows that changed after `until`. */
+  /** Keys that changed after `until`. */
   readonly skippedChanged: number;
-  /** Rows that have a time to live, or have or had a lease. */
+  /** Keys that have a TTL, or have or had a lease. */
   readonly skippedAlive: number;
 }
 
@@ -166,7 +166,7 @@ export interface FolderRequest {
   readonly limit: number;
 }
 
-/** Totals over all rows under a prefix. A row's size is that of its key, content type and uncompressed value. */
+/** Totals over all keys under a prefix. Each counts with its name, content type and uncompressed value. */
 export interface FolderSize {
   readonly keys: number;
   readonly bytes: number;
@@ -196,6 +196,6 @@ export type DataRequest =
 
 export type DataReply = QueryReply | DeleteWhereReply | DiffReply | RevertReply | IndexesReply | FolderReply;
 
-/** How a change affects the set of rows that match a watch's `where`. */
+/** How a change affects the set of keys that match a watch's `where`. */
 export const MATCHES = ["enter", "change", "leave"] as const;
 export type Match = (typeof MATCHES)[number];

@@ -101,7 +101,7 @@ export interface WatchRequest extends KeyRange {
   readonly previous: boolean;
   readonly filterPut: boolean;
   readonly filterDelete: boolean;
-  /** A JSON filter. Only rows that match before or after a change are reported. */
+  /** A JSON filter. Only keys that match before or after a change are reported. */
   readonly where?: string;
   /** Truncates each value to this many bytes. */
   readonly valueBytesMax?: number;
