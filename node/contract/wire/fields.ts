@@ -277,7 +277,7 @@ export class WireReader {
   /** Handles an unknown field: skips it if that is allowed, and throws otherwise. */
   unknown(): void {
     if (this.#tolerant || this.#tag >= IGNORABLE_TAG) return;
-    throw new WireError(`Field ${this.#tag} is not supported`, { unknown: true });
+    throw new WireError(`Field ${this.#tag} is not known here`, { unknown: true });
   }
 
   number(): number {

@@ -362,7 +362,7 @@ describe("rejects a frame", () => {
     ["that is shorter than its declared length", "03 01 05 0101 61", "The frame ends"],
     ["with a truncated field", "03 01 03 010261", "The frame ends"],
     ["with a kind that is unknown", "3f 01 00", "Request of kind 63 is not supported"],
-    ["with a field that is unknown", "03 01 02 3000", "Field 48 is not supported"],
+    ["with a field that is unknown", "03 01 02 3000", "Field 48 is not known here"],
     ["with fields out of order", "02 01 06 030161 010162", "Field 1 comes after field 3"],
     ["with a field twice", "03 01 06 010161 010162", "Field 1 occurs twice"],
     ["with the field 0", "03 01 02 0000", "Field 0 comes after field 0"],
