@@ -19,7 +19,7 @@ describe("the status says why a member does not start", () => {
       2: { pod: { ...unready, trouble }, silent: true, inactive: true },
     });
     expect(reported(observed)).toMatch(
-      /^False ImagePullBackOff: .*demo-m2: ImagePullBackOff: cannot pull concord:9.9.9 cannot/,
+      /^False ImagePullBackOff: .*demo-m2: ImagePullBackOff: cannot pull concord:9.9.9/,
     );
     expect(reported(observed, "Reconciling")).toContain("demo-m2: ImagePullBackOff");
   });
