@@ -1,6 +1,6 @@
 /**
- * What somebody has typed and not saved. It outlives the component, so leaving a page, a lost connection and a new sign-in lose
- * nothing. Drafts may be secrets: the browser holds them only from the moment the page goes until it is loaded again.
+ * Holds unsaved input outside components, so that it survives navigation, a lost connection and a new sign-in. Drafts
+ * may contain secrets, so they are in session storage only between unloading and reloading the page.
  */
 import { signal } from "@preact/signals";
 import { store, stored } from "./storage.ts";
@@ -18,24 +18,24 @@ function handOver(): boolean {
 }
 
 addEventListener("pagehide", handOver);
-// The back button may bring the page back without loading it.
+// The back button can restore the page without reloading it.
 addEventListener("pageshow", takeOver);
 addEventListener("beforeunload", (event) => {
-  // Where the browser has no room for them, it at least asks before they are lost.
+  // If storage is full, the browser asks for confirmation before the drafts are lost.
   if (!handOver()) event.preventDefault();
   takeOver();
 });
 
 export interface Draft<T> {
-  /** Undefined while nothing is typed. */
+  /** Undefined if there is no draft. */
   readonly value: T | undefined;
-  /** Anything that JSON can hold, but never a password or a token. */
+  /** Accepts any JSON value. Never store a password or a token. */
   readonly set: (value: T) => void;
-  /** When it is saved or cancelled. */
+  /** Call this after the draft is saved or cancelled. */
   readonly clear: () => void;
 }
 
-/** A component that reads `value` is drawn again when it changes. */
+/** A component that reads `value` rerenders when it changes. */
 export function draft<T>(id: string): Draft<T> {
   return {
     get value() {

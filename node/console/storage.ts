@@ -1,9 +1,9 @@
-/** Clusters behind one proxy share an origin, so every name that the browser keeps contains the path of the page. */
+/** Clusters behind one proxy share an origin, so every storage key includes the path of the page. */
 export const ownName = (name: string): string => `concord:${location.pathname}:${name}`;
 
 type Area = "localStorage" | "sessionStorage";
 
-/** Browsers throw where people have forbidden storage. The console then works without it. */
+/** Browsers throw if the user has blocked storage. The console then works without it. */
 export function stored(area: Area, name: string): string | undefined {
   try {
     return window[area].getItem(ownName(name)) ?? undefined;
@@ -12,7 +12,7 @@ export function stored(area: Area, name: string): string | undefined {
   }
 }
 
-/** Undefined removes it. @returns false if the browser refuses, or has no room. */
+/** Stores a value, or removes it if it is undefined. Returns false if storage is blocked or full. */
 export function store(area: Area, name: string, value: string | undefined): boolean {
   try {
     if (value === undefined) window[area].removeItem(ownName(name));

@@ -6,8 +6,9 @@ import { launchBrowser } from "./support/browser.ts";
 import { tourHub } from "./support/hub-tour.ts";
 import { Profile } from "./support/tabs.ts";
 
-// `npm run console:pictures -- [--readme] [scene …]`: every view of the console in both themes and at both widths, for people to
-// look at. No test compares them. `--readme` also replaces the pictures in the manual. The scene `hub` is the hub's console.
+// `npm run console:pictures -- [--readme] [scene …]` takes screenshots of every view in both themes and at both widths,
+// for manual review. No test compares them. `--readme` also replaces the screenshots in the manual. The scene `hub` is
+// the hub's console.
 
 const ROOT = join(import.meta.dirname, "../..");
 const FOLDER = join(ROOT, "coverage/console");
@@ -24,7 +25,7 @@ await using profile = await Profile.open(browser);
 const photograph: Looker = async (page, name, { theme, width }) => {
   const file = `${name}-${width}-${theme}.png`;
   const fullPage = (await page.getByRole("dialog").count()) === 0;
-  // In a picture of the whole page, the bar at the bottom of a phone would lie across the middle.
+  // In a full-page screenshot, the fixed bottom bar would cover the middle of the page.
   const bar = page.getByRole("navigation", { name: "Main pages" });
   const place = (position: string) =>
     bar.evaluateAll((all, value) => all.map((each) => (each.style.position = value)), position);

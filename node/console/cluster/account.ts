@@ -1,4 +1,4 @@
-/** Which cluster this is, and who looks at it. */
+/** The identity of the cluster and of the signed-in user. */
 import { batch, effect, signal } from "@preact/signals";
 import { isAuthenticationFailure } from "../../client/rejections.ts";
 import { pause } from "../../client/store/timers.ts";
@@ -11,7 +11,7 @@ import { permissionsVersion, rejections } from "./connection.ts";
 import { requestFromOtherTabs, listenToOtherTabs, offerToken, setToken, signOutOtherTabs, token } from "./token.ts";
 
 const RETRY_MS = 2000;
-/** Members of release 0.1.0 know no users, and do not say who may administer them. */
+/** Members of release 0.1.0 have no users and do not report who may administer them. */
 const BEFORE_USERS: Caller = {
   auth: "off",
   roles: [],
@@ -21,10 +21,10 @@ const BEFORE_USERS: Caller = {
 };
 
 export const about = signal<About | undefined>(undefined);
-/** Undefined until somebody has signed in. It stays when the token ends, and so does the page behind the dialog. */
+/** Undefined until the first sign-in. It is kept when the token expires, so the page stays behind the dialog. */
 export const me = signal<Caller | undefined>(undefined);
 export const mustSignIn = signal(false);
-/** Why the page cannot begin. */
+/** The error that prevents the console from starting. */
 export const startFailure = signal<ConcordError | undefined>(undefined);
 
 me.subscribe(() => (permissionsVersion.value = permissionsVersion.peek() + 1));
@@ -34,7 +34,7 @@ effect(() => {
 
 export const offers = (feature: ConsoleFeature): boolean => about.value?.features.includes(feature) === true;
 
-/** Without a majority a member cannot be sure that a credential is wrong. One that it knows is right needs none. */
+/** Without a majority, a member can accept credentials that it knows, but cannot be sure that others are invalid. */
 const isUnproven = ({ code }: ConcordError): boolean => isAuthenticationFailure(code) || code === "CONCORD_NO_LEADER";
 
 export async function begin(): Promise<void> {
@@ -56,7 +56,11 @@ export async function begin(): Promise<void> {
   }
 }
 
-/** Learns of changed permissions, and of a token that has ended. @throws ConcordError if the member does not say. */
+/**
+ * Detects changed permissions and an expired or revoked token.
+ *
+ * @throws ConcordError if the request fails for another reason
+ */
 export async function fetchIdentity(): Promise<void> {
   const requested = token.peek();
   try {
@@ -81,7 +85,7 @@ export async function signInWithPassword(name: string, password: string): Promis
 }
 
 export async function signInWithToken(secret: string): Promise<void> {
-  // `fetch` would refuse anything else as a header, with an error that looks like a lost connection.
+  // `fetch` would reject any other header value with an error that looks like a lost connection.
   if (!/^[!-~]+$/.test(secret)) throw new ConcordError("CONCORD_TOKEN_INVALID");
   await adopt(secret);
   offerToken(secret);
@@ -96,13 +100,13 @@ async function adopt(secret: string): Promise<void> {
   });
 }
 
-/** In all tabs. The token itself stays valid until it ends. */
+/** Signs out in all tabs. The token itself stays valid until it expires. */
 export function signOut(): void {
   signOutOtherTabs();
   forget();
 }
 
-/** Loading the page again leaves nothing in memory for the next person. */
+/** Reloads the page so that no data stays in memory for the next user. */
 function forget(): void {
   setToken(undefined);
   clearDrafts();

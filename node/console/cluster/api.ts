@@ -14,17 +14,17 @@ export interface CallOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
   readonly timeoutMs?: number;
-  /** In place of the token of this tab; empty for none. */
+  /** Overrides the token of this tab. An empty string sends no token. */
   readonly token?: string;
 }
 
-/** Relative to the page, so that any path prefix of a proxy works. @param path - such as `api/v1/me` */
+/** Resolves a path such as `api/v1/me` relative to the page, so that it works behind a proxy's path prefix. */
 export const urlOf = (path: string): URL => new URL(`../${path}`, location.href);
 
 /**
- * One REST request. Keys, leases and watches go through `store()` instead.
+ * Sends one REST request. Keys, leases and watches use `store()` instead.
  *
- * @throws ConcordError `CONCORD_OUTCOME_UNKNOWN` if a change gets no answer.
+ * @throws ConcordError `CONCORD_OUTCOME_UNKNOWN` if a write receives no response
  */
 export async function call<T>(
   method: "GET" | "POST" | "PUT" | "DELETE",
@@ -43,7 +43,7 @@ export async function call<T>(
       cache: "no-store",
       headers: {
         [NO_CHALLENGE_HEADER]: "true",
-        // A proxy in front may use Authorization for its own credentials. Members read `token` first.
+        // A proxy may use Authorization for its own credentials. Members read the `token` header first.
         ...(secret === "" ? {} : { token: secret }),
         ...(body === undefined ? {} : { "content-type": "application/json" }),
         ...options.headers,
@@ -66,7 +66,7 @@ export async function call<T>(
   }
 }
 
-/** Whatever was thrown, as something that the page can explain. */
+/** Converts any thrown value to an error that the page can display, and reports unexpected ones. */
 export function failureOf(error: unknown): ConcordError {
   if (ConcordError.is(error)) return error;
   reportError(error);

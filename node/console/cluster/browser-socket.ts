@@ -3,7 +3,7 @@ import { closedError, type Dial } from "../../client/session/socket.ts";
 import { SESSION_PATH, SUBPROTOCOL } from "../../contract/wire/requests.ts";
 import { urlOf } from "./api.ts";
 
-/** The socket of a session with the member that serves this page. */
+/** Opens a session's WebSocket to the member that serves this page. */
 export const dialMember: Dial = (listener) => {
   const socket = new WebSocket(urlOf(SESSION_PATH.slice(1)).href.replace(/^http/, "ws"), SUBPROTOCOL);
   socket.binaryType = "arraybuffer";

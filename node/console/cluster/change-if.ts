@@ -2,7 +2,11 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { Compare, Operation } from "../../contract/operations.ts";
 import { store } from "./session.ts";
 
-/** A compare-and-set for `useSave`. @param otherwise - what `SaveNote` says if a condition does not hold */
+/**
+ * Runs a compare-and-set for `useSave`.
+ *
+ * @param otherwise - the message that `SaveNote` shows if a condition fails
+ */
 export async function changeIf(
   conditions: readonly Compare[],
   then: readonly Operation[],

@@ -1,13 +1,13 @@
 import { signal } from "@preact/signals";
 
-/** The `Date` header has whole seconds, and the answer was on its way for a while. */
+/** The `Date` header has a resolution of one second, and the response spends some time in transit. */
 const TOLERANCE_MS = 3000;
 let aheadMs = 0;
 
-/** Unix ms by the clock of the member: "since 4 minutes" must not depend on the clock of a laptop. */
+/** Returns the member's Unix time in milliseconds, so that relative times do not depend on the user's clock. */
 export const clusterTime = (): number => Date.now() + aheadMs;
 
-/** `clusterTime`, once a second, for what is drawn. */
+/** `clusterTime` as a signal that updates once a second. */
 export const now = signal(clusterTime());
 setInterval(() => (now.value = clusterTime()), 1000);
 

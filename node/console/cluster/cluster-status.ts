@@ -9,7 +9,7 @@ import { ofOlderMember } from "./older-member.ts";
 
 const EVERY_MS = 1000;
 
-/** The state of all members, every second. Only the first answer brings the whole history. */
+/** Polls the status of all members every second. Only the first response contains the full history. */
 export function useClusterStatus(): Loaded<ClusterStatus> {
   const known = useRef<ClusterStatus["history"]>(undefined);
   const load = async (signal: AbortSignal): Promise<ClusterStatus> => {

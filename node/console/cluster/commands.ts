@@ -1,4 +1,4 @@
-/** Commands that work against this very cluster when they are pasted. */
+/** Builds shell commands that users can paste to run against this cluster. */
 import { effect, signal } from "@preact/signals";
 import type { StoreStatus } from "../../contract/rest.ts";
 import { shellWord } from "../../text/shell.ts";
@@ -9,7 +9,7 @@ const DEFAULT_ENDPOINT = "http://127.0.0.1:2379";
 const DEFAULT_ENDPOINTS = [DEFAULT_ENDPOINT, "http://localhost:2379"];
 const isProxied = location.pathname !== "/console/";
 
-/** Where clients reach the cluster: the address of this page, unless a path prefix shows that a proxy stands between. */
+/** The client URL of the cluster. It is the page's origin, unless a path prefix indicates a proxy. */
 export const endpoint = signal(isProxied ? DEFAULT_ENDPOINT : location.origin);
 
 effect(() => {
@@ -20,18 +20,22 @@ effect(() => {
   call<StoreStatus>("GET", "api/v1/status").then(take, () => undefined);
 });
 
-/** For `concord` and `etcdctl`. Empty where they find the member by themselves; else with a space in front. */
+/** Returns the endpoint flag for `concord` and `etcdctl` with a leading space, or nothing for the default endpoint. */
 export function endpointFlag(): string {
   return DEFAULT_ENDPOINTS.includes(endpoint.value) ? "" : ` --endpoints=${shellWord(endpoint.value)}`;
 }
 
-/** The cluster of `npm start` runs from a clone, where `concord` is not on the PATH. */
+/** `npm start` runs the cluster from a clone, where `concord` is not on the PATH. */
 export const program = (): string => (about.value?.name === "dev" ? "npx concord" : "concord");
 
-/** @param words - behind `concord`; text of others in them has gone through `shellWord`. */
+/** @param words - the arguments after `concord`. Untrusted text in them must be quoted with `shellWord`. */
 export const concord = (words: string): string => `${program()}${endpointFlag()} ${words}`;
 
-/** Undefined outside Kubernetes. @param words - made from the name of the ConcordCluster, which is quoted already. */
+/**
+ * Returns a kubectl command, or undefined outside Kubernetes.
+ *
+ * @param words - builds the arguments from the already quoted name of the ConcordCluster
+ */
 export function kubectl(words: (name: string) => string): string | undefined {
   const place = about.value?.kubernetes;
   return place && `kubectl -n ${shellWord(place.namespace)} ${words(shellWord(place.name))}`;

@@ -1,9 +1,9 @@
-// The state on which `useLoad` and `useSave` depend. The store's console and the hub's console each keep it up to date.
+// `useLoad` and `useSave` depend on this state. The store's console and the hub's console each keep it up to date.
 import { computed, signal } from "@preact/signals";
 
-/** While the connection is lost: when the server last responded. */
+/** The time of the server's last response. It is set only while the connection is lost. */
 export const lostAt = signal<number | undefined>(undefined);
-/** Changes when loaded data may be out of date: after a sign-in, a lost connection, or a long time hidden. */
+/** Changes when loaded data may be stale: after a sign-in, a reconnect, or a long time in a hidden tab. */
 export const generation = signal(0);
 /** Changes with the user's permissions. */
 export const permissionsVersion = signal(0);
@@ -11,7 +11,7 @@ export const permissionsVersion = signal(0);
 export const rejections = signal(0);
 export const isLeaderless = signal(false);
 
-/** Why nothing can be saved now, as a sentence. */
+/** A sentence that explains why saving is disabled, or undefined if it is enabled. */
 export const whyNotSave = computed(() => {
   if (lostAt.value !== undefined) return "Saving is disabled until the connection is restored.";
   return isLeaderless.value ? "Saving is disabled while the cluster has no leader." : undefined;

@@ -1,11 +1,11 @@
 import type { ClusterHistory } from "../../contract/cluster/status.ts";
 
-/** As much as a member keeps, so that a tab that stays open for weeks does not grow. */
+/** These match the member's own limits, so that memory stays bounded in a tab that is open for weeks. */
 const [EVENTS_KEPT, STEPS_KEPT] = [200, 360];
 
 const byTime = (a: { atMs: number }, b: { atMs: number }): number => a.atMs - b.atMs;
 
-/** What is known, and what a member has added since its cursor. */
+/** Merges the known history with the events and samples that a member has added since the cursor. */
 export function joinHistory(known: ClusterHistory | undefined, news: ClusterHistory): ClusterHistory {
   if (known === undefined || news.isComplete) return news;
   const steps = new Map([...known.steps, ...news.steps].map((step) => [step.atMs, step]));

@@ -1,4 +1,4 @@
-/** This tab's connection to its member, and whether it works. */
+/** Manages this tab's connection to its member and tracks its health. */
 import { batch, computed, effect, signal } from "@preact/signals";
 import type { Client } from "../../client/client.ts";
 import { isRejection } from "../../client/rejections.ts";
@@ -17,7 +17,7 @@ import { attention } from "./visibility.ts";
 
 const STATUS_MS = 3000;
 const HIDDEN_STATUS_MS = 30_000;
-/** A member that restarts, or hands over to another, is not worth a warning. */
+/** A restart or a leadership transfer is too brief to warrant a warning. */
 const LOST_AFTER_MS = 2000;
 const RETRY_MS = 250;
 const PERMISSIONS_MS = 10_000;
@@ -38,13 +38,13 @@ export function currentLink(): SessionLink {
   return current;
 }
 
-/** Reads the status now, for a page that knows it has changed. */
+/** Refreshes the status immediately. Pages call this when they know that it has changed. */
 export function refreshStatus(): void {
   wake.abort();
 }
 
 const isRequested = computed(() => me.value !== undefined && !mustSignIn.value && attention.value !== "asleep");
-/** How often another cluster has responded at this address, as after `concord dev` was started with empty data. */
+/** Counts how often a different cluster has responded at this address, such as after `concord dev` lost its data. */
 const replacements = signal(0);
 
 effect(() => {
@@ -86,7 +86,7 @@ async function readStatus(link: SessionLink): Promise<Status> {
   throw new ConcordError("CONCORD_INTERNAL", `Expected a status response, but received ${reply.type}`);
 }
 
-/** Browsers hide pings, so these requests also show that the member is alive. */
+/** Polls the status. Browsers do not expose WebSocket pings, so these requests also serve as the liveness check. */
 async function keepInTouch(link: SessionLink, stop: AbortSignal): Promise<void> {
   let respondedAt = clusterTime();
   let requestedAt = performance.now();

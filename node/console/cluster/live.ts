@@ -1,4 +1,4 @@
-/** All watches of this tab. Components that follow the same thing share one, which ends with the last of them. */
+/** Manages this tab's watches. Components with the same selection share a watch, which stops when the last unmounts. */
 import { effect, signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { keyRange, type Selection } from "../../client/store/operations.ts";
@@ -12,10 +12,10 @@ import { generation } from "./connection.ts";
 import { attention } from "./visibility.ts";
 
 const WATCHES_MAX = 8;
-/** One revision may bring any number of changes. After so many, the browser gets a turn to draw and to take input. */
+/** One revision can contain any number of changes, so the watch yields to rendering and input after this many. */
 const CHANGES_PER_TASK = 1000;
 
-/** Not a timer: those of a hidden tab run once a second. */
+/** Uses a message channel, because browsers throttle the timers of a hidden tab to once a second. */
 function nextTask(): Promise<unknown> {
   const { port1, port2 } = new MessageChannel();
   port2.postMessage(undefined);
@@ -27,11 +27,11 @@ export type Followed = Omit<WatchOptions, "signal" | "fromRevision">;
 export interface Follower {
   change(change: WatchedChange): void;
   /**
-   * From this revision on no change is missed, so this is the moment to load what the changes apply to. It is told again after
-   * changes were left out: when the tab was hidden for a while, or the history was compacted during a lost connection.
+   * No change is missed from this revision on, so the follower should load its base state now. It is called again after
+   * a gap, which occurs when the tab was hidden for a while or the history was compacted during a disconnect.
    */
   started?(revision: number): void;
-  /** No changes come until `started` is told again. */
+  /** No changes are delivered until `started` is called again. */
   failed?(error: ConcordError): void;
 }
 
@@ -40,7 +40,7 @@ class SharedWatch {
   readonly #selection: Selection;
   readonly #options: Followed;
   #stop: AbortController | undefined;
-  /** Where it resumes; undefined until it has started. */
+  /** The revision to resume from, or undefined until the watch has started. */
   #next: number | undefined;
 
   constructor(selection: Selection, options: Followed) {
@@ -53,7 +53,7 @@ class SharedWatch {
     if (this.#next !== undefined) follower.started?.(this.#next);
   }
 
-  /** Does nothing while it runs. */
+  /** Does nothing if the watch is already running. */
   start(): void {
     if (this.#stop !== undefined) return;
     const stop = (this.#stop = new AbortController());
@@ -81,7 +81,7 @@ class SharedWatch {
     const isCurrent = (): boolean => this.#stop?.signal === signal;
     if (!isCurrent()) return;
     const changes = store().watch(this.#selection, { ...this.#options, signal });
-    // The signal ends a watch only once somebody iterates over it.
+    // The signal only cancels a watch after iteration has begun.
     const first = changes.next();
     first.catch(() => undefined);
     const revision = await changes.started;
@@ -99,13 +99,13 @@ class SharedWatch {
 }
 
 const watches = new Map<string, SharedWatch>();
-/** Counts up when `watches` changes. */
+/** Increments when `watches` changes. */
 const subscriptions = signal(0);
 
 effect(() => {
-  // A watch that has ended gets another try with a new session, and with new permissions.
+  // A failed watch is retried when the session or the permissions change.
   const [isAwake] = [["visible", "hidden"].includes(attention.value), subscriptions.value, generation.value, me.value];
-  // A closed session ends its watches a moment later.
+  // The timer gives a closed session time to end its watches.
   const timer = setTimeout(() => {
     for (const [place, watch] of [...watches.values()].entries())
       if (isAwake && place < WATCHES_MAX) watch.start();
@@ -114,7 +114,7 @@ effect(() => {
   return () => clearTimeout(timer);
 });
 
-/** Tells the follower of the changes to a selection for as long as the component is there. Undefined follows nothing. */
+/** Delivers changes to the follower while the component is mounted. An undefined selection watches nothing. */
 export function useChanges(selection: Selection | undefined, options: Followed, follower: Follower): void {
   const latest = useRef(follower);
   latest.current = follower;

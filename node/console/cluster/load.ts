@@ -9,24 +9,24 @@ import { attention } from "./visibility.ts";
 
 const RETRY_MS = 2000;
 
-/** Pages read from the memory of the member, so that they work without a majority. */
+/** Pages read from the member's local state, so that they work without a majority. */
 export const LOCAL = { consistency: "eventual" } as const;
 
 export interface Loaded<T> {
-  /** Stays when a later attempt fails, unless that was refused. */
+  /** It is kept when a later attempt fails, unless permission was denied. */
   readonly data: T | undefined;
-  /** When `data` came. */
+  /** The time at which `data` was loaded. */
   readonly at: number;
-  /** Of the latest attempt. */
+  /** The error of the latest attempt. */
   readonly error: ConcordError | undefined;
   readonly reload: () => void;
 }
 
 /**
- * Loads something now, and again after a failure that may pass, a lost connection, a sign-in or a change of permissions.
+ * Loads data now, and reloads it after a transient failure, a reconnect, a sign-in or a change of permissions.
  *
- * @param inputs - texts and numbers that say what is loaded. When they change, the old data is gone at once.
- * @param everyMs - repeats it while the tab is visible
+ * @param inputs - values that identify the data. When they change, the old data is discarded immediately.
+ * @param everyMs - the polling interval while the tab is visible
  */
 export function useLoad<T>(
   load: (signal: AbortSignal) => Promise<T>,
@@ -52,7 +52,7 @@ export function useLoad<T>(
         const error = failureOf(thrown);
         state.error = error;
         if (!isRejection(error.code)) return everyMs ?? (error.retryable ? RETRY_MS : undefined);
-        // Whoever has lost a permission should not go on seeing what it showed.
+        // A user who has lost a permission must not keep seeing the data that it protected.
         if (error.code === "CONCORD_PERMISSION_DENIED") state.data = undefined;
         rejections.value += 1;
         return undefined;

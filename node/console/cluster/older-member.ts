@@ -2,14 +2,14 @@ import type { ClusterStatus } from "../../contract/cluster/status.ts";
 import type { Finding, Health } from "../../contract/health/health.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
 
-/** What a member without `/api/v1/cluster` sees by itself, without times and details. */
+/** Builds a reduced cluster status, without history or details, for a member that lacks `/api/v1/cluster`. */
 export function ofOlderMember(status: StoreStatus): ClusterStatus {
   const { memberId, memberName, clusterId, health = withoutMembers(status) } = status;
   const { awaited, members, time } = health;
   return { memberId, memberName, clusterId, clusterUid: "", atMs: Date.parse(time), awaited, health, members };
 }
 
-/** The oldest release tells only of its leader and of alarms. */
+/** The oldest release reports only its leader and alarms. */
 function withoutMembers({ leaderId, alarms, revision }: StoreStatus): Health {
   const code = leaderId === "" ? "noLeader" : "noSpace";
   const finding: Finding = { severity: "critical", code, message: "A member is out of space", next: "", members: [] };

@@ -1,4 +1,4 @@
-/** What the permissions of a caller allow. Members decide; this only spares people the buttons that they would refuse. */
+/** Evaluates a caller's permissions. Members enforce them; the console only uses this to hide unavailable actions. */
 import { fromBase64 } from "../../client/store/base64.ts";
 import { keyRange, type Selection } from "../../client/store/operations.ts";
 import { prefixRange } from "../../client/store/prefix-range.ts";
@@ -8,10 +8,10 @@ import { keyAfter, compareBytes, NO_BYTES, utf8 } from "../text/bytes.ts";
 
 export const VERBS: readonly Verb[] = ["read", "write", "delete"];
 
-/** A capability, or a verb on keys. A verb without keys asks whether there are any that it is allowed on. */
+/** A capability, or a verb with keys. A verb without keys checks whether it is allowed on any key. */
 export type Question = readonly [action: Capability] | readonly [action: Verb, keys?: Selection];
 
-/** From `start` up to, and without, `end`. Undefined: it has no end. */
+/** The half-open range from `start` to `end`. An undefined `end` means that the range is unbounded. */
 interface Span {
   readonly start: Uint8Array;
   readonly end: Uint8Array | undefined;
@@ -26,10 +26,10 @@ export function allows(caller: Caller, ...[action, keys]: Question): boolean {
   return keys === undefined ? granted.length > 0 : covers(granted, spanOf(keyRange(keys)));
 }
 
-/** While auth is not on, an administrator is as good as root. */
+/** While auth is not enabled, an administrator is equivalent to root. */
 export const hasAllPermissions = (caller: Caller): boolean => caller.auth !== "on" || caller.roles.includes("root");
 
-/** Whether the role would add nothing to the rights of the caller. */
+/** Returns whether the caller already has every permission of the role. */
 export function includesRole(caller: Caller, role: Pick<RoleInfo, "name" | "permissions" | "capabilities">): boolean {
   if (hasAllPermissions(caller)) return true;
   if (role.name === "root" || !role.capabilities.every((each) => caller.capabilities.includes(each))) return false;
@@ -52,12 +52,12 @@ export function rangeOf({ key, keyText, rangeEnd, rangeEndText, prefix }: Permis
 
 function spanOf({ key, rangeEnd }: KeyRange): Span {
   if (rangeEnd.length === 0) return { start: key, end: keyAfter(key) };
-  // No key is empty, so the first one is a zero byte.
+  // Keys cannot be empty, so the smallest key is a single zero byte.
   const start = key.length === 0 ? keyAfter(key) : key;
   return { start, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd };
 }
 
-/** Several permissions that touch each other allow a range together. */
+/** Adjacent or overlapping permissions can cover a range together. */
 function covers(granted: readonly Span[], requested: Span): boolean {
   let reached = requested.start;
   for (const { start, end } of granted.toSorted((a, b) => compareBytes(a.start, b.start))) {

@@ -3,7 +3,7 @@ import type { Caller } from "../../contract/access.ts";
 import { keyAfter, compareBytes, startsWith } from "../text/bytes.ts";
 import { allows, rangeOf } from "./permissions.ts";
 
-/** The widest prefixes within `prefix` whose keys the caller may all read, in order. None of them contains another. */
+/** Returns the widest fully readable prefixes within `prefix`, in order. None of them contains another. */
 export function readablePrefixes(caller: Caller, prefix: Uint8Array): Uint8Array[] {
   const candidates = [prefix, ...caller.permissions.map((permission) => rangeOf(permission).key)];
   const widest: Uint8Array[] = [];
@@ -16,14 +16,17 @@ export function readablePrefixes(caller: Caller, prefix: Uint8Array): Uint8Array
 
 export interface Range {
   readonly from: Uint8Array;
-  /** A single zero byte: it has no end. */
+  /** A single zero byte means that the range is unbounded. */
   readonly to: Uint8Array;
 }
 
 const isEndless = (to: Uint8Array): boolean => to.length === 1 && to[0] === 0;
 const isBefore = (key: Uint8Array, to: Uint8Array): boolean => isEndless(to) || compareBytes(key, to) < 0;
 
-/** The parts of a prefix that the caller may read, in order and without overlap. A member refuses a list that reaches further. */
+/**
+ * Returns the readable parts of a prefix, in order and without overlap. Members reject a list request that includes
+ * unreadable keys.
+ */
 export function readableRanges(caller: Caller | undefined, prefix: Uint8Array): Range[] {
   const whole = prefixRange(prefix);
   if (caller === undefined || allows(caller, "read", { prefix })) return [{ from: whole.key, to: whole.rangeEnd }];

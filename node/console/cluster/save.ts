@@ -8,25 +8,25 @@ import { rejections } from "./connection.ts";
 import { type Outcome, outcomeAfter } from "./outcome.ts";
 
 const RETRY_MS = 1000;
-/** Members remember an idempotency key for 24 hours by default. Nobody watches a form for longer than this. */
+/** This is how long a change is retried. It is well within the 24 hours for which members keep idempotency keys. */
 const REQUEST_FOR_MS = 10 * 60_000;
 
 export interface Saving {
-  /** `settling`: the answer was lost, and the page is finding out. `unknown`: it cannot. */
+  /** `settling` means that the response was lost and the page is retrying. `unknown` means that it has given up. */
   readonly state: "idle" | "saving" | "settling" | Outcome<unknown>["state"];
   readonly error: ConcordError | undefined;
   readonly isBusy: boolean;
   /**
-   * Makes a change, and resolves when it is settled. `change` runs again after a lost answer, and must send the same request
-   * with the key that it is given.
+   * Makes a change and resolves with its outcome. `change` runs again after a lost response, and must send the same
+   * request with the given idempotency key.
    *
-   * @param options.once - for requests that take no idempotency key, and would do harm twice
+   * @param options.once - disables retries, for requests that take no idempotency key and are unsafe to repeat
    */
   readonly run: <T>(change: (idempotencyKey: string) => Promise<T>, options?: { once: boolean }) => Promise<Outcome<T>>;
   readonly reset: () => void;
 }
 
-/** Every change goes through here, and ends as saved, not saved or unknown. `SaveNote` shows which. */
+/** Tracks a change until it is saved, failed or unknown. `SaveNote` displays the result. */
 export function useSave(): Saving {
   const [{ state, error }, show] = useState<{ state: Saving["state"]; error?: ConcordError }>({ state: "idle" });
   return {

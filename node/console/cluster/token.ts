@@ -1,4 +1,7 @@
-/** The token of this tab. It is never a cookie: other sites could use one, and two clusters on localhost would share it. */
+/**
+ * Stores this tab's token. It is not a cookie, because other sites could trigger its use and two clusters on localhost
+ * would share it.
+ */
 import { signal } from "@preact/signals";
 import { ownName, store, stored } from "../storage.ts";
 

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 const DOZE_MS = 60_000;
 const SLEEP_MS = 15 * 60_000;
 
-/** A forgotten tab should cost the members nothing. `dozing`: it has no watches. `asleep`: it has no session either. */
+/** A forgotten tab should not load the members. It stops its watches when `dozing` and its session when `asleep`. */
 export const attention = signal<"visible" | "hidden" | "dozing" | "asleep">("visible");
 
 let timers: number[] = [];

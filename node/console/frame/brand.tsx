@@ -12,7 +12,7 @@ export function Logo(): VNode {
   );
 }
 
-/** The label is red, so that nobody mistakes production for a test. */
+/** The label is red, so that users do not mistake production for a test cluster. */
 export function ClusterName({ about }: { about: About | undefined }): VNode {
   return (
     <span class="cluster-name">

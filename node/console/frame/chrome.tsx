@@ -1,4 +1,4 @@
-// The parts of the frame that the hub's console shares.
+// The hub's console shares these parts of the frame.
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { lostAt } from "../cluster/connection.ts";
@@ -17,7 +17,7 @@ const THEMES = [
 ] as const;
 
 export function SkipLink(): VNode {
-  // As a plain link it would replace the address, which names the view.
+  // A plain link would replace the URL fragment, which selects the view.
   const skip = (event: Event): void => {
     event.preventDefault();
     document.getElementById("main")?.focus();

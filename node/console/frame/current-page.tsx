@@ -8,7 +8,7 @@ import { useFocusOnNavigation } from "./chrome.tsx";
 import { MorePage } from "./navigation.tsx";
 import { type PageEntry, PAGES } from "./pages.ts";
 
-/** The first view has the network to itself for so long. */
+/** Other pages are preloaded after this delay, so that they do not compete with the first view. */
 const PRELOAD_AFTER_MS = 2000;
 
 const loaded = signal<Readonly<Record<string, FunctionComponent | "failed">>>({});
@@ -18,8 +18,8 @@ async function load(page: PageEntry): Promise<void> {
   loaded.value = { ...loaded.peek(), [page.id]: module?.default ?? "failed" };
 }
 
-// The code of the first page travels while the member is asked who we are. The rest follows before it is needed: by then the
-// member may be down, or run a version whose files have other names.
+// The first page loads in parallel with the identity request. The others are preloaded, because by the time they are
+// needed the member may be down or run a version with different file names.
 for (const page of PAGES)
   if (page.id === route.peek().page) void load(page);
   else setTimeout(() => void load(page), PRELOAD_AFTER_MS);
@@ -45,7 +45,7 @@ export function CurrentPage(): VNode {
   return <Guarded key={id} page={page} />;
 }
 
-/** A page that fails leaves the others usable. */
+/** An error boundary keeps the other pages usable when one fails. */
 function Guarded({ page }: { page: PageEntry }): VNode {
   const [error] = useErrorBoundary(reportError) as [unknown, unknown];
   const Content = loaded.value[page.id];

@@ -46,7 +46,7 @@ export function SideBar(): VNode {
   );
 }
 
-/** In place of the side bar on a small screen. */
+/** Replaces the side bar on small screens. */
 export function BottomBar(): VNode {
   const main = offered().filter(({ short }) => short !== undefined);
   return (

@@ -3,14 +3,14 @@ import type { ConsoleFeature } from "../../contract/console.ts";
 import type { IconName } from "../parts/icon.tsx";
 
 export interface PageEntry {
-  /** The first part of its address. */
+  /** The first segment of the page's URL fragment. */
   readonly id: string;
   readonly name: string;
   readonly icon: IconName;
   readonly group: "" | "Data" | "Cluster";
-  /** Its name in the bar at the bottom of a small screen. The others are under "More". */
+  /** The label in the bottom bar of small screens. Pages without one are listed under "More". */
   readonly short?: string;
-  /** The navigation leaves the page out if the member does not offer this. */
+  /** The navigation hides the page if the member lacks this feature. */
   readonly needs?: ConsoleFeature;
   readonly load: () => Promise<{ readonly default: FunctionComponent }>;
 }

@@ -73,7 +73,7 @@ function stateNow(): readonly [Tone, string] {
   return status.value.leaderId === "" ? ["bad", "No leader"] : ["good", "Live"];
 }
 
-/** Only the state is announced: the revision changes all the time. */
+/** Screen readers announce only the state, because the revision changes constantly. */
 function Connection(): VNode {
   const [tone, word] = stateNow();
   const member = lostAt.value === undefined ? status.value : undefined;

@@ -4,7 +4,7 @@ import { Icon } from "./icon.tsx";
 
 const DISPLAYED_MS = 1500;
 
-/** Pages that come over plain HTTP from another machine have no `navigator.clipboard`. */
+/** `navigator.clipboard` is unavailable on pages served over plain HTTP from another machine. */
 async function copy(text: string): Promise<void> {
   if (isSecureContext) return navigator.clipboard.writeText(text);
   const fill = (event: ClipboardEvent): void => {
@@ -18,7 +18,7 @@ async function copy(text: string): Promise<void> {
   if (!isDone) throw new Error("The browser denied access to the clipboard");
 }
 
-/** @param what - for the label: `the key` */
+/** @param what - completes the label, such as `the key` */
 export function CopyButton({ text, what }: { text: string; what: string }): VNode {
   const [result, setResult] = useState<"Copied" | "Not copied" | "">("");
   const show = (each: typeof result): void => {
@@ -40,11 +40,11 @@ export function CopyButton({ text, what }: { text: string; what: string }): VNod
   );
 }
 
-/** A line for a terminal. It wraps, so that nobody runs a command whose end was out of sight. */
+/** A shell command with a copy button. It wraps, so that users see all of it before they run it. */
 export function Command({ text }: { text: string }): VNode {
   return (
     <div class="command">
-      {/* A browser would break a flag behind its dashes. */}
+      {/* The span prevents a line break after a flag's dashes. */}
       <code>{text.split(/(?<= )(--\S+)/).map((part, at) => (at % 2 === 1 ? <span key={at}>{part}</span> : part))}</code>
       <CopyButton text={text} what="the command" />
     </div>

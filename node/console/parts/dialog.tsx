@@ -3,13 +3,13 @@ import { useId, useLayoutEffect, useRef } from "preact/hooks";
 
 export interface DialogProps {
   title: string;
-  /** Escape was pressed. Without it, the dialog cannot be dismissed. */
+  /** Called when Escape is pressed. Without it, the dialog cannot be dismissed. */
   onClose?: (() => void) | undefined;
   wide?: boolean;
   children: ComponentChildren;
 }
 
-/** Open for as long as it is drawn. The browser keeps the focus inside, and it returns to where it was. */
+/** A modal dialog that is open while it is mounted. The browser traps the focus and restores it on close. */
 export function Dialog({ title, onClose, wide, children }: DialogProps): VNode {
   const id = useId();
   const element = useRef<HTMLDialogElement>(null);
@@ -18,7 +18,7 @@ export function Dialog({ title, onClose, wide, children }: DialogProps): VNode {
     dialog?.showModal();
     return () => {
       dialog?.close();
-      // Chromium gives a field its focus back but not its caret, and what is typed then goes nowhere.
+      // Chromium restores a field's focus but not its caret, so typed text would be lost.
       const field = document.querySelector<HTMLElement>("input:focus, textarea:focus");
       field?.blur();
       field?.focus();
@@ -28,7 +28,7 @@ export function Dialog({ title, onClose, wide, children }: DialogProps): VNode {
     event.preventDefault();
     onClose?.();
   };
-  // A second Escape closes a dialog whatever the page wants.
+  // A second Escape closes a dialog even if the page cancels the event.
   const reopen = (): void => {
     if (element.current?.isConnected === true) element.current.showModal();
   };

@@ -19,7 +19,7 @@ function drawn({ kind, number, text, other }: DiffLine): VNode {
   );
 }
 
-/** In a long line, one changed digit is hard to find. */
+/** Highlights the changed part of a line, because one changed digit is hard to find. */
 function withDifference(text: string, other: string): ComponentChildren {
   const [own, others] = [Array.from(text), Array.from(other)];
   const shorter = Math.min(own.length, others.length);

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from "preact";
 import { useId } from "preact/hooks";
 
-/** The page may send no form anywhere, so this is the only kind. */
+/** The content security policy forbids form submission, so all forms are handled in script. */
 export function Form(props: { onSubmit: () => unknown; class?: string; children: ComponentChildren }): VNode {
   const onSubmit = (event: Event): void => {
     event.preventDefault();
@@ -19,21 +19,21 @@ export interface FieldProps {
   value: string;
   onInput: (value: string) => void;
   hint?: ComponentChildren;
-  /** What is wrong with the value; shown in place of the hint. */
+  /** A validation message, which replaces the hint. */
   error?: string | undefined;
   placeholder?: string;
-  /** For keys, names and JSON. */
+  /** Uses a monospace font, for keys, names and JSON. */
   mono?: boolean;
   required?: boolean;
   autofocus?: boolean;
-  /** The label is for screen readers alone, as in the filter of a list. */
+  /** Shows the label only to screen readers, as in the filter of a list. */
   bare?: boolean;
   type?: "text" | "password";
   inputMode?: "numeric";
   autocomplete?: string;
 }
 
-/** One line of input. Phones must not correct it: `Config/` is another key than `config/`. */
+/** A single-line input. Auto-capitalization is off, because `Config/` and `config/` are different keys. */
 export function Field({ label, onInput, hint, error, mono, bare, type, ...input }: FieldProps): VNode {
   const id = useId();
   const below = error ?? hint;
@@ -86,7 +86,7 @@ export function Select<T extends string>({ label, value, choices, onChange }: Ch
   );
 }
 
-/** A few choices, all in sight. */
+/** A segmented control for a small number of choices. */
 export function Segments<T extends string>({ label, value, choices, onChange }: Choice<T>): VNode {
   return (
     <div class="segments" role="group" aria-label={label}>

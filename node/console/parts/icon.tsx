@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 const ring = (x: number, y: number, r: number): string =>
   `M${x - r} ${y}a${r} ${r} 0 1 0 ${2 * r} 0a${r} ${r} 0 1 0-${2 * r} 0`;
 
-/** Lines on a square of 16. */
+/** SVG paths on a 16 × 16 grid. */
 const PATHS = {
   overview: "M1 8h3l2-5 4 10 2-5h3",
   keys: "M2 2h6v3H2zM4 5v7.5h4M4 8.5h4M8 7h6v3H8zM8 11.5h6v2.5H8z",
@@ -32,7 +32,7 @@ const PATHS = {
 
 export type IconName = keyof typeof PATHS;
 
-/** Always beside a word, or in a button that has a label. */
+/** Icons are decorative. Use them next to text or in a labelled button. */
 export function Icon({ name }: { name: IconName }): VNode {
   return (
     <svg class="icon" viewBox="0 0 16 16" aria-hidden="true">

@@ -2,14 +2,13 @@ import type { ComponentChildren, VNode } from "preact";
 
 interface Heading {
   title: string;
-  /** Quiet text beside the title. */
+  /** Secondary text next to the title. */
   detail?: ComponentChildren;
-  /** Buttons and filters, at the other end of the line. */
+  /** Buttons and filters, aligned to the right. */
   actions?: ComponentChildren;
   children?: ComponentChildren;
 }
 
-/** The title of a page, and its parts one below the other. */
 export function Page({ title, detail, actions, children }: Heading): VNode {
   return (
     <div class="stack">
@@ -36,7 +35,7 @@ export function Panel({ title, detail, actions, children }: Heading): VNode {
   );
 }
 
-/** In place of a list without entries: it says why, and what to try first. */
+/** The empty state of a list. It should explain why the list is empty and what to try first. */
 export function Empty({ title, children }: { title: string; children?: ComponentChildren }): VNode {
   return (
     <div class="empty">
@@ -64,7 +63,7 @@ export function Details({ facts }: { facts: readonly Detail[] }): VNode {
   );
 }
 
-/** Each tab has an address, so they are links. */
+/** Tabs are links, because each has its own URL. */
 export function Tabs(props: {
   label: string;
   tabs: readonly { name: string; href: string; isCurrent: boolean }[];

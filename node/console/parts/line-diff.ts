@@ -1,18 +1,18 @@
-/** Which lines differ between two texts, and two changes to one text made into one. */
+/** Line-based diff and three-way merge. */
 
-/** The lines `from` up to `to` of the old text give way to `lines`. */
+/** Replaces the old lines from `from` up to, but excluding, `to` with `lines`. */
 export interface Edit {
   readonly from: number;
   readonly to: number;
   readonly lines: readonly string[];
 }
 
-/** Beyond either, the page would stand still. All between the first and the last difference then counts as replaced. */
+/** These limits keep the page responsive. Beyond them, all from the first to the last difference is one edit. */
 const DISTANCE_MAX = 1000;
 const STEPS_MAX = 2_000_000;
 const CONTEXT = 3;
 
-/** In order, and with at least one unchanged line between them. */
+/** Returns the edits in order, with at least one unchanged line between them. */
 export function editsBetween(before: readonly string[], after: readonly string[]): Edit[] {
   let [start, to, end] = [0, before.length, after.length];
   while (start < to && start < end && before[start] === after[start]) start += 1;
@@ -23,13 +23,13 @@ export function editsBetween(before: readonly string[], after: readonly string[]
   return edits.map((edit) => ({ ...edit, from: start + edit.from, to: start + edit.to }));
 }
 
-/** For each diagonal k = x - y, at index k + distance: the greatest x that so many added and removed lines reach. */
+/** For each diagonal k = x - y, index k + distance holds the greatest x reachable with that many edits. */
 type Front = Int32Array;
 
 const reachOf = (front: Front | undefined, k: number): number => front?.[k + (front.length - 1) / 2] ?? -1;
 const comesByAdding = (front: Front | undefined, k: number): boolean => reachOf(front, k - 1) < reachOf(front, k + 1);
 
-/** Myers, "An O(ND) difference algorithm and its variations". Undefined if it takes too long. */
+/** Implements Myers, "An O(ND) difference algorithm and its variations". Returns undefined if it exceeds a limit. */
 function shortestEdits(before: readonly string[], after: readonly string[]): Edit[] | undefined {
   const fronts: Front[] = [];
   for (let distance = 0, steps = 0; distance <= DISTANCE_MAX; distance += 1) {
@@ -60,13 +60,13 @@ function editsOnTheWay(fronts: readonly Front[], lastDiagonal: number, after: re
   return edits.reverse();
 }
 
-/** @param edits - in order, and without overlap */
+/** @param edits - sorted and non-overlapping */
 export function applied(before: readonly string[], edits: readonly Edit[]): string[] {
   const parts = edits.flatMap(({ from, lines }, at) => [before.slice(edits[at - 1]?.to ?? 0, from), lines]);
   return [...parts, before.slice(edits.at(-1)?.to ?? 0)].flat();
 }
 
-/** Both changes. Where they concern the same lines, mine wins and `isClean` is false. */
+/** Merges both changes. Where they touch the same lines, `mine` wins and `isClean` is false. */
 export function merged(
   base: readonly string[],
   mine: readonly string[],
@@ -84,14 +84,14 @@ export function merged(
 
 export interface DiffLine {
   readonly kind: "same" | "removed" | "added" | "skipped";
-  /** In the old text for a removed line, else in the new one. */
+  /** The line number in the old text for a removed line, and in the new text otherwise. */
   readonly number: number;
   readonly text: string;
-  /** The line that it replaces, or that replaces it. */
+  /** The line that this one replaces or is replaced by. */
   readonly other?: string | undefined;
 }
 
-/** The edits for reading, with a few unchanged lines around each. */
+/** Formats edits for display, with a few lines of context around each. */
 export function diffLines(before: readonly string[], edits: readonly Edit[]): DiffLine[] {
   const displayed: DiffLine[] = [];
   let [done, shift] = [0, 0];

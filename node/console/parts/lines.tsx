@@ -4,7 +4,7 @@ import { formatInteger } from "../text/numbers.ts";
 
 const AT_A_TIME = 1000;
 
-/** Numbered lines of a text. A long one comes in parts, because the browser would stand still while it lays out all. */
+/** Renders numbered lines in batches, because laying out a long text at once would freeze the browser. */
 export function Lines<T>(props: { label: string; lines: readonly T[]; line: (line: T, at: number) => VNode }): VNode {
   const [count, setCount] = useState(AT_A_TIME);
   const { label, lines, line } = props;

@@ -6,13 +6,13 @@ const DISPLAYED_MS = 6000;
 
 export interface Notice {
   readonly text: string;
-  /** Such as Undo. A notice that has one stays until it is dismissed or replaced. */
+  /** An action such as Undo. A notice with an action stays until it is dismissed or replaced. */
   readonly action?: { readonly name: string; readonly run: () => unknown } | undefined;
 }
 
 const current = signal<Notice | undefined>(undefined);
 
-/** Confirms a change whose form has gone. Failures belong next to their form instead. */
+/** Confirms a change after its form has closed. Show failures next to their form instead. */
 export function notify(notice: Notice): void {
   current.value = notice;
   if (notice.action !== undefined) return;

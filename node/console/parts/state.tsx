@@ -2,7 +2,7 @@ import type { ComponentChildren, VNode } from "preact";
 
 export type Tone = "good" | "warn" | "bad" | "idle";
 
-/** Each tone has its own shape, and the word says it too, so nobody depends on the colour. */
+/** Each tone has its own shape and text, so that the state does not depend on colour alone. */
 export function State({ tone, children }: { tone: Tone; children: ComponentChildren }): VNode {
   return <span class={`state ${tone}`}>{children}</span>;
 }
@@ -11,7 +11,7 @@ export function Tag({ tone = "idle", children }: { tone?: Tone | "accent"; child
   return <span class={`tag ${tone}`}>{children}</span>;
 }
 
-/** Stands beside the numbers that it pictures. */
+/** The meter is decorative, so always show the numbers next to it. */
 export function Meter({ used, limit }: { used: number; limit: number }): VNode {
   const share = Math.min(1, used / Math.max(1, limit));
   return (
@@ -21,7 +21,7 @@ export function Meter({ used, limit }: { used: number; limit: number }): VNode {
   );
 }
 
-/** A message within a page. Screen readers read one that warns as soon as it appears. */
+/** An inline message. Screen readers announce warnings and errors as soon as they appear. */
 export function Note({ tone = "idle", children }: { tone?: Tone; children: ComponentChildren }): VNode {
   return (
     <div class={`note ${tone}`} role={tone === "warn" || tone === "bad" ? "alert" : undefined}>

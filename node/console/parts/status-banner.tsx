@@ -5,14 +5,14 @@ import type { Tone } from "./state.tsx";
 export interface StatusBannerProps {
   label: string;
   tone: Tone;
-  /** Screen readers read it when it changes, so nothing in it may tick. */
+  /** Screen readers announce every change of the title, so it must not contain a running time. */
   title: string;
   text: ComponentChildren;
-  /** Below a line: what to do. */
+  /** The next steps, shown below a divider. */
   children?: ComponentChildren;
 }
 
-/** The one sentence with which a page begins. */
+/** The headline at the top of a page. */
 export function StatusBanner({ label, tone, title, text, children }: StatusBannerProps): VNode {
   return (
     <section class={`panel verdict ${tone}`} aria-label={label}>

@@ -3,13 +3,13 @@ import { type ComponentChildren, Fragment, type VNode } from "preact";
 export interface Column<T> {
   readonly name: string;
   readonly cell: (row: T) => ComponentChildren;
-  /** `number`: aligned right. `actions`: buttons, whose heading is for screen readers alone. */
+  /** `number` aligns right. `actions` is for buttons, and shows its heading only to screen readers. */
   readonly kind?: "number" | "actions";
 }
 
 export interface TableProps<T> {
   label: string;
-  /** The first one names the row. */
+  /** The first column identifies the row. */
   columns: readonly Column<T>[];
   rows: readonly T[];
   idOf: (row: T) => string | number;
@@ -17,7 +17,7 @@ export interface TableProps<T> {
   details?: (row: T) => ComponentChildren;
 }
 
-/** On a small screen each row becomes a card with named facts. */
+/** On small screens, each row becomes a card with labelled fields. */
 export function Table<T>({ label, columns, rows, idOf, details }: TableProps<T>): VNode {
   return (
     <div class="table" tabIndex={0} role="group" aria-label={label}>

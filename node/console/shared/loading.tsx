@@ -7,9 +7,9 @@ import { explained } from "../text/failures.ts";
 import { Time } from "./time.tsx";
 
 /**
- * Draws what `useLoad` has, or why there is nothing. Data that may be old shows its time.
+ * Renders the data from `useLoad`, or its loading or error state. Stale data is shown with its time.
  *
- * @param what - `the users`
+ * @param props.what - names the data, such as `the users`
  */
 export function Loading<T>(props: {
   loaded: Loaded<T>;
@@ -17,7 +17,7 @@ export function Loading<T>(props: {
   children: (data: T) => ComponentChildren;
 }): VNode {
   const { data, at, error, reload } = props.loaded;
-  // The frame says that the connection is lost, once for the whole page.
+  // The frame already reports a lost connection for the whole page.
   const isOwnFailure = error !== undefined && (lostAt.value === undefined || data === undefined);
   return (
     <>
@@ -42,7 +42,11 @@ export function AsOf({ ms }: { ms: number }): VNode {
   );
 }
 
-/** In place of a page or tab that the user may not see. @param missing - `the capability monitor` */
+/**
+ * Replaces a page or tab that the user may not view.
+ *
+ * @param missing - the requirement, such as `the monitor capability`
+ */
 export function NotAllowed({ missing }: { missing: string }): VNode {
   return (
     <Empty title="Permission denied">

@@ -4,10 +4,14 @@ import { Field } from "../parts/form.tsx";
 import { parameterBytes, setParameters } from "../route.ts";
 import { compareBytes, editableKey, typedKey } from "../text/bytes.ts";
 
-/** The filter for `?prefix=`. @param resets - parameters that mean nothing under another prefix */
+/**
+ * The filter field for `?prefix=`.
+ *
+ * @param resets - the parameters to clear when the prefix changes
+ */
 export function PrefixField({ label, resets = [] }: { label: string; resets?: readonly string[] }): VNode {
   const prefix = parameterBytes("prefix");
-  // Several texts mean the same bytes, and the one that is being typed must stay.
+  // Different texts can encode the same bytes, and the text that is being typed must not be replaced.
   const [typed, setTyped] = useState("");
   const onInput = (text: string): void => {
     setTyped(text);

@@ -7,7 +7,11 @@ import { Field, Form } from "../parts/form.tsx";
 import { Note } from "../parts/state.tsx";
 import { explained } from "../text/failures.ts";
 
-/** What happened to a change, or why none can be made now. @param done - `saved`, `deleted` */
+/**
+ * Shows the outcome of a change, or why saving is disabled.
+ *
+ * @param done - a past participle, such as `saved` or `deleted`
+ */
 export function SaveNote({ saving, done = "saved" }: { saving: Saving; done?: string | undefined }): VNode | null {
   const { state, error } = saving;
   const report = (tone: "warn" | "bad", title: string, text: string): VNode => (
@@ -35,13 +39,13 @@ export function SaveNote({ saving, done = "saved" }: { saving: Saving; done?: st
 
 export interface SubmitProps {
   saving: Saving;
-  /** The form is not complete. */
+  /** Set this while the form is incomplete. */
   disabled?: boolean | undefined;
   danger?: boolean | undefined;
   children: ComponentChildren;
 }
 
-/** The button of a `Form` that changes something. It is `aria-disabled` while it works, because `disabled` would drop the focus. */
+/** The submit button of a `Form`. It uses `aria-disabled` while busy, because `disabled` would drop the focus. */
 export function Submit({ saving, disabled, danger, children }: SubmitProps): VNode {
   return (
     <button
@@ -59,16 +63,16 @@ export function Submit({ saving, disabled, danger, children }: SubmitProps): VNo
 
 export interface ChangeDialogProps extends Pick<SubmitProps, "saving" | "disabled" | "danger" | "children"> {
   title: string;
-  /** On the button: `Create user` */
+  /** The button label, such as `Create user`. */
   action: string;
-  /** For `SaveNote`. */
+  /** The past participle for `SaveNote`. */
   done?: string;
   wide?: boolean;
   onSubmit: () => unknown;
   onClose: () => void;
 }
 
-/** A form in a dialog, with the outcome of its change. */
+/** A dialog with a form that shows the outcome of its change. */
 export function ChangeDialog(props: ChangeDialogProps): VNode {
   const { title, action, done, saving, onClose } = props;
   return (
@@ -89,7 +93,7 @@ export function ChangeDialog(props: ChangeDialogProps): VNode {
   );
 }
 
-/** For what destroys something: its button works only after the name is typed. */
+/** Confirms a destructive action. Its button is enabled only after the user types the name. */
 export function ConfirmDialog({
   name,
   children,

@@ -5,7 +5,7 @@ import { clockTime, date, moment, relative } from "../text/times.ts";
 
 const inFull = (ms: number): string => `${date(ms, zone.value)}, ${clockTime(ms, zone.value)} ${zone.value}`;
 
-/** `03:08:41`, in the zone that the top bar names. */
+/** Formats a time such as `03:08:41` in the selected time zone. */
 export const timeText = (ms: number): string => moment(ms, clusterTime(), zone.value);
 
 export function Time({ ms }: { ms: number }): VNode {
@@ -16,7 +16,7 @@ export function Time({ ms }: { ms: number }): VNode {
   );
 }
 
-/** `11 min ago` or `in 4 s`. Only this element is drawn again each second. */
+/** Shows a relative time such as `11 min ago` or `in 4 s`. Only this element rerenders every second. */
 export function Ago({ ms }: { ms: number }): VNode {
   return (
     <time dateTime={new Date(ms).toISOString()} title={inFull(ms)}>

@@ -1,16 +1,16 @@
-/** Everything that makes a view stands behind the `#`: a link shows a colleague the same, and no key reaches a log. */
+/** All view state is in the URL fragment, so links are shareable and keys never appear in server logs. */
 import { NO_BYTES, percentDecoded, percentEncoded, utf8 } from "./bytes.ts";
 
-/** `#/keys/config/limits.json?tab=history` */
+/** A parsed fragment, such as `#/keys/config/limits.json?tab=history`. */
 export interface Address {
-  /** `keys` */
+  /** In the example, this is `keys`. */
   readonly page: string;
-  /** `config/limits.json` */
+  /** In the example, this is `config/limits.json`. */
   readonly rest: Uint8Array;
   readonly parameters: ReadonlyMap<string, Uint8Array>;
 }
 
-/** Empty and undefined ones are left out. */
+/** Empty and undefined parameters are omitted. */
 export type Parameters = Readonly<Record<string, string | Uint8Array | undefined>>;
 
 const bytesOf = (value: string | Uint8Array): Uint8Array => (typeof value === "string" ? utf8(value) : value);
@@ -31,12 +31,12 @@ export function queryText(parameters: Parameters): string {
   return pairs.length === 0 ? "" : `?${pairs.join("&")}`;
 }
 
-/** The `href` of a view. */
+/** Returns the `href` of a view. */
 export function link(page: string, rest: string | Uint8Array = NO_BYTES, parameters: Parameters = {}): string {
   return `#/${page}${rest.length === 0 ? "" : "/"}${percentEncoded(bytesOf(rest))}${queryText(parameters)}`;
 }
 
-/** An address that ends in a slash means a folder, so the rare key that does needs a mark. */
+/** A path that ends in a slash denotes a folder, so a key that ends in one is marked with `as=key`. */
 export function keyLink(key: Uint8Array, parameters: Parameters = {}): string {
   return link("keys", key, { as: key.at(-1) === 0x2f ? "key" : undefined, ...parameters });
 }

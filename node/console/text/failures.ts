@@ -6,7 +6,7 @@ const LATER = "Try again in a moment.";
 const OVERVIEW = "The overview shows what to do.";
 const NO_LEADER = `The cluster has no leader. ${OVERVIEW}`;
 
-/** Members word these as etcd does, for programs. */
+/** Members use etcd's wording for these errors, which is meant for programs. */
 const PLAIN: Partial<Record<ErrorCode, string>> = {
   CONCORD_UNREACHABLE: "The member is not responding. Check your network connection and that the member is running.",
   CONCORD_STOPPED: `The connection to the member was closed. ${LATER}`,
@@ -33,7 +33,7 @@ export function reword(texts: typeof PLAIN): void {
   Object.assign(PLAIN, texts);
 }
 
-/** What happened and what to do, in whole sentences. */
+/** Returns the error and the next step as full sentences. */
 export function explained({ code, message }: ConcordError): string {
   const plain = PLAIN[code];
   if (plain !== undefined) return plain;

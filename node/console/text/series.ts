@@ -1,4 +1,4 @@
-/** Measurements over time, as the paths of a chart that is 100 wide and 100 high. */
+/** Converts time series to SVG paths in a 100 × 100 view box. */
 
 export type Point = readonly [atMs: number, value: number | undefined];
 
@@ -7,7 +7,7 @@ export interface Scale {
   readonly toMs: number;
   /** The value at the upper edge. */
   readonly top: number;
-  /** Points that are further apart are not joined: nobody knows what happened between them. */
+  /** Points that are further apart are not connected, because there is no data between them. */
   readonly gapMs: number;
 }
 
@@ -26,7 +26,7 @@ export function pathsOf(points: readonly Point[], { fromMs, toMs, top, gapMs }: 
   }
   const through = (run: (typeof runs)[number]): string => `M${run.map((point) => point.join(" ")).join("L")}`;
   return {
-    // A line of no length is drawn as a dot, so a single point is seen too.
+    // A zero-length line is drawn as a dot, which makes a single point visible.
     line: runs.map((run) => `${through(run)}h0`).join(""),
     area: runs.map((run) => `${through(run)}V100H${run[0]?.[0] ?? ""}Z`).join(""),
   };

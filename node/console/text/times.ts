@@ -1,9 +1,9 @@
-/** Times are unix milliseconds, and zones are IANA names. */
+/** Times are Unix milliseconds, and time zones are IANA names. */
 
 const [SECOND, MINUTE, HOUR, DAY] = [1000, 60_000, 3_600_000, 86_400_000];
 const formats = new Map<string, Intl.DateTimeFormat>();
 
-/** Making a format takes a thousand times as long as using it. */
+/** Formats are cached, because creating one is about a thousand times slower than using it. */
 function partsOf(ms: number, timeZone: string): Partial<Record<Intl.DateTimeFormatPartTypes, string>> {
   const format =
     formats.get(timeZone) ??
@@ -21,26 +21,26 @@ function partsOf(ms: number, timeZone: string): Partial<Record<Intl.DateTimeForm
   return Object.fromEntries(format.formatToParts(ms).map(({ type, value }) => [type, value]));
 }
 
-/** `03:08:41` */
+/** Formats a time such as `03:08:41`. */
 export function clockTime(ms: number, zone: string): string {
   const { hour = "", minute = "", second = "" } = partsOf(ms, zone);
   return `${hour}:${minute}:${second}`;
 }
 
-/** `14 Dec 2026` */
+/** Formats a date such as `14 Dec 2026`. */
 export function date(ms: number, zone: string): string {
   const { day = "", month = "", year = "" } = partsOf(ms, zone);
   return `${day} ${month} ${year}`;
 }
 
-/** As short as is clear: `03:08:41` today, `14 Dec, 03:08` this year, else `14 Dec 2025`. */
+/** Returns the shortest unambiguous form: `03:08:41` today, `14 Dec, 03:08` this year, otherwise `14 Dec 2025`. */
 export function moment(ms: number, now: number, zone: string): string {
   const [then, today] = [date(ms, zone), date(now, zone)];
   if (then === today) return clockTime(ms, zone);
   return then.slice(-4) === today.slice(-4) ? `${then.slice(0, -5)}, ${clockTime(ms, zone).slice(0, 5)}` : then;
 }
 
-/** `28 s`, `11 min`, `1 h 12 min`, `12 d` */
+/** Formats a duration such as `28 s`, `11 min`, `1 h 12 min` or `12 d`. */
 export function duration(ms: number): string {
   const of = (unit: number): number => Math.floor(Math.max(0, ms) / unit);
   if (ms < MINUTE) return `${of(SECOND)} s`;
@@ -49,7 +49,7 @@ export function duration(ms: number): string {
   return ms >= 10 * HOUR || of(MINUTE) % 60 === 0 ? `${of(HOUR)} h` : `${of(HOUR)} h ${of(MINUTE) % 60} min`;
 }
 
-/** `11 min ago`, `just now`, `in 12 d` */
+/** Formats a relative time such as `11 min ago`, `just now` or `in 12 d`. */
 export function relative(ms: number, now: number): string {
   if (Math.abs(ms - now) < SECOND) return "just now";
   return ms < now ? `${duration(now - ms)} ago` : `in ${duration(ms - now)}`;

@@ -6,8 +6,8 @@ import { report } from "./report.ts";
 import { measureReads } from "./rest-reads.ts";
 import { measureViewers } from "./viewers.ts";
 
-// `npm run bench -- console [part …]`: what the console costs a browser, and what it costs a member. Exit status 1 when a figure
-// misses its budget.
+// `npm run bench -- console [part …]` measures the console's cost in the browser and on a member. It exits with status
+// 1 if a result exceeds its budget.
 
 const { values, positionals } = parseArgs({
   options: { keys: { type: "string", default: "1000000" }, tabs: { type: "string", default: "50" } },

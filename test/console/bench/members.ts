@@ -3,14 +3,18 @@ import { type Client, connect } from "../../../node/client/connect.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
 
 export interface Members extends AsyncDisposable {
-  /** Of the leader. */
+  /** The leader's client URL. */
   readonly url: string;
-  /** The leader's first. */
+  /** The process IDs, with the leader's first. */
   readonly pids: readonly number[];
   readonly client: Client;
 }
 
-/** Processes of the built program. @param settings - `CONCORD_*` variables for them */
+/**
+ * Starts members as processes of the built program.
+ *
+ * @param settings - their `CONCORD_*` environment variables
+ */
 export async function startMembers(size: number, settings: Readonly<Record<string, string>> = {}): Promise<Members> {
   Object.assign(process.env, settings);
   const cluster = await ProcessCluster.start(size);
@@ -35,7 +39,7 @@ export async function startMembers(size: number, settings: Readonly<Record<strin
   }
 }
 
-/** Starts `count` operations, evenly over the time, whether or not the earlier ones have ended. */
+/** Starts `count` operations at a constant rate, without waiting for earlier ones to finish. */
 export async function paced(count: number, seconds: number, operate: (n: number) => Promise<unknown>): Promise<void> {
   const began = performance.now();
   const all: Promise<unknown>[] = [];

@@ -8,10 +8,10 @@ const RESULT_MS = 1000;
 const ROUNDS = 9;
 const CHANGES = 100_000;
 const TASK_MS = 100;
-/** Between the first third of the changes and the last. */
+/** The allowed heap growth between the first and the last third of the changes. */
 const GROWTH_BYTES = 2 * 2 ** 20;
 
-/** With an empty cache each time, and by the page's own clock, which starts with the navigation. */
+/** Measures the time to the first status with an empty cache, by the page's clock, which starts at navigation. */
 export async function measureResult(browser: Browser): Promise<void> {
   await using members = await startMembers(3);
   const times = [];
@@ -32,7 +32,7 @@ export async function measureResult(browser: Browser): Promise<void> {
   report("from opening the page to the status", `${spread(times)} ms`, quantile(times, 0.5) <= RESULT_MS);
 }
 
-/** Single puts for a minute, with values shown. */
+/** Measures the Live changes page under a minute of single puts, with values shown. */
 export async function measureChanges(browser: Browser): Promise<void> {
   await using members = await startMembers(1);
   await using profile = await Profile.open(browser);
@@ -57,7 +57,7 @@ export async function measureChanges(browser: Browser): Promise<void> {
     await devtools.send("HeapProfiler.collectGarbage");
     const { usedSize, backingStorageSize } = await devtools.send("Runtime.getHeapUsage");
     heaps.push(usedSize + backingStorageSize);
-    // The collection that was asked for is no task of the page.
+    // The forced garbage collection must not count as a task of the page.
     await tasks.evaluate((durations) => durations.splice(0));
   }
   const longest = longTasks.length === 0 ? "under 50" : Math.max(...longTasks).toFixed(0);

@@ -9,7 +9,7 @@ const ROUNDS = 7;
 const ROUND_MS = 2000;
 const VALUE = "the-value-that-ends-each-response";
 
-/** Two members that differ in `--enable-console` alone, in turns. */
+/** Alternates between two members that differ only in `--enable-console`. */
 export async function measureReads(): Promise<void> {
   await using on = await startMembers(1);
   await using off = await startMembers(1, { CONCORD_ENABLE_CONSOLE: "false" });
@@ -37,7 +37,7 @@ export async function measureReads(): Promise<void> {
   report("on / off", `${(withIt! / without!).toFixed(2)}x`);
 }
 
-/** On bare sockets, because an HTTP client would be slower than the member. @returns how many reads were answered. */
+/** Returns the number of completed reads. It uses raw sockets, because an HTTP client would be the bottleneck. */
 async function read({ url }: Members): Promise<number> {
   const { hostname, port, host } = new URL(url);
   const request = `GET /api/v1/kv/key HTTP/1.1\r\nHost: ${host}\r\n\r\n`;

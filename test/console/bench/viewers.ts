@@ -13,7 +13,7 @@ const BATCH = 500;
 const VALUE = "x".repeat(100);
 const keyOf = (n: number): string => `registry/pods/pod-${String(n).padStart(7, "0")}`;
 
-/** Each with a text that shows it is complete. The tabs take them in turns. */
+/** Each view has a text that shows that it has loaded. The views are assigned to tabs round-robin. */
 const VIEWS = [
   ["#/overview", "Members"],
   ["#/keys/registry/pods/", "pod-0000000"],
@@ -22,14 +22,14 @@ const VIEWS = [
   ["#/locks", "nightly-report"],
 ] as const;
 
-/** Real tabs, all visible and all at the leader, while a client writes into the folder that some of them show. */
+/** Opens visible tabs on the leader while a client writes to the folder that some of them show. */
 export async function measureViewers(browser: Browser, keys: number, tabs: number): Promise<void> {
-  // So many tabs starve the members of this machine at times, and an election is not what is measured.
+  // This many tabs can starve the members of CPU, and the benchmark must not measure an election.
   await using members = await startMembers(3, { CONCORD_ELECTION_TIMEOUT: "10000" });
   for (let at = 0; at < keys; at += BATCH)
     await members.client.txn({ then: Array.from({ length: BATCH }, (_, n) => op.put(keyOf(at + n), VALUE)) });
   await members.client.lock("jobs/nightly-report");
-  // Checkpoints and the collector finish what the filling has left them.
+  // This lets checkpoints and garbage collection catch up after the bulk load.
   await delay(SECONDS * 1000);
   const title = `${keys.toLocaleString("en")} keys, ${PUTS_A_SECOND} puts a second`;
   await observe(members, `${title}, no tab`);

@@ -86,7 +86,7 @@ test("a role, a user and a token are made, checked and revoked, and the audit lo
   await main.getByRole("link", { name: "web" }).click();
   await main.getByRole("link", { name: "Show tokens" }).click();
 
-  // The member makes the first token, but its answer is lost.
+  // The member creates the first token, but the response is lost.
   const isCreation = (url: URL): boolean => url.pathname === "/admin/v1/tokens" && url.search === "";
   await page.route(isCreation, (route) => route.fetch().then(() => route.abort()), { times: 1 });
   await press(page, "New token");
@@ -181,7 +181,7 @@ test("an administrator gets no buttons for users, roles and tokens that have mor
   await field(page.getByRole("dialog"), "warden").waitFor();
   expect(await field(page.getByRole("dialog"), "greater").count()).toBe(0);
 
-  // A role grows while the page is open: after the refusal, the buttons of its users are gone.
+  // A role gains permissions while the page is open. After the rejected save, its users' buttons disappear.
   await cluster.admin.access.putRole("lesser", { permissions: reading("y") });
   await press(page.getByRole("dialog"), "Save user");
   await sees(row("lesser"), "has permissions that you lack");
@@ -250,7 +250,7 @@ test("11. signing in with a password and with a token, in two tabs and two clust
   const second = await profile.tab(cluster.url, "#/access/me");
   await sees(account(second), "mara");
 
-  // Another cluster on localhost, whose auth is first off, then observed, then on.
+  // A second cluster on localhost goes from auth off to dry-run mode to auth on.
   await using other = await singleMember();
   const elsewhere = await profile.tab(other.url, "#/access/audit");
   await sees(elsewhere.getByRole("main"), /Auth is off[^]*auth enable[^]*Member \S+ is not recording audit events/);

@@ -5,7 +5,7 @@ import { useBrowser } from "../support/journey.ts";
 
 const openProfile = useBrowser();
 
-/** `CONCORD_SCENES=keys,locks` checks only these. */
+/** `CONCORD_SCENES=keys,locks` limits the check to those scenes. */
 const expected = process.env["CONCORD_SCENES"]?.split(",");
 
 test("16. axe finds nothing on any page, in both themes, at 390 and 1440 px, and none scrolls sideways", async () => {

@@ -252,7 +252,7 @@ test("8. the answer to a save is lost: unknown, then saved, and applied once", a
     await button(page, "Edit").click();
     await editor(page).fill("fast");
     await button(page, "Review change").click();
-    // The page stops saving once it notices the silence, so the silence begins with the click.
+    // The page disables saving once it notices the lost connection, so responses are dropped only from the click on.
     await page.exposeFunction("deafen", () => void (proxy.answersToPass = 0));
     await button(page, "Save").evaluate(async (save: HTMLElement) => {
       await (window as unknown as { deafen: () => Promise<void> }).deafen();
@@ -336,7 +336,7 @@ test("4. one of 100,000 keys by tree, by prefix and by part of its name", async 
   await find.fill("*orders/00*");
   await sees(progress(page), /^Searched 2\d\d of 100,0\d\d keys\. 200 found/);
   await goTo(page, "#/keys?find=*needle*");
-  // It pauses where a page ends, and a busy member ends its pages early.
+  // The search pauses at a page boundary, and a busy member returns shorter pages.
   await sees(progress(page), /^Searched ([\d,]{6,} of|all) 100,0\d\d keys\. [12] found/);
   if (await button(page, "Continue").isVisible()) await button(page, "Continue").click();
   await sees(progress(page), /Searched all 100,0\d\d keys\. 2 found/);

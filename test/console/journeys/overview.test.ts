@@ -17,7 +17,7 @@ const member = (page: Page, name: string): Locator =>
 
 const isWell = (page: Page): Promise<void> => sees(result(page).getByRole("status"), WELL);
 
-/** The greeting is for a healthy cluster, which this one is not while the machine is too busy. */
+/** The first steps open automatically only on a healthy cluster, and a busy machine can make this one degraded. */
 async function greeted(page: Page): Promise<void> {
   await page.getByRole("link", { name: /^(First steps|Go to the overview)$/ }).waitFor();
   if ((await result(page).innerText()).includes("Everything works")) return;

@@ -66,7 +66,7 @@ test("14. a page of another site can neither frame, read nor write, and markup s
   await cluster.client.put("secret", "hidden");
   const profile = await openProfile();
   const page = await profile.context.newPage();
-  // On another port of this machine: browsers have no rule of their own against that.
+  // The other site is a different port on this machine, which browsers do not restrict by themselves.
   const other = await listening(createServer((_request, response) => response.end("<!doctype html><body>")));
   await page.goto(`http://127.0.0.1:${other}/`);
   const tried = await page.evaluate(async (url) => {
@@ -86,7 +86,7 @@ test("14. a page of another site can neither frame, read nor write, and markup s
   await expect.poll(() => profile.mishaps).toEqual([expect.stringContaining("frame-ancestors 'none'")]);
   profile.mishaps.length = 0;
 
-  // A site whose name has come to point to the member is the same origin for the browser.
+  // After DNS rebinding, the browser treats the member as the other site's own origin.
   await page.goto(`${cluster.url.replace("127.0.0.1", OTHER_SITE)}/console/`);
   await sees(main(page), "--console-origins");
   const statuses = await page.evaluate(async () => [
@@ -123,7 +123,7 @@ test("12. a viewer sees no button that would be refused, and no value without pe
   await guarded.client.put("payments/card", "4111-1111");
   await guarded.client.createIndex("by-env", { prefix: "config/", path: "/env" });
   await guarded.client.lock("config/deploy");
-  /** With what shows that it is complete for both users. */
+  /** Each view has a text that shows that it has loaded, for both users. */
   const views = [
     ["#/overview", WELL],
     ["#/keys/config/", "limit"],

@@ -113,7 +113,7 @@ test("a durable watch is created, reset under its running consumer, and deleted"
     await dialog.getByLabel("to confirm").fill("billing");
     await press(page, action);
   };
-  /** Sooner than the page would look again by itself. */
+  /** Reopens the page, which is faster than waiting for its next poll. */
   const looksAgain = async (text: string | RegExp): Promise<void> => {
     await goTo(page, "#/more");
     await table.waitFor({ state: "detached" });

@@ -2,12 +2,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { keepBusy } from "../support/load.ts";
 import type { Scene } from "./scene.ts";
 
-/** The charts in the README need a past. Tests do not wait for one. */
+/** The charts in the manual need some history. Tests do not wait for it. */
 const PAST_MS = process.argv.includes("--readme") ? 120_000 : 0;
 
 let over: AbortSignal;
 
-/** The life of a cluster, from its first minute to the loss of its majority. */
+/** Follows a cluster from its first minute to the loss of its majority. */
 export const scene: Scene = {
   name: "outage",
   alone: true,

@@ -1,21 +1,21 @@
 import type { Page } from "playwright-core";
 import type { ConsoleCluster } from "../support/cluster.ts";
 
-/** A state of a page that people see. Journey 16 checks each with axe, and `npm run console:pictures` takes its pictures. */
+/** A state of a page. The accessibility test checks each with axe, and `npm run console:pictures` captures it. */
 export interface View {
   readonly name: string;
-  /** Such as `#/keys/config/`. */
+  /** The URL fragment, such as `#/keys/config/`. */
   readonly address: string;
-  /** Opens what needs a click, and resolves when the view is complete. Root is signed in, and the window is wide. */
+  /** Performs any clicks and resolves when the view has loaded. Root is signed in, and the window is wide. */
   readonly reach: (page: Page, cluster: ConsoleCluster) => Promise<unknown>;
 }
 
-/** The views of some pages, in the cluster of an imaginary shop that all scenes share. */
+/** A group of related views. All scenes share the cluster of a sample shop. */
 export interface Scene {
   readonly name: string;
-  /** Puts there what the views show. What it leaves running ends when the signal aborts. */
+  /** Creates the data that the views show. Background work must stop when the signal aborts. */
   readonly fill?: (cluster: ConsoleCluster, signal: AbortSignal) => Promise<void>;
   readonly views: readonly View[];
-  /** For views that stop members or need an empty cluster. They get one of their own, whose members hold elections. */
+  /** Gives the scene its own cluster with elections enabled, for views that stop members or need an empty cluster. */
   readonly alone?: true;
 }

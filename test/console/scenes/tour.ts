@@ -13,7 +13,7 @@ const WIDE = { width: 1440, height: 900 };
 const NARROW = { width: 390, height: 844 };
 const FLAGS = ["--console-label=production", "--console-links=Grafana=https://grafana.example.org"];
 
-/** Every file of this folder that exports one. */
+/** Loads the scene of every file in this folder that exports one. */
 export async function allScenes(): Promise<Scene[]> {
   const files = readdirSync(import.meta.dirname).filter((name) => name !== "tour.ts");
   const modules = await Promise.all(files.map(async (name) => (await import(`./${name}`)) as { scene?: Scene }));
@@ -22,7 +22,7 @@ export async function allScenes(): Promise<Scene[]> {
 
 export type Looker = (page: Page, name: string, look: Look) => Promise<void>;
 
-/** Shows the current view to `look`, in both themes and at both widths. */
+/** Calls `look` for the current view in both themes and at both widths. */
 export async function lookAt(page: Page, name: string, look: Looker): Promise<void> {
   for (const size of [NARROW, WIDE]) {
     await page.setViewportSize(size);
@@ -33,7 +33,7 @@ export async function lookAt(page: Page, name: string, look: Looker): Promise<vo
   }
 }
 
-/** Shows every view of the scenes to `look`. */
+/** Calls `look` for every view of the scenes. */
 export async function tour(profile: Profile, scenes: readonly Scene[], look: Looker): Promise<void> {
   const together = scenes.filter(({ alone }) => alone !== true);
   for (const group of [together, ...scenes.filter(({ alone }) => alone).map((scene) => [scene])]) {

@@ -3,7 +3,7 @@ import type { Page } from "playwright-core";
 
 const RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
 
-/** A theme changes only colours, so the dark one is asked only about them. */
+/** A theme changes only colours, so the dark theme runs only the colour rules. */
 export async function findings(page: Page, theme: string): Promise<string[]> {
   if (!(await page.evaluate("'axe' in window"))) await page.evaluate(axe.source);
   const runOnly = theme === "light" ? RULES : ["color-contrast", "link-in-text-block"];

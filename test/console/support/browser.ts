@@ -2,13 +2,13 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
 
-/** A name of somebody else, which points to this machine in the browser of the tests. */
+/** A third-party host name, which the test browser resolves to loopback. */
 export const OTHER_SITE = "other-site.example";
 
 const NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 const ON_MACOS = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
 
-/** The browser that is installed: `CONCORD_BROWSER`, or Chromium or Chrome from the PATH. None is downloaded. */
+/** Launches `CONCORD_BROWSER`, or Chromium or Chrome from the PATH. It never downloads a browser. */
 export async function launchBrowser(): Promise<Browser> {
   const folders = (process.env["PATH"] ?? "").split(delimiter);
   const places = [...NAMES.flatMap((name) => folders.map((folder) => join(folder, name))), ON_MACOS];

@@ -5,23 +5,23 @@ import { SILENT_LOGGER } from "../../../node/observability/log.ts";
 import { ServerCluster, STEADY_LEADER } from "../../support/server-cluster.ts";
 import { WAIT_MS } from "./tabs.ts";
 
-/** Of root, and of every user that `addUser` makes. */
+/** The password of root and of every user that `addUser` creates. */
 export const PASSWORD = "a password for tests";
 
 export interface ClusterOptions {
-  /** Turns auth on. `client` and `admin` are root's. */
+  /** Enables auth. `client` and `admin` then authenticate as root. */
   readonly auth?: boolean;
-  /** For journeys that stop members. Else a leader stays in office however busy the machine is. */
+  /** Set this for tests that stop members. Otherwise, the leader never changes, even on a busy machine. */
   readonly elections?: boolean;
   readonly flags?: readonly string[];
   /** @default a, b and c */
   readonly names?: string[];
 }
 
-/** Three real members, with clients that set the scene. */
+/** Three real members, with clients for setting up test data. */
 export class ConsoleCluster implements AsyncDisposable {
   readonly members: ServerCluster;
-  /** Of the first member. */
+  /** The URL of the first member. */
   readonly url: string;
   readonly client: Client;
   readonly admin: AdminClient;
@@ -52,13 +52,13 @@ export class ConsoleCluster implements AsyncDisposable {
     return new ConsoleCluster(members, client, new AdminClient(url, options));
   }
 
-  /** With a role of the same name. */
+  /** Adds a user with a role of the same name. */
   async addUser(name: string, role: RoleRequest): Promise<void> {
     await this.admin.access.putRole(name, role);
     await this.admin.access.putUser(name, { roles: [name], password: PASSWORD });
   }
 
-  /** It is closed with the cluster. */
+  /** Returns a client that is closed together with the cluster. */
   async clientOf(user: string): Promise<Client> {
     const credentials = { user, password: PASSWORD };
     const client = await connect({ endpoints: [this.url], credentials, timeoutMs: WAIT_MS, connectTimeoutMs: WAIT_MS });

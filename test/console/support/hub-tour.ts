@@ -2,7 +2,7 @@ import { type Looker, lookAt } from "../scenes/tour.ts";
 import { button, failEvents, field, hubWithService, SECRET, signInToHub } from "./hub.ts";
 import { goTo, type Profile } from "./tabs.ts";
 
-/** Shows every page of the hub's console to `look`, in both themes and at both widths. */
+/** Calls `look` for every page of the hub's console, in both themes and at both widths. */
 export async function tourHub(profile: Profile, look: Looker): Promise<void> {
   await using hub = await hubWithService();
   const page = await profile.tab(hub.url);

@@ -17,7 +17,7 @@ export async function signInToHub(page: Page, token: string): Promise<void> {
   await field(page, "Token").waitFor({ state: "detached" });
 }
 
-/** A hub that retries and gives up quickly, with a server that plays both a channel and an application. */
+/** Starts a hub with short retry times, and a server that acts as both a channel and an application. */
 export async function hubWithService() {
   const service: { received: unknown[]; statusFor: (path: string, body: string) => number } = {
     received: [],
@@ -55,7 +55,7 @@ export async function hubWithService() {
 }
 export type HubWithService = Awaited<ReturnType<typeof hubWithService>>;
 
-/** Has the endpoint `app` set aside an event of each person. That happens only while other events get through. */
+/** Creates a failed event for each person at the endpoint `app`. Events only fail while others are delivered. */
 export async function failEvents(hub: HubWithService, people: string[]): Promise<void> {
   hub.service.statusFor = (path, body) => (path === "/events" && body.includes("invoice") ? 500 : 200);
   for (const person of people) await hub.say(person, { text: "Please send the invoice again." });

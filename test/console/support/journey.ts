@@ -3,12 +3,12 @@ import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { launchBrowser } from "./browser.ts";
 import { Profile, WAIT_MS } from "./tabs.ts";
 
-/** A busy machine makes members stand still, and that comes before "Everything works". */
+/** On a busy machine, members stall, and that warning replaces "Everything works". */
 export const WELL = /Everything works|stalled|is slow|are slow/;
 
 /**
- * Call it at the top of a file of journeys. It returns what opens a new profile. Profiles are closed after each journey, and an
- * uncaught error or a violation of the content security policy in one fails it.
+ * Returns a function that opens a new browser profile. Call it at the top of a test file. Profiles are closed after
+ * each test, and an uncaught error or a content security policy violation fails the test.
  */
 export function useBrowser(): (options?: BrowserContextOptions) => Promise<Profile> {
   let browser: Browser | undefined;
@@ -29,12 +29,12 @@ export function useBrowser(): (options?: BrowserContextOptions) => Promise<Profi
   };
 }
 
-/** Waits until the text that somebody sees in an element fits. A failure shows what is there instead. */
+/** Waits until the visible text of an element matches. A failure shows the actual text. */
 export async function sees(element: Locator, text: string | RegExp): Promise<void> {
   await expect.poll(async () => (await element.allInnerTexts()).join("\n"), { timeout: WAIT_MS }).toMatch(text);
 }
 
-/** Moves the focus as a person without a mouse does. */
+/** Presses Tab until the target has the focus. */
 export async function tabTo(page: Page, target: Locator): Promise<void> {
   await target.waitFor();
   for (let presses = 0; !(await target.evaluate((element) => element === document.activeElement)); presses += 1) {

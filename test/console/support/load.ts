@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Client } from "../../../node/client/connect.ts";
 
-/** The instances of a service report, and others look them up, until the signal aborts. Failures are part of the picture. */
+/** Simulates service registration and discovery until the signal aborts. Failed requests are expected. */
 export async function keepBusy(client: Client, signal: AbortSignal): Promise<void> {
   for (let round = 0; !signal.aborted; round += 1) {
     const keys = Array.from({ length: 4 + Math.round(3 * Math.sin(round / 40)) }, (_, at) => `health/cart-${at}`);

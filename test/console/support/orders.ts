@@ -1,7 +1,7 @@
 import type { Client } from "../../../node/client/connect.ts";
 import { op } from "../../../node/client/store/operations.ts";
 
-/** 1200 rows from `<prefix>10000` on. Every hundredth is refunded, and the totals rise. */
+/** Writes 1,200 orders, starting at `<prefix>10000`. Every hundredth is refunded, and the totals increase. */
 export async function putOrders(client: Client, prefix: string): Promise<void> {
   for (let first = 0; first < 1200; first += 100) {
     const then = Array.from({ length: 100 }, (_, at) => {

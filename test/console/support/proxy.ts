@@ -10,7 +10,7 @@ export async function listening(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Serves a member or a hub below a prefix, and nothing beside it, as a reverse proxy would. */
+/** A reverse proxy that serves a member or a hub under a path prefix and returns 404 for other paths. */
 export function proxyBelow(prefix: string, { url: member }: { url: string }, authorization?: string): Server {
   const server = createServer((request, response) => {
     const { method, headers, url = "" } = request;

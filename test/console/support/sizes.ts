@@ -2,14 +2,14 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { CONSOLE_FILES } from "../../../tools/build/console.ts";
 
-/** After gzip. */
+/** The budgets apply to gzipped sizes. */
 export const BUDGET_BYTES = { firstView: 75_000, everything: 150_000 };
 
 const textOf = (name: string): string => readFileSync(join(CONSOLE_FILES, name), "utf8");
 const bytesOf = (names: Iterable<string>): number =>
   [...names].reduce((sum, name) => sum + statSync(join(CONSOLE_FILES, `${name}.gz`)).size, 0);
 
-/** What the build weighs after gzip. The first view is the page, the overview, and all that these two name or import. */
+/** Returns the gzipped size of the build. The first view is the HTML page, the overview and their static imports. */
 export function builtBytes(): typeof BUDGET_BYTES {
   const all = readdirSync(CONSOLE_FILES).filter((name) => !name.endsWith(".gz"));
   const overview = all.filter((name) => name.startsWith("overview-"));

@@ -1,9 +1,9 @@
 import type { Browser, BrowserContext, BrowserContextOptions, Page } from "playwright-core";
 
-/** For what hangs. How fast the page is, is for the benchmark. `CONCORD_WAIT_MS` shortens it while a journey is written. */
+/** This timeout only detects hangs; the benchmark measures speed. `CONCORD_WAIT_MS` shortens it during development. */
 export const WAIT_MS = Number(process.env["CONCORD_WAIT_MS"] ?? 60_000);
 
-/** One person's browser, with storage of its own. It collects what no page may do. */
+/** A browser profile with its own storage. It records errors that must not occur on any page. */
 export class Profile implements AsyncDisposable {
   readonly context: BrowserContext;
   /** Uncaught errors, violations of the content security policy, and `alert()`. */
@@ -27,7 +27,10 @@ export class Profile implements AsyncDisposable {
     return new Profile(await browser.newContext({ ...usual, ...options }));
   }
 
-  /** @param url - of a member or a proxy. @param view - such as `#/keys/config/` */
+  /**
+   * @param url - the URL of a member or a proxy
+   * @param view - the URL fragment, such as `#/keys/config/`
+   */
   async tab(url: string, view = ""): Promise<Page> {
     const page = await this.context.newPage();
     await page.goto(`${url}/console/${view}`);
@@ -46,7 +49,7 @@ export async function signIn(page: Page, user: string, password: string): Promis
   await page.getByLabel("Password", { exact: true }).waitFor({ state: "detached" });
 }
 
-/** Goes to another view without loading the page again. */
+/** Navigates to another view without reloading the page. */
 export async function goTo(page: Page, view: string): Promise<void> {
   await page.evaluate((hash) => void (location.hash = hash), view);
 }

@@ -20,7 +20,7 @@ const OPERATED: Tools = { ...BY_HAND, kubectl: (words) => `kubectl -n prod ${wor
 
 type Members = readonly Partial<MemberHealth>[];
 
-/** The findings are the real ones. The first member leads unless it says otherwise, and serves the page. */
+/** Builds a status with real findings. The first member serves the page, and is the leader unless overridden. */
 function statusOf(given: Members, more: Partial<ClusterStatus> = {}): ClusterStatus {
   const members = given.map((member, position): MemberHealth => ({
     ...{ id: `${position}`, name: `m${position + 1}`, role: position === 0 ? "leader" : "follower", answers: true },

@@ -13,12 +13,12 @@ const oneOf = (...names: string[]): [string, string][] => [
 const EVENTS = oneOf("login", "refusal", "admin", "write", "read", "log");
 const OUTCOMES = oneOf("ok", "denied", "failed", "unknown");
 
-/** The address has times in UTC, so that a link means the same in every zone. */
+/** The URL holds times in UTC, so that a link means the same in every time zone. */
 export const timeParameter = (name: "since" | "until"): number | undefined => Date.parse(parameter(name)) || undefined;
 
 function TimeField({ label, name }: { label: string; name: "since" | "until" }): VNode {
   const id = useId();
-  // The only other zone on offer is that of the browser.
+  // The only other available time zone is the browser's.
   const isUtc = zone.value === "UTC";
   const ms = timeParameter(name);
   const displayed =

@@ -1,4 +1,4 @@
-/** A line of the audit log in words. */
+/** Renders an audit log line as readable text. */
 import { Fragment, type VNode } from "preact";
 import { isHash, type KeyTest, type LoggedKeys } from "../../../client/audit-keys.ts";
 import { Tag } from "../../parts/state.tsx";
@@ -9,7 +9,7 @@ import type { Line } from "./audit-search.ts";
 const NAMED_MAX = 3;
 const HASH_DIGITS = 12;
 
-/** A key that somebody has typed, with its hash where the browser can compute that. */
+/** A key that the user has searched for, with its hash if the browser can compute it. */
 export interface KnownKey {
   readonly text: string;
   readonly hash: string | undefined;

@@ -1,8 +1,8 @@
-/** Searches an audit log from its newest line backward, a bounded amount at a time. */
+/** Searches an audit log backward from its newest line, in bounded steps. */
 import { concernsKey, type KeyTest, type LineKeys } from "../../../client/audit-keys.ts";
 import type { AuditPage } from "../../../contract/audit.ts";
 
-/** The fields that the page uses; docs/secure/audit.md has all. */
+/** The fields that the page uses. docs/secure/audit.md lists all of them. */
 export interface Line extends LineKeys {
   readonly time: string;
   readonly member: string;
@@ -19,7 +19,7 @@ export interface Line extends LineKeys {
   readonly count?: number;
 }
 
-/** What is empty or undefined lets every line through. */
+/** An empty or undefined field matches every line. */
 export interface Filter {
   readonly user?: string;
   readonly event?: string;
@@ -32,14 +32,14 @@ export interface Filter {
 }
 
 export interface Search {
-  /** Newest first. */
+  /** The matching lines, newest first. */
   readonly found: readonly Line[];
   readonly searched: number;
   /** The oldest line that was searched. */
   readonly reached: Line | undefined;
-  /** Lines that are no JSON of ours. */
+  /** The number of lines that could not be parsed. */
   readonly damaged: number;
-  /** Read and not searched yet, oldest first. */
+  /** Lines that were fetched but not yet searched, oldest first. */
   readonly waiting: readonly string[];
   readonly cursor: string | undefined;
   readonly hasOlderPages: boolean;
@@ -93,7 +93,7 @@ function parsed(text: string): Line | undefined {
   }
 }
 
-/** Goes on until it has found so many more lines, or read so many more pages. */
+/** Continues a search until it has found `atMost.lines` more lines or read `atMost.pages` more pages. */
 export async function searchOn(
   earlier: Search,
   filter: Filter,

@@ -36,10 +36,10 @@ import {
 import { Name } from "./grants.tsx";
 import { linkTo, TYPING_MS } from "./objects.ts";
 
-/** A page has about 512 KiB. */
+/** Each page of the log is about 512 KiB. */
 const STEP = { lines: 50, pages: 8 };
 const RECENTLY_DENIED = { lines: 3, pages: 1 };
-/** The console itself asks without credentials whether it needs any. That refusal is no news. */
+/** The console probes for auth with an unauthenticated request, so that denial is expected and hidden. */
 const DENIED: Filter = {
   outcome: "denied",
   except: ({ operation, code }) => operation === "status" && code === "CONCORD_CREDENTIALS_MISSING",
@@ -104,7 +104,7 @@ async function knownKey(text: string): Promise<KnownKey | undefined> {
 
 export function Audit(): VNode {
   const denied = useLoad((signal) => search(undefined, DENIED, RECENTLY_DENIED, signal), []);
-  // Asked anew: by default the log begins when auth is switched on, which may be after this page was loaded.
+  // The features are fetched again, because enabling auth also starts the log and may happen after the page loaded.
   const features = useLoad((signal) => call<About>("GET", "console/about.json", { signal }), []).data?.features;
   if (denied.error?.code === "CONCORD_NOT_FOUND") {
     const logs = kubectl(() => `logs ${shellWord(`${status.value?.memberName ?? ""}-0`)}`) ?? "cat member.log";
@@ -163,7 +163,7 @@ export function Audit(): VNode {
 
 function Log({ onRefresh }: { onRefresh: () => void }): VNode {
   const inputs = FILTERS.map(parameter);
-  /** Where the next load begins. */
+  /** Holds the search state from which the next load continues. */
   const next = useMemo((): { from?: ClusterSearch | undefined } => ({}), inputs);
   const loaded = useLoad(async (signal) => {
     const [user = "", event = "", outcome = "", revision = "", key = ""] = inputs;
@@ -260,7 +260,7 @@ function Progress({ search: done }: { search: ClusterSearch & ReturnType<typeof 
   );
 }
 
-/** A REST put or delete runs as a transaction, so the operation alone does not say which of them it was. */
+/** A REST put or delete runs as a transaction, so the operation alone does not identify it. */
 function operationText(line: Line, known: KnownKey | undefined): string {
   const actions = actionsOf(line, known?.isKey).join(", ");
   if (actions === "" || actions === line.operation) return line.operation;

@@ -42,7 +42,7 @@ function switchTo(mode: "Observe" | "On", verb: string): VNode {
   return <Command text={kubectl((name) => `patch concordcluster ${name} ${patch}`) ?? concord(`auth ${verb}`)} />;
 }
 
-/** While auth is not on. */
+/** Shows how to enable auth while it is off or in dry-run mode. */
 export function AuthMode({ mode }: { mode: "off" | "observe" }): VNode {
   const isOff = mode === "off";
   return (

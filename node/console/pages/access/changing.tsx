@@ -1,4 +1,4 @@
-/** The dialogs that all kinds of objects share. Each change is a compare-and-set against what was on the screen. */
+/** Dialogs shared by users, roles and tenants. Each change is a compare-and-set against the displayed version. */
 import { signal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -15,10 +15,14 @@ import { visible } from "../../text/bytes.ts";
 import { explained } from "../../text/failures.ts";
 import { callNamed, type Kind, type Named, ONCE, pathOf, unchanged } from "./objects.ts";
 
-/** Counts this tab's attempts to change something. What shows objects loads them again after each. */
+/** Counts this tab's attempted changes. Lists reload after each one. */
 export const attempts = signal(0);
 
-/** Undefined unless it was saved. @param clash - what to say if the condition fails */
+/**
+ * Returns the result, or undefined unless the change was saved.
+ *
+ * @param clash - the message to show if the condition fails
+ */
 export async function change<T>(saving: Saving, request: () => Promise<T>, clash?: string): Promise<T | undefined> {
   const explain = (error: unknown): never => {
     if (!ConcordError.is(error) || error.code !== "CONCORD_CONDITION_FAILED" || clash === undefined) throw error;
@@ -26,13 +30,13 @@ export async function change<T>(saving: Saving, request: () => Promise<T>, clash
   };
   const outcome = await saving.run(() => request().catch(explain), ONCE);
   attempts.value += 1;
-  // The change may concern the rights of whoever made it.
+  // The change may affect the current user's own permissions.
   fetchIdentity().catch(() => undefined);
   return outcome.state === "saved" ? outcome.result : undefined;
 }
 
 export interface Editing<T, Form> {
-  /** As it was when the dialog opened. Undefined for a new one. */
+  /** The object as it was when the dialog opened, or undefined for a new one. */
   readonly base: T | undefined;
   readonly name: string;
   readonly form: Form;
@@ -40,7 +44,7 @@ export interface Editing<T, Form> {
 
 export interface Editor<T, Form> {
   readonly kind: Kind;
-  /** Undefined while its dialog is closed. */
+  /** Undefined while the dialog is closed. */
   readonly value: Editing<T, Form> | undefined;
   readonly open: (base?: T) => void;
   readonly update: (changed: Partial<Editing<T, Form>>) => void;
@@ -67,7 +71,7 @@ interface EditProps<T, Form> extends Pick<ChangeDialogProps, "disabled" | "wide"
   editor: Editor<T, Form>;
   body: () => unknown;
   nameHint?: string;
-  /** After a clash, what was typed stays and is compared with the new version. Only for a form that shows the difference. */
+  /** Keeps the input after a conflict and compares it with the new version. Use it only in a form that shows a diff. */
   keepsTyped?: boolean;
 }
 
@@ -90,7 +94,7 @@ export function EditDialog<T extends Named, Form>(props: EditProps<T, Form>): VN
     close();
     notify({ text: `${base === undefined ? "Created" : "Saved"} the ${kind} ${visible(saved.name)}.` });
   };
-  // Not through `saving`: a read that fails says nothing about the change.
+  // This bypasses `saving`, because a failed read does not affect the outcome of the change.
   const catchUp = (current: T): void => {
     saving.reset();
     setUnread("");
@@ -133,13 +137,13 @@ export function EditDialog<T extends Named, Form>(props: EditProps<T, Form>): VN
 }
 
 export interface Destruction {
-  /** `Delete user` */
+  /** The button label, such as `Delete user`. */
   readonly action: string;
   readonly done?: string;
-  /** What has to be typed. */
+  /** The text that the user must type to confirm. */
   readonly name: string;
   readonly consequence: string;
-  /** For the notice: `Deleted the user ann.` */
+  /** The notice after success, such as `Deleted the user ann.` */
   readonly result: string;
   readonly request: () => Promise<unknown>;
 }
@@ -151,7 +155,7 @@ export function deletion(kind: Kind, object: Named, consequence: string): Destru
   return { action: `Delete ${kind}`, name, consequence, result: `Deleted the ${kind} ${name}.`, request };
 }
 
-/** The dialog belongs to the tab and not to a row, which may be gone before the outcome has been read. */
+/** The dialog belongs to the tab, because its row may disappear before the user has read the outcome. */
 export function useDestruction(): [ask: (what: Destruction) => void, dialog: ComponentChildren] {
   const [what, ask] = useState<Destruction | undefined>(undefined);
   return [ask, what && <DestroyDialog what={what} onClose={() => ask(undefined)} />];

@@ -1,4 +1,4 @@
-/** Roles and what they allow, for reading. */
+/** Read-only views of roles and their permissions. */
 import { Fragment, type VNode } from "preact";
 import { useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
@@ -10,7 +10,7 @@ import { formatInteger } from "../../text/numbers.ts";
 import { type Kind, linkTo, readRoles } from "./objects.ts";
 import { type Grants, grantsOf, isEmpty, keysInWords } from "./permissions.ts";
 
-/** A link for those who may follow it. */
+/** Renders a name, as a link if the user has the access capability. */
 export function Name({ kind, name }: { kind: Kind; name: string }): VNode {
   return may("access") ? <a href={linkTo(kind, name)}>{visible(name)}</a> : <span>{visible(name)}</span>;
 }

@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { Field } from "../../parts/form.tsx";
 
-/** Members take 0 for "no limit", and people an empty field. */
+/** The API uses 0 for "no limit", and the form uses an empty field. */
 export const limitText = (limit = 0): string => (limit === 0 ? "" : String(limit));
 
 export const isLimit = (text: string): boolean => /^\d{0,15}$/.test(text);

@@ -17,22 +17,22 @@ const ROWS = 50;
 interface ListingProps<T> {
   title: string;
   kind: Kind | "token";
-  /** Of tokens: where they are, and whose. */
+  /** For tokens, `path` is the list's route and `user` filters by owner. */
   path?: string;
   user?: string;
-  /** Shows just this one, with its details. @default the parameter `name` */
+  /** Shows only this item, with its details. @default the URL parameter `name` */
   only?: string | undefined;
   columns: readonly Column<T>[];
   idOf: (row: T) => string;
-  /** What the filter searches. */
+  /** Returns the text that the filter searches. */
   wordsOf: (row: T) => readonly string[];
   details?: (row: T) => ComponentChildren;
   action: ComponentChildren;
-  /** For an empty list: what such a thing is for, and the command that makes one. */
+  /** The empty state: a sentence on the purpose of such objects, and the command that creates one. */
   first: readonly [purpose: string, command: string];
 }
 
-/** A list that is read a thousand at a time, filtered here, and shown in pages. */
+/** A paginated list that loads 1,000 items at a time and filters them in the browser. */
 export function Listing<T>(props: ListingProps<T>): VNode {
   const { title, kind, path = `admin/v1/${kind}s`, user = "", only = parameter("name"), first } = props;
   const isOne = only !== "" && kind !== "token";
@@ -42,7 +42,7 @@ export function Listing<T>(props: ListingProps<T>): VNode {
       isOne ? { items: [await readOne<T>(kind, only, signal)] } : readList(path, pagesToRead.current, signal, { user }),
     [path, user, only],
   );
-  // Not among the inputs, so that the rows stay, and with them the focus.
+  // `attempts` is not an input, so that the rows stay mounted and keep the focus.
   useEffect(() => attempts.subscribe(loaded.reload), []);
   const readMore = (): void => {
     pagesToRead.current += 1;
@@ -132,7 +132,7 @@ export function Listing<T>(props: ListingProps<T>): VNode {
   );
 }
 
-/** A button of a row. Screen readers hear which row. */
+/** A row's button, with an accessible name that identifies the row. */
 export function RowButton(props: { name: string; of: string; onClick: () => void }): VNode {
   return (
     <button aria-label={`${props.name} ${visible(props.of)}`} onClick={props.onClick}>
@@ -141,7 +141,7 @@ export function RowButton(props: { name: string; of: string; onClick: () => void
   );
 }
 
-/** Stands in for the buttons of a row that the viewer may not change. */
+/** Replaces the buttons of a row that the user may not change. */
 export function OutOfReach(): VNode {
   return <span class="quiet">has permissions that you lack</span>;
 }

@@ -1,4 +1,4 @@
-/** Users, roles and tenants over REST. */
+/** REST calls for users, roles and tenants. */
 import { namedPath, sendNamed } from "../../../client/named-path.ts";
 import type { RoleInfo } from "../../../contract/access.ts";
 import { LIST_LIMIT_MAX } from "../../../contract/rest-limits.ts";
@@ -24,16 +24,20 @@ export function callNamed<T>(method: Parameters<typeof call>[0], path: string, o
 
 export const linkTo = (kind: Kind, name: string): string => link("access", `${kind}s`, { name });
 
-/** Makes a change a compare-and-set. @param seen - undefined: it must not exist yet */
+/**
+ * Returns the headers that make a change a compare-and-set.
+ *
+ * @param seen - undefined if the object must not exist yet
+ */
 export const unchanged = (seen: { readonly epoch: number } | undefined): Record<string, string> =>
   seen === undefined ? { "if-none-match": "*" } : { "if-match": `"${seen.epoch}"` };
 
-/** These requests take no idempotency key, so they are never sent again. */
+/** These requests take no idempotency key, so they are never retried. */
 export const ONCE = { once: true };
 
 export interface Listed<T> {
   readonly items: readonly T[];
-  /** There are more. */
+  /** Present if there are more items. */
   readonly cursor?: string | undefined;
 }
 
@@ -47,7 +51,7 @@ export async function readList<T>(path: string, pages: number, signal: AbortSign
   return all;
 }
 
-/** It has all rights, and counts also in a cluster that has never stored it. */
+/** The root role has all permissions and exists even if the cluster has never stored it. */
 const ROOT_ROLE: RoleInfo = {
   name: "root",
   permissions: [{ verbs: [...VERBS], keyText: "", prefix: true }],
@@ -62,5 +66,5 @@ export async function readOne<T>(kind: Kind, name: string, signal: AbortSignal):
 export const readRoles = (names: readonly string[], signal: AbortSignal): Promise<RoleInfo[]> =>
   Promise.all(names.map((name) => readOne<RoleInfo>("role", name, signal)));
 
-/** A request that depends on a field waits so long for the next letter. */
+/** The debounce delay for requests that depend on a text field. */
 export const TYPING_MS = 300;

@@ -16,7 +16,7 @@ import { grantsOf } from "./permissions.ts";
 import { hasLogin } from "./tokens.tsx";
 import { logout } from "./users.tsx";
 
-/** Drawn from what the member said at the sign-in, so it needs no majority. */
+/** Renders the identity that the member returned at sign-in, so it works without a majority. */
 export function Own({ caller, user }: { caller: Caller; user: string }): VNode {
   const [isChanging, setChanging] = useState(false);
   const [ask, question] = useDestruction();
@@ -55,7 +55,7 @@ function PasswordDialog({ user, onClose }: { user: string; onClose: () => void }
       ONCE,
     );
     if (state === "failed") return;
-    // The change has ended this login too. And if its answer was lost, a new password that works settles the outcome.
+    // The change also revokes this session. If its response was lost, signing in with the new password confirms it.
     const works = await signInWithPassword(user, password).then(
       () => true,
       () => false,

@@ -22,7 +22,7 @@ interface Tab {
   readonly id: string;
   readonly name: string;
   readonly content: VNode;
-  /** The other tabs have something for every user. */
+  /** Tabs without a required capability are available to every user. */
   readonly needs?: "access" | "audit";
 }
 

@@ -1,4 +1,4 @@
-/** Permissions as people read and type them. */
+/** Converts permissions to and from the form in which users read and edit them. */
 import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
 import type { Capability, Permission, RoleRequest, Verb } from "../../../contract/access.ts";
 import { editableKey, NO_BYTES, formatKey, typedKey, utf8 } from "../../text/bytes.ts";
@@ -16,7 +16,7 @@ export interface TypedPermission {
   readonly verbs: readonly Verb[];
   readonly scope: "prefix" | "key" | "range" | "all";
   readonly key: string;
-  /** Of a range. Empty: it has no end. */
+  /** The end of a range. An empty string means that the range is unbounded. */
   readonly end: string;
 }
 
@@ -41,11 +41,11 @@ export function permissionOf({ verbs, scope, key, end }: TypedPermission): Permi
   return { ...start, prefix: true };
 }
 
-/** A prefix that was left empty must not turn into all keys. */
+/** An empty prefix must not accidentally grant access to all keys. */
 export const isComplete = ({ verbs, scope, key }: TypedPermission): boolean =>
   verbs.length > 0 && (scope === "all" || typedKey(key).length > 0);
 
-/** Words, and the keys between them: every second entry is a key. */
+/** Describes the keys of a permission. Entries alternate between text and keys. */
 export function keysInWords({ scope, key, end }: TypedPermission): string[] {
   const [first, last] = [formatKey(typedKey(key)), formatKey(typedKey(end))];
   if (scope === "all") return ["all keys"];
@@ -67,7 +67,7 @@ export const grantsOf = ({ permissions = [], capabilities = [] }: RoleRequest = 
 export const isEmpty = ({ permissions, capabilities }: Grants): boolean =>
   permissions.length + capabilities.length === 0;
 
-/** What the first has and the second lacks, verb by verb. Keys count as the same only if they are named in the same way. */
+/** Returns the grants in `first` that `second` lacks, per verb. Key ranges are equal only if written the same way. */
 export function beyond(first: Grants, second: Grants): Grants {
   const idOf = (each: TypedPermission): string => JSON.stringify(permissionOf({ ...each, verbs: [] }));
   const others = Map.groupBy(second.permissions, idOf);

@@ -1,4 +1,4 @@
-/** Nobody may change a role that has more rights than they have, nor a user with such a role, nor its tokens. */
+/** Users cannot change a role with permissions that they lack, a user who has such a role, or that user's tokens. */
 import { useEffect } from "preact/hooks";
 import type { RoleInfo, UserInfo } from "../../../contract/access.ts";
 import { me } from "../../cluster/account.ts";
@@ -15,7 +15,7 @@ interface Lists {
   roles: RoleInfo;
 }
 
-/** Root reaches everybody, and so reads nothing. If the list cannot be read, the member alone decides. */
+/** Root may change everything, so no list is loaded for it. If loading fails, the check is left to the member. */
 function useAll<K extends keyof Lists>(list: K): readonly Lists[K][] | undefined {
   const isNeeded = may("access") && me.value !== undefined && !hasAllPermissions(me.value);
   const { data, error, reload } = useLoad<readonly Lists[K][]>(
@@ -26,10 +26,10 @@ function useAll<K extends keyof Lists>(list: K): readonly Lists[K][] | undefined
   return isNeeded && error === undefined ? data : [];
 }
 
-/** @returns whether the viewer may change a user; undefined until that is known */
+/** Returns a function that checks whether the current user may change a user. It gives undefined while loading. */
 export function useUserReach(): (user: Pick<UserInfo, "roles">) => boolean | undefined {
   const roles = useAll("roles");
-  // Root's role counts also where it is not stored.
+  // The root role exists even if it is not stored.
   const beyond = new Set(
     [{ name: "root" }, ...(roles ?? []).filter((role) => !reachesRole(role))].map(({ name }) => name),
   );
@@ -37,7 +37,7 @@ export function useUserReach(): (user: Pick<UserInfo, "roles">) => boolean | und
   return (user) => roles && !user.roles.some((name) => beyond.has(name));
 }
 
-/** The same for the tokens of a user. */
+/** Like `useUserReach`, but checks the owner of a token by name. */
 export function useOwnerReach(): (owner: string) => boolean | undefined {
   const reaches = useUserReach();
   const users = useAll("users");

@@ -7,7 +7,7 @@ import { toggled } from "./permissions.ts";
 
 const DISPLAYED_MAX = 24;
 
-/** The chosen ones are always in sight, however many others there are. */
+/** Selected roles are always shown, even if the list is filtered or truncated. */
 export function RoleChoice(props: {
   offered: readonly string[];
   chosen: readonly string[];

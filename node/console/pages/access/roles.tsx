@@ -163,7 +163,7 @@ function RoleDialog({ base, form }: Editing<RoleInfo, Grants>): VNode {
   );
 }
 
-/** @param props.onChange - without an argument, the permission is removed */
+/** @param props.onChange - called without an argument to remove the permission */
 function PermissionFields(props: {
   number: number;
   value: TypedPermission;

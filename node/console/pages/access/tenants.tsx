@@ -27,7 +27,7 @@ const edited = editor<TenantInfo, TenantForm>("tenant", (tenant) => ({
   rate: limitText(tenant?.limits.requestsPerSecond),
 }));
 
-/** In a role with a slash in its name, the capability `access` reaches only the users and roles of a tenant. */
+/** In a role whose name contains a slash, the `access` capability covers only that tenant's users and roles. */
 function useManagesTenants(): boolean {
   const { auth, user, roles = [] } = me.value ?? {};
   const isPlain = auth !== "on" || user === undefined || !may("access");

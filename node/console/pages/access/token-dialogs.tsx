@@ -1,4 +1,4 @@
-/** Creating and rotating a token, and the one time that its secret is shown. */
+/** Dialogs that create or rotate a token and show its secret once. */
 import { signal } from "@preact/signals";
 import type { VNode } from "preact";
 import { pause } from "../../../client/store/timers.ts";
@@ -37,7 +37,7 @@ interface TokenForm {
   readonly user: string;
   readonly description: string;
   readonly lifetime: string;
-  /** Undefined: all of the user. */
+  /** Undefined means all of the user's roles. */
   readonly roles?: string[] | undefined;
 }
 
@@ -48,7 +48,7 @@ interface Rotation {
 
 const requested = draft<TokenForm>("access/token");
 const rotation = draft<Rotation>("access/rotation");
-/** In memory alone, and outside the form: the answer may come after that was closed. */
+/** The secret is kept only in memory. It is outside the form, because the response may arrive after that closes. */
 const issued = signal<CreatedToken | undefined>(undefined);
 
 export const tokensPath = (): string => (may("access") ? "admin/v1/tokens" : "api/v1/me/tokens");
@@ -150,7 +150,7 @@ function RotateDialog({ old, overlap }: Rotation): VNode {
       body: { overlapSeconds: Number(overlap) },
       headers: unchanged(old),
     });
-  // If the token of this tab ended at once, the dialog for signing in would cover the new secret.
+  // If this tab's own token expired immediately, the sign-in dialog would cover the new secret.
   const overlaps = old.id === me.value?.tokenId ? OVERLAPS.slice(0, -1) : OVERLAPS;
   return (
     <ChangeDialog
@@ -173,7 +173,7 @@ function RotateDialog({ old, overlap }: Rotation): VNode {
   );
 }
 
-/** Escape does not close it: the secret would be gone. */
+/** Escape does not close this dialog, because the secret would be lost. */
 export function SecretDialog(): VNode | null {
   if (issued.value === undefined) return null;
   const { token, user } = issued.value;

@@ -22,7 +22,7 @@ import { beginRotation, beginToken, TokenDialogs, tokensPath } from "./token-dia
 
 const SOON_MS = 14 * 86_400_000;
 
-/** People change their own password and tokens only with a login: a stolen token must not be able to make others. */
+/** Users need a password login to change their own password or tokens, so that a stolen token cannot create more. */
 export const hasLogin = (): boolean =>
   me.value?.auth === "on" && me.value.tokenId === undefined && ownSecret.value !== undefined;
 

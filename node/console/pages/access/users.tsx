@@ -160,7 +160,7 @@ function UserDialog({ base, form }: Editing<UserInfo, UserForm>): VNode {
       <Loading loaded={roles} what="the roles">
         {({ items }) => (
           <RoleChoice
-            // Root's role counts also where it is not stored yet.
+            // The root role exists even if it is not stored yet.
             offered={[...new Set([...(isRoot ? ["root"] : []), ...items.filter(reachesRole).map(({ name }) => name)])]}
             chosen={form.roles}
             onChange={(chosen) => edited.edit({ roles: chosen })}

@@ -1,4 +1,4 @@
-/** The last changes of a watch, and how it is doing. Taking a change costs the same however many have come. */
+/** Holds the latest changes of a watch, with its rate and lag. Adding a change takes constant time. */
 import type { WatchedChange } from "../../../client/store/row.ts";
 import { KEY_BYTES_MAX } from "../../../contract/rest-limits.ts";
 import { NO_BYTES, formatKey, visible } from "../../text/bytes.ts";
@@ -10,17 +10,17 @@ const decoder = new TextDecoder();
 export interface ChangeEntry {
   readonly id: number;
   readonly type: "put" | "delete";
-  /** When it arrived. */
+  /** The time of arrival. */
   readonly timeMs: number;
   readonly revision: number;
   readonly key: Uint8Array;
-  /** Only etcd's API allows keys that long. */
+  /** Only the etcd API allows keys that are long enough to be truncated. */
   readonly isKeyTruncated: boolean;
   readonly valueStart: Uint8Array;
   readonly valueBytes: number;
 }
 
-/** Revisions that no watch has covered. */
+/** A range of revisions that no watch covered. */
 export interface Gap {
   readonly id: number;
   readonly type: "gap";
@@ -31,15 +31,15 @@ export interface Gap {
 export type Entry = ChangeEntry | Gap;
 
 export class Feed {
-  /** Of all changes that came. */
+  /** The total number of changes received. */
   count = 0;
   perSecond = 0;
   lastGap: Gap | undefined;
-  /** Changes arrive that the member had some seconds ago. */
+  /** True while the arriving changes are several seconds old. */
   isBehind = false;
   readonly #ring: Entry[] = [];
   #entries = 0;
-  /** The first revision that has not arrived whole. */
+  /** The first revision that has not been fully received. */
   #next: number | undefined;
   #samples: { readonly timeMs: number; readonly count: number; readonly revision: number }[] = [];
 
@@ -51,7 +51,7 @@ export class Feed {
     this.#next = revision;
   }
 
-  /** The client gives each change bytes of its own, so an entry keeps no frame of the network alive. */
+  /** The client copies the bytes of each change, so an entry does not retain a whole network frame. */
   add({ type, revision, resumeFrom, keyBytes, value }: WatchedChange, timeMs: number): void {
     const isKeyTruncated = keyBytes.length > KEY_BYTES_MAX;
     const key = isKeyTruncated ? keyBytes.slice(0, KEY_BYTES_MAX) : keyBytes;
@@ -61,7 +61,7 @@ export class Feed {
     this.#next = resumeFrom;
   }
 
-  /** @param revision - the newest that the member is known to have */
+  /** @param revision - the latest known revision of the member */
   measure(timeMs: number, revision: number): void {
     const { count } = this;
     this.#samples.push({ timeMs, count, revision });
@@ -69,13 +69,13 @@ export class Feed {
     const [then = { timeMs, count, revision }] = this.#samples;
     const spanMs = timeMs - then.timeMs;
     this.perSecond = (1000 * (count - then.count)) / Math.max(1000, spanMs);
-    // Silence proves nothing: the newer revisions may concern other keys.
+    // A lack of changes does not imply lag, because newer revisions may affect other keys.
     const isArriving = count > (this.#samples.at(-2)?.count ?? count);
     if (isArriving || count === then.count)
       this.isBehind = isArriving && spanMs >= RATE_MS && (this.#next ?? Infinity) <= then.revision;
   }
 
-  /** A copy, the newest first. */
+  /** Returns a copy of the entries, newest first. */
   held(): Entry[] {
     const oldest = this.#entries % HELD_MAX;
     return [...this.#ring.slice(oldest), ...this.#ring.slice(0, oldest)].reverse();
@@ -87,11 +87,11 @@ export class Feed {
   }
 }
 
-/** On one line. Bytes that are not text, and a character that the cut has split, show as U+FFFD. */
+/** Formats the value on one line. Invalid UTF-8, including a character split by truncation, appears as U+FFFD. */
 export const valueText = ({ valueStart }: ChangeEntry): string =>
   visible(decoder.decode(valueStart).replace(/\s*\n\s*/g, " "));
 
-/** Those whose key, or value if values are shown, contains the text in any case. Gaps stay: a match may be missing there. */
+/** Searches keys, and optionally values, ignoring case. Gaps are kept, because they may hide a match. */
 export function search(entries: readonly Entry[], text: string, inValues: boolean): readonly Entry[] {
   if (text === "") return entries;
   const requested = text.toLowerCase();

@@ -7,16 +7,16 @@ import { formatKey } from "../../text/bytes.ts";
 import { size } from "../../text/numbers.ts";
 import { type ChangeEntry, type Entry, type Gap, valueText } from "./feed.ts";
 
-/** The tallest list shows 30 rows. The others let the keyboard reach the next link, which then scrolls. */
+/** At most 30 rows are visible. The extra rows let the keyboard reach the next link, which scrolls the list. */
 const DRAWN_ROWS = 40;
 const ROWS_ABOVE = 5;
 
 export interface ListProps {
   entries: readonly Entry[];
   showsValues: boolean;
-  /** When this changes, the list returns to its top. */
+  /** The list scrolls to the top when this changes. */
   view: string;
-  /** Somebody scrolls, or reaches for a link: rows must hold still. */
+  /** Called when the user scrolls, clicks or focuses a link, so that the rows stop moving. */
   onTouch: () => void;
 }
 
@@ -24,8 +24,8 @@ export const gapText = ({ from, to }: Gap): string =>
   from === to ? `Revision ${from} was skipped` : `Revisions ${from} to ${to} were skipped`;
 
 /**
- * Only the rows in sight are elements. Their key is their place, so a paint changes texts and makes no elements.
- * It is no live region: a screen reader would never stop.
+ * A virtualized list. Rows are keyed by position, so an update changes text without creating elements. It is not a live
+ * region, because a screen reader would never stop announcing changes.
  */
 export function ChangeList({ entries, showsValues, view, onTouch }: ListProps): VNode {
   const element = useRef<HTMLUListElement>(null);

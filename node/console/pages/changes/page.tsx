@@ -38,7 +38,7 @@ export default function ChangesPage(): VNode {
   );
 }
 
-/** A watch needs permission for all keys that it covers. */
+/** A watch requires read permission on its entire range, so this offers the readable prefixes. */
 function Choices(): VNode {
   const prefixes = me.value === undefined ? [] : readablePrefixes(me.value, NO_BYTES);
   if (prefixes.length === 0) return <NotAllowed missing="permission to read a prefix" />;

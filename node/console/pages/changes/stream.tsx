@@ -28,7 +28,7 @@ export interface StreamProps {
   showsValues: boolean;
 }
 
-/** One watch. Changes go into the feed as they come, and a timer draws what is there. */
+/** Runs one watch. Changes are added to the feed as they arrive, and a timer renders it. */
 export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
   const [feed] = useState(() => new Feed());
   const [beganMs] = useState(clusterTime);
@@ -120,7 +120,7 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
   );
 }
 
-/** The feed as it was at the last paint. Nothing is drawn while nothing changes. */
+/** Returns a periodic snapshot of the feed, and skips rendering while nothing changes. */
 function usePainted(feed: Feed): { entries: Entry[]; count: number } {
   const [painted, paint] = useState({ entries: feed.held(), count: 0 });
   useEffect(() => {
@@ -136,7 +136,7 @@ function usePainted(feed: Feed): { entries: Entry[]; count: number } {
   return painted;
 }
 
-/** Wherever the key has no meaning of its own. */
+/** Handles the space key, except in controls that use it themselves. */
 function useSpaceKey(act: () => void): void {
   useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent): void => {

@@ -14,7 +14,7 @@ import { visible } from "../../text/bytes.ts";
 import { type NewIndex, newIndex } from "./new-index.ts";
 
 export interface Index extends IndexStatus {
-  /** Its definition, without the value. */
+  /** The entry that holds the index definition, without its value. */
   readonly row: Row;
 }
 
@@ -103,7 +103,7 @@ export function DeleteDialog({ index: { name, row }, reload, onClose }: Props): 
   );
 }
 
-/** Members try an index that had no space again when its definition is written again. */
+/** Members retry an index that ran out of memory when its definition is rewritten. */
 export function RebuildDialog({ index, reload, onClose }: Props): VNode {
   const saving = useSave();
   const rebuild = async (): Promise<void> => {

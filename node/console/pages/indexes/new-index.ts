@@ -6,5 +6,5 @@ export interface NewIndex {
   readonly path: string;
 }
 
-/** The dialog that creates an index is open while this has a value. A query fills it in with the index that it lacks. */
+/** The dialog for a new index is open while this has a value. The query page fills it in with a suggested index. */
 export const newIndex = draft<NewIndex>("new index");

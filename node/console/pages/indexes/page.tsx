@@ -21,7 +21,7 @@ import { newIndex } from "./new-index.ts";
 
 const EVERY_MS = 2000;
 const DEFINITIONS = { prefix: INDEX_PREFIX };
-/** Members look at no more definitions than this, and at no more of a name. */
+/** Members read at most this many definitions, and at most this many bytes of each name. */
 const ROWS_MAX = 1000;
 const NAME_BYTES_MAX = 128;
 
@@ -32,7 +32,7 @@ const STATES: Readonly<Record<IndexState, readonly [Tone, string]>> = {
   noSpace: ["warn", "Out of memory"],
 };
 
-/** The rows come first, so a definition that changes in between makes a delete fail rather than hit the new one. */
+/** Reads the definitions first, so that a delete fails if its definition changes between the two requests. */
 async function loadIndexes(signal: AbortSignal): Promise<Index[]> {
   const { rows } = await store().page(DEFINITIONS, { ...LOCAL, keysOnly: true, limit: ROWS_MAX, signal });
   const byName = new Map((await store().indexes({ signal })).map((index) => [index.name, index]));

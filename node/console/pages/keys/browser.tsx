@@ -14,7 +14,7 @@ import { TreeNews } from "./tree-news.tsx";
 import { TreeState } from "./tree-state.ts";
 import { Tree } from "./tree.tsx";
 
-/** The tree, and the field above it that jumps to a prefix or searches names. */
+/** The key tree, with a field that jumps to a prefix or searches key names. */
 export function KeyBrowser({ selected, total }: { selected: string; total: number | undefined }): VNode {
   const tree = useMemo(() => new TreeState(), []);
   const panel = useRef<HTMLElement>(null);

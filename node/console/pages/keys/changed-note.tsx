@@ -8,14 +8,15 @@ import { Note } from "../../parts/state.tsx";
 import { authorOf, useOrigins } from "./origins.tsx";
 
 /**
- * Says that a key has changed after a revision, and replaces nothing. One change is enough to say so: the watch then ends.
+ * Reports that a key has changed after a revision, without replacing the displayed value. The watch stops after the
+ * first change.
  *
  * @param onShow - absent while the key is being edited
  */
 export function ChangedNote(props: { path: Uint8Array; revision: number; onShow?: () => void }): VNode {
   const { path, revision, onShow } = props;
   const [heard, setHeard] = useState<Change>();
-  // A key that was deleted and is about to be restored has no revision, and its delete is no news.
+  // A deleted key that is being restored has revision 0, and its deletion must not be reported as a new change.
   const isNews = (each: Change): boolean => each.revision > revision && (revision > 0 || each.type === "put");
   const change = heard !== undefined && isNews(heard) ? heard : undefined;
   const lookBack = async (): Promise<void> => {

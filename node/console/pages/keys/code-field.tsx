@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { coloured, COLOURED_MAX } from "./value.tsx";
 
-/** Every keystroke draws all lines again, so longer texts get a plain text field. */
+/** Every keystroke rerenders all lines, so longer values use a plain text area. */
 const NUMBERED_LINES_MAX = 1000;
 
 export interface CodeFieldProps {
@@ -13,8 +13,8 @@ export interface CodeFieldProps {
 }
 
 /**
- * A text field with line numbers and colours. The `textarea` lies with transparent text over a coloured copy that wraps
- * in the same places, so selection, undo, input methods and screen readers remain the browser's own.
+ * A text area with line numbers and syntax highlighting. A `textarea` with transparent text overlays a highlighted copy
+ * that wraps identically, so selection, undo, input methods and screen readers keep their native behaviour.
  */
 export function CodeField({ text, isJson, isInvalid, describedBy, onInput }: CodeFieldProps): VNode {
   const lines = text.split("\n");

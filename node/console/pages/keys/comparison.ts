@@ -1,4 +1,4 @@
-/** How two values differ: as lines, and in a few words. */
+/** Compares two values, as a line diff or as a short summary. */
 import { type FieldChange, fieldChanges } from "../../../text/json-fields.ts";
 import { type Edit, editsBetween } from "../../parts/line-diff.ts";
 import { compareBytes, visible } from "../../text/bytes.ts";
@@ -6,7 +6,7 @@ import { counted, size } from "../../text/numbers.ts";
 import { formatOf, hexLines, plainText, readableText } from "./content.ts";
 import { formatted, isOneLine } from "./json.ts";
 
-/** A page of history has a summary in every row. */
+/** Every row of the history has a summary, so larger values are summarized by size only. */
 const SUMMED_BYTES_MAX = 32 * 1024;
 const NAMED_MAX = 3;
 const WORD_MAX = 40;
@@ -28,7 +28,7 @@ function comparedTexts(values: readonly Uint8Array[]): (string | undefined)[] {
 
 export function compared(before: Uint8Array, after: Uint8Array): Comparison {
   const texts = comparedTexts([before, after]);
-  // Where all lines end with CRLF, that is layout. Anywhere else a CR may be the very difference.
+  // CRLF is treated as the line ending only if all lines use it. Otherwise, a CR may be the actual difference.
   const end = texts.some((text) => /(?<!\r)\n/.test(text ?? "")) ? "\n" : "\r\n";
   const [old = [], now = []] = texts.includes(undefined)
     ? [before, after].map(hexLines)
@@ -36,7 +36,7 @@ export function compared(before: Uint8Array, after: Uint8Array): Comparison {
   return { before: old, edits: editsBetween(old, now) };
 }
 
-/** `1 line changed`, `2 lines added, 1 removed` */
+/** Returns text such as `1 line changed` or `2 lines added, 1 removed`. */
 export function linesChanged(edits: readonly Edit[]): string {
   const added = edits.reduce((sum, { lines }) => sum + lines.length, 0);
   const removed = edits.reduce((sum, { from, to }) => sum + to - from, 0);
@@ -45,7 +45,7 @@ export function linesChanged(edits: readonly Edit[]): string {
   return `${counted(added, "line")} added${removed === 0 ? "" : `, ${removed} removed`}`;
 }
 
-/** `holdStockSeconds 600 → 900` where that is possible. */
+/** Summarizes a change, by field where possible: `holdStockSeconds 600 → 900`. */
 export function summary(before: Uint8Array, after: Uint8Array): string {
   if (compareBytes(before, after) === 0) return linesChanged([]);
   const [old, now] = [before, after].map(summedLines);

@@ -36,7 +36,7 @@ export function Conflict(props: Props): VNode {
     const { changes } = await store().history(path, { limit: 1, valueBytesMax: 0, signal });
     return { row, revision: changes[0]?.revision };
   }, []);
-  // The facts above the editor still describe the revision that the edit started from.
+  // The details above the editor still describe the revision that the edit started from.
   useEffect(announceChange, []);
   const revision = loaded.data?.revision;
   const [origin] = useOrigins(revision === undefined ? [] : [{ keyBytes: path, revision }]);

@@ -1,12 +1,12 @@
-/** A value as people read and type it, and the way back to exactly its bytes. */
+/** Converts a value to editable text and back without changing its bytes. */
 import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
 import { applied, editsBetween } from "../../parts/line-diff.ts";
 import { NO_BYTES, textOf, utf8 } from "../../text/bytes.ts";
 import { formatted, isOneLine, jsonMistake, onOneLine } from "./json.ts";
 
-/** Longer values travel as files. */
+/** Larger values are downloaded and uploaded as files. */
 export const DISPLAYED_BYTES_MAX = 256 * 1024;
-/** A browser lays out every line of a `textarea`, on every key stroke. Values with more are edited as files too. */
+/** Browsers lay out every line of a `textarea` on each keystroke, so longer values are also edited as files. */
 const EDITED_LINES_MAX = 10_000;
 export const HEX_BYTES_A_LINE = 16;
 const BOM = "\ufeff";
@@ -17,15 +17,15 @@ export type Format = "json" | "text" | "hex" | "file";
 
 export interface Content {
   readonly format: Format;
-  /** As a `textarea` holds it: every line ends with LF. */
+  /** The text as a `textarea` holds it, with LF line endings. */
   readonly text: string;
-  /** The bytes that the text was made from, in base64. They tell its line ends and its byte order mark. */
+  /** The original bytes in base64, from which the line endings and byte order mark are restored. */
   readonly source: string;
-  /** The JSON is saved on one line, however the editor lays it out. */
+  /** The JSON is saved on one line, regardless of its layout in the editor. */
   readonly savesOneLine?: boolean;
 }
 
-/** Undefined for bytes that are better shown in hex. */
+/** Returns undefined for bytes that are better shown in hex. */
 export function readableText(bytes: Uint8Array): string | undefined {
   const text = textOf(bytes);
   return text === undefined || CONTROL.test(text) ? undefined : text;
@@ -39,7 +39,7 @@ export function formatOf(bytes: Uint8Array): Format {
   if (bytes.length > DISPLAYED_BYTES_MAX) return "file";
   const text = readableText(bytes);
   if (text === undefined) return "hex";
-  // A bare number or word is JSON only by chance, and may well become something else.
+  // A bare number or literal is usually JSON only by coincidence, so it is treated as text.
   return /^\s*[{[]/.test(text) && isJson(text) ? "json" : "text";
 }
 
@@ -50,7 +50,7 @@ export function hexLines(bytes: Uint8Array): string[] {
   );
 }
 
-/** @param format - `json` and `text` only for bytes that have a `readableText` */
+/** @param format - `json` and `text` are valid only for bytes that have a `readableText` */
 export function contentOf(bytes: Uint8Array, format = formatOf(bytes)): Content {
   const source = toBase64(bytes);
   const file = { format: "file", source, text: "" } as const;
@@ -64,7 +64,7 @@ export function contentOf(bytes: Uint8Array, format = formatOf(bytes)): Content 
   return lines.length > EDITED_LINES_MAX ? file : { format, source, text: lines.join("\n") };
 }
 
-/** Undefined for text that is not hex. */
+/** Returns undefined for invalid hex. */
 export function bytesOf({ format, text, source, savesOneLine }: Content): Uint8Array | undefined {
   if (format === "hex") {
     const digits = text.replace(/\s/g, "");
@@ -78,7 +78,7 @@ export function bytesOf({ format, text, source, savesOneLine }: Content): Uint8A
   return utf8((original.startsWith(BOM) ? BOM : "") + withEndsOf(original, text));
 }
 
-/** A line that stays keeps its end, and a new one ends like the first. */
+/** Existing lines keep their line endings, and new lines use the first line's ending. */
 function withEndsOf(original: string, edited: string): string {
   if (!original.includes("\r")) return edited;
   const ends: readonly string[] = original.match(LINE_END) ?? [];
@@ -92,7 +92,7 @@ function withEndsOf(original: string, edited: string): string {
   return lines.map((line, at) => (at === lines.length - 1 ? line : line + (kept[at] ?? usual))).join("");
 }
 
-/** What is wrong with the text, as a sentence. */
+/** Returns a validation message, or undefined if the text is valid. */
 export function mistakeIn(content: Content): string | undefined {
   if (content.format === "json") return jsonMistake(content.text);
   return content.format === "hex" && bytesOf(content) === undefined

@@ -1,4 +1,4 @@
-/** Deleting takes exactly what was shown, or nothing. */
+/** Delete dialogs. A delete fails if any of its keys has changed since it was displayed. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Folder } from "../../../client/store/folder.ts";
@@ -138,7 +138,7 @@ export function DeleteKey({ row, onClose }: { row: Row; onClose: () => void }): 
   );
 }
 
-/** Undefined if it has failed, which `saving` tells. */
+/** Returns undefined if the request failed or its outcome is unknown. `saving` then holds the error. */
 async function remove(
   saving: Saving,
   selection: Selection,
@@ -153,7 +153,7 @@ async function remove(
   const { succeeded, revision, replies } = outcome.result;
   if (!succeeded) return "changed";
   const keys = replies[0]?.type === "delete" ? replies[0].deleted : 0;
-  // A txn that has deleted nothing answers with the revision of somebody else's write.
+  // A transaction that deleted nothing returns the revision of another client's write, which must not be undone.
   const canUndo = keys > 0 && may("write", selection);
   const action = { name: "Undo", run: () => undo(saving, selection, revision) };
   notify({ text: `Deleted ${named(keys)}.`, action: canUndo ? action : undefined });
@@ -162,7 +162,7 @@ async function remove(
 
 async function undo(saving: Saving, selection: Selection, revision: number): Promise<void> {
   notify({ text: "Undoing …" });
-  // With the same `until`, a second attempt only finishes the first.
+  // A retry is safe, because with the same `until` it only completes the first attempt.
   const outcome = await saving.run(() => store().revert(selection, revision - 1, { until: revision }));
   announceChange();
   if (outcome.state !== "saved") {

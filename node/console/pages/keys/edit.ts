@@ -1,4 +1,4 @@
-/** An edit of a key, as a draft holds it, and the write that it becomes. */
+/** The draft of an edit to a key, and its conversion to a put. */
 import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
 import { op } from "../../../client/store/operations.ts";
 import type { Row } from "../../../client/store/row.ts";
@@ -13,11 +13,11 @@ import { isOneLine, jsonMistake, onOneLine } from "./json.ts";
 
 const SECONDS: Readonly<Record<string, number>> = { "": 1, s: 1, m: 60, min: 60, h: 3600, d: 86_400 };
 
-/** The row that an edit is based on. */
+/** The entry that an edit is based on. */
 export interface Base {
-  /** 0 for a key that does not exist. */
+  /** The revision is 0 if the key does not exist. */
   readonly revision: number;
-  /** In base64. */
+  /** The value in base64. */
   readonly value: string;
   readonly contentType: string;
   readonly expires: boolean;
@@ -31,9 +31,9 @@ export interface KeyEdit {
   readonly ttl: string;
   readonly lease: string;
   readonly step: "edit" | "review";
-  /** Of a key that is being created, as it is typed. */
+  /** The name as typed, if the key is being created. */
   readonly name?: string;
-  /** Where the text comes from, for the review. */
+  /** A note for the review step that explains where the text came from. */
   readonly remark?: { readonly tone: "idle" | "warn"; readonly text: string } | undefined;
 }
 
@@ -64,9 +64,9 @@ const BOTH_KEPT = {
 } as const;
 
 /**
- * Applies an edit to the row that someone else has saved: JSON by field, other text by line.
+ * Merges an edit into the entry that someone else has saved: JSON by field, and other text by line.
  *
- * @param choices - the side to keep, by the path of a conflict
+ * @param choices - the side to keep for each conflicting path
  */
 export function rebased(edit: KeyEdit, theirs: Row | undefined, choices?: ReadonlyMap<string, Side>): Rebased {
   const base = baseOf(theirs);
@@ -108,7 +108,7 @@ function mergedByLine(values: readonly Uint8Array[], content: Content): MergedVa
   return { content: contentOf(utf8(lines.join("\n")), content.format), remark };
 }
 
-/** `90`, `15 min`, `1.5h`. Undefined for anything else. */
+/** Parses a duration such as `90`, `15 min` or `1.5h`. Returns undefined if it is invalid. */
 export function ttlMsOf(text: string): number | undefined {
   const [, amount, unit = ""] = /^\s*(\d+(?:\.\d+)?)\s*(s|min|m|h|d)?\s*$/.exec(text) ?? [];
   const ms = Math.round(Number(amount) * (SECONDS[unit] ?? 1) * 1000);
@@ -121,7 +121,7 @@ export function leaseOf(text: string): bigint | undefined {
 
 export const isContentType = (text: string): boolean => text.length <= CONTENT_TYPE_MAX && /^[ -~]*$/.test(text);
 
-/** Undefined while a field is wrong. */
+/** Returns undefined while any field is invalid. */
 export function putOf(key: Uint8Array, edit: KeyEdit): PutOperation | undefined {
   const { expiry, contentType, base } = edit;
   const value = bytesOf(edit.content);
@@ -134,6 +134,6 @@ export function putOf(key: Uint8Array, edit: KeyEdit): PutOperation | undefined 
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(lease === undefined ? {} : { lease }),
   });
-  // Also for a row that had no TTL: a touch may have given it one since, which makes no revision.
+  // This also applies to a key that had no TTL, because a touch can add one without creating a revision.
   return expiry === "keep" && base.revision > 0 ? { ...put, ignoreLease: true, keepTtl: true } : put;
 }

@@ -19,7 +19,7 @@ import { Detail } from "./path.tsx";
 import { Review } from "./review.tsx";
 import { useTask } from "./task.tsx";
 
-/** Far more than members take unless they are told otherwise. It keeps a wrong file from stopping the page. */
+/** This is far above the members' default limit. It only prevents an accidental upload from freezing the page. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 
 export const editDraft = (key: Uint8Array): Draft<KeyEdit> => draft(`keys/edit/${percentEncoded(key)}`);
@@ -31,7 +31,7 @@ export interface EditorProps {
   onEnd: (isSaved: boolean) => void;
 }
 
-/** @param path - what the name begins with */
+/** @param path - the initial prefix of the key name */
 export function CreateKey({ path }: { path: Uint8Array }): VNode {
   const kept = draft<KeyEdit>(`keys/create/${percentEncoded(path)}`);
   const edit = kept.value ?? { ...editOf(undefined), name: editableKey(path) };
@@ -67,7 +67,7 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
   const form = useRef<HTMLDivElement>(null);
   useEffect(() => form.current?.querySelector<HTMLElement>("input[type=text], textarea")?.focus(), []);
   const isAllowed = path.length > 0 && may("write", { key: path }) && may("read", { key: path });
-  // What expires is deleted, so it takes that permission.
+  // Expiry deletes the key, so setting it requires the delete permission.
   const expiries: [KeyEdit["expiry"], string][] = [["keep", base.expires ? "unchanged" : "never"]];
   if (base.expires) expiries.push(["never", "never"]);
   if (path.length === 0 || may("delete", { key: path })) expiries.push(["ttl", "after …"], ["lease", "with a lease …"]);

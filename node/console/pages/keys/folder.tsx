@@ -157,7 +157,7 @@ function preview(row: Row | undefined): string {
   if (row === undefined) return "";
   const { value, valueBytes } = row;
   const isTruncated = value.length < valueBytes;
-  // The cut may fall inside a character, which has up to four bytes.
+  // Truncation may split a UTF-8 character, which has up to four bytes.
   const text = (isTruncated ? [0, 1, 2, 3] : [0])
     .map((less) => readableText(value.subarray(0, value.length - less)))
     .find((each) => each !== undefined);

@@ -30,7 +30,7 @@ const isTruncated = (row: Row | undefined): boolean => row !== undefined && row.
 
 export function KeyHistory({ path }: { path: Uint8Array }): VNode {
   const toRevision = /^\d{1,15}$/.test(parameter("until")) ? Number(parameter("until")) : 0;
-  // One more than is shown, for the last row to be compared with.
+  // One extra change is loaded so that the last row has a predecessor to compare with.
   const options = { ...LOCAL, toRevision, limit: ROWS_A_PAGE + 1, valueBytesMax: DISPLAYED_BYTES_MAX };
   const loaded = useLoad((signal) => store().history(path, { ...options, signal }), [toRevision]);
   useAnnouncedChange(loaded.reload);
@@ -84,7 +84,7 @@ function Changes({ path, history, toRevision }: { path: Uint8Array; history: His
 
   const restore = ({ revision }: Change, at: number): void =>
     task.run("Restore failed.", async (signal) => {
-      // The oldest change may lie before the compaction, where no read can name its revision.
+      // The oldest change may predate the compaction, so it cannot be read by revision and comes from the history.
       const page = { toRevision: toRevision === 0 ? history.revision : toRevision, limit: at + 1, signal };
       const old = isTruncated(changes[at]?.value) ? (await store().history(path, page)).changes[at] : changes[at];
       if (old?.value === undefined) throw new ConcordError("CONCORD_COMPACTED");

@@ -1,13 +1,13 @@
-/** JSON as text. It never goes through numbers or objects, which would round long integers and drop names that occur twice. */
+/** Processes JSON as text. Parsing it into objects would round large integers and drop duplicate names. */
 import { jsonTokens } from "../../../text/json-fields.ts";
 import { parseJson } from "../../../text/json-text.ts";
 
 /** Matches every character of any text, including white space and a string that is still being typed. */
 const PART = /"[^"\\]*(?:\\.?[^"\\]*)*"?|[{}[\],:]|[^\s"{}[\],:]+|\s+/g;
-/** Without a limit, the spaces would grow with the square of the text. */
+/** Without a limit, indentation would grow quadratically with the size of the text. */
 const INDENTS_MAX = 32;
 
-/** A sentence with line and column; undefined for JSON. */
+/** Returns an error message with line and column, or undefined for valid JSON. */
 export function jsonMistake(text: string): string | undefined {
   try {
     parseJson(text, "The value", "CONCORD_INVALID_ARGUMENT");
@@ -17,7 +17,7 @@ export function jsonMistake(text: string): string | undefined {
   }
 }
 
-/** Changes nothing but the space between tokens. @param json - valid */
+/** Formats valid JSON by changing only the whitespace between tokens. */
 export function formatted(json: string): string {
   const tokens = jsonTokens(json);
   let depth = 0;
@@ -52,14 +52,14 @@ export function onOneLine(json: string, model: string): string {
     if (token === "{" && tokens[at + 1] !== "}") return token + brace;
     return token === "}" && tokens[at - 1] !== "{" ? brace + token : token;
   });
-  // To `trim`, a byte order mark is white space, so it stays along with a final line end.
+  // `trim` treats a byte order mark as whitespace, so it is preserved along with a trailing newline.
   const [head, tail] = [model.slice(0, model.length - model.trimStart().length), model.slice(model.trimEnd().length)];
   return head + spaced.join("") + tail;
 }
 
 export type TokenKind = "name" | "string" | "literal" | "plain";
 
-/** Splits a line of JSON for colouring. The line need not be valid, and the parts add up to all of it. */
+/** Splits a line of JSON for highlighting. The line need not be valid, and no character is dropped. */
 export function tokensOf(line: string): [kind: TokenKind, text: string][] {
   return (line.match(PART) ?? []).map((token, at, all) => {
     if (!token.startsWith('"')) return [/^[\w-]/.test(token) ? "literal" : "plain", token];

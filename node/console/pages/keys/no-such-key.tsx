@@ -34,7 +34,7 @@ export function NoSuchKey({ path }: { path: Uint8Array }): VNode {
   );
 }
 
-/** The keys and folders whose names begin with the path. */
+/** Lists the keys and folders whose names begin with the path. */
 export function Similar({ path }: { path: Uint8Array }): VNode | null {
   const parent = foldersOf(path).at(-1) ?? NO_BYTES;
   const options = { ...LOCAL, startAt: path.subarray(parent.length), limit: SIMILAR_MAX + 1 };

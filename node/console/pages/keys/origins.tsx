@@ -1,4 +1,4 @@
-/** When a key was changed, by whom, and when it ends. */
+/** Shows when and by whom a key was changed, and when it expires. */
 import type { VNode } from "preact";
 import { toBase64 } from "../../../client/store/base64.ts";
 import type { Row } from "../../../client/store/row.ts";
@@ -12,7 +12,9 @@ import { visible } from "../../text/bytes.ts";
 
 const CAUSES = { leaseExpired: "lease expiry", leaseRevoked: "lease revocation", ttlExpired: "TTL expiry" };
 
-/** In the order of the changes. Empty until the member has answered: the page is of use without them. */
+/**
+ * Returns the origins in the order of the changes. The list is empty while loading, so that the page is not blocked.
+ */
 export function useOrigins(changes: readonly { keyBytes: Uint8Array; revision: number }[]): readonly Origin[] {
   const body = { changes: changes.map(({ keyBytes, revision }) => ({ key: toBase64(keyBytes), revision })) };
   const lookUp = async (signal: AbortSignal): Promise<Origin[]> =>
@@ -20,7 +22,7 @@ export function useOrigins(changes: readonly { keyBytes: Uint8Array; revision: n
   return useLoad(lookUp, [JSON.stringify(body)]).data ?? [];
 }
 
-/** Undefined without auth, and for what is older than the memory of the member. */
+/** Returns undefined without auth, and for changes that the member no longer remembers. */
 export function authorOf({ user, administrator, cause }: Origin = {}): string | undefined {
   if (cause !== undefined) return CAUSES[cause];
   return user === undefined ? (administrator === true ? "an administrator" : undefined) : visible(user);
@@ -30,7 +32,7 @@ export function When({ origin }: { origin: Origin | undefined }): VNode {
   return origin?.timeMs === undefined ? <>–</> : <Ago ms={origin.timeMs} />;
 }
 
-/** @param readAt - when the row came */
+/** @param readAt - the time at which the entry was read */
 export function Expiry({ row, readAt }: { row: Row; readAt: number }): VNode {
   const { ttlMs, lease } = row;
   const id = lease === undefined ? undefined : leaseText(lease);

@@ -1,4 +1,4 @@
-/** What others change is only marked. What this tab has changed, or was asked to show, appears at once in all parts of the page. */
+/** Changes by others are only flagged. This tab's own changes and explicit refreshes reload the whole view at once. */
 import { signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 

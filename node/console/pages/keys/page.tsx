@@ -37,7 +37,7 @@ function Keys(): VNode {
     COUNT_EVERY_MS,
   );
   useAnnouncedChange(total.reload);
-  // Where tree and detail take turns, the root shows the tree: unless it is empty, or its table was asked for.
+  // Small screens show either the tree or the detail. The root shows the tree, unless it is empty or `table` is set.
   const hasDetail = path.length > 0 || isCreating || total.data === 0 || parameter("table") !== "";
   const actions = (
     <>

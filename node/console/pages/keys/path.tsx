@@ -7,7 +7,7 @@ import { link } from "../../text/address.ts";
 import { editableKey, NO_BYTES, formatKey } from "../../text/bytes.ts";
 import { foldersOf } from "./tree-rows.ts";
 
-/** A key that ends with a slash has no name within its folder, so it goes by the whole key. */
+/** A key that ends with a slash has no name within its folder, so the full key is shown. */
 export const nameIn = (folder: Uint8Array, path: Uint8Array): string =>
   formatKey(path.length === folder.length ? path : path.subarray(folder.length));
 
@@ -20,12 +20,12 @@ export interface DetailProps {
   path: Uint8Array;
   detail?: ComponentChildren;
   actions?: ComponentChildren;
-  /** When it changes, the button that had the focus may be gone. */
+  /** A change of mode may remove the focused button, in which case the heading takes the focus. */
   mode?: string;
   children: ComponentChildren;
 }
 
-/** The panel beside the tree, headed by a path whose folders are links. */
+/** The panel beside the tree, with the path as breadcrumbs. */
 export function Detail({ label, path, detail, actions, mode, children }: DetailProps): VNode {
   const parents = parentsOf(path);
   const heading = useRef<HTMLHeadingElement>(null);

@@ -18,7 +18,7 @@ import type { EditorProps } from "./editor.tsx";
 import { announceChange } from "./own-changes.ts";
 import { ValueDiff } from "./value.tsx";
 
-/** The last step of every change to a key: what it does, and a write that happens only if the key is still as it was read. */
+/** The last step of every edit. It shows the diff, and saves only if the key has not changed since it was read. */
 export function Review(props: EditorProps & { put: PutOperation }): VNode {
   const { path, edit, put, onChange, onEnd } = props;
   const { base, name, remark } = edit;
@@ -103,7 +103,7 @@ function otherChanges({ base, contentType, expiry, ttl, lease }: KeyEdit): strin
   ];
 }
 
-/** For `useSave`: every attempt sends the same request. */
+/** Returns a function for `useSave` that sends the same request on every attempt. */
 function compareAndSet(
   requested: PutOperation,
   revision: number,
@@ -118,7 +118,7 @@ function compareAndSet(
     } catch (error) {
       if (!ConcordError.is(error) || error.code !== "CONCORD_UNIMPLEMENTED" || keepTtl !== true) throw error;
     }
-    // While a cluster still has members of the first release, a put cannot keep a TTL. It sets what is left of it.
+    // A put cannot keep a TTL while the cluster has members of the first release, so this sets the remaining time.
     const ttlMs = (await store().read(put.key, { valueBytesMax: 0 }))?.ttlMs;
     put = ttlMs === undefined ? plain : { ...plain, ttlMs: Math.max(1, ttlMs) };
     return send(idempotencyKey);

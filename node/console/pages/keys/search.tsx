@@ -14,14 +14,14 @@ import { explained } from "../../text/failures.ts";
 import { counted, formatInteger } from "../../text/numbers.ts";
 import { type Range, readableRanges } from "../../cluster/readable.ts";
 
-/** It pauses at the end of the page that reaches either. A member looks at up to 100,000 keys for one page. */
+/** The search pauses after the page that reaches either limit. A member examines up to 100,000 keys per page. */
 const PAUSE_AFTER_KEYS = 50_000;
 const PAUSE_AFTER_HITS = 200;
-/** Members should not search for every letter that is typed. */
+/** The search is debounced so that members do not scan on every keystroke. */
 const TYPING_MS = 250;
 
 interface Progress {
-  /** What is still to be searched, and where the first of them goes on. */
+  /** The ranges that remain to be searched. `cursor` is the position in the first one. */
   readonly ranges: readonly Range[];
   readonly cursor?: string | undefined;
   readonly hits: readonly Uint8Array[];
@@ -49,7 +49,11 @@ async function* search(text: string, from: Progress, signal: AbortSignal): Async
   }
 }
 
-/** The keys with the text in their name. @param total - of all keys that the user may read */
+/**
+ * Lists the keys whose names contain the text.
+ *
+ * @param total - the number of keys that the user may read
+ */
 export function Search({ text, total }: { text: string; total: number | undefined }): VNode {
   const [progress, setProgress] = useState(beginning);
   const [start, setStart] = useState({ progress });

@@ -7,12 +7,16 @@ import { explained } from "../../text/failures.ts";
 
 export interface Task {
   readonly isBusy: boolean;
-  /** Does nothing while another runs. @param failed - begins the note if it fails: `Not exported.` */
+  /**
+   * Does nothing while another task runs.
+   *
+   * @param failed - the heading of the error note, such as `Export failed.`
+   */
   readonly run: (failed: string, work: (signal: AbortSignal) => Promise<void>) => void;
   readonly note: VNode | undefined;
 }
 
-/** A read that a click begins, and that ends with the component. */
+/** Runs a read that the user triggers, and cancels it when the component unmounts. */
 export function useTask(): Task {
   const stop = useMemo(() => new AbortController(), []);
   useEffect(() => () => stop.abort(), []);

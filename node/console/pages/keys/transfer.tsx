@@ -27,7 +27,7 @@ import { announceChange } from "./own-changes.ts";
 import { lastName } from "./path.tsx";
 import type { Task } from "./task.tsx";
 
-/** A tab has less memory than the command line. */
+/** This limit is lower than the command line's, because a browser tab has less memory. */
 const FILE_BYTES_MAX = 64 * 1024 * 1024;
 const LISTED_MAX = 100;
 
@@ -38,7 +38,7 @@ const COLUMNS: Column<ImportPlan["steps"][number]>[] = [
 
 interface Props {
   prefix: Uint8Array;
-  /** The folder shows its failure. */
+  /** The folder view displays the task's error. */
   task: Task;
 }
 

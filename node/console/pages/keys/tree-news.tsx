@@ -8,15 +8,15 @@ import { announceChange } from "./own-changes.ts";
 import type { OpenFolder } from "./tree-rows.ts";
 import type { TreeState } from "./tree-state.ts";
 
-/** Besides the root: those that were opened last. It leaves watches for the rest of the tab. */
+/** Only the root and this many recently opened folders are watched, which leaves watches for the rest of the tab. */
 const FOLDERS_MAX = 4;
-/** A mark says that there is something to see. In a busy folder the watch ends once it has said so. */
+/** The badge only signals that there are new keys, so the watch on a busy folder stops after this many. */
 export const NEWS_MAX = 100;
-/** They keep the filter within what members accept. */
+/** These limits keep the filter within the size that members accept. */
 const EXCLUDED_MAX = 30;
 const EXCLUDED_BYTES_MAX = 80;
 
-/** Draws nothing: it tells the tree of entries that others create in its open folders. */
+/** Notifies the tree of entries that others create in its open folders. It renders nothing. */
 export function TreeNews({ tree }: { tree: TreeState }): VNode {
   const folders = [...tree.folders.value]
     .filter(([id], at, all) => id === "" || at >= all.length - FOLDERS_MAX)
@@ -34,7 +34,7 @@ function FolderNews({ tree, folder }: { tree: TreeState; folder: OpenFolder }): 
   const { prefix, pages } = folder;
   const heard = useRef(0);
   const [isFull, setFull] = useState(false);
-  // An empty tree has no rows that could move.
+  // An empty tree can reload immediately, because it has no rows that could shift.
   const isEmpty = prefix.length === 0 && pages[0]?.entries.length === 0;
   const lookForFirstKey = async (): Promise<void> => {
     if (!isEmpty) return;
@@ -57,7 +57,7 @@ function FolderNews({ tree, folder }: { tree: TreeState; folder: OpenFolder }): 
   return null;
 }
 
-/** The member leaves out overwrites, and all that happens within the largest sub-folders, which have a row already. */
+/** Builds a filter that excludes overwrites and changes within the largest subfolders, which already have a row. */
 function newEntries({ pages }: OpenFolder): Where {
   const known = (pages[0]?.entries ?? [])
     .filter(({ keys, path }) => keys !== undefined && path.length <= EXCLUDED_BYTES_MAX)

@@ -1,18 +1,21 @@
-/** The rows of the tree, made from the pages of its open folders. A folder may have gaps: nobody loads 90,000 entries to see one. */
+/**
+ * Builds the tree's rows from the loaded pages of its open folders. A folder may have gaps, so that showing one key
+ * does not require loading all keys before it.
+ */
 import { keyAfter, compareBytes, NO_BYTES, percentEncoded, startsWith, utf8 } from "../../text/bytes.ts";
 
 const SLASH = 0x2f;
 const OWN_FOLDER = percentEncoded(utf8(".concord/"));
 
 export interface Entry {
-  /** The whole key or prefix. */
+  /** The full key or prefix. */
   readonly path: Uint8Array;
-  /** Of a folder. */
+  /** The number of keys, if the entry is a folder. */
   readonly keys?: number;
 }
 
 export interface TreePage {
-  /** It has the entries from this path on. */
+  /** The path at which the page starts. */
   readonly from: Uint8Array;
   readonly entries: readonly Entry[];
   readonly more: boolean;
@@ -20,22 +23,22 @@ export interface TreePage {
 
 export interface OpenFolder {
   readonly prefix: Uint8Array;
-  /** In the order of `from`. They may overlap. */
+  /** The pages are sorted by `from` and may overlap. */
   readonly pages: readonly TreePage[];
 }
 
-/** By the `percentEncoded` prefix. */
+/** The open folders by `percentEncoded` prefix. */
 export type OpenFolders = ReadonlyMap<string, OpenFolder>;
 
 export interface TreeRow extends Entry {
-  /** A `gap` stands for entries that are not loaded, from its `path` on. */
+  /** A `gap` represents unloaded entries, starting at its `path`. */
   readonly kind: "key" | "folder" | "gap";
   readonly id: string;
   readonly parent: Uint8Array;
   readonly depth: number;
-  /** Among its siblings, from 1. */
+  /** The 1-based position among its siblings. */
   readonly place: number;
-  /** -1 while some are not loaded, as ARIA has it. */
+  /** This is -1 while some siblings are not loaded, as `aria-setsize` requires. */
   readonly siblings: number;
   readonly isOpen: boolean;
 }
@@ -44,12 +47,12 @@ export const rowId = (kind: TreeRow["kind"], path: Uint8Array): string => `${kin
 
 export const isFolder = (path: Uint8Array): boolean => path.length === 0 || path.at(-1) === SLASH;
 
-/** `a/b/c` lies in the root, `a/` and `a/b/`. So does `a/b/`. */
+/** Returns the folders that contain a path. For both `a/b/c` and `a/b/`, these are the root, `a/` and `a/b/`. */
 export function foldersOf(path: Uint8Array): Uint8Array[] {
   return [NO_BYTES, ...[...path].flatMap((byte, at) => (byte === SLASH ? [path.subarray(0, at + 1)] : []))];
 }
 
-/** The key or sub-folder of a folder that leads to the path. */
+/** Returns the folder's direct child that leads to the path. */
 export function childOf(folder: Uint8Array, path: Uint8Array): Uint8Array {
   const slash = path.indexOf(SLASH, folder.length);
   return slash < 0 ? path : path.subarray(0, slash + 1);
@@ -60,7 +63,7 @@ export function withPage({ prefix, pages }: OpenFolder, page: TreePage): OpenFol
   return { prefix, pages: [...others, page].sort((a, b) => compareBytes(a.from, b.from)) };
 }
 
-/** The page that has the path, if it exists at all. */
+/** Returns the loaded page whose range covers the path. */
 export function pageFor({ pages }: OpenFolder, path: Uint8Array): TreePage | undefined {
   return pages.find(
     ({ from, entries, more }) =>
@@ -74,7 +77,7 @@ export function firstWith({ pages }: OpenFolder, prefix: Uint8Array): Entry | un
 
 type Child = Entry & Pick<TreeRow, "kind" | "id">;
 
-/** Opening one folder should not cost the work for all others again. */
+/** This cache avoids recomputing all other folders when one is opened. */
 const known = new WeakMap<OpenFolder, readonly Child[]>();
 
 function childrenOf(folder: OpenFolder): readonly Child[] {

@@ -16,11 +16,11 @@ import {
   withPage,
 } from "./tree-rows.ts";
 
-/** Which folders are open, and what is loaded of them. Rows move only when one of these methods is called. */
+/** Tracks the open folders and their loaded pages. Rows move only when one of these methods is called. */
 export class TreeState {
   readonly folders = signal<OpenFolders>(new Map());
   readonly rows = computed(() => rowsOf(this.folders.value));
-  /** The entries that others have created since, by folder. */
+  /** The entries that others have created since loading, by folder. */
   readonly news = signal<ReadonlyMap<string, ReadonlySet<string>>>(new Map());
   /** Counts the calls of `refresh`. */
   readonly round = signal(0);
@@ -53,7 +53,7 @@ export class TreeState {
     }
   }
 
-  /** Opens the folders down to the first entry that begins with the path. @returns the id of its row */
+  /** Opens the folders down to the first entry that begins with the path, and returns the id of its row. */
   async reveal(path: Uint8Array, isRequested: () => boolean): Promise<string | undefined> {
     let id: string | undefined;
     for (const prefix of foldersOf(path)) {
@@ -90,7 +90,7 @@ export class TreeState {
     return this.folders.peek().get(percentEncoded(prefix));
   }
 
-  /** What was read now is no longer news. */
+  /** Stores a folder and removes its loaded entries from `news`. */
   #put(folder: OpenFolder): void {
     const id = percentEncoded(folder.prefix);
     this.folders.value = new Map(this.folders.peek()).set(id, folder);

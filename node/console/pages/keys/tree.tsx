@@ -17,13 +17,13 @@ const SPARE_ROWS = 8;
 
 export interface TreeProps {
   tree: TreeState;
-  /** The id of the row that the address names. */
+  /** The id of the row that the URL selects. */
   selected: string;
-  /** The row to go to. Each new object does so again. */
+  /** The row to scroll to. Each new object triggers the scroll again. */
   target: { readonly id: string } | undefined;
 }
 
-/** The focus stays on the tree itself, because a row that scrolls out of sight ceases to be an element. */
+/** The focus stays on the tree itself, because rows are unmounted when they scroll out of view. */
 export function Tree({ tree, selected, target }: TreeProps): VNode {
   const rows = tree.rows.value;
   const id = useId();
@@ -62,7 +62,7 @@ export function Tree({ tree, selected, target }: TreeProps): VNode {
   const current = rows[active];
   if (current !== undefined) drawn.set(active, current);
 
-  // The end of a folder loads by itself. A gap before further entries does not: it would push them away, again and again.
+  // A gap at the end of a folder loads automatically. An earlier gap does not, since it would displace later rows.
   const end = inSight.find((row, at) => row.kind === "gap" && rows[first + at + 1]?.parent !== row.parent);
   useEffect(() => void (end && tree.load(end.parent, end.path)), [end?.id]);
 

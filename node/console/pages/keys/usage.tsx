@@ -7,7 +7,7 @@ import { Command } from "../../parts/command.tsx";
 import { textOf, visible } from "../../text/bytes.ts";
 import { shellWord } from "../../../text/shell.ts";
 
-/** How to read a key from a shell and in code. */
+/** Shows how to read a key from a shell and in code. */
 export function Usage({ path }: { path: Uint8Array }): VNode {
   const text = textOf(path);
   const user = me.value?.withoutAuth === undefined ? me.value?.user : undefined;
@@ -18,7 +18,7 @@ export function Usage({ path }: { path: Uint8Array }): VNode {
     ["curl", `curl ${user === undefined ? "" : '-H "Authorization: Bearer $CONCORD_TOKEN" '}${url}`],
     ["TypeScript", `const row = await client.read(${literal});`],
   ];
-  // Arguments of a program cannot hold every byte.
+  // Command-line arguments cannot contain arbitrary bytes.
   if (text !== undefined && !path.includes(0))
     ways.unshift(
       ["Shell", concord(`get ${word}`)],

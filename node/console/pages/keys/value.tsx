@@ -8,7 +8,7 @@ import { compared, linesChanged } from "./comparison.ts";
 import { type Format, HEX_BYTES_A_LINE, hexLines, plainText, DISPLAYED_BYTES_MAX } from "./content.ts";
 import { formatted, tokensOf } from "./json.ts";
 
-/** Each token is an element, so colours end after so many characters. */
+/** Each token is a DOM element, so highlighting stops after this many characters. */
 export const COLOURED_MAX = 32 * 1024;
 
 export function Value({

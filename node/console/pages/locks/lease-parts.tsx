@@ -1,4 +1,4 @@
-/** What both tabs show of a lease. */
+/** Lease components that both tabs use. */
 import { computed } from "@preact/signals";
 import type { VNode } from "preact";
 import type { KeyName } from "../../../contract/rest.ts";
@@ -34,7 +34,7 @@ export function LeaseStanding({ lease, joinedMs }: { lease: LeaseState; joinedMs
   }
 }
 
-/** Members cannot tell a grant from a renewal afterwards. */
+/** Members cannot distinguish a grant from a renewal after the fact. */
 export function Renewal({ lease: { renewer, renewedMs } }: { lease: LeaseState }): VNode {
   return (
     <>
@@ -52,7 +52,7 @@ export function LeaseLink({ id }: { id: string }): VNode {
   );
 }
 
-/** @param count - of all keys of the lease */
+/** @param count - the total number of keys attached to the lease */
 export function LeaseKeys({ keys, count }: { keys: readonly KeyName[]; count: number }): VNode {
   if (count === 0) return <span class="quiet">none</span>;
   return (
@@ -69,7 +69,7 @@ export function LeaseKeys({ keys, count }: { keys: readonly KeyName[]; count: nu
   );
 }
 
-/** Cursors lead forward only; the browser's back button leads back. */
+/** Cursors only lead forward. Users go back with the browser's back button. */
 export function Pager(props: { first: string | undefined; next: string | undefined; children: string }): VNode {
   return (
     <footer class="row wrap">

@@ -15,7 +15,7 @@ import { type OnRevoke, RevokeButton } from "./revoke.tsx";
 
 export function LeasesTab({ onRevoke }: { onRevoke: OnRevoke }): VNode {
   const typed = parameter("id").trim().toLowerCase();
-  // The key of a lock has the id without its leading zeros.
+  // A lock's key contains the lease ID without leading zeros, so short IDs are padded.
   if (/^(?!0+$)[\da-f]{1,16}$/.test(typed)) return <OneLease id={typed.padStart(16, "0")} onRevoke={onRevoke} />;
   if (typed !== "")
     return (

@@ -61,7 +61,7 @@ export function LocksTab({ onRevoke }: { onRevoke: OnRevoke }): VNode {
   return (
     <Loading loaded={list} what="the locks">
       {({ queues, next }) => {
-        // The open queue is newer than the list. One that a link names may be on another page, and then comes first.
+        // The open queue is fresher than the list. If it is not on this page, it is shown first.
         const known =
           open.data === undefined ? queues : queues.flatMap((each) => (isOpen(each) ? (open.data ?? []) : each));
         const rows = open.data && !known.some(isOpen) ? [open.data, ...known] : known;
@@ -136,7 +136,7 @@ function NotHeld({ name }: { name: Uint8Array }): VNode {
   );
 }
 
-/** @param isAll - there are no other pages */
+/** @param isAll - whether this is the only page */
 function NoLocks({ isAll, under }: { isAll: boolean; under: Uint8Array }): VNode {
   if (!isAll) return <Empty title="No locks on this page" />;
   const prefix = parameterBytes("prefix");

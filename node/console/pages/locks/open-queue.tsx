@@ -14,12 +14,15 @@ import { bytesOf, keysOf, loadHeldSince, loadQueue, POLL_MS, type Queue } from "
 import { reasonOf, renewerText, standingOf, whoIs } from "./reasons.ts";
 import { type OnRevoke, RevokeButton } from "./revoke.tsx";
 
-/** A busy lock changes hands hundreds of times a second. */
+/** Reloads are throttled, because a busy lock can change hands hundreds of times per second. */
 const SETTLE_MS = 300;
 
 const showsValues = (): boolean => parameter("values") === "on";
 
-/** A watch tells of holders at once. Renewals change no key, so it is polled as well. Null: nobody holds it. */
+/**
+ * Loads a queue, or null if the lock is free. A watch reports new holders immediately. The queue is also polled,
+ * because lease renewals do not change any key.
+ */
 export function useQueue(name: Uint8Array): Loaded<Queue | null> {
   const isRequested = name.length > 0 && may("read", { prefix: keysOf(name) });
   const pending = useRef({ isLoading: false, isDue: false }).current;
@@ -36,7 +39,7 @@ export function useQueue(name: Uint8Array): Loaded<Queue | null> {
     pending.isDue = true;
     setTimeout(() => {
       pending.isDue = false;
-      // Loading again would cancel the answer that is on its way, and on a slow line none would ever arrive.
+      // Reloading would cancel the request in flight, so on a slow connection no response would ever arrive.
       if (!pending.isLoading) loaded.reload();
     }, SETTLE_MS);
   };

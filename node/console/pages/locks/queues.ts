@@ -1,4 +1,4 @@
-/** What the page asks a member about locks and leases. */
+/** Requests for locks and leases. */
 import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
 import type { Row } from "../../../client/store/row.ts";
 import { ConcordError } from "../../../contract/errors.ts";
@@ -11,7 +11,7 @@ import { compareBytes, joinBytes, NO_BYTES } from "../../text/bytes.ts";
 
 export const POLL_MS = 2000;
 const PAGE_ROWS = 50;
-/** Of a user who may read many prefixes: each takes a request. */
+/** Each readable prefix takes a separate request, so a page covers at most this many. */
 const PAGE_PREFIXES = 10;
 const AHEAD_MAX = 20;
 const SLASH = 0x2f;
@@ -19,7 +19,7 @@ const SLASH = 0x2f;
 export type Queue = QueuePage["items"][number];
 export type LeaseDetails = LeasePage["items"][number];
 
-/** Where a page of queues begins: in which of the readable prefixes, and where in it. */
+/** The start of a page of queues: the index of a readable prefix, and a cursor within it. */
 export interface Position {
   readonly part: number;
   readonly cursor: string;
@@ -27,7 +27,7 @@ export interface Position {
 
 export const bytesOf = (base64: string): Uint8Array => fromBase64(base64) ?? NO_BYTES;
 
-/** The start of the keys of a queue. */
+/** Returns the prefix of a queue's keys. */
 export const keysOf = (name: Uint8Array): Uint8Array => joinBytes(name, Uint8Array.of(SLASH));
 
 const get = <T>(path: string, query: Parameters, signal: AbortSignal): Promise<T> =>
@@ -50,7 +50,7 @@ export async function loadQueues(
   return { queues, next: undefined };
 }
 
-/** Null if nobody holds it. */
+/** Returns null if the lock is free. */
 export async function loadQueue(name: Uint8Array, withValues: boolean, signal: AbortSignal): Promise<Queue | null> {
   const query = { prefix: keysOf(name), limit: "1", keysOnly: String(!withValues) };
   const { items } = await get<QueuePage>("queues", query, signal);
@@ -60,14 +60,14 @@ export async function loadQueue(name: Uint8Array, withValues: boolean, signal: A
 export const loadLeases = (cursor: string, signal: AbortSignal): Promise<LeasePage> =>
   get("lease-details", { cursor, limit: String(PAGE_ROWS) }, signal);
 
-/** Null if it has ended. */
+/** Returns null if the lease does not exist. */
 export async function loadLease(id: string, signal: AbortSignal): Promise<LeaseDetails | null> {
   return (await get<LeasePage>("lease-details", { id }, signal)).items[0] ?? null;
 }
 
 /**
- * When the holder got its turn. Nothing is written at that moment except the end of the last one who stood before it, so
- * this looks into the history. Undefined where that no longer tells.
+ * Returns the time at which the holder acquired the lock. The only write at that moment is the deletion of its last
+ * predecessor's key, so this searches the history. Returns undefined if the history no longer has it.
  */
 export async function loadHeldSince(
   name: Uint8Array,

@@ -1,15 +1,15 @@
-/** Why a lease still lives, in words. */
+/** Explains why a lease is still alive. */
 import type { Contender, LeaseState } from "../../../contract/rest-inspection.ts";
 import { visible } from "../../text/bytes.ts";
 import { duration } from "../../text/times.ts";
 
-/** `frozen`: leases do not run out without a leader. `fresh`: its first renewal is not due yet. */
+/** `frozen` means that there is no leader, so leases do not expire. `fresh` means that no renewal is due yet. */
 export type Standing = "frozen" | "overdue" | "fresh" | "renewed";
 
-/** The time of joining is rounded down to a second, and the lease was granted a moment before it. */
+/** The join time is rounded down to a second, and the lease was granted just before it. */
 const JOINING_MS = 1500;
 
-/** Clients renew after a third of the TTL, so one that has let more than half of it pass has missed its turn. */
+/** Clients renew after a third of the TTL, so a lease with less than half of it left has missed a renewal. */
 export function standingOf(lease: LeaseState, hasLeader: boolean, joinedMs?: number): Standing {
   if (!hasLeader) return "frozen";
   if (lease.ttlSeconds < lease.grantedTtlSeconds / 2) return "overdue";
@@ -25,13 +25,13 @@ export function whoIs({ holder, joined, lease }: Contender): string {
   return visible(user ?? holder ?? lease.renewer?.address ?? `lease ${lease.id}`);
 }
 
-/** `by report from 10.2.14.8 through member b` */
+/** Returns text such as `by report from 10.2.14.8 through member b`. */
 export function renewerText({ user, address, member }: NonNullable<LeaseState["renewer"]>): string {
   const by = user === undefined ? "" : `by ${user} `;
   return visible(`${by}${address === undefined ? "" : `from ${address} `}through member ${member}`);
 }
 
-/** @param waiting - how many stand behind the holder */
+/** @param waiting - the number of clients queued after the holder */
 export function reasonOf(standing: Standing, lease: LeaseState, waiting: number): string {
   const [ttl, left] = [duration(1000 * lease.grantedTtlSeconds), timeLeft(lease)];
   const then = waiting > 0 ? "the next in line gets the lock" : "the lock is free";

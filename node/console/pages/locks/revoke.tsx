@@ -12,19 +12,22 @@ import { counted } from "../../text/numbers.ts";
 import { LeaseKeys } from "./lease-parts.tsx";
 import { bytesOf, loadLease, POLL_MS } from "./queues.ts";
 
-/** The lease that a dialog is about. It stays the same when the lock changes hands meanwhile. */
+/** The lease to revoke. It does not change if the lock changes hands while the dialog is open. */
 export interface Revocation {
   readonly id: string;
-  /** The name of the lock that it was chosen by, as it is shown. */
+  /** The display name of the lock through which the lease was selected. */
   readonly lock?: string;
 }
 
 export type OnRevoke = (revocation: Revocation) => void;
 
-/** Members demand `delete` on every key of the lease, and nothing else. */
+/** Members require only the `delete` permission on every key of the lease. */
 const mayRevoke = (keys: readonly KeyName[]): boolean => keys.every(({ key }) => may("delete", { key: bytesOf(key) }));
 
-/** @param keys - those of the lease that are known here. @param isMain - what people come for; a list of red buttons would shout */
+/**
+ * @param props.keys - the keys of the lease that the page knows
+ * @param props.isMain - styles the button as dangerous, which would be distracting on every row
+ */
 export function RevokeButton(props: { keys: readonly KeyName[]; isMain?: boolean; onClick: () => void }): VNode | null {
   return mayRevoke(props.keys) ? (
     <button class={props.isMain === true ? "danger" : undefined} onClick={props.onClick}>

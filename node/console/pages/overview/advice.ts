@@ -1,4 +1,4 @@
-/** The findings of the members as a verdict with steps. What is wrong is their judgement; this orders and words it. */
+/** Turns the members' health findings into a headline with steps. Members diagnose; this only sorts and words them. */
 import type { ClusterEvent } from "../../../contract/cluster/events.ts";
 import type { ClusterStatus } from "../../../contract/cluster/status.ts";
 import type { FindingCode } from "../../../contract/health/health.ts";
@@ -9,17 +9,17 @@ import { counted } from "../../text/numbers.ts";
 import { type Member, membersOf } from "./members.ts";
 import { sentence, type Situation, type Step, stepsFor, type Tools } from "./steps.ts";
 
-/** An election that takes no longer is no outage. */
+/** An election that is shorter than this is not reported as an outage. */
 const ELECTION_MS = 5000;
 const CERTIFICATE_URGENT_MS = 3 * 86_400_000;
 
 interface Wording {
   readonly title: string;
-  /** What it means, and what still works. */
+  /** Explains the impact and what still works. */
   readonly text: string;
   readonly tone?: "good" | "warn" | "bad" | "idle";
   readonly sinceMs?: number | undefined;
-  /** The worst that can come next. */
+  /** The worst thing that could happen next. */
   readonly warning?: string | undefined;
 }
 
@@ -90,7 +90,7 @@ function versions({ all }: Situation): Wording {
 
 const WAIT = "Requests may take longer.";
 
-/** Among findings of one severity, the first row here is told first. */
+/** Findings of the same severity are shown in the order of this table. */
 const WORDINGS: Partial<Record<FindingCode, (situation: Situation) => Wording>> = {
   waiting: starting,
   founding: starting,
@@ -157,7 +157,7 @@ const WORDINGS: Partial<Record<FindingCode, (situation: Situation) => Wording>> 
 const ORDER = Object.keys(WORDINGS);
 const SEVERITIES = ["critical", "warning", "info"];
 
-/** The verdict, and behind it the notes. Findings of one kind are told together. */
+/** Returns the most severe advice first, followed by the rest. Findings with the same code are combined. */
 export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, ...Advice[]] {
   const all = membersOf(status);
   const voters = all.filter(({ role }) => role !== "learner");
@@ -172,7 +172,7 @@ export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, .
     const named = findings.flatMap((each) => (each.code === code ? each.members : []));
     const affected = all.filter((_, at) => named.includes(status.health.members[at]?.name ?? ""));
     const situation = { status, all, finding, affected, names: listText(affected.map(({ name }) => name)), spare };
-    // A newer member may know findings that this page does not.
+    // A newer member may report findings that this page does not know.
     const wording = WORDINGS[code]?.(situation) ?? { title: visible(message), text: "" };
     const { tone = severity === "critical" ? "bad" : "warn" } = wording;
     return { ...wording, code, tone, steps: code === "noLeader" && tone === "idle" ? [] : stepsFor(situation, tools) };

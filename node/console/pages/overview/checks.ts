@@ -3,11 +3,12 @@ import type { FindingCode, MemberHealth } from "../../../contract/health/health.
 import { membersOf } from "./members.ts";
 
 /**
- * The manual calls a sync below this good. Members report a slow disk only when it is far slower, or slow for minutes.
+ * The manual recommends a sync time below this. Members report a slow disk only when it is far slower, or slow for
+ * minutes.
  */
 export const FAST_SYNC_MS = 10;
 
-/** What holds, the findings that would deny it, and the fact without which nobody has looked. */
+/** Each check has a label, the findings that fail it, and a field that shows that it was measured. */
 const CHECKS: readonly (readonly [string, readonly FindingCode[], keyof MemberHealth])[] = [
   ["A leader is elected", [], "id"],
   ["All members respond", ["memberMissing", "recovering"], "id"],
@@ -23,7 +24,7 @@ const CHECKS: readonly (readonly [string, readonly FindingCode[], keyof MemberHe
   ["All members run the same version", ["versions"], "version"],
 ];
 
-/** None while the cluster is unavailable: too little is known then. */
+/** Returns nothing while the cluster is unavailable, because too little is known. */
 export function passedChecks(status: ClusterStatus): string[] {
   const { state, findings } = status.health;
   if (state === "unavailable") return [];

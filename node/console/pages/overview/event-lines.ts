@@ -3,7 +3,7 @@ import { visible } from "../../text/bytes.ts";
 import { size } from "../../text/numbers.ts";
 import { duration } from "../../text/times.ts";
 
-/** A member records its own start, and the others record its absence by their clocks, about once a second. */
+/** A member records its own start, but the others record its absence by their own clocks, about once a second. */
 const START_SLACK_MS = 2000;
 
 export interface EventLine {
@@ -73,6 +73,6 @@ function textOf(event: ClusterEvent): string {
     overloaded: `${member} became overloaded`,
     overloadEnded: `${member} is no longer overloaded, after ${duration(durationMs)}`,
   };
-  // A newer member may know events that this page does not.
+  // A newer member may report events that this page does not know.
   return visible(type in texts ? texts[type] : `${type} ${member}`);
 }

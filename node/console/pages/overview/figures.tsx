@@ -8,7 +8,7 @@ import { clockTime } from "../../text/times.ts";
 import { presentDetails, sum } from "./members.ts";
 
 const STEP_MS = 10_000;
-/** The charts of a young cluster show only the time that it has had. */
+/** The charts of a new cluster span only the time since it started. */
 const [SPAN_MIN_MS, SPAN_MAX_MS] = [60_000, 3_600_000];
 
 type Measure = Exclude<keyof ClusterStep, "atMs" | "members">;

@@ -21,11 +21,11 @@ import { Steps } from "./status-banner.tsx";
 
 const LOCK = "report";
 
-/** Three commands, and below each what it has done. */
+/** Suggests three commands and shows the effect of each as it happens. */
 export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
   const [waiting, setWaiting] = useState("Connecting …");
   const [written, setWritten] = useState<Uint8Array>();
-  /** The keys of those who hold the lock or wait for it. Undefined until somebody has asked for it. */
+  /** The keys of the lock's holder and waiters, or undefined until a client has requested the lock. */
   const [queue, setQueue] = useState<readonly string[]>();
   useChanges(
     { prefix: "" },
@@ -113,7 +113,7 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
   );
 }
 
-/** How a terminal reaches this cluster. */
+/** Returns the URL, command builder and setup steps with which a terminal reaches this cluster. */
 function connection() {
   const user = me.value?.auth === "on" ? me.value.user : undefined;
   const secret = kubectl((cluster) => `get secret ${cluster}-client-tls`);
@@ -140,7 +140,7 @@ export CONCORD_ENDPOINTS=${url} CONCORD_CACERT=ca.crt CONCORD_CERT=tls.crt CONCO
 function Try(props: {
   title: string;
   command: string;
-  /** Shown until there is an effect. Undefined if the page cannot see one. */
+  /** Shown until there is an effect. It is undefined if the page cannot observe the effect. */
   waiting: string | undefined;
   effect: ComponentChildren;
   children: ComponentChildren;

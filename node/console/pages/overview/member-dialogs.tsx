@@ -19,7 +19,7 @@ interface Props {
   onClose: () => void;
 }
 
-/** Neither request takes an idempotency key. The table shows what came of one whose answer was lost. */
+/** Neither request takes an idempotency key. If a response is lost, the member table shows the result. */
 function useChange(change: () => Promise<unknown>, text: string, onClose: () => void) {
   const saving = useSave();
   const onSubmit = async (): Promise<void> => {
@@ -57,7 +57,7 @@ export function RemoveDialog({ member: { id, name }, status, onClose }: Props): 
   );
 }
 
-/** The operator would undo what the page did to the members. */
+/** On Kubernetes this only shows commands, because the operator would undo a direct membership change. */
 export function ReplaceDialog({ member: { name }, onClose }: Props): VNode {
   return (
     <Dialog title={`Replace ${name}`} wide onClose={onClose}>

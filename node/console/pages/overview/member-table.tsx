@@ -26,7 +26,7 @@ function stateOf({ answers, state, role }: Member, isLed: boolean): readonly [To
   return isLed ? ["good", ROLES[role]] : ["warn", "No leader"];
 }
 
-/** The numbers of a silent member are its last ones, and look it. */
+/** An unresponsive member shows its last known values, dimmed. */
 const figure = (name: string, of: (member: Member) => ComponentChildren): Column<Member> => ({
   name,
   kind: "number",
@@ -60,7 +60,7 @@ const DETAILS = [
   ),
 ];
 
-/** Says where to look for a member that is not responding. */
+/** Shows the addresses of a member that is not responding, to help locate it. */
 function addresses({ answers, clientUrls, peerUrls }: Member): ComponentChildren {
   const listed = (name: string, urls: readonly string[]): ComponentChildren =>
     urls.length > 0 && (
@@ -78,7 +78,7 @@ function addresses({ answers, clientUrls, peerUrls }: Member): ComponentChildren
   );
 }
 
-/** @param isOld - then no member is shown as well: nobody knows. */
+/** @param isOld - whether the status is stale, in which case no member is shown as healthy */
 export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: boolean }): VNode {
   const members = membersOf(status);
   const isLed = members.some(({ role, answers }) => role === "leader" && answers);

@@ -4,12 +4,12 @@ import { visible } from "../../text/bytes.ts";
 
 export type Member = MemberHealth & ClusterMember;
 
-/** Both halves of what the status says of each member. One that was added before it ran has no name yet. */
+/** Joins the health and the details of each member. A member that has never started has no name, so its ID is used. */
 export function membersOf({ health, members }: ClusterStatus): Member[] {
   return health.members.map((member, at) => ({ ...member, ...members[at], name: visible(member.name) || member.id }));
 }
 
-/** Those of a silent member are its last ones, and say nothing about now. */
+/** Omits unresponsive members, whose details are stale. */
 export const presentDetails = (status: ClusterStatus): MemberDetails[] =>
   membersOf(status).flatMap(({ answers, details }) => (answers && details) || []);
 

@@ -22,11 +22,11 @@ import { presentDetails, sum } from "./members.ts";
 import { Recover } from "./recover.tsx";
 import { ClusterStatusBanner } from "./status-banner.tsx";
 
-/** Answers come every second. A member that hangs refuses nothing, so only their age gives it away. */
+/** Responses arrive every second. A hung member causes no error, so only the age of its last response reveals it. */
 const BELIEVED_MS = 4000;
 const TITLES = { cluster: "Overview", start: "First steps", recover: "Recover from a lost majority" };
 
-/** They show their effect with what members of release 0.1.0 lack. */
+/** The first steps depend on features that members of release 0.1.0 lack. */
 const hasFirstSteps = (): boolean => offers("folders");
 
 export default function OverviewPage(): VNode {
@@ -34,7 +34,7 @@ export default function OverviewPage(): VNode {
   const { data: status, at, error } = loaded;
   const isOld = error !== undefined || now.value - at > BELIEVED_MS;
   const view = useView(status);
-  // The top bar asks less often, and should not contradict the verdict.
+  // The top bar polls less often and should not contradict the banner.
   useEffect(refreshStatus, [status?.health.state, isOld]);
   const other = view === "cluster" ? "start" : "cluster";
   return (
@@ -57,8 +57,8 @@ export default function OverviewPage(): VNode {
 }
 
 /**
- * A healthy cluster without keys greets with the first steps. That is decided once and written into the address, so the steps
- * outlast the first write, a reload and the back button. Undefined until it is decided.
+ * A healthy cluster without keys opens on the first steps. The choice is stored in the URL, so that it survives the
+ * first write, a reload and the back button. Returns undefined until the view is chosen.
  */
 function useView(status: ClusterStatus | undefined): keyof typeof TITLES | undefined {
   const requested = textOf(route.value.rest) === "recover" ? "recover" : parameter("view");

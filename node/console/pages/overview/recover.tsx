@@ -11,7 +11,7 @@ import { shellWord } from "../../../text/shell.ts";
 import { operation, type Step } from "./steps.ts";
 import { Steps, TOOLS } from "./status-banner.tsx";
 
-/** The steps stay when a majority is back, because that happens halfway through them. */
+/** The steps stay visible when the majority returns, because that happens halfway through them. */
 export function Recover({ status }: { status: ClusterStatus }): VNode {
   const { data } = useLoad((signal) => call<ClusterSettings>("GET", "api/v1/cluster/settings", { signal }), []);
   const values = data?.settings.find(({ name }) => name === "data-dir")?.values;

@@ -1,9 +1,9 @@
-/** The first write, from a program. */
+/** Code samples that write a first key. */
 
 export const LANGUAGES = ["TypeScript", "Go", "Python", "curl"] as const;
 export type Language = (typeof LANGUAGES)[number];
 
-/** @param user - where auth is on */
+/** @param user - the current user, if auth is enabled */
 export function samples(url: string, user: string | undefined): Record<Language, string> {
   const key = `${url}/api/v1/kv/greeting`;
   const signed = (text: string): string => (user === undefined ? "" : text);

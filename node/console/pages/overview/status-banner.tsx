@@ -22,7 +22,7 @@ export const TOOLS: Tools = { concord, kubectl };
 const LABEL = "Cluster status";
 const FOLDERS_DISPLAYED = 5;
 
-/** @param isOld - the last answer is too old to be believed */
+/** @param props.isOld - whether the last response is too old to trust */
 export function ClusterStatusBanner(props: {
   loaded: Loaded<ClusterStatus>;
   isOld: boolean;
@@ -71,7 +71,7 @@ export function ClusterStatusBanner(props: {
 
 function stepsWithoutMember(name: string, status: ClusterStatus | undefined): Step[] {
   const pods = kubectl((cluster) => `get pods -l concord.io/cluster=${cluster}`);
-  // The addresses of pods are of no use to a browser.
+  // A browser cannot reach pod addresses.
   const others = status && pods === undefined ? membersOf(status).filter(({ id }) => id !== status.memberId) : [];
   const other = others.find(({ answers, clientUrls: [url = ""] }) => answers && /^https?:/.test(url));
   const request = (url: string): Step => ({

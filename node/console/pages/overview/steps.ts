@@ -1,4 +1,4 @@
-/** What to do about each finding, in the commands of the place where the cluster runs. */
+/** The remediation steps for each finding, with commands for Kubernetes or for a manually managed cluster. */
 import type { ClusterStatus } from "../../../contract/cluster/status.ts";
 import type { Finding, FindingCode } from "../../../contract/health/health.ts";
 import { link } from "../../text/address.ts";
@@ -6,7 +6,7 @@ import { visible } from "../../text/bytes.ts";
 import { shellWord } from "../../../text/shell.ts";
 import type { Member } from "./members.ts";
 
-/** As in `cluster/commands.ts`. */
+/** The command builders from `cluster/commands.ts`. */
 export interface Tools {
   readonly concord: (words: string) => string;
   readonly kubectl: (words: (cluster: string) => string) => string | undefined;
@@ -14,25 +14,29 @@ export interface Tools {
 
 export interface Step {
   readonly text: string;
-  /** What would make things worse. */
+  /** An action to avoid, because it would make things worse. */
   readonly warning?: string;
   readonly command?: string | undefined;
   readonly link?: readonly [name: string, href: string];
 }
 
-/** A finding, and whom it is about. */
+/** A finding and the members that it affects. */
 export interface Situation {
   readonly status: ClusterStatus;
   readonly all: readonly Member[];
   readonly finding: Finding;
   readonly affected: readonly Member[];
-  /** Of the affected members, as a phrase. */
+  /** The names of the affected members, as a phrase. */
   readonly names: string;
-  /** So many more voters may fail. Negative without a majority. */
+  /** The number of additional voter failures that the cluster tolerates. It is negative without a majority. */
   readonly spare: number;
 }
 
-/** Undefined outside Kubernetes. @param task - as in the `spec` of a ConcordOperation */
+/**
+ * Returns a command that creates a ConcordOperation, or undefined outside Kubernetes.
+ *
+ * @param task - the task as it appears in the `spec`
+ */
 export const operation = ({ kubectl }: Tools, task: string): string | undefined =>
   kubectl(
     (cluster) => `create -f - <<YAML
@@ -43,7 +47,7 @@ spec: { clusterRef: { name: "${cluster}" }, ${task} }
 YAML`,
   );
 
-/** The words of the members, for findings that need no others. */
+/** Formats a member's own message, for findings that need no other wording. */
 export const sentence = (text: string): string => `${visible(text)}.`;
 
 export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {

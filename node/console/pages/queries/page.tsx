@@ -27,12 +27,12 @@ export default function QueriesPage(): VNode {
   const values = parameter("values") === "on";
   const [run, setRun] = useState(0);
   const [mistake, setMistake] = useState<string>();
-  // Each query has its own draft, so that a link shows what it names.
+  // Each query has its own draft, so that a link always shows the query that it encodes.
   const typed = draft<Query>(queryLink(query));
   const form = typed.value ?? query;
   const change = (part: Partial<Query>): void => typed.set({ ...form, ...part });
   const submit = (): void => {
-    // An address without a query runs nothing, so all rows of all keys are spelled `{}`.
+    // A URL without a query runs nothing, so a query for all keys is encoded as `{}`.
     const where = form.where.trim() !== "" ? form.where : form.prefix === "" ? "{}" : "";
     typed.clear();
     setRun(run + 1);
@@ -106,7 +106,7 @@ export default function QueriesPage(): VNode {
   );
 }
 
-/** @param props.onMistake - is told what is wrong with the `where`, which belongs beside its field */
+/** @param props.onMistake - receives errors in the `where` filter, which are shown next to its field */
 function Running(props: {
   query: Query;
   values: boolean;

@@ -1,10 +1,10 @@
-/** Members tell which index they used. Why they used none is worked out here, by the rules of docs/develop/indexes.md. */
+/** Members report the index that they used. This infers why none was used, by the rules in docs/develop/indexes.md. */
 import type { IndexStatus } from "../../../contract/wire/query-types.ts";
 import { formatKey, startsWith, textOf, typedKey, utf8, visible } from "../../text/bytes.ts";
 import type { Query } from "./query.ts";
 
 const NARROWING = ["eq", "in", "gt", "gte", "lt", "lte", "startsWith"];
-/** Fewer keys are scanned in about a millisecond. */
+/** Scanning fewer keys than this takes about a millisecond. */
 const FEW_KEYS = 1000;
 
 export interface Plan {
@@ -13,7 +13,7 @@ export interface Plan {
   readonly wanted?: { readonly prefix: string; readonly path: string };
 }
 
-/** The paths that an index could serve, in a filter that a member has accepted. */
+/** Returns the paths that an index could serve in a filter that a member has already validated. */
 function narrowingPaths(where: object): string[] {
   return Object.entries(where).flatMap(([name, test]: [string, unknown]) => {
     if (name === "and") return (test as object[]).flatMap(narrowingPaths);
@@ -24,7 +24,7 @@ function narrowingPaths(where: object): string[] {
 
 export const formatPath = (path: string): string => (path === "" ? "the whole value" : visible(path));
 
-/** @param indexes - undefined if they are not known */
+/** @param indexes - undefined if they could not be loaded */
 export function planOf(
   query: Query,
   found: {

@@ -1,15 +1,15 @@
-/** A query as the address, a command and a program spell it. */
+/** Converts a query to a URL, a shell command and code. */
 import { toBase64 } from "../../../client/store/base64.ts";
 import { link } from "../../text/address.ts";
 import { textOf, typedKey, visible } from "../../text/bytes.ts";
 import { shellWord } from "../../../text/shell.ts";
 
 export interface Query {
-  /** As `editableKey` writes it. */
+  /** The prefix in the format of `editableKey`. */
   readonly prefix: string;
-  /** The text that was typed. Only members read it: a number that went through JavaScript might be another one. */
+  /** The filter as typed. It is sent as text, because parsing it in JavaScript could round its numbers. */
   readonly where: string;
-  /** A path or a field; empty for the order of the keys. */
+  /** A path or a field. An empty string sorts by key. */
   readonly sort: string;
   readonly descending: boolean;
 }
@@ -21,12 +21,12 @@ export function queryLink({ prefix, where, sort, descending }: Query, values = f
   return link("queries", "", { prefix: typedKey(prefix), where, sort, order, values: values ? "on" : "" });
 }
 
-/** JSON with the same meaning, on one line and with nothing invisible. */
+/** Returns equivalent JSON on one line, with invisible characters escaped. */
 export function oneLine(json: string): string {
   return visible(json.replace(/("(?:[^"\\]|\\.)*")|\s+/g, (_, text?: string) => text ?? " ").trim());
 }
 
-/** The filter as JavaScript. The library takes a number beyond ±(2^53 − 1) only as a bigint. */
+/** Returns the filter as JavaScript code. The library accepts numbers beyond ±(2^53 − 1) only as bigints. */
 export function whereCode(json: string): string {
   return oneLine(
     json.replace(/"(?:[^"\\]|\\.)*"|(-?\d[\d.eE+-]*)/g, (token, number?: string) => {
@@ -36,7 +36,7 @@ export function whereCode(json: string): string {
   );
 }
 
-/** The filter as the value of `whereCode`. */
+/** Returns the value that the code from `whereCode` evaluates to. */
 export function whereValue(json: string): unknown {
   return JSON.parse(json, (_, value: unknown, context?: { readonly source?: string }) =>
     typeof value === "number" ? libraryNumber(context?.source ?? String(value)) : value,
@@ -49,7 +49,7 @@ function libraryNumber(text: string): number | bigint {
   return BigInt(/^-?\d+$/.test(text) ? text : number);
 }
 
-/** What follows `concord`. Undefined for a prefix that is not text, which no argument can hold. */
+/** Returns the arguments for `concord`, or undefined for a binary prefix, which an argument cannot hold. */
 export function commandOf(query: Query, values: boolean): string | undefined {
   const prefix = textOf(typedKey(query.prefix));
   if (prefix === undefined || prefix.includes("\0")) return undefined;
@@ -68,7 +68,7 @@ export function selectionCode(prefix: Uint8Array): string {
   return `{ prefix: ${text === undefined ? `Buffer.from("${toBase64(prefix)}", "base64")` : visible(JSON.stringify(text))} }`;
 }
 
-/** For a query that a member has accepted, whose `where` is therefore an object of JavaScript too. */
+/** The query must have been accepted by a member, which guarantees that its `where` is a valid object literal. */
 export function codeOf(query: Query, values: boolean): string {
   const options = [
     ...(query.where === "" ? [] : [`where: ${whereCode(query.where)}`]),

@@ -33,7 +33,7 @@ const COLUMNS: readonly Column<Row>[] = [
 
 function Value({ row: { value, valueBytes } }: { row: Row }): VNode {
   const isTruncated = value.length < valueBytes;
-  // The cut may have gone through a character.
+  // Truncation may have split a character.
   const texts = (isTruncated ? [0, 1, 2, 3] : [0]).map((less) => textOf(value.subarray(0, value.length - less)));
   const text = texts.find((each) => each !== undefined);
   if (text === undefined || text === "") return <span class="quiet">{text === "" ? "Empty" : "Binary"}</span>;

@@ -11,24 +11,24 @@ import { isSorted, type Query, queryLink } from "./query.ts";
 const PAGE_ROWS = 100;
 const VALUE_BYTES = 256;
 export const SORTED_ROWS_MAX = 1000;
-/** A sort examines all its keys in one request. Beyond what a page may examine, opening a link is not enough to start it. */
+/** A sort examines all its keys in one request. Above this limit for a page, it starts only when the user confirms. */
 const UNASKED_KEYS_MAX = 100_000;
 
-/** What all steps so far have found. */
+/** The accumulated results of all steps so far. */
 export interface Search {
-  /** Below the prefix, whether they fit or not. */
+  /** The number of keys under the prefix, whether they match or not. */
   readonly keys: number;
   readonly revision: number;
   readonly rows: readonly Row[];
-  /** More than `rows` only in a sort. */
+  /** This exceeds the length of `rows` only in a sorted query. */
   readonly matched: number;
   readonly looked: number;
   readonly unread: number;
   readonly micros: number;
-  /** That the last step used. */
+  /** The index that the last step used. */
   readonly index?: string | undefined;
   readonly cursor?: string | undefined;
-  /** What another step would do; undefined if there is none. */
+  /** The next step, or undefined if the search is complete. */
   readonly next: "start" | "page" | "sortMore" | undefined;
 }
 
@@ -53,7 +53,7 @@ async function step(query: Query, values: boolean, last: Search, signal: AbortSi
     {
       ...LOCAL,
       where: query.where === "" ? undefined : query.where,
-      // The library says what is wrong with any other text.
+      // The library validates the text and rejects anything that is not a path.
       sortBy: isSorted(query) ? (query.sort as Path) : "key",
       sortOrder: query.descending ? "descend" : "ascend",
       limit: last.next === "sortMore" ? SORTED_ROWS_MAX : PAGE_ROWS,
@@ -79,7 +79,7 @@ async function step(query: Query, values: boolean, last: Search, signal: AbortSi
   };
 }
 
-/** Pages ask again by themselves after a timeout. A sort that is too long would then keep the member busy for good. */
+/** `useLoad` retries timeouts, so a sort that always times out would keep the member busy forever. */
 function withoutRetry(error: unknown): unknown {
   if (!ConcordError.is(error) || error.code !== "CONCORD_TIMEOUT") return error;
   const message = "The sort timed out. Search fewer keys, or add an index";
@@ -93,7 +93,7 @@ export interface Searching extends Loaded<Search> {
 
 export function useSearch(query: Query, values: boolean): Searching {
   const inputs = [queryLink(query, values)];
-  // A new connection loads again, and must neither lose the pages so far nor add one that nobody asked for.
+  // A reconnect reloads the data, which must neither lose the loaded pages nor fetch an extra one.
   const state = useMemo<{ search?: Search; isWanted: boolean }>(() => ({ isWanted: false }), inputs);
   const loaded = useLoad(async (signal) => {
     let search = state.search ?? (await begin(query, signal));

@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { useId } from "preact/hooks";
 
-/** JSON over several lines. Enter with Ctrl or ⌘ sends its form. */
+/** A multi-line JSON field. Ctrl+Enter or ⌘+Enter submits its form. */
 export function WhereField(props: {
   value: string;
   onInput: (value: string) => void;

@@ -8,7 +8,7 @@ export interface BackupState {
   readonly text: string;
 }
 
-/** What the members know of backups: who last read from them. They cannot see what became of it. */
+/** Summarizes the last backup reads that the members served. They cannot see whether a backup was stored. */
 export function backupState({ members, health, atMs }: ClusterStatus): BackupState {
   const reads = members.flatMap(({ details }) => details?.backups ?? []);
   const [full] = reads.flatMap((read) => read.full ?? []).sort((a, b) => b.atMs - a.atMs);
@@ -29,7 +29,7 @@ export function backupState({ members, health, atMs }: ClusterStatus): BackupSta
     .trim();
   if (health.findings.some(({ code }) => code === "backupOld"))
     return { tone: "warn", title: "The last backup is old", text };
-  // The members do not judge the age of backups while one of them is not heard.
+  // Members do not check the age of backups while one of them is not responding.
   if (health.members.some(({ state }) => state === undefined))
     return { tone: "idle", title: "Some members have not reported their backups", text };
   if (health.members.every(({ lastBackupAt }) => lastBackupAt === undefined))

@@ -13,7 +13,7 @@ import { formatKey } from "../../text/bytes.ts";
 import { revisionOf, TargetField } from "./target.tsx";
 import { effectOf, guarded, type History, type Watch } from "./watch.ts";
 
-/** The open dialog: for the watch whose name is `id`, percent-encoded. Without a `target` it deletes. */
+/** The open dialog. `id` is the watch's percent-encoded name. With a `target` it resets, and without one it deletes. */
 export const changing = draft<{ readonly id: string; readonly target?: string }>("change watch");
 
 const CHANGED = "The watch's position or consumer has changed. Review the updated details, then try again";
@@ -21,7 +21,7 @@ const CHANGED = "The watch's position or consumer has changed. Review the update
 export function ChangeWatchDialog(props: { watch: Watch; history: History; reload: () => void }): VNode | null {
   const { history, reload } = props;
   const saving = useSave();
-  // What the user decides about stands still, until a refusal has told them that it is out of date.
+  // The dialog freezes the watch's state until a failed condition shows that it is out of date.
   const [opened, setOpened] = useState<Watch | undefined>(props.watch);
   const watch = opened ?? props.watch;
   const { row, position, holder } = watch;
@@ -70,7 +70,7 @@ export function ChangeWatchDialog(props: { watch: Watch; history: History; reloa
   const revision = revisionOf(form.target, history);
   const reset = async (): Promise<void> => {
     if (revision === undefined) return;
-    // The row does not say how long its program keeps it, only how much of that is left.
+    // The entry has only the remaining TTL, not the retention that its consumer configured.
     const keepMs = Math.max(row.ttlMs ?? 0, KEEP_SECONDS * 1000);
     await save(
       putPositionOf(row.keyBytes, { ...position, revision }, keepMs),

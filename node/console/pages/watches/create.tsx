@@ -44,9 +44,9 @@ async function create({ name, prefix, where }: NewWatch, revision: number, idemp
   checkWatchName(name);
   const key = WATCH_POSITION_PREFIX + name;
   const hasFilter = where.trim() !== "";
-  // Only a member can judge a filter, and a query of one key is the cheapest way to ask.
+  // Only a member can validate a filter, and a single-key query is the cheapest way to do so.
   if (hasFilter) await store().page({ key }, { ...LOCAL, where, keysOnly: true });
-  // Programs pass an object, so the digest is of the text that the library makes of it.
+  // Consumers pass an object, so the digest must be computed from the library's serialization of it.
   const filter = hasFilter ? { where: whereText(whereValue(where)) } : {};
   const of = await digestOf({ ...keyRange({ prefix: typedKey(prefix) }), ...filter });
   await changeIf(

@@ -12,13 +12,13 @@ export const WATCHES_MAX = 500;
 
 export interface Watches extends History {
   readonly watches: readonly Watch[];
-  /** There are more than these. */
+  /** Whether the list is truncated. */
   readonly more: boolean;
 }
 
 export async function loadWatches(signal: AbortSignal): Promise<Watches> {
   const [positions, queues, status] = await Promise.all([
-    // With one byte more, a value that is too long is still too long.
+    // Reading one extra byte ensures that an oversized value is still detected after truncation.
     store().page(
       { prefix: WATCH_POSITION_PREFIX },
       { ...LOCAL, limit: WATCHES_MAX, valueBytesMax: POSITION_BYTES_MAX + 1, signal },

@@ -2,10 +2,10 @@ import type { VNode } from "preact";
 import { Field, Segments } from "../../parts/form.tsx";
 import { type History, wrongTarget } from "./watch.ts";
 
-/** Where a position is to be put: `now`, or what was typed as a revision. */
+/** A target position is either this constant or a revision as typed. */
 export const NOW = "now";
 
-/** Undefined while that is no revision of the history. */
+/** Returns undefined if the target is not a revision within the retained history. */
 export function revisionOf(target: string, history: History): number | undefined {
   if (target === NOW) return history.newest;
   return wrongTarget(target, history) === undefined ? Number(target) : undefined;

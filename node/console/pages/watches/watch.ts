@@ -1,4 +1,4 @@
-/** A durable watch is a position and a lock. This is what may be said about one, and how it is changed safely. */
+/** A durable watch consists of a position and a lock. This module describes one and changes it safely. */
 import { fromBase64 } from "../../../client/store/base64.ts";
 import { op, when } from "../../../client/store/operations.ts";
 import { stillHolds } from "../../../client/store/position-row.ts";
@@ -14,13 +14,13 @@ export interface Watch {
   readonly name: Uint8Array;
   /** Undefined until its first consumer has finished its resync. */
   readonly row?: Row | undefined;
-  /** Undefined also if the row holds something else. */
+  /** This is also undefined if the entry does not hold a valid position. */
   readonly position?: WatchPosition | undefined;
   readonly holder?: Contender | undefined;
   readonly waiting: number;
 }
 
-/** The revisions that a member has. */
+/** The range of revisions that a member retains. */
 export interface History {
   readonly compacted: number;
   readonly newest: number;
@@ -29,19 +29,19 @@ export interface History {
 export const lockOf = (name: Uint8Array): Uint8Array => joinBytes(utf8(WATCH_LOCK_PREFIX), name);
 export const queueOf = (name: Uint8Array): { prefix: Uint8Array } => ({ prefix: joinBytes(lockOf(name), utf8("/")) });
 
-/** The position, if automatic compaction keeps the history after it. */
+/** Returns the position, if automatic compaction retains the history after it. */
 export function keptFrom({ position }: Watch, { compacted, newest }: History): number | undefined {
   return position !== undefined && position.revision >= compacted && position.revision <= newest
     ? position.revision
     : undefined;
 }
 
-/** Saving a position takes a revision itself, which nobody is behind by. */
+/** Saving a position creates a revision, which does not count as lag. */
 export function lagOf(position: number, row: Row, newest: number): number {
   return Math.max(0, newest - position - (row.modRevision > position ? 1 : 0));
 }
 
-/** Why a position cannot be put there. */
+/** Returns a validation message if the text is not a retained revision. */
 export function wrongTarget(text: string, { compacted, newest }: History): string | undefined {
   const oldest = Math.max(1, compacted);
   const isKept = /^\d+$/.test(text) && Number(text) >= oldest && Number(text) <= newest;
@@ -57,11 +57,11 @@ export function effectOf(from: number, to: number): string {
 }
 
 /**
- * Makes a change to the position only if the watch is as it was shown.
+ * Guards a change to the position, so that it applies only if the watch is still as displayed.
  *
- * A holder reads the position once, and would write over the change with its next save. So it loses its lock in the same txn,
- * which makes that save fail. It may have moved on since it was shown, or a busy watch could never be changed. Any other change
- * from a console takes the same lock away, and so is noticed.
+ * A holder reads the position once and would overwrite the change with its next save. The same transaction therefore
+ * deletes its lock, which makes that save fail. The holder's position is not compared, because a busy watch could then
+ * never be changed. A concurrent change from another console deletes the same lock, so it is detected.
  */
 export function guarded({ name, holder }: Watch, row: Row, change: Operation): [Compare[], Operation[]] {
   if (holder === undefined)
