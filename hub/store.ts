@@ -166,7 +166,7 @@ function warnOfLimits(store: Client, { health, revision }: StoreStatus, logger: 
   return setTimeout(() => void check(), COMPACTION_CHECK_MS).unref();
 }
 
-/** The path of a socket must be short, and is part of a URL. If the data directory is unsuitable, a temporary one is used. */
+/** A socket path must be short and valid in a URL. If the data directory is unsuitable, a temporary one is used. */
 async function defaultStoreUrl(dataDir: string, parts: AsyncDisposableStack): Promise<string> {
   const socketIn = (directory: string): string => resolve(directory, "concord.sock");
   const fits = (directory: string): boolean =>

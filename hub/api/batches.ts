@@ -22,7 +22,7 @@ export const addsMessages = (message: TSchema) => ({
   },
 });
 
-/** @param add - gets the messages before they are validated */
+/** @param add - receives the messages before they are validated */
 export async function addMessages(
   { access, admission, exchange, body }: Pick<Call, "access" | "admission" | "exchange" | "body">,
   add: (given: unknown[], idempotencyKey: string | undefined) => Promise<Appended>,

@@ -11,7 +11,7 @@ import type { Observation } from "./observability/observer.ts";
 import type { Overload, Pool } from "./overload.ts";
 import { problemHeaders, problemOf } from "./problem.ts";
 
-/** curl sends this type unless it is told otherwise, so it says nothing about the body. */
+/** curl sends this type by default, so it does not describe the body. */
 export const CURL_DEFAULT_TYPE = "application/x-www-form-urlencoded";
 const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;\s*charset="?utf-?8"?\s*)?$/i;
 /** Unlike a file, a JSON body or a hook is held in memory, so it must not trickle in forever. */
@@ -50,13 +50,13 @@ export class Exchange {
       response.on("close", onClose);
       if (response.socket === null) socket.setMaxListeners(0).on("close", onClose);
     });
-    // A connection may be silent while the hub is working, but not while it is the client's turn.
+    // A connection may be idle while the hub is working, but not while the hub is waiting for the client.
     response.on("timeout", () => {
       if (!request.complete || response.writableLength > 0) this.#disconnect();
     });
   }
 
-  /** Aborts when the client leaves. */
+  /** Aborts when the client disconnects. */
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
     if (this.#isClosed) this.#controller.abort(cancelled());
@@ -69,7 +69,7 @@ export class Exchange {
     return this.request.socket;
   }
 
-  /** Returns a header that may be given only once. */
+  /** Returns a header that may occur only once. */
   header(name: string): string | undefined {
     const [value, second] = this.request.headersDistinct[name.toLowerCase()] ?? [];
     if (second !== undefined) throw invalidArgument(`The request has ${name} twice. Send it once`);
@@ -157,7 +157,7 @@ export class Exchange {
     this.send(JSON.stringify(problem), "application/problem+json");
   }
 
-  /** A reset tells even an HTTP/1.0 proxy that the response is incomplete. TLS sockets cannot send one. */
+  /** A reset signals even to an HTTP/1.0 proxy that the response is incomplete. TLS sockets cannot send one. */
   #disconnect(): void {
     const { socket } = this.request;
     if (socket instanceof TLSSocket || socket.destroyed) socket.destroy();

@@ -15,7 +15,7 @@ export const TICKS = { blocked: 10, heartbeat: 15, recheck: 60 } as const;
 const CLOSE_CODES = { goingAway: 1001, unexpectedData: 1003, policy: 1008, failure: 1011 } as const;
 const INCOMING_BYTES_MAX = 1024;
 
-/** The events of all people start at no number, because each person has their own numbers. */
+/** The stream of all people has no starting number, because changes are numbered per person. */
 export type Events = AsyncIterable<HistoryEvent> & { readonly started?: Promise<number | undefined> };
 
 /** Delivers events to the clients that follow a history. */

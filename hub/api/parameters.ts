@@ -2,7 +2,7 @@ import type { TSchema } from "typebox";
 import { printable } from "../../node/api/http/exchange.ts";
 import { invalidArgument, type ConcordError } from "../../node/contract/errors.ts";
 
-/** Stands in the path for a name that is given in the query, where proxies and `fetch` leave it alone. */
+/** A path placeholder for a name that is passed in the query, where proxies and `fetch` do not rewrite it. */
 const NAME_IN_QUERY = "-";
 
 export interface QuerySchema {

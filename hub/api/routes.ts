@@ -24,7 +24,7 @@ import {
 
 const P = "/v1/people/{person}";
 const ARROW_TYPE = "application/vnd.apache.arrow.stream";
-/** It is built at the first request for it. */
+/** The OpenAPI document is built when it is first requested. */
 let description: object | undefined;
 
 /** Every operation of the HTTP API. The router and the OpenAPI document are both derived from this table. */

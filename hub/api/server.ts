@@ -23,7 +23,7 @@ import { ROUTES } from "./routes.ts";
 
 /** A transfer may take any time, but it is disconnected when it makes no progress for this long. */
 const STALLED_MS = 120_000;
-/** Longer than the minute for which load balancers commonly keep a connection. */
+/** This is longer than the minute for which load balancers commonly keep an idle connection. */
 const KEEP_ALIVE_MS = 75_000;
 const HEADERS_MS = 60_000;
 const CLIENT_LEFT = 499;
@@ -126,7 +126,7 @@ async function openGrpc(options: ApiOptions, { services, overload }: Router): Pr
   return serveGrpc({ ...options, ...options.grpc }, { services, overload, tickMs, stalledMs });
 }
 
-/** Node.js has no public way to ask whether a response is using a socket. */
+/** Node.js has no public way to check whether a response is using a socket. */
 const hasResponse = (socket: Socket): boolean => "_httpMessage" in socket && socket._httpMessage !== null;
 
 function unreadable(code: string): ConcordError {

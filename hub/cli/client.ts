@@ -46,7 +46,7 @@ export async function withHub<Result>(
   return work(hub).finally(() => hub.close());
 }
 
-/** Root's token opens every history, so it never leaves this machine unless the user names its file. */
+/** Root's token grants access to every history, so it leaves this machine only if the user passes its file. */
 export function rootTokenFor(url: URL, dataDir: string): string | undefined {
   const { path } = new RootTokenFile(join(dataDir, "store"));
   return isOfThisMachine(listenAddress(`http://${url.hostname}:0`)) && existsSync(path) ? path : undefined;

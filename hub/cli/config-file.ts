@@ -7,7 +7,9 @@ import { readSecret, readText } from "./options.ts";
 
 type Fields = Record<string, unknown>;
 
-/** It has no numbers, which would round long ids and drop leading zeros. The hub converts numeric settings later. */
+/**
+ * The schema has no numbers, which would round long ids and drop leading zeros. Numeric settings are converted later.
+ */
 const SCHEMA = FAILSAFE_SCHEMA.withTags(nullCoreTag, mergeTag);
 const SECTIONS = ["accounts", "endpoints"];
 /** A secret is a setting or a header. The limit also ends the search in aliases that contain themselves. */
@@ -45,7 +47,7 @@ export function readConfigFile(path: string | undefined): HubConfig {
       const what = `${name}.${key}`;
       if (!isMap(entry))
         throw invalidConfiguration(`${subject} has no settings in ${what}. Indent them below the name`);
-      // Nobody could learn a secret that the hub creates at its start.
+      // The user would have no way to read a secret that the hub generates at startup.
       if (name === "endpoints" && (entry["secret"] ?? null) === null)
         throw invalidConfiguration(
           `${subject} has no secret in ${what}. Create one with: echo "whsec_$(openssl rand -base64 32)"`,

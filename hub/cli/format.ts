@@ -3,7 +3,7 @@ import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
 import type { Failure, HistoryEvent, Message, SqlResult } from "../history/schema.ts";
 import type { ImportReport } from "../history/transfer/import.ts";
 
-/** Characters that drive a terminal or reorder a line, apart from the line feed. */
+/** Characters that control a terminal or reorder a line, apart from the line feed. */
 const UNSAFE = /(?!\n)[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
 /** Without a limit, one long message would be padded into every row of a result. */
 const COLUMN_WIDTH_MAX = 60;

@@ -24,7 +24,7 @@ import {
   TEXT,
 } from "./options.ts";
 
-/** Every acknowledged change is durable, so a stop can be cut short. Kubernetes kills a pod after 30 seconds. */
+/** Every acknowledged change is durable, so a shutdown can be interrupted. Kubernetes kills a pod after 30 seconds. */
 const STOP_MAX_MS = 25_000;
 
 const ADDRESS: Parser = {
@@ -52,7 +52,7 @@ const RATE = integer(0, 1_000_000_000);
 const choice = (flags: string, description: string, choices: readonly string[], fallback: string): Option =>
   new Option(flags, description).choices(choices).default(fallback);
 
-/** The one definition of the server's flags. The help, the variables and the manual are derived from it. */
+/** The only definition of the server's flags. The help, the variables and the manual are derived from it. */
 export function addServerOptions(command: Command): void {
   const options = [
     option("--listen <host:port>", "address of the API; requires TLS unless it is loopback", ADDRESS, LISTEN_DEFAULT),

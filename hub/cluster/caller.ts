@@ -6,7 +6,7 @@ import { Stream, WINDOW_BYTES } from "./stream.ts";
 
 const DONE = { done: true, value: undefined } as const;
 
-/** Means that the other hub may or may not have done the work. */
+/** Checks for an error after which the other hub may or may not have done the work. */
 export const isDisconnected = (error: unknown): boolean =>
   ConcordError.is(error) && error.details["isDisconnected"] === true;
 

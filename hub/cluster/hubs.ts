@@ -8,7 +8,7 @@ import { isUnreachable, Peers } from "./peers.ts";
 import { LEASE_SECONDS } from "./registration.ts";
 import { within } from "./within.ts";
 
-/** Long enough for the lease of a dead hub to expire, and for another hub to lock its partitions. */
+/** This is long enough for the lease of a dead hub to expire, and for another hub to lock its partitions. */
 const OWNER_WAIT_MS = 1000 * (LEASE_SECONDS + 4);
 
 export type Handler<Args, Result> = (args: Args, signal?: AbortSignal) => Promise<Result>;
@@ -32,7 +32,7 @@ export class Hubs {
   readonly #handlers = new Map<string, Handler<never, unknown>>();
   #isClosed = false;
 
-  /** @param key - is given if other hubs share the history */
+  /** @param key - present if other hubs share the history */
   constructor(ownership: Ownership, key?: KeyObject, logger?: Logger) {
     this.ownership = ownership;
     this.peers =

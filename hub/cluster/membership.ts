@@ -12,7 +12,7 @@ const TICK_MS = 250;
 const LEAVE_MS = 13_000;
 const OWNERS = "owners/";
 
-/** The row `<prefix>cluster/owners/<partition>`, on the owner's lease. */
+/** The entry `<prefix>cluster/owners/<partition>`, which is attached to the owner's lease. */
 interface Lock {
   readonly hub: string;
   /** Differs for each claim of a hub, so that a late write of an earlier claim fails. */
@@ -43,7 +43,7 @@ export class Membership implements Ownership {
   readonly claims = new Map<number, OwnClaim>();
   readonly #options: MembershipOptions;
   readonly #keepers: Keeper[] = [];
-  /** The steps that are running. Each partition has at most one, and so have the registration and the view. */
+  /** The running steps. There is at most one for each partition, one for the registration and one for the view. */
   readonly #steps = new Map<number | string, Promise<void>>();
   readonly #timer: NodeJS.Timeout;
   #view: LiveMap<HubRow | Lock>;
@@ -154,7 +154,7 @@ export class Membership implements Ownership {
     }
   }
 
-  /** Compares what is with what should be, and starts the steps in between. A step that fails is tried again. */
+  /** Compares the actual state with the desired state, and starts the necessary steps. Failed steps are retried. */
   #reconcile(): void {
     if (this.#isClosed) return;
     const registration = this.#registration;

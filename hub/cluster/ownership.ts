@@ -2,7 +2,7 @@ import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import type { Compare, DeleteOperation, PutOperation } from "../../node/contract/operations.ts";
 
-/** A hub's right to one partition, from the moment that it gets the partition until it loses it. */
+/** A hub's ownership of one partition, from acquiring the partition until losing it. */
 export interface Claim {
   readonly number: number;
   /** A transaction with these conditions fails once the claim has ended. */
@@ -35,17 +35,17 @@ export interface Ownership {
   readonly claims: ReadonlyMap<number, Claim>;
   /** The key in the store that exists while this process is registered. Undefined without a lease, or when alone. */
   readonly registration: string | undefined;
-  /** Where the others reach this hub. */
+  /** The URL at which other hubs reach this one. */
   readonly url: string | undefined;
   /** False while this hub should have no partitions, or has no lease. */
   readonly isActive: boolean;
-  /** Asks for a share of the partitions. Other hubs must be able to reach the URL. */
+  /** Requests a share of the partitions. Other hubs must be able to reach the URL. */
   start(url: string): Promise<void>;
   /** An isolated hub gets partitions only if no other is active. */
   setIsolated(isIsolated: boolean): void;
   /** Hands all partitions over. The last hub keeps them, so that it can flush them. */
   leave(): Promise<void>;
-  /** Is empty if this process is alone. */
+  /** Returns an empty list if this process runs alone. */
   hubs(): HubInfo[];
   /** Returns the URL of the hub that has locked a partition. */
   ownerOf(number: number): string | undefined;
@@ -55,7 +55,7 @@ export interface Ownership {
   keep(keeper: Keeper): Disposable;
 }
 
-/** A process that has the history to itself owns every partition for good. */
+/** A process that has the history to itself owns every partition permanently. */
 export function soleOwnership(partitions: number): Ownership {
   const claims = Array.from({ length: partitions }, (_, number): Claim => ({ number, conditions: [], isValid: true }));
   return {
@@ -77,7 +77,7 @@ export function soleOwnership(partitions: number): Ownership {
   };
 }
 
-/** Means that the work can be repeated at the partition's next owner. */
+/** Creates an error that indicates that the work can be repeated at the partition's next owner. */
 export const movedError = (): ConcordError =>
   new ConcordError("CONCORD_UNHEALTHY", "The partition is moving to another hub. Try again", {
     details: { isMoved: true },
@@ -85,14 +85,14 @@ export const movedError = (): ConcordError =>
 
 export const isMoved = (error: unknown): boolean => ConcordError.is(error) && error.details["isMoved"] === true;
 
-/** Changes a partition's rows, unless the claim has ended. Without operations, it only confirms the claim. */
+/** Changes a partition's entries, unless the claim has ended. Without operations, it only confirms the claim. */
 export async function writeAsOwner(
   store: KeyValueStore,
   { conditions }: Claim,
   operations: readonly (PutOperation | DeleteOperation)[],
 ): Promise<void> {
   if (conditions.length + operations.length === 0) return;
-  // The rows are small or encrypted, so they do not compress.
+  // The entries are small or encrypted, so they do not compress.
   const { succeeded } = await store.txn({ if: conditions, then: operations }, { compress: false });
   if (!succeeded) throw movedError();
 }

@@ -21,7 +21,7 @@ const TLS = { minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" } as cons
 export const isPeerRequest = ({ url, headers }: IncomingMessage): boolean =>
   url === PEERS_PATH && headers.upgrade === PEERS_PROTOCOL;
 
-/** Means that no work has reached the other hub. */
+/** Checks for an error that guarantees that no work has reached the other hub. */
 export const isUnreachable = (error: unknown): boolean =>
   ConcordError.is(error) && error.details["isUnreachable"] === true;
 
@@ -115,7 +115,7 @@ export class Peers {
       [, socket] = (await once(request, "upgrade", { signal })) as [unknown, Socket];
       const pskCallback = () => ({ psk: this.#psk, identity: "hub" });
       socket.setNoDelay().on("error", () => undefined);
-      // Without any CA, a server that shows a certificate instead of the shared key is rejected.
+      // Without any CA, a server that presents a certificate instead of the shared key is rejected.
       const secure = connect({ ...TLS, socket, pskCallback, ca: [], rejectUnauthorized: true, checkServerIdentity });
       await once(
         secure.on("error", () => undefined),

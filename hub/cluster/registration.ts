@@ -13,7 +13,7 @@ const RETRY_MS = 200;
 /** A hub stops a little before its lease can expire, because the clocks of two machines run at different speeds. */
 const VALID_MS = 1000 * LEASE_SECONDS - 500;
 
-/** The row `<prefix>cluster/hubs/<id>`. */
+/** The entry `<prefix>cluster/hubs/<id>`. */
 export interface HubRow extends Omit<HubInfo, "id" | "partitions"> {
   /** The newest format of the history that the hub reads. A new format is written only when all hubs read it. */
   readonly reads: number;
@@ -26,12 +26,12 @@ export async function registeredHubs(store: KeyValueStore, prefix: string): Prom
   return (await store.list({ prefix: clusterPrefix(prefix) + HUBS })).map((row) => row.json() as HubRow);
 }
 
-/** A hub's row and the lease that it is on. Once it has expired, it stays so, and the hub registers with a new id. */
+/** A hub's entry and its lease. An expired registration is never revived; the hub registers again with a new id. */
 export class Registration {
   readonly id = randomBytes(8).toString("hex");
   readonly key: string;
   readonly lease: Lease;
-  /** The revision at which the row was last written. */
+  /** The revision at which the entry was last written. */
   revision = 0;
   readonly #store: KeyValueStore;
   readonly #ended = new AbortController();

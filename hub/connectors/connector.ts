@@ -46,17 +46,17 @@ export interface Account<Settings> {
   readonly name: string;
   /** They match the connector's schema, and defaults are filled in. */
   readonly settings: Settings;
-  /** Where the channel can reach this account. Undefined without `--public-url`. */
+  /** The URL at which the channel can reach this account. Undefined without `--public-url`. */
   readonly hookUrl: string | undefined;
   /** A stable secret that only this hub knows for this account, in base64url. */
   readonly hookSecret: string;
 }
 
 export interface Limits {
-  /** Messages a second for an account. */
+  /** Messages per second for an account. */
   readonly perSecond: number;
   readonly perSecondInConversation: number;
-  /** How many messages a quiet conversation may get at once. */
+  /** The burst size for an idle conversation. */
   readonly burstInConversation: number;
 }
 
@@ -78,7 +78,7 @@ export interface Outgoing extends Message {
 
 export interface Sent {
   readonly result: "sent";
-  /** Absent if the channel gives none, as for a reaction. */
+  /** Absent if the channel returns none, as for a reaction. */
   readonly channelId?: string | undefined;
   /** The message needs another request. The hub records this one and calls `send` again with the next `part`. */
   readonly more?: boolean | undefined;
@@ -88,7 +88,7 @@ export interface Sent {
   readonly movedTo?: string | undefined;
   /** The conversation waits until this part is delivered, but no longer than this. */
   readonly holdMs?: number | undefined;
-  /** For a channel that delivers at once. */
+  /** Set this for a channel that delivers synchronously. */
   readonly status?: "delivered" | "read" | undefined;
 }
 
@@ -102,7 +102,7 @@ export interface Retry {
    * - `attention`: the owner of the account must act, for example replace a token.
    */
   readonly cause: "conversation" | "account" | "channel" | "attention";
-  /** The least time to wait. */
+  /** The minimum time to wait. */
   readonly afterMs?: number | undefined;
   readonly code?: string | undefined;
   /** Names the cause and the next step. It is shown as the account's problem, with its secrets removed. */
@@ -120,7 +120,7 @@ interface Addressed {
   readonly address: string;
   /** Other addresses of the same person. */
   readonly aliases?: readonly string[] | undefined;
-  /** When it happened, in Unix milliseconds. @default now */
+  /** The time of the event, in Unix milliseconds. @default now */
   readonly timeMs?: number | undefined;
 }
 
@@ -137,7 +137,7 @@ type Loose<Fields> = { readonly [Name in keyof Fields]?: Fields[Name] | undefine
 export interface MessageReceived extends Addressed, Loose<Content> {
   readonly kind: "message" | "echo";
   readonly channelId?: string | undefined;
-  /** Tells a repeated delivery from a new event, within the conversation. @default channelId */
+  /** Distinguishes a repeated delivery from a new event, within the conversation. @default channelId */
   readonly key?: string | undefined;
   /** The channel's id of the message that this one quotes or reacts to. */
   readonly replyTo?: string | undefined;
@@ -145,7 +145,7 @@ export interface MessageReceived extends Addressed, Loose<Content> {
   readonly reference?: string | undefined;
 }
 
-/** The new content of a message. If the original has not arrived, this takes its place. */
+/** The new content of a message. If the original has not arrived, this is stored instead. */
 export interface MessageEdited extends Addressed, Loose<Content> {
   readonly kind: "edit";
   readonly channelId: string;
@@ -158,7 +158,7 @@ export interface MessageDeleted extends Addressed {
   readonly channelId: string;
 }
 
-/** It names its message by `reference`, `id` or `channelId`, or applies to all that were sent up to a time. */
+/** A receipt identifies its message by `reference`, `id` or `channelId`, or covers all messages sent up to a time. */
 export interface Receipt extends Addressed {
   readonly kind: "receipt";
   readonly status: "sent" | "failed" | "delivered" | "read";
@@ -190,7 +190,7 @@ export type ChannelEvent = MessageReceived | MessageEdited | MessageDeleted | Re
 
 export interface Received {
   readonly events: readonly ChannelEvent[];
-  /** Made once the events are durable, without a queue or a retry. */
+  /** These requests are sent once the events are durable, without a queue or a retry. */
   readonly requests?: readonly HttpRequest[] | undefined;
 }
 
@@ -202,7 +202,7 @@ export interface Polled extends Received {
 
 export interface Located {
   readonly result: "located";
-  /** Its response is the content. After a failure, the hub calls `download` again for a new link. */
+  /** The request that returns the content. After a failure, the hub calls `download` again for a new link. */
   readonly request: HttpRequest;
   readonly name?: string | undefined;
   readonly type?: string | undefined;
@@ -228,12 +228,12 @@ export interface Connector<Settings = Record<string, unknown>> {
   idOf?(settings: Settings): string;
   /** The day from which the account's version of the channel's API may stop working, such as `2028-11-04`. */
   apiEnds?(settings: Settings): string | undefined;
-  /** Returns the channel's form of an address that a caller typed. Throws an error with the cause if it is none. */
+  /** Normalizes an address that a caller typed. Throws an error with the cause if it is invalid. */
   address?(given: string): string;
   /** Throws an error that names the limit if the channel would reject the message. */
   validate?(draft: Draft, account: Account<Settings>): void;
   send(message: Outgoing, account: Account<Settings>): Exchange<Sent | Retry | Rejected>;
-  /** Says whether a hook is authentic. Without this method, a hook needs a token that may send with the account. */
+  /** Returns whether a hook is authentic. Without this method, a hook needs a token that may send with the account. */
   verify?(hook: Hook, account: Account<Settings>): boolean;
   /** Returns the body for the `GET` with which a channel tests the hook, or undefined to reject it. */
   challenge?(query: URLSearchParams, account: Account<Settings>): string | undefined;

@@ -68,7 +68,7 @@ function nameInUrl(url: string): string {
   }
 }
 
-/** For a channel without locations. */
+/** Formats a location as text, for channels that do not support locations. */
 export function locationText({ latitude, longitude, name, address }: NonNullable<Draft["location"]>): string {
   const link = `https://www.google.com/maps/search/?api=1&query=${latitude},${longitude}`;
   return [name, address, link].filter(Boolean).join("\n");

@@ -6,7 +6,7 @@ import { fieldsOf, idOf, isFields, present } from "./content.ts";
 
 // The JSON that the hooks of `webhook` and `sandbox` accounts accept.
 
-/** These channels have no pace of their own. An account can set one with `perSecond`. */
+/** These channels have no rate limit of their own. An account can set one with `perSecond`. */
 export const UNPACED: Limits = { perSecond: 1e6, perSecondInConversation: 1e6, burstInConversation: 1 };
 
 const Id = Type.Union([Type.String({ minLength: 1 }), Type.Integer()]);

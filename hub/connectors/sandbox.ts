@@ -2,7 +2,7 @@ import { Type } from "typebox";
 import type { Connector } from "./connector.ts";
 import { receivePlain, UNPACED } from "./plain-hook.ts";
 
-/** A channel for trying the hub. Nothing leaves the process, and you play the people through its hook. */
+/** A channel for trying the hub. Nothing leaves the process, and users simulate incoming messages through its hook. */
 export const sandbox: Connector = {
   name: "sandbox",
   settings: Type.Object({}),

@@ -5,7 +5,7 @@ import { invalidArgument } from "../../node/contract/errors.ts";
 export interface AddressOptions {
   /** Private addresses, CIDR ranges and host names that the hub may call. */
   readonly allowAddresses?: readonly string[] | undefined;
-  /** A hub that only this machine can reach may call this machine. */
+  /** A hub that listens only on loopback may call loopback addresses. */
   readonly isOnLoopback: boolean;
 }
 

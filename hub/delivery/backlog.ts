@@ -42,7 +42,7 @@ export function decodeTask(json: string): Task {
 // A transaction stays below both limits of the store.
 const TXN_OPERATIONS = 400;
 const TXN_BYTES = 800 * 1024;
-/** A row can have half a megabyte, so pages are short. */
+/** An entry can be half a megabyte, so pages are short. */
 const PAGE_ROWS = 200;
 
 export const taskKey = (prefix: string, { queue, lane, order }: Task): string =>
@@ -108,7 +108,7 @@ export class Backlog {
     if (task.payload !== undefined) return task.payload;
     const row = await this.#store.read(taskKey(this.#prefix, task));
     const payload = row && decodeTask(row.text()).payload;
-    // The next owner may have finished the task while this hub was cut off.
+    // The next owner may have finished the task while this hub was disconnected.
     if (payload === undefined && this.claim.conditions.length > 0) throw movedError();
     invariant(payload !== undefined, "An unfinished task must have its payload in memory or in the store");
     return payload;

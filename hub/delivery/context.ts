@@ -14,7 +14,7 @@ import type { HttpClient } from "./http-client.ts";
 import type { Timing } from "./queue.ts";
 import type { Queues } from "./queues.ts";
 
-/** The times of the delivery. Tests shorten them. */
+/** The timeouts and intervals of delivery. Tests shorten them. */
 export interface Times extends Timing {
   readonly checkpointMs: number;
   /** How long an endpoint may take to respond. */
@@ -33,7 +33,7 @@ export const TIMES: Times = {
   graceMs: 10_000,
 };
 
-/** The parts that all of the delivery shares. */
+/** The components that the delivery code shares. */
 export interface Context {
   readonly engine: Engine;
   readonly store: KeyValueStore;

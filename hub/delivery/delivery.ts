@@ -50,7 +50,7 @@ export class Delivery {
   readonly accounts: Accounts;
   readonly endpoints: Endpoints;
   readonly webhooks: Webhooks;
-  /** Why the queues cannot be saved, if the last attempt failed. */
+  /** The reason why the queues cannot be saved, if the last attempt failed. */
   problem: string | undefined;
   readonly #context: Context;
   readonly #paces: Paces;
@@ -233,7 +233,7 @@ export class Delivery {
       state: all.every(({ state }) => state === "active") ? "active" : "paused",
       waiting: all.reduce((sum, { waiting }) => sum + waiting, 0),
       ...(problem !== undefined && { problem }),
-      // One hub reports the events that were set aside, so that a sum over all hubs is right.
+      // Only one hub reports the failed events, so that the sum over all hubs is correct.
       failed: isAll || hubs.owns(hubs.partitionOfName(name)) ? await this.webhooks.countFailed(name) : 0,
     };
   }

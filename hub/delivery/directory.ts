@@ -8,7 +8,7 @@ import type { PersonKey } from "../history/keys.ts";
 import type { ForPerson } from "../history/runner.ts";
 import type { ActiveAccount } from "./accounts.ts";
 
-/** The row of an address. It is void once the person has been erased. */
+/** The stored entry of an address. It becomes invalid once the person has been erased. */
 interface Alias {
   readonly pseudonym: string;
   readonly personId: string;
@@ -23,11 +23,11 @@ export interface Resolved {
   readonly movedTo?: string | undefined;
 }
 
-/** Returns the name that a person gets who first appears with this address. */
+/** Returns the name for a new person who first appears with this address. */
 export const personAt = ({ name, connector }: ActiveAccount, address: string): string =>
   `${connector.hasOwnAddresses === true ? name : connector.name}:${address}`;
 
-/** Leads from each address of a person to their one history. */
+/** Maps each address of a person to their single history. */
 export class Directory {
   readonly #engine: Engine;
   readonly #store: KeyValueStore;
@@ -70,7 +70,7 @@ export class Directory {
     return { person: name };
   }
 
-  /** Makes the addresses lead to the person, except those that already belong to another history. */
+  /** Maps the addresses to the person, except those that already belong to another history. */
   async link(account: ActiveAccount, person: string, addresses: readonly string[]): Promise<void> {
     for (const name of new Set(addresses.map((address) => personAt(account, address))))
       if (name !== person && (await this.#known(name)) === undefined) await this.#save(name, person);
@@ -89,7 +89,7 @@ export class Directory {
     await this.link(account, replying?.person ?? person, [first, ...others]);
   }
 
-  /** Sends later messages for an address to another one, or ends that without `to`. */
+  /** Redirects later messages for an address to another one. Without `to`, it removes the redirect. */
   async move(account: ActiveAccount, person: string, address: string, to?: string): Promise<void> {
     if (to !== undefined) await this.link(account, person, [to]);
     await this.#save(personAt(account, address), person, to);

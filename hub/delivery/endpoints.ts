@@ -9,7 +9,7 @@ import type { StorageOptions } from "./table.ts";
 
 interface Row extends EndpointRequest, Managed {
   readonly secret: string;
-  /** When it was added, or enabled again, in Unix milliseconds. */
+  /** The time at which the endpoint was added or re-enabled, in Unix milliseconds. */
   readonly createdMs: number;
   readonly isDisabled: boolean;
 }
@@ -38,7 +38,7 @@ const DISABLED =
   "The endpoint was disabled because too many events were waiting. Repair it, save it again, and read the events " +
   "that it missed from the history";
 
-/** The URLs of applications that get events. */
+/** The URLs of applications that receive events. */
 export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
   readonly #options: EndpointsOptions;
 

@@ -34,8 +34,8 @@ interface Routed {
 }
 
 /**
- * Says which running sends an event may have to wait for. `unknown` assumes that another hub has one, so that the
- * others are asked only about the few events for which that matters.
+ * Describes the running sends that an event may have to wait for. `unknown` assumes that another hub has one, so that
+ * the other hubs are queried only for the few events where it matters.
  */
 type Sends = "ignored" | "here" | "elsewhere" | "unknown";
 
@@ -253,7 +253,7 @@ export class Inbox {
   }
 }
 
-/** Only the response reveals an alias. Until then, a receipt can be for anybody, and a reply from a similar number. */
+/** Only the response reveals an alias. Until then, a receipt can be for anyone, and a reply from a similar number. */
 const mayConcernOthers = (event: ChannelEvent): boolean =>
   event.kind === "message" || (event.kind === "receipt" && event.upToMs === undefined);
 

@@ -61,7 +61,7 @@ export class Conversation {
         await this.#notice(event);
         return true;
       case "moved":
-        // An alias needs a history to lead to.
+        // An alias must point to an existing history.
         await keyForWriting(this.#person, this.#name);
         return true;
     }
@@ -91,7 +91,7 @@ export class Conversation {
         : undefined;
     const row = named ?? (await this.#find(channelId ?? id));
     if (row === undefined) return reference !== undefined;
-    // Any part can fail a message, but only the last one says that all of it has arrived.
+    // Any part can fail a message, but only the last part confirms that all of it has arrived.
     const isLastPart =
       named !== undefined || (row.status !== "accepted" && messageOf(row).channelId === (channelId ?? id));
     if (isLastPart || status === "failed") this.#advance(row, { ...progress, channelId }, timeMs);
@@ -123,7 +123,7 @@ export class Conversation {
     const row = await this.#find(event.channelId);
     if (row === undefined && isSending) return false;
     if (row === undefined) {
-      // Channels promise no order. This takes the place of the original, which is then skipped as a repeat.
+      // Channels do not guarantee order. This is stored instead of the original, which is then skipped as a duplicate.
       if (event.kind === "delete") await this.#add("deleted", event);
       else await this.#add(event.byAccount === true ? "sent" : "received", event);
     } else if (isLive(row)) {

@@ -40,7 +40,7 @@ interface Submission extends SendOptions {
   readonly isDryRun: boolean;
 }
 
-/** Identifies a message by its id, or by its place in a request with an idempotency key. */
+/** Identifies a message by its id, or by its position in a request with an idempotency key. */
 interface Identity {
   readonly id: string | undefined;
   readonly idempotencyKey: string | undefined;
@@ -51,7 +51,7 @@ interface Identity {
 export class Outbox {
   readonly #context: Context;
   readonly #submit: ForPerson<Submission, Appended>;
-  /** Most addresses are no alias. Their owner finds that out, which saves a call to another hub. */
+  /** Most addresses are not aliases. Their owner checks that, which saves a call to another hub. */
   readonly #submitUnlessAlias: ForPerson<Submission, Appended | undefined>;
   readonly #isKnown: ForPerson<Identity, boolean>;
   readonly #lastReceived: ForPerson<string, Message | undefined>;
@@ -107,7 +107,7 @@ export class Outbox {
     return { messages, added };
   }
 
-  /** Marks the conversation as read and shows typing. It is a hint, so a failure of the channel is no error. */
+  /** Marks the conversation as read and shows typing. It is a hint, so a failure of the channel is not an error. */
   async showTyping(given: unknown): Promise<void> {
     const context = this.#context;
     const { engine, directory, http, signal } = context;

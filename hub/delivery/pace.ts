@@ -3,19 +3,19 @@ import { TIMER_MS_MAX } from "../../node/contract/timing.ts";
 import type { AtOwner, Hubs } from "../cluster/hubs.ts";
 import { ignore } from "../history/mutex.ts";
 
-/** Timers are late by a few milliseconds. A queue may make up for this much, so that it reaches its pace. */
+/** Timers fire a few milliseconds late. A queue may catch up by this much, so that it reaches its send rate. */
 export const PACE_SLACK_MS = 20;
-/** A hub reserves the turns of at most this time at once, and may be late with them by as much. */
+/** A hub reserves send slots for at most this long at a time, and may use them this much later. */
 const BATCH_MS = 50;
-/** During a pause, hubs ask again this often, because saving the account ends it early. */
+/** During a pause, hubs check again at this interval, because saving the account ends the pause early. */
 const PAUSED_MS = 1000;
 const RETRY_MS = 250;
 
 interface Reservation {
   readonly account: string;
-  /** The time that the calls take up at the account's pace. */
+  /** The time that the calls take up at the account's send rate. */
   readonly spanMs: number;
-  /** The channel has asked for no call within this time. */
+  /** The channel has requested a pause of this length. */
   readonly pauseMs?: number;
 }
 
@@ -24,7 +24,7 @@ interface Grant {
   readonly isGranted: boolean;
 }
 
-/** Keeps one schedule for each account at one hub, from which all hubs reserve their turns. */
+/** Keeps one schedule for each account at one hub, from which all hubs reserve their send slots. */
 export class Paces {
   readonly #hubs: Hubs;
   readonly #schedules = new Map<string, { nextMs: number; pausedUntilMs: number }>();
@@ -36,7 +36,7 @@ export class Paces {
     this.#reserve = hubs.atOwner("pace", grant, { isRepeatable: true });
   }
 
-  /** Returns undefined for a hub that is alone, because the pace of its queue is then enough. */
+  /** Returns undefined for a hub that runs alone, because its queue's own rate limit is then enough. */
   of(account: string): SharedPace | undefined {
     if (!this.#hubs.isShared) return undefined;
     const partition = this.#hubs.partitionOfName(account);
@@ -62,7 +62,7 @@ export class Paces {
 
 type Reserve = (request: Omit<Reservation, "account">) => Promise<Grant>;
 
-/** The turns that one queue has reserved. */
+/** The send slots that one queue has reserved. */
 export class SharedPace {
   readonly #reserve: Reserve;
   #turns = 0;
@@ -73,7 +73,7 @@ export class SharedPace {
     this.#reserve = reserve;
   }
 
-  /** Uses a turn. If there is none, it reserves up to `wanted`, and calls `resume` when it is worth trying again. */
+  /** Uses a slot. If there is none, it reserves up to `requested`, and calls `resume` when it is worth trying again. */
   take(requested: number, intervalMs: number, resume: () => void): boolean {
     if (intervalMs === 0) return true;
     if (this.#turns > 0 && performance.now() < this.#expiresMs) return this.#turns-- > 0;
@@ -82,18 +82,18 @@ export class SharedPace {
     return false;
   }
 
-  /** Returns a turn for which no call was made. */
+  /** Gives back a slot for which no call was made. */
   refund(): void {
     this.#turns += 1;
   }
 
-  /** Delays all hubs, because a call was of a slower kind, or because the channel asked for a pause. */
+  /** Delays all hubs, because a call was of a slower kind, or because the channel requested a pause. */
   delay(spanMs: number, pauseMs = 0): void {
     if (pauseMs > 0) this.#turns = 0;
     if (spanMs + pauseMs > 0) this.#reserve({ spanMs, pauseMs }).catch(ignore);
   }
 
-  /** Gives up a running reservation. */
+  /** Cancels a pending reservation. */
   cancel(): void {
     this.#reserving?.abort();
   }

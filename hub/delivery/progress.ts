@@ -5,7 +5,7 @@ import type { Change } from "../history/tail.ts";
 
 // The rules for how an outgoing message moves forward, whatever the order of responses and receipts.
 
-/** News about an outgoing message. */
+/** A status update for an outgoing message. */
 export interface Progress {
   /** `accepted` records a part of a message that needs more requests. */
   readonly status: (typeof SENDING_STATUSES)[number];
@@ -23,11 +23,11 @@ export interface Step {
 
 export const rankOf = (status: Message["status"]): number => (SENDING_STATUSES as readonly string[]).indexOf(status);
 
-/** Returns the changes that the news causes. There are none if it is old. */
+/** Returns the changes that an update causes. A stale update causes none. */
 export function stepsFor(old: Message, { status, part, channelId, sent, error }: Progress): Step[] {
   const message = { ...old };
   const parts = partsOf(old);
-  // The number of ids says which part is next, so a part without an id is recorded with an empty one.
+  // The number of ids determines which part is next, so a part without an id is recorded with an empty one.
   if (status === "accepted" ? part === parts.length : channelId !== undefined && !parts.includes(channelId)) {
     if (status === "accepted" || parts.length > 0) message.channelIds = [...parts, channelId ?? ""];
     if (channelId !== undefined) message.channelId = channelId;
@@ -58,7 +58,7 @@ export function commitStep(
   return message;
 }
 
-/** Commits the changes that the news causes, and returns the message. */
+/** Commits the changes that an update causes, and returns the message. */
 export function commitProgress(person: Person, row: Row, progress: Progress): Message {
   const old = messageOf(row);
   return stepsFor(old, progress).reduce((_, step) => commitStep(person, row, step), old);

@@ -14,7 +14,7 @@ export interface Hold {
 export type Outcome =
   /** The other side has responded. With `more`, the task runs again. */
   | { readonly result: "done"; readonly more?: boolean; readonly limits?: Limits; readonly hold?: Hold | undefined }
-  /** The task is finished without a call, so it uses no pace and says nothing about the other side. */
+  /** The task finished without a call, so it does not count against the rate or the other side's health. */
   | { readonly result: "skipped" }
   | Retry;
 
@@ -38,7 +38,7 @@ export interface QueueOptions extends Timing {
   readonly parallel: number;
   /** @default no limit */
   readonly perSecond?: () => number;
-  /** Keeps the pace together with the queues of other hubs. */
+  /** Shares the send rate with the queues of other hubs. */
   readonly sharedPace?: SharedPace | undefined;
   /** It must not reject. */
   readonly run: (task: Task, attempt: Attempt) => Promise<Outcome>;
@@ -65,12 +65,12 @@ class Lane {
   heldUntilMs = 0;
   /** The last id that was released during the running task, whose hold may not have begun yet. */
   released: string | undefined;
-  /** When the conversation's pace allows the next call, and when its whole burst is available again. */
+  /** The times at which the conversation's rate allows the next call, and at which its full burst is available. */
   pacedUntilMs = 0;
   restedAtMs = 0;
   timer: NodeJS.Timeout | undefined;
   line: Line | undefined;
-  /** Is set when the lane has left its queue, and gets the end of its running task. */
+  /** This is set when the lane has left its queue, and is called when its running task ends. */
   evicted: ((finished?: Task) => void) | undefined;
   readonly name: string;
 
@@ -93,7 +93,7 @@ class Line {
     lane.line = this;
   }
 
-  /** It may count lanes that have left. */
+  /** The count may include lanes that have left. */
   get length(): number {
     return this.#in.length + this.#out.length;
   }
@@ -126,7 +126,7 @@ export class Queue {
   #started = 0;
   #nextStartMs = 0;
   #timer: NodeJS.Timeout | undefined;
-  /** Failures of the other side, and rejections for the account's pace, since the last success. */
+  /** Counts failures of the other side, and rate limit rejections for the account, since the last success. */
   #failures = 0;
   #throttles = 0;
   #throttledUntilMs = 0;
@@ -260,7 +260,7 @@ export class Queue {
     if (at === 0 && (tasks === lane.normal || lane.normal.length === 0)) lane.failures = lane.retryAtMs = 0;
   }
 
-  /** Puts a lane into its line, or sets its timer. An empty lane stays for as long as it limits the pace. */
+  /** Puts a lane into its line, or sets its timer. An empty lane is kept for as long as its rate limit applies. */
   #schedule(lane: Lane, mayStart = true): void {
     if (lane.running !== undefined || this.#isStopped) return;
     clearTimeout(lane.timer);
@@ -277,7 +277,7 @@ export class Queue {
 
   #nextLine(): Line | undefined {
     const { fresh, retrying, bulk } = this.#lines;
-    // A lane that has not failed yet is the best test of a paused queue. Otherwise both kinds take turns.
+    // A lane that has not failed yet is the best test of a paused queue. Otherwise both kinds alternate.
     const lines = this.#isPaused || this.#started % 2 === 0 ? [fresh, retrying] : [retrying, fresh];
     // Bulk messages leave half of the slots free, so that slow calls cannot delay a normal message.
     if (this.#running.size < this.#options.parallel / 2) lines.push(bulk);

@@ -11,7 +11,7 @@ import { type Attempt, type Outcome, Queue, type Timing } from "./queue.ts";
 /** One kind of work. */
 export interface Worker {
   readonly parallel: number;
-  /** @param name - of the account or endpoint */
+  /** @param name - the name of the account or endpoint */
   run(name: string, task: Task, attempt: Attempt): Promise<Outcome>;
   perSecond?(name: string): number;
   sharedPace?(name: string): SharedPace | undefined;
@@ -91,7 +91,7 @@ export class Queues {
     await Promise.all([...this.#queues.values()].map((queue) => queue.stop()));
   }
 
-  /** The hub's own storage has failed, which says nothing about the channel or endpoint. */
+  /** The hub's own storage has failed, so this does not count against the channel or endpoint. */
   #retry(queue: string, error: unknown): Outcome {
     if (error instanceof InvariantError) throw error;
     const code = ConcordError.is(error) ? error.code : "CONCORD_INTERNAL";

@@ -83,7 +83,7 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
       await this.change(name, (old) => this.#configured(entries, name, old));
   }
 
-  /** Takes over the changes that other hubs have made. */
+  /** Loads the changes that other hubs have made. */
   async refresh(): Promise<void> {
     const revision = await this.#table.revision();
     if (revision === this.#revision) return;

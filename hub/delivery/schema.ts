@@ -76,7 +76,7 @@ const healthFields = {
   managed: optional(Type.Boolean({ description: "It comes from `--config-file`, so the API cannot change it." })),
 };
 
-/** An account with those of its settings that are not secret. */
+/** An account with its non-secret settings. */
 export const AccountInfo = Type.Object(
   {
     name: name("The name of the account."),

@@ -20,7 +20,7 @@ import { referenceTo } from "./reference.ts";
 import { isAddress, storableText } from "./storable.ts";
 import { DELIVERIES } from "./telemetry.ts";
 
-/** Enough for 1,000 messages a second to a channel that responds within half a second. */
+/** This is enough for 1,000 messages per second to a channel that responds within half a second. */
 const PARALLEL_CALLS = 512;
 const PARALLEL_EXPIRIES = 64;
 

@@ -42,7 +42,7 @@ export function originOf({ apiUrl, url }: Settings): string | undefined {
   return typeof target === "string" ? URL.parse(target)?.origin : undefined;
 }
 
-/** Undoes what pasting, YAML and command lines do to values. `old` supplies a password that `shown` has hidden. */
+/** Undoes what pasting, YAML and command lines do to values. `old` supplies a password that `format` has hidden. */
 export function normalized(schema: TSchema, body: unknown, old: Settings = {}): Settings {
   if (typeof body !== "object" || body === null || Array.isArray(body))
     throw invalidArgument("The settings are not an object, expected a JSON object");

@@ -14,9 +14,9 @@ import { DELIVERIES } from "./telemetry.ts";
 
 const DAY_MS = 86_400_000;
 const FIRST_RETRY_MS = 1000;
-/** Polls back off less far than checks, because people wait for a reply meanwhile. */
+/** Polls have a shorter maximum backoff than checks, because people are waiting for a reply. */
 const LONGEST_RETRY_MS = { poll: 60_000, check: 600_000 };
-/** The least time between the starts of two polls without progress, for a server that does not hold them open. */
+/** The minimum time between the starts of two polls without progress, for a server that does not hold them open. */
 const EMPTY_POLL_MS = 250;
 const POLL_FAILURES_TO_PAUSE = 3;
 

@@ -18,10 +18,10 @@ import { DELIVERIES } from "./telemetry.ts";
 const PARALLEL_CALLS = 256;
 const KEEP_FAILED_MS = 30 * 86_400_000;
 
-/** An event that was set aside. */
+/** A failed event that is kept for a manual retry. */
 type FailedTask = Task & { readonly problem?: string };
 
-/** Sends every event to the endpoints that want it, in each person's order. */
+/** Sends every event to the endpoints that subscribe to it, in each person's order. */
 export class Webhooks {
   readonly #context: Context;
   readonly #endpoints: Endpoints;
@@ -78,7 +78,7 @@ export class Webhooks {
     return this.#context.store.count({ prefix: this.#failedPrefix(name) });
   }
 
-  /** Lists the events that were set aside, newest first. */
+  /** Lists the failed events, newest first. */
   async failed(name: string, options: PageOptions = {}): Promise<Page<FailedEvent>> {
     this.#endpoints.require(name);
     const page = await pageOfRows(this.#context, this.#failedPrefix(name), options);
@@ -92,7 +92,7 @@ export class Webhooks {
     return { ...page, items: events.flat() };
   }
 
-  /** Puts events that were set aside back into the queue, and ends the pauses of the others. */
+  /** Returns failed events to the queue, and ends the backoff of the others. */
   async retry(name: string, given: unknown): Promise<RetryReport> {
     this.#endpoints.require(name);
     const { ids } = checked("request", RetryRequest, given);
@@ -111,7 +111,7 @@ export class Webhooks {
     return { retried: rows.length };
   }
 
-  /** @param keys - of the events of one partition */
+  /** @param keys - the keys of one partition's events */
   async #requeueHere(keys: readonly string[]): Promise<void> {
     const { store, queues, backlogs } = this.#context;
     const rows = await mapInParallel(keys, (key) => store.read(key));
@@ -121,7 +121,7 @@ export class Webhooks {
     await mapInParallel(keys, (key) => store.delete(key));
   }
 
-  /** Removes the events that were set aside long ago, and those of people who have been erased. */
+  /** Removes old failed events, and those of people who have been erased. */
   async prune(name: string): Promise<void> {
     const { store, engine } = this.#context;
     const prefix = this.#failedPrefix(name);
@@ -206,5 +206,5 @@ export class Webhooks {
   }
 }
 
-/** It is the same for every attempt and every endpoint. */
+/** The id is the same for every attempt and every endpoint. */
 const idOf = ({ personId, order }: Task): string => `evt_${personId}_${order}`;

@@ -10,7 +10,9 @@ const TICK_MS = 1000;
 const CLEANUP_MS = 60_000;
 const DAY_MS = 86_400_000;
 
-/** Runs the periodic work of a history until the signal is aborted. Each job runs at once, and never overlaps itself. */
+/**
+ * Runs the periodic work of a history until the signal aborts. Each job starts immediately and never overlaps itself.
+ */
 export async function runBackgroundJobs(people: People, flusher: Flusher, signal: AbortSignal): Promise<void> {
   const { settings, logger, cleanup, keys, hubs } = people.services;
   const repeat = async (name: string, pauseMs: number, job: () => Promise<void>): Promise<void> => {

@@ -30,7 +30,7 @@ export class Broadcast {
     this.publish(erasedEvent(person), 0);
   }
 
-  /** Subscribes at once, not at the first iteration. */
+  /** Subscribes immediately, not at the first iteration. */
   follow(signal?: AbortSignal): AsyncIterable<HistoryEvent> {
     const followers = this.#followers;
     const queue = new Readable({ objectMode: true, read: ignore }).on("error", ignore);

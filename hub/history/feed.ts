@@ -26,7 +26,7 @@ export interface FeedItem {
   readonly encrypted: Uint8Array;
 }
 
-/** Returns undefined for a record that is no event with a whole message. */
+/** Returns undefined for a record that is not an event with a complete message. */
 export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefined {
   const json = decrypt(key.cipher, "journal", encrypted);
   const record = json === undefined ? undefined : (JSON.parse(json) as JournalRecord);
@@ -157,7 +157,7 @@ export class Feed {
     for (const record of recordsOf(entry)) {
       const { pseudonym, personId, encrypted } = partsOf(record);
       const key = await this.#people.keyOf(pseudonym).catch((error: unknown) => {
-        // One damaged key must not stop the events of everybody else in the partition.
+        // One damaged key must not stop the events of everyone else in the partition.
         if (!isDamaged(error)) throw error;
       });
       const change = key?.id === personId ? changeIn(key, encrypted) : undefined;

@@ -51,7 +51,7 @@ export class Flusher {
     );
   }
 
-  /** Resolves when there is room for a write. */
+  /** Resolves when the partition can accept a write. */
   async admit(partition: Partition): Promise<void> {
     const { writer } = partition;
     if (writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES) await writer.durable.catch(ignore);
@@ -74,7 +74,7 @@ export class Flusher {
     this.#relieve(person.partition);
   }
 
-  /** Flushes everybody in these partitions who has changes now, unless the deadline passes first. */
+  /** Flushes all people in these partitions who have changes now, unless the deadline passes first. */
   async flushAll(partitions: readonly Partition[], deadlineMs = Infinity): Promise<void> {
     await mapInParallel(
       partitions.flatMap(({ retaining }) => [...retaining]),

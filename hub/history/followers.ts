@@ -32,7 +32,7 @@ export class Followers {
     this.mayResume = people.services.hubs.isShared;
   }
 
-  /** Subscribes at once, not at the first iteration, so that the events in between are delivered as they happened. */
+  /** Subscribes immediately, not at the first iteration, so that events in between are delivered as they happened. */
   follow(pseudonymOf: (name: string) => string, name: string, options: FollowOptions): Following {
     return new Subscription(this, pseudonymOf, name, options);
   }
@@ -90,7 +90,7 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
     return this;
   }
 
-  /** Is called when the signal aborts. */
+  /** Runs when the signal aborts. */
   handleEvent(): void {
     void this.return();
   }

@@ -81,7 +81,7 @@ export class Groups {
       this.#people
         .use(pseudonym, (group) => this.copyToMembers(group))
         .catch((error: unknown) => {
-          // One damaged history must not keep everybody else from being erased.
+          // One damaged history must not keep everyone else from being erased.
           if (!isDamaged(error)) throw error;
         }),
     );

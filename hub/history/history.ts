@@ -157,7 +157,7 @@ export class History implements AsyncDisposable {
     });
   }
 
-  /** Deletes a person's key, messages and attachments for good. Copies in other people's histories stay. */
+  /** Permanently deletes a person's key, messages and attachments. Copies in other people's histories are kept. */
   erase(person: string): Promise<void> {
     return this.#run("erase", (backend) => backend.erase(person));
   }

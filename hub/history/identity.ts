@@ -31,7 +31,7 @@ export interface Identity {
   readonly root: string;
   /** False until the folder has the id. */
   readonly hasFolder: boolean;
-  /** How often the journal has moved. */
+  /** The number of times that the journal has moved. */
   readonly generation?: number;
   /** The id of the journal, if it is in Kafka. */
   readonly kafka?: string | undefined;

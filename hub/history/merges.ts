@@ -4,9 +4,9 @@ import type { Person } from "./person.ts";
 import type { Services } from "./services.ts";
 
 /**
- * Records each merge in the store while its file is being written. The file of a merge that was not confirmed can
- * appear at any later time, for example when a paused hub continues, and it would then hide newer files. So its row
- * stays for good, and `resolveFiles` ignores a file of that name.
+ * Records each merge in the store while its file is being written. The file of an unconfirmed merge can appear at any
+ * later time, for example when a paused hub continues, and it would then hide newer files. Its entry is therefore kept
+ * permanently, and `resolveFiles` ignores a file of that name.
  */
 export class Merges {
   readonly #services: Services;

@@ -65,7 +65,7 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   if (isOnlyDelta && delta === undefined) return undefined;
 
   if (delta !== undefined) message.text = (old.text ?? "") + delta.text;
-  // Adding `content`, such as the usage of a finished answer, replaces nothing that a reader has seen.
+  // Adding `content`, such as the usage of a finished response, replaces nothing that a reader has seen.
   if (!isOpen && (differs("text") || ("content" in old && differs("content")))) message.edited = now;
   checkSize("The changed message", message);
   return { message: { ...message, changed }, delta: isOnlyDelta ? delta : undefined };

@@ -11,7 +11,7 @@ export class Mutex {
 
 export const ignore = (): void => undefined;
 
-/** Enough to hide the latency of a bucket, and few enough to leave file descriptors for others. */
+/** This is enough to hide the latency of a bucket, and leaves file descriptors for other work. */
 const PARALLEL = 16;
 
 /** Maps items with bounded concurrency. When it rejects, none of the work is still running. */

@@ -6,7 +6,7 @@ import type { Journal } from "../journal/journal.ts";
 
 /** Options of `History.open`. It needs `dataDir`, or `memory`, or `store` with `history` and `encryptionKeyFile`. */
 export interface OpenOptions {
-  /** A directory that no other process uses. It gets `store/`, `history/` and `encryption.key`. */
+  /** A directory that no other process uses. It holds `store/`, `history/` and `encryption.key`. */
   readonly dataDir?: string | undefined;
   /** Discards everything on `close`, for tests. Files go to a temporary directory. */
   readonly memory?: boolean | undefined;
@@ -34,7 +34,7 @@ export interface OpenOptions {
   readonly interruptAfterMs?: number | undefined;
   /** Messages whose `time` is older than this are removed. @default forever */
   readonly keepHistoryMs?: number | undefined;
-  /** Gets a line for each operation. `console` works. @default no log */
+  /** Receives a line for each operation. `console` works. @default no log */
   readonly logger?: Logger | undefined;
   /** @internal Keeps the journal in Kafka, and moves it there first if necessary. */
   readonly openKafka?: ((defaults: { topic: string; partitions: number }) => Promise<TopicJournal>) | undefined;

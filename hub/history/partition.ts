@@ -19,7 +19,7 @@ const RENEWAL_MS = 6 * 3_600_000;
 
 /**
  * The people whose changes share one partition of the journal. After a failed append, the memory of a partition may
- * be ahead of the journal. The object then stops for good, and a new one recovers from the journal.
+ * be ahead of the journal. The object then stops permanently, and a new one recovers from the journal.
  *
  *     record: pseudonym (16 bytes) │ id of the history (16 bytes) │ encrypted `JournalRecord`
  */
@@ -99,7 +99,7 @@ export class Partition {
     return this.#active.size + this.#idle.size;
   }
 
-  /** The size of the entries that somebody still needs. */
+  /** The size of the entries that are still needed. */
   get journalBytes(): number {
     const [oldest] = this.retaining;
     return this.writer.offset - (oldest?.needs?.offset ?? this.writer.offset);
@@ -171,7 +171,7 @@ export class Partition {
     this.writer.touch();
   }
 
-  /** Discards the entries that nobody needs. */
+  /** Discards the entries that are no longer needed. */
   trim(): Promise<void> {
     return this.#trimming.run(async () => {
       let before = this.writer.durableEnd.at;

@@ -34,7 +34,7 @@ export class Person {
   /** The folder may have files that are not in `files`, so the next flush must list it. */
   hasLeftovers = false;
   readonly followers = new Set<Follower>();
-  /** Held while a write waits for room. */
+  /** Held while a write waits because of backpressure. */
   readonly admitting = new Mutex();
   /** Held while a change is checked and applied. */
   readonly writing = new Mutex();
@@ -88,7 +88,7 @@ export class Person {
   /** The last change to a position that is in a file. */
   readonly filed = (position: number): number => fileAt(this.files, position)?.changed ?? 0;
 
-  /** Like `durable`, but for readers, to whom the outcome of somebody's write means nothing. */
+  /** Like `durable`, but for readers, for whom the outcome of another caller's write is irrelevant. */
   async settled(): Promise<void> {
     await this.#durable.catch(() => undefined);
     this.partition.checkRunning();

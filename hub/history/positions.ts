@@ -3,7 +3,8 @@ import type { PutOperation } from "../../node/contract/operations.ts";
 import { type Claim, writeAsOwner } from "../cluster/ownership.ts";
 import type { Services } from "./services.ts";
 
-// Which entries of a partition are still needed. This is kept in the store, because a journal may keep trimmed entries.
+// Tracks which entries of a partition are still needed. This is kept in the store, because a journal may retain trimmed
+// entries.
 
 export type JournalStorage = Pick<Services, "store" | "journalPrefix" | "journal">;
 
@@ -14,7 +15,7 @@ const startKey = ({ journalPrefix }: JournalStorage, number: number): string =>
 const feedKey = ({ journalPrefix }: JournalStorage, number: number): string =>
   `${journalPrefix}feed/${partitionName(number)}`;
 
-/** How far the `Feed` has come. It holds back trimming unless it was released, so that a library alone can trim. */
+/** The position of the `Feed`. It holds back trimming unless it was released, so that a library alone can trim. */
 export interface FeedPosition {
   readonly at: number;
   readonly isOpen: boolean;

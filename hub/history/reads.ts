@@ -14,7 +14,7 @@ export interface Block extends Range {
   readonly rows: readonly Row[];
 }
 
-/** Says whether a file can be skipped without reading its rows. */
+/** Returns whether a file can be skipped without reading its rows. */
 export type FileFilter = (file: StoredFile) => boolean | Promise<boolean>;
 
 /** Repeats a read during which a flush replaced files, so readers need no lock and hold back no removal. */

@@ -34,7 +34,7 @@ export interface RemoteCall {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** How far an attempt got. */
+/** The progress of one attempt. */
 interface Progress {
   wasSent: boolean;
   /** An upload has begun to consume its content, which cannot be read again. */
@@ -246,7 +246,7 @@ export class RemoteConnection {
     });
   }
 
-  /** Explains a response that is not a problem of the hub. A gateway's error says nothing about the outcome. */
+  /** Explains an error response that did not come from the hub. A gateway's error leaves the outcome unknown. */
   #foreignResponse(status: number): ConcordError {
     const message = `${this.#url.origin} responded with status ${status}, but not as a hub. Check the URL and the proxy`;
     if (status >= 500) return new ConcordError("CONCORD_UNREACHABLE", message);

@@ -1,7 +1,7 @@
 import { type Static, type TSchema, Type } from "typebox";
 import { LIMITS } from "./limits.ts";
 
-// The one description of the history's JSON. The types, the validation and the OpenAPI document are derived from it.
+// The only description of the history's JSON. The types, the validation and the OpenAPI document are derived from it.
 
 export const CLOSED = { additionalProperties: false } as const;
 export const name = (description: string) => Type.String({ minLength: 1, description });

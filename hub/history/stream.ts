@@ -17,7 +17,7 @@ export async function streamMessage(
     throw invalidArgument("chunks is not iterable. Pass a stream of text, and await it first if it is a promise");
   const { messages, added } = await backend.append(person, [{ ...start, status: "open" }]);
   const [message] = messages as [Message];
-  // The id belongs to an earlier answer. Adding to it would mix two answers.
+  // The id belongs to an earlier streamed message. Appending to it would mix two responses.
   if (added === 0 && (message.status !== "open" || message.changed !== message.position))
     throw invalidArgument(`The id "${message.id}" belongs to a message that was already streamed. Use a new id`);
 

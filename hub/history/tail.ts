@@ -2,7 +2,7 @@ import type { Delta } from "./messages.ts";
 import { channelIdsOf, messageOf, type Row, rowOf } from "./row.ts";
 import type { Message, MessageEvent } from "./schema.ts";
 
-/** What a journal record says besides the state of a message. */
+/** The fields of a journal record besides the state of a message. */
 interface Effects {
   readonly timeMs: number;
   /** The members whose copies must follow this change. */
@@ -18,7 +18,7 @@ export interface Change extends Effects {
   readonly message: Message;
   readonly origin: string | undefined;
   readonly delta?: Delta | undefined;
-  /** The journal had this change before, so it is no new event. */
+  /** The journal had this change before, so it is not a new event. */
   readonly isRepeat?: true;
 }
 
@@ -55,7 +55,7 @@ export class Tail {
   readonly #positions = new Map<string, number>();
   /** The newest message with each id of a channel, as `channelIdsOf` names them. */
   readonly byChannelId = new Map<string, number>();
-  /** When each open message last changed, by position. */
+  /** The time of each open message's last change, by position. */
   readonly open = new Map<number, number>();
   copies: PendingCopy[] = [];
   /** Attachments that must be removed unless another message has them. */

@@ -18,7 +18,7 @@ export interface OperationEvent {
 /** Publishes every finished operation of every history in this process. Subscribers run synchronously. */
 export const OPERATIONS = channel("concord:history:operation") as Channel<unknown, OperationEvent>;
 
-/** What an operation has processed so far. */
+/** The amount of data that an operation has processed so far. */
 export interface Tally {
   rows: number;
   bytes: number;

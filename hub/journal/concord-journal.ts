@@ -5,7 +5,7 @@ import type { Journal, JournalEntry } from "./journal.ts";
 
 /** Keys are sorted as text, so numbers are padded to the length of the largest safe integer. */
 const DIGITS = 16;
-/** An entry can have a megabyte, so pages are short. */
+/** An entry can be a megabyte, so pages are short. */
 const PAGE_ENTRIES = 32;
 
 /** A journal in a Concord store. Each partition has a key for each entry and a key with its end. */

@@ -90,7 +90,7 @@ export class KafkaClient {
     return responseOf(metadataV12.api.async(await this.connect(broker), [this.topic], false, withPermissions));
   }
 
-  /** Takes over the leaders of a response, unless a newer one is known: a broker that was cut off reports old ones. */
+  /** Adopts the leaders in a response, unless a newer one is known. An isolated broker reports outdated leaders. */
   learn({ brokers, topics: [topic] }: Metadata): void {
     if (topic?.errorCode !== 0) return;
     this.#topicId ??= topic.topicId;
@@ -113,7 +113,7 @@ export class KafkaClient {
     return leader;
   }
 
-  /** Requests the leaders from the next broker in turn. Nobody waits for it, because that broker may be the silent one. */
+  /** Requests the leaders from the next broker. It is not awaited, because that broker may be the unresponsive one. */
   refresh(): void {
     if (performance.now() - this.#refreshedAt < REFRESH_INTERVAL_MS) return;
     this.#refreshedAt = performance.now();
@@ -127,7 +127,7 @@ export class KafkaClient {
   }
 
   /**
-   * Repeats an attempt until it succeeds, a broker rejects it for good, or the deadline passes. The last attempt may
+   * Repeats an attempt until it succeeds, a broker finally rejects it, or the deadline passes. The last attempt may
    * still be running then.
    *
    * @param action - completes "Kafka could not ..."

@@ -127,7 +127,7 @@ export class KafkaProducer {
   }
 }
 
-/** Removes the attempts for one request from a queue, and drops those that nobody waits for. */
+/** Removes the attempts for one request from a queue, and drops those that no caller waits for. */
 function takeRequest(queue: Attempt[]): Attempt[] {
   const taken: Attempt[] = [];
   let bytes = 0;

@@ -11,9 +11,9 @@ const ATOMIC_BYTES = 1200 * 1024;
 export const FENCE: Uint8Array = Uint8Array.of(FORMAT);
 
 export interface WriterListener {
-  /** Is called for each entry, before the writes that wait for it continue. */
+  /** Runs for each entry, before the writes that wait for it continue. */
   appended(at: number, entry: Uint8Array): void;
-  /** Is called once, when an append fails. The writer must not be used afterwards. */
+  /** Runs once, when an append fails. The writer must not be used afterwards. */
   failed(error: Error): void;
 }
 

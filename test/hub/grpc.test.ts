@@ -41,7 +41,7 @@ const finished = (requestId: string) => until(() => hub.log.find((line) => line[
 const rest = async (path: string) => (await (await hub.fetch("GET", path)).json()) as Fields;
 const bearer = (token: unknown) => ({ authorization: `Bearer ${token as string}` });
 const dataOf = (chunks: Fields[]) => Buffer.concat(chunks.map(({ data = Buffer.alloc(0) }) => data as Buffer));
-/** Protobuf cannot tell an empty list from an absent one. */
+/** Protobuf cannot distinguish an empty list from an absent one. */
 const withoutEmptyLists = (json: Fields) =>
   Object.fromEntries(Object.entries(json).filter(([, field]) => !Array.isArray(field) || field.length > 0));
 

@@ -106,7 +106,7 @@ test("one trace leads from the request through a retry to the receipt and its we
   expect(hub.log.filter(({ step }) => step !== undefined)).toMatchObject([
     { level: "warn", step: "send", target: "sms", reason: "channel", code: "500", trace_id: traceId },
   ]);
-  // The request's own trace is no part of its content, so a retry under another trace is still a repeat.
+  // The request's own trace is not part of its content, so a retry under another trace is still a repeat.
   expect((await hub.fetch("POST", "/v1/messages", { json })).headers.get("concord-replayed")).toBe("true");
 });
 

@@ -2,7 +2,9 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ROUTES } from "../../hub/api/routes.ts";
 import { type Fields, type SecuredHub, securedHub } from "./secured-hub.ts";
 
-/** Written down apart from the route table, so that a new or changed route fails until somebody has decided here. */
+/**
+ * This is separate from the route table, so that a new or changed route fails until its permission is reviewed here.
+ */
 const REQUIRED: Record<string, string[]> = {
   read: ["list", "get", "conversations", "follow", "sql", "download", "export", "createToken"],
   write: ["append", "update", "upload", "importSalt"],
@@ -22,7 +24,7 @@ const ALL = ["read", "write", "delete"];
 const DENIED = "CONCORD_PERMISSION_DENIED";
 
 let hub: SecuredHub;
-/** Each token, with what it may do for the person `ann`. */
+/** Each token, with its permissions for the person `ann`. */
 const callers: Record<string, { token: string; has: string[] }> = {};
 
 beforeAll(async () => {

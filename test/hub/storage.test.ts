@@ -440,7 +440,7 @@ describe("a bucket", () => {
   test("while it rejects writes, changes wait in the journal up to a limit, and are flushed afterwards", async () => {
     const bucket = await FakeBucket.open();
     onTestFinished(() => bucket.close());
-    // Each of so many partitions has room for only 256 KiB.
+    // With this many partitions, each has a limit of only 256 KiB.
     const engine = await open({ history: "s3://bucket/chats", env: bucket.env, partitions: 1024 });
     bucket.answers = (request) =>
       request.startsWith("PUT") ? [403, "<Error><Code>AccessDenied</Code></Error>"] : undefined;

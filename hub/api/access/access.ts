@@ -13,9 +13,9 @@ import { Users } from "./users.ts";
 
 export interface AccessOptions {
   readonly auth: "on" | "off";
-  /** Where the store responds to `GET /api/v1/me`. */
+  /** The address of the store that serves `GET /api/v1/me`. */
   readonly store: StoreAddress;
-  /** The start of the keys on which permissions are granted, such as `hub/`. */
+  /** The prefix of the keys on which permissions are granted, such as `hub/`. */
   readonly prefix: string;
   readonly secrets: { secret(purpose: string): KeyObject };
   /** Without it, the audit log goes to standard output. */
@@ -23,7 +23,7 @@ export interface AccessOptions {
   readonly personIssuer?: PersonIssuer | undefined;
   /** The hubs that share the rate limits. */
   readonly hubs?: Hubs | undefined;
-  /** Requests a minute. 0 or undefined means no limit. */
+  /** Requests per minute. 0 or undefined means no limit. */
   readonly personRate?: number | undefined;
   readonly userRate?: number | undefined;
   readonly totalRate?: number | undefined;

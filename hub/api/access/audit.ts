@@ -8,7 +8,7 @@ import { ConcordError } from "../../../node/contract/errors.ts";
 import type { Logger } from "../../../node/observability/log.ts";
 import type { Caller } from "./caller.ts";
 
-/** Who did what to whose history. */
+/** An audited action: the caller, the operation and the affected person. */
 export interface Action {
   readonly operation: string;
   readonly person?: string | undefined;
@@ -33,7 +33,7 @@ export class Audit {
     return this.#log.counts;
   }
 
-  /** It is keyed because a plain hash of a phone number can be reversed by trying all numbers. */
+  /** The hash is keyed, because a plain hash of a phone number can be reversed by trying all numbers. */
   pseudonym(person: string): string {
     return `ps_${createHmac("sha256", this.#key).update(person).digest("hex").slice(0, 32)}`;
   }
@@ -43,7 +43,7 @@ export class Audit {
     this.#log.record({ event: "admin", ...this.#fields(action), ...outcomeOf(result.error), target: result.target });
   }
 
-  /** Equal denials within a minute share a line, because any client can repeat them. */
+  /** Identical denials within a minute share a line, because any client can repeat them. */
   denied(action: Action, { code }: ConcordError, target?: object): void {
     this.#log.recordFolded({ event: "refusal", ...this.#fields(action), outcome: "denied", code, target });
   }

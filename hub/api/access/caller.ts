@@ -14,11 +14,11 @@ export type Permission = Verb | "admin" | "token" | "send" | "readAll";
 export interface Caller {
   /** The Concord user of an application. */
   readonly user?: string | undefined;
-  /** The only history that a person's token opens. */
+  /** The only history to which a person's token grants access. */
   readonly person?: string;
   /** Identifies the token in the audit log. It is not a secret. */
   readonly tokenId?: string | undefined;
-  /** When a person's token expires, in Unix milliseconds. */
+  /** The expiry of a person's token, in Unix milliseconds. */
   readonly expiresAtMs?: number;
   /** Whether the caller may read every person, including those who have no history yet. */
   readonly readsAll?: boolean;

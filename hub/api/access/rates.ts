@@ -6,7 +6,7 @@ import { within } from "../../cluster/within.ts";
 /** A hub that fails must not delay the requests that it only counts. After this time, they are counted here. */
 const OWNER_MS = 500;
 
-/** One limit of requests a minute, for all hubs together. Each key is counted at one of them. */
+/** A limit of requests per minute across all hubs. Each key is counted at one of them. */
 export class Rate {
   readonly #flag: string;
   readonly #limiter: RateLimiterMemory | undefined;

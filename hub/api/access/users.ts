@@ -11,7 +11,7 @@ const CACHE_MS = 5_000;
 const CACHED_TOKENS = 10_000;
 const NO_BYTES = new Uint8Array(0);
 
-/** Resolves API tokens and OAuth access tokens to Concord users by asking the store. */
+/** Resolves API tokens and OAuth access tokens to Concord users by querying the store. */
 export class Users {
   readonly #members: Members;
   readonly #cache: LRUCache<string, Caller, string>;
@@ -44,7 +44,7 @@ export function permissionsOf({ permissions }: Me): Permissions {
 
 function callerOf(me: Me, prefix: string): Caller {
   const { user, tokenId } = me;
-  // A store whose authentication was switched off responds to every token, but that must not open the hub.
+  // A store with auth disabled accepts every token, but that must not grant access to the hub.
   if (user === undefined) throw new ConcordError("CONCORD_TOKEN_INVALID", "The token is unknown, expired or revoked");
   const permissions = permissionsOf(me);
   return {

@@ -79,7 +79,7 @@ function compare(type: Type, schemas: readonly Schema[], isRequest: boolean, fou
         const nested = variants.map((variant) => variant.items ?? variant);
         return compare(field.resolvedType as Type, nested, isRequest, found);
       }
-      // Without presence, a caller could not tell 0, false or an empty string from an absent field.
+      // Without presence, a caller could not distinguish 0, false or an empty string from an absent field.
       const isPlain = !field.repeated && !field.map && field.resolvedType === null && field.partOf === null;
       return isPlain && (actual !== "string" || required?.includes(name) !== true) ? [`${place} must be optional`] : [];
     }),

@@ -18,7 +18,7 @@ const SOURCES = {
 const PATHS = { message: 4, service: 6, member: 2 } as const;
 const FILE_DESCRIPTOR = protobuf.Root.fromJSON(descriptorJson).lookupType("FileDescriptorProto");
 
-/** Has the definitions of all services. */
+/** The definitions of all services. */
 export const ROOT = new protobuf.Root();
 
 const FILES = [...WELL_KNOWN, ...Object.keys(SOURCES)].map((name) => {

@@ -22,7 +22,7 @@ export class Stream {
   stalledMs: number;
   readonly #call: ServerInterceptingCallInterface;
   readonly #controller = new AbortController();
-  /** Has undefined at the end of the requests. */
+  /** An undefined element marks the end of the requests. */
   readonly #received: (Buffer | undefined)[] = [];
   #unsentBytes = 0;
   #hasResponded = false;

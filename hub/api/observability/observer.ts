@@ -30,7 +30,7 @@ export interface ObservedRoute {
 export interface Observation extends Tally {
   /** The caller's `X-Request-Id`, or a new one. */
   readonly requestId: string;
-  /** The W3C trace context of its span, if it is traced. */
+  /** The W3C trace context of the request's span, if it is traced. */
   readonly traceparent: string | undefined;
   route: ObservedRoute;
   /** Only the first call counts. */

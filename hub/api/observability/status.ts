@@ -9,7 +9,7 @@ import type { Engine } from "../../history/engine.ts";
 import { LIMITS } from "../../history/limits.ts";
 import { count, optional, type Page, type PageOptions, Status as HistoryStatus, text } from "../../history/schema.ts";
 
-/** Shorter than the 10 seconds after which Prometheus abandons a scrape. */
+/** This is shorter than the 10 seconds after which Prometheus abandons a scrape. */
 const HEALTH_MS = 5000;
 
 export const Status = Type.Object({

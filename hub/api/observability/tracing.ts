@@ -10,7 +10,7 @@ import type { OperationEvent } from "../../history/telemetry.ts";
 import type { FinishedRequest } from "./observer.ts";
 
 export interface RequestSpan {
-  /** Link the request's log line to its trace. */
+  /** The fields that link the request's log line to its trace. */
   readonly logFields: object;
   readonly traceparent: string;
   end(request: FinishedRequest): void;
@@ -37,7 +37,7 @@ export class HubTracing {
       traceparent: `00-${traceId}-${spanId}-01`,
       end(request) {
         const { method, route, status } = request;
-        // The conventions also ask for `url.path`, but that contains the person's name.
+        // The conventions also require `url.path`, but that contains the person's name.
         span.setAttributes({ "http.request.method": method, "http.route": route, "http.response.status_code": status });
         finish(span.updateName(`${method} ${route}`), request, status >= 500);
       },

@@ -20,7 +20,7 @@ import {
 import { type Platform, readMessengerEntry } from "./messenger-events.ts";
 import { messengerParts, type Part } from "./messenger-parts.ts";
 
-// Messenger and Instagram, which share the Send API.
+// Connectors for Messenger and Instagram, which share the Send API.
 
 interface Sender {
   readonly platform: Platform;

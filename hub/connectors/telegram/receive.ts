@@ -63,7 +63,7 @@ function eventsOf(native: unknown): ChannelEvent[] {
   }
   if (id === undefined) return [notice];
   if (type === "message_reaction") return [{ kind: "message", ...base, key, replyTo: id, ...reactionOf(item, native) }];
-  // Business and guest chats are separate from the bot's own chat with the same id, so a reply would go astray.
+  // Business and guest chats are separate from the bot's own chat with the same id, so a reply would be misrouted.
   if (!/^(edited_)?(message|channel_post)$/.test(type)) return [notice];
   const [to, from] = [idOf(item["migrate_to_chat_id"]), idOf(item["migrate_from_chat_id"])];
   if (to ?? from) return [{ kind: "moved", address: from ?? address, to: to ?? address }, notice];

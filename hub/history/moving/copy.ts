@@ -9,12 +9,12 @@ import { ConcordError } from "../../../node/contract/errors.ts";
 import { ID_FILE } from "../identity.ts";
 import { mapInParallel } from "../mutex.ts";
 
-/** A row can have a megabyte, so pages are short. */
+/** An entry can be a megabyte, so pages are short. */
 const PAGE_ROWS = 100;
 const TXN_BYTES = 800 * 1024;
 const BATCH_FILES = 64;
 
-/** Rows with a lease are left out, because they belong to a running process. */
+/** Entries with a lease are left out, because they belong to a running process. */
 async function* rowsBelow(store: KeyValueStore, prefix: string, except: string): AsyncGenerator<Row> {
   for (let from: string | undefined = prefix; from !== undefined;) {
     const { rows } = await store.page({ from, to: `${prefix}\x7f` }, { limit: PAGE_ROWS });
@@ -31,7 +31,7 @@ export async function digestOfRows(store: KeyValueStore, prefix: string, except:
   return hash.digest("hex");
 }
 
-/** Returns the number of rows. Nothing is written once the target has an identity, because hubs may then use it. */
+/** Returns the number of entries. Nothing is written once the target has an identity, because hubs may then use it. */
 export async function copyRows(
   from: KeyValueStore,
   to: KeyValueStore,

@@ -71,7 +71,7 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
       throw invalidConfiguration(
         `"${to.name}" is not empty. Choose an empty one, or set --from-history to it if it is in use`,
       );
-    // A cluster that was restored from a snapshot of the stopped hub has exactly its rows.
+    // A cluster that was restored from a snapshot of the stopped hub has exactly its entries.
     if ((await cluster.count({ prefix })) > 0 && !(await isCopy()))
       throw invalidConfiguration(`The cluster's keys below "${prefix}" differ from the hub's. ${emptyTarget(prefix)}`);
     await recordMove(dataDir, move);

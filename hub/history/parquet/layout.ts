@@ -1,5 +1,5 @@
-// Which files hold a person's messages. Each file covers a range of positions, and each message is in exactly one.
-// A file is never changed: a newer one with the same range replaces it. The names alone say which files count.
+// Determines which files hold a person's messages. Each file covers a range of positions, and each message is in
+// exactly one. Files are immutable: a newer file with the same range replaces one. Names alone identify the live files.
 
 export interface Range {
   readonly first: number;

@@ -10,7 +10,7 @@ const SILENT_TICKS = 10;
  */
 export class Watchdog {
   readonly #name: string;
-  /** Is set from a read that fell silent until any read succeeds. */
+  /** This is set from the time that a read hangs until any read succeeds. */
   #nextProbeMs: number | undefined;
 
   constructor(name: string) {
@@ -26,7 +26,7 @@ export class Watchdog {
       return result;
     };
     if (this.#nextProbeMs !== undefined) {
-      // No caller waits for a probe, because the callers behind it would have to wait as well.
+      // No caller waits for a probe, because later callers would have to wait as well.
       if (performance.now() >= this.#nextProbeMs) {
         this.#nextProbeMs = performance.now() + TICK_MS;
         attempt().catch(() => undefined);

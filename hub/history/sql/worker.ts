@@ -12,11 +12,11 @@ export interface WorkerLimits {
   readonly queryMs: number;
   /** How long an unused database is kept. */
   readonly keepMs: number;
-  /** The most JSON that one person may have, and that a process keeps for all people together. */
+  /** The maximum size of one person's JSON, and of the JSON that a process caches for all people together. */
   readonly historyBytes: number;
 }
 
-/** What a database in the process contains: all changes up to `changed`, which took `bytes` of JSON. */
+/** The contents of a database in the process: all changes up to `changed`, which took `bytes` of JSON. */
 interface Loaded {
   changed: number;
   bytes: number;

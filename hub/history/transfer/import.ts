@@ -100,7 +100,7 @@ async function importDocument(file: SourceFile, context: Context, tally: Tally):
         });
     }
   } finally {
-    // What was read before a damaged part of the file is still stored.
+    // Messages that were read before a damaged part of the file are still stored.
     await writer.flush();
   }
   return format;

@@ -10,7 +10,7 @@ import { type Block, BlockReader, identityOf, whatsAppReader } from "./formats/w
 import { type Source, type SourceFile, unreadable } from "./source.ts";
 import { type JsonValue, readJson, readLines, readText } from "./text.ts";
 
-// Feeds files to the parsers in formats/. Most files are read twice: first for what only the complete file can tell.
+// Feeds files to the parsers in formats/. Most are read twice, first to collect information about the whole file.
 
 export type ImportFormat = "concord" | "jsonl" | "chatgpt" | "telegram" | "whatsapp" | "messenger";
 

@@ -11,7 +11,7 @@ export interface SourceFile {
   bytes(): AsyncIterable<Uint8Array>;
 }
 
-/** What the user passed to an import. */
+/** The file or archive that the user passed to an import. */
 export interface Source extends Disposable {
   /** The files that have the messages. */
   readonly documents: readonly SourceFile[];

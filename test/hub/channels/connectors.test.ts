@@ -18,7 +18,7 @@ interface Channel {
     readonly account: { type: string };
     hook(body: Buffer): { headers: Record<string, string>; body: Buffer };
   };
-  /** Builds one delivery from messages. A content that is no text stands for an unknown type. */
+  /** Builds one delivery from messages. Content that is not text stands for an unknown type. */
   readonly delivery: (messages: { from: string; id: string; content: string | Record<string, unknown> }[]) => object;
 }
 

@@ -66,7 +66,7 @@ export async function allMessages(engine: Engine, conversation?: string): Promis
   return pages.flatMap(({ items }) => items.toReversed());
 }
 
-/** Plays one channel for one payload. */
+/** Simulates one channel for one payload. */
 export interface Player {
   /** Passes the signed bytes to the hook, and resolves when they are stored. */
   deliver(body: Buffer): Promise<unknown>;

@@ -70,7 +70,7 @@ export abstract class MockChannel implements AsyncDisposable {
   readonly #faults = new Set<FaultOptions & { readonly fault: Fault; left: number }>();
   readonly #server = createServer((request, response) => void this.#serve(request, response));
 
-  /** Plays the channel. It calls `show` for each message that reaches a person. */
+  /** Simulates the channel. It calls `show` for each message that reaches a person. */
   protected abstract handle(request: MockRequest): MockResponse | Promise<MockResponse>;
   /** Returns the address if the request sends a message. */
   protected abstract recipientOf(request: MockRequest): string | undefined;

@@ -37,7 +37,7 @@ export class MockTelegram extends MockChannel {
   /** The updates that the bot has not confirmed. */
   updates: Json[] = [];
   webhook: { url: string; secret?: string | undefined } | undefined;
-  /** Plays a reverse proxy: webhooks go to this origin instead of their own. */
+  /** Simulates a reverse proxy: webhooks go to this origin instead of their own. */
   proxyTo: string | undefined;
   #allowed: string[] = [];
   #lastUpdate = 500;
@@ -52,7 +52,7 @@ export class MockTelegram extends MockChannel {
     this.token = token;
   }
 
-  /** The body for `PUT /v1/accounts/{name}`, without Telegram's slow pace. */
+  /** The body for `PUT /v1/accounts/{name}`, without Telegram's low send rate. */
   get account() {
     return { type: "telegram", token: this.token, apiUrl: this.url, perSecond: 1e5, perSecondInConversation: 1e5 };
   }

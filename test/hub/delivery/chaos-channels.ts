@@ -16,7 +16,7 @@ export interface Channel {
   /** The names of its people start with this. */
   readonly prefix: string;
   readonly mock: MockChannel & { readonly account: object };
-  /** A response that fails a message for good. */
+  /** A response that fails a message permanently. */
   readonly rejection: MockResponse;
   /** A person writes. Each call of the result delivers the message, and returns its hook unless the hub polls. */
   write(address: string, text: string): () => HookRequest | undefined;

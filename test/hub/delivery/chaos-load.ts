@@ -21,9 +21,9 @@ import {
 
 export interface LoadOptions {
   readonly seed: number;
-  /** Messages a second, sent and received together. */
+  /** Messages per second, sent and received together. */
   readonly rate: number;
-  /** Gets the data and the logs. */
+  /** The directory for the data and the logs. */
   readonly directory: string;
   readonly progress?: (line: string) => void;
 }
@@ -64,7 +64,7 @@ function personNamed(person: string, kind: Kind = "healthy"): Person {
   return { person, kind, entries: [], reads: [], followers: [], acknowledged: 0 };
 }
 
-/** Plays the clients, channels and endpoints of one or several hubs, and records what they see for the ledger. */
+/** Simulates the clients, channels and endpoints of one or several hubs, and records what they see for the ledger. */
 export class Load {
   readonly findings = new Findings();
   readonly clients: Clients;
@@ -274,7 +274,7 @@ export class Load {
       person.acknowledged = Math.max(person.acknowledged, changed);
     };
     const request = { path, headers: { "idempotency-key": text }, body: JSON.stringify({ ...fields, text }) };
-    // A client repeats a request at once, or much later, without knowing that it has succeeded.
+    // A client repeats a request immediately, or much later, without knowing that it has succeeded.
     const waits = random.chance(0.15) ? [0, random.pick([0, 20, 1500])] : [0];
     this.findings.count("2 requests that were repeated on purpose", waits.length - 1);
     await Promise.all(

@@ -15,7 +15,7 @@ test.runIf(IS_DEEP)("the rules hold while the hub is killed and the channels fai
     expect(figures[label], label).toBeGreaterThan(0);
 });
 
-/** A conversation with two sent messages, of which the first has two parts. The tests below spoil it. */
+/** A conversation with two sent messages, of which the first has two parts. The tests below corrupt it. */
 function faultless() {
   const life: Life = { signal: "SIGKILL", endedMs: 10 };
   const call = { life, atMs: 1, respondedMs: 2 as number | undefined };

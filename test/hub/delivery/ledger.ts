@@ -33,9 +33,9 @@ export interface Entry {
   readonly direction: "in" | "out" | "group";
   /** The id in each response to its requests. */
   readonly ids: string[];
-  /** When it was first offered to the hub. */
+  /** The time at which it was first sent to the hub. */
   readonly startedMs: number;
-  /** When a hub first confirmed it. Messages that the hub polls have none. */
+  /** The time at which a hub first confirmed it. Messages that the hub polls have none. */
   confirmedMs?: number;
   /** The channel rejected it, or it was given too little time. */
   mayFail: boolean;
@@ -297,7 +297,7 @@ interface Latency {
   readonly what: string;
 }
 
-/** Rule 7: healthy conversations finish while the broken parts still fail. Their latency is reported, not judged. */
+/** Rule 7: healthy conversations finish while the broken parts still fail. Their latency is reported, not checked. */
 function checkIsolation(
   { conversations, healthyEndpoint, periods, repairedMs }: Recording,
   findings: Findings,

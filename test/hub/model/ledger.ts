@@ -11,7 +11,7 @@ interface Write {
   apply(texts: Map<string, string>): void;
 }
 
-/** In every ten writes, an answer grows and is completed, and older messages are edited and deleted. */
+/** In every ten writes, a streamed message grows and is completed, and older messages are edited and deleted. */
 export function writeOf(number: number): Write {
   const step = number % 10;
   const round = number - step;

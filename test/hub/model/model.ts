@@ -1,6 +1,6 @@
 import type { FileInfo, Message, MessagePatch, NewMessage } from "../../../hub/history/schema.ts";
 
-// What a history must contain, written without any code of the product: a list of versions for each person.
+// The expected contents of a history, as a list of versions for each person. It shares no code with the product.
 
 /** The product takes the time of an edit from its clock, so only the presence of `edited` is compared. */
 const EDITED = "some time";

@@ -141,7 +141,7 @@ export function nextEvent(next: Promise<IteratorResult<HistoryEvent>>): Promise<
   });
 }
 
-/** A client that builds its view from events alone. It reads only when told to, so it can be arbitrarily slow. */
+/** A client that builds its view from events alone. It reads only on demand, so it can be arbitrarily slow. */
 export class ModelFollower {
   readonly name: string;
   readonly #person: PersonModel;

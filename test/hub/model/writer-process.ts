@@ -22,7 +22,7 @@ async function flushForever(): Promise<never> {
   for (;;) {
     await engine.flush();
     writeSync(1, "flushed\n");
-    // A flush without changes resolves at once, and a loop of those would starve the writers.
+    // A flush without changes resolves immediately, and a loop of those would starve the writers.
     await once(writes, "acknowledged");
   }
 }

@@ -10,7 +10,7 @@ import { COMMAND, HubProcess, ServerProcess } from "../delivery/hub-process.ts";
 import { type Host, Network } from "./network.ts";
 
 export interface DeploymentOptions {
-  /** Gets the data and the log of each hub and member. */
+  /** The directory for the data and the log of each hub and member. */
   readonly directory: string;
   /** With 0, only the services start. `addHub` starts further hubs. */
   readonly hubs: number;

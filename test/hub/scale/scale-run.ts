@@ -22,7 +22,7 @@ export interface ScaleOptions extends LoadOptions {
 
 /** A fault of one process lasts longer than a hub's lease, and than the session of a broker. */
 const FAULT_MS = 10_000;
-/** A limit for what hangs. Gaps are reported, not judged. */
+/** This limit only detects hangs. Gaps are reported, not checked. */
 const RECOVERY_MAX_MS = 60_000;
 const UNCONFIRMED_MAX = 300;
 const TOPIC = "chaos";

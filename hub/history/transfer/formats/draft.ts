@@ -11,7 +11,7 @@ export interface Draft {
   readonly rank?: number | undefined;
 }
 
-/** What a parser yields: a message, a problem with the number of messages that it cost, or a note for the report. */
+/** A parser's output: a message, a problem with the number of skipped messages, or a note for the report. */
 export type Item = Draft | { where: string; cause: string; skipped: number } | { note: string };
 
 export type Fields = Record<string, unknown>;
@@ -73,7 +73,7 @@ export function contentIds(digest: Digest): Digest {
     const key = parseInt(hash.slice(0, 13), 16);
     const count = counts.get(key) ?? 0;
     calls += 1;
-    // To bound memory, later content is told apart by its position, which is also stable while a file grows.
+    // To bound memory, later content is distinguished by its position, which is also stable while a file grows.
     if (count === 0 && counts.size >= COUNTED_MAX) return `${hash}-at${calls}`;
     counts.set(key, count + 1);
     return count === 0 ? hash : `${hash}-${count}`;

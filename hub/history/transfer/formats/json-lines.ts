@@ -168,7 +168,7 @@ export class JsonLinesReader {
     for (const name of ["id", "conversation", "replyTo", "sender", "text"]) {
       if (typeof fields[name] === "number") fields[name] = String(fields[name]);
     }
-    // Without a time, equal lines of different files are different messages. The first line tells the files apart.
+    // Without a time, equal lines of different files are different messages. The first line identifies the file.
     const origin = (): unknown => readTime(written, Number) ?? (this.#first ??= this.#digest(fields));
     const id = fields["id"] ?? derivedId ?? `line-${this.#idOf(origin(), fields)}`;
     // Stored messages keep the order of their history, which need not be that of their times.

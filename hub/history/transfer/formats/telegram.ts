@@ -24,7 +24,7 @@ export function* readTelegram(
   const conversation = `telegram-${digest(kind, textOf(chat["id"] ?? chat["name"]))}`;
   const parts = [text ?? entities].flat();
   const reply = rest["reply_to_peer_id"] === undefined ? textOf(rest["reply_to_message_id"]) : undefined;
-  // A notice in parentheses takes the place of a file that was not exported.
+  // A notice in parentheses replaces a file that was not exported.
   const paths = ["photo", "file", "contact_vcard"]
     .flatMap((field) => textOf(rest[field]) ?? [])
     .filter((path) => !/^\(.*\)$/.test(path));

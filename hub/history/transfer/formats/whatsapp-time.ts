@@ -41,7 +41,7 @@ export function parseStamp(text: string): Stamp | undefined {
   return { date: [a, b, c], seconds, style: mark + end, timeFirst: !dateFirst };
 }
 
-/** Words such as "at" and "o'clock", which say nothing about the half of the day. */
+/** Words such as "at" and "o'clock", which do not indicate the half of the day. */
 const FILLER = /(?<=^|\s)(?:at|à|às|a las?|alle|um|om|klo?|uhr|h|hs|г|ч|р|в|น)\.?,?(?=\s|$)/giu;
 const wordOf = (text: string): string =>
   text
@@ -134,7 +134,7 @@ export class Calendar {
     evidence.last = stamp.date;
   }
 
-  /** Says why the observed dates cannot be read without a guess, if that is so. */
+  /** Returns the reason why the observed dates are ambiguous, if they are. */
   doubt(): string | undefined {
     for (const { proofs, ambiguous, yearFirst, drift } of this.#styles.values()) {
       const open = (drift > 0 ? yearFirst : undefined) ?? (proofs.size === 1 ? undefined : ambiguous);

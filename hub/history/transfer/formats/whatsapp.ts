@@ -61,7 +61,7 @@ const ATTACHED =
   /<[^<>:\n]{1,30}: ?([^<>\n]{1,255}\.\w{1,8})>|^\p{Cf}*([^\n/]{1,255}\.\w{1,8}) \([^()\n]{1,30}\)\s*?(?:\n|$)/u;
 const OMITTED = /^(?:\u200e|<[^<>\n]{1,40}>\s*?(?:\n|$))/;
 
-/** What identifies a message in every export of its chat, with or without media and seconds. */
+/** Returns the fields that identify a message in every export of its chat, with or without media and seconds. */
 export function identityOf({ sender, text }: Block, wallClock: number): unknown[] {
   const media = sender !== undefined && (OMITTED.test(text) || ATTACHED.test(text));
   const plain = (words = ""): string =>
