@@ -52,7 +52,7 @@ test("JSON, bytes and errors arrive as they were, over one connection", async ()
   expect(sockets).toHaveLength(1);
 });
 
-test("a process without the key gets no work done", async () => {
+test("rejects a process without the shared key", async () => {
   const serve = vi.fn(never);
   const { call, local, url } = await connected(serve, createSecretKey(randomBytes(32)));
   expect(isUnreachable(await failureOf(call("echo")))).toBe(true);

@@ -26,7 +26,7 @@ test("loads one connector, a list and CommonJS, after the built-in ones", async 
   expect(loaded.map(({ name }) => name)).toEqual([...BUILT_IN.map(({ name }) => name), "viber", "a", "b", "c"]);
 });
 
-test.each([join(folder, "missing.js"), folder])("names a path that is no file", async (path) => {
+test.each([join(folder, "missing.js"), folder])("reports a path that is not a file", async (path) => {
   await expect(loadConnectors([path])).rejects.toThrow(`${path}: the file does not exist`);
 });
 

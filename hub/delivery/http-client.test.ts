@@ -96,7 +96,7 @@ describe("requests", () => {
 });
 
 describe("failures", () => {
-  it("follows no redirect, and says so", async () => {
+  it("reports a redirect instead of following it", async () => {
     const target = await serve();
     const { url } = await serve((response) => response.writeHead(302, { location: target.url }).end("moved"));
     await expect(clientOf().request(get(url), {})).rejects.toThrow("302, but the hub follows no redirects");

@@ -46,7 +46,7 @@ test.each<[string, unknown, string]>([
   ],
   ["a file without id and URL", { files: [{ name: "a" }] }, "message.files[0] needs either an id or a url"],
   ["too many members", { text: "a", copyTo: Array.from({ length: 101 }, (_, at) => `p${at}`) }, "message.copyTo must"],
-])("a message with %s is rejected with the place and the cause", (_, message, expected) => {
+])("a message with %s is rejected with the field and the cause", (_, message, expected) => {
   expect(rejection(() => checkedMessages([message]))).toContain(expected);
 });
 

@@ -204,7 +204,7 @@ describe("Vercel's AI SDK", () => {
     ]);
   });
 
-  test("a page that reloads in the middle of an answer gets the text so far, then the rest", async () => {
+  test("a page that reloads in the middle of a response receives the text so far, then the rest", async () => {
     const { show } = await example<{ show: (...args: unknown[]) => Promise<void> }>("history.follow");
     function openPage() {
       const closing = new AbortController();
@@ -235,7 +235,7 @@ describe("Vercel's AI SDK", () => {
     for (const frame of after.frames) expect(frame).toMatch(/,Tromsø is (far (north\.)?)? \(\w+\)$/);
   });
 
-  test("an answer that fails keeps its text and is marked as interrupted", async () => {
+  test("a response that fails keeps its text and is marked as interrupted", async () => {
     const logged = vi.spyOn(console, "error").mockImplementation(() => undefined);
     onTestFinished(() => logged.mockRestore());
     const model = modelOf([START, delta("It "), { type: "error", error: new Error("overloaded") }]);

@@ -40,7 +40,7 @@ function file(name: string, content: string): string {
   return join(hub.dataDir, name);
 }
 
-test("tail without a person prints everybody's messages, each on one line and as plain text", async () => {
+test("tail without a person prints everyone's messages, each on one line and as plain text", async () => {
   const stop = new AbortController();
   let out = "";
   const tailing = call(["tail"], { interrupted: stop.signal, onOut: (text) => (out += text) });

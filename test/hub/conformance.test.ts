@@ -25,7 +25,7 @@ describe.each(Object.entries(WAYS))("%s", (_, open) => {
   beforeAll(async () => void (history = parts.use(await open(parts))));
   afterAll(() => parts.disposeAsync());
 
-  test("a message comes back as it was given", async () => {
+  test("a message is returned as it was stored", async () => {
     const fields = {
       ...{ id: "m", conversation: "a+b &c=d", role: "user", sender: "Zoë", text: "a\u0000b\u2028 😀 <b>\r\n" },
       content: JSON.parse('{"__proto__": [1e21, 0.1, null], "id": "122097329108006499"}'),
@@ -48,7 +48,7 @@ describe.each(Object.entries(WAYS))("%s", (_, open) => {
     });
   });
 
-  test.each([".", "..", "-", "a/b", "100%", "?#&+ ", "Zoë 😀", "é".repeat(128)])("%s is a name", async (name) => {
+  test.each([".", "..", "-", "a/b", "100%", "?#&+ ", "Zoë 😀", "é".repeat(128)])("%s is a valid name", async (name) => {
     await history.append(name, [{ id: name, text: "a" }, { conversation: name, text: "b" }, { text: "c" }]);
     expect(await history.update(name, name, { text: "A" })).toMatchObject({ person: name, id: name });
     await history.delete(name, name);
@@ -58,7 +58,7 @@ describe.each(Object.entries(WAYS))("%s", (_, open) => {
     expect(await history.list(name)).toEqual({ items: [], changed: 0 });
   });
 
-  test("lists have pages", async () => {
+  test("lists are paginated", async () => {
     const roles = ["user", "assistant", "tool"];
     await history.append(
       "pages",

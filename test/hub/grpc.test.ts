@@ -90,7 +90,7 @@ describe("history", () => {
     expect((await client.call("Erase", { person: "retry" }, headers)).metadata["warning"]).toContain("was ignored");
   });
 
-  test("Update tells 0, an empty string and a removal from an absent field", async () => {
+  test("Update distinguishes 0, an empty string and a removal from an absent field", async () => {
     const item = { person: "edit", id: "m" };
     await client.ok("Append", { ...item, status: "open", metadata: struct({ a: 1 }) });
     await client.ok("Update", { ...item, delta: "ab", offset: 0 });
@@ -304,7 +304,7 @@ describe("Follow", () => {
 });
 
 describe("errors", () => {
-  test("every method needs a token, and one of a person opens nothing else", async () => {
+  test("every method requires a token, and a person's token grants access to nothing else", async () => {
     const { token } = await client.ok("CreateToken", { person: "ann", verbs: ["read", "write", "delete"] });
     for (const method of HUB_METHODS) {
       // The response comes before the client has sent its request.

@@ -56,7 +56,7 @@ async function fileOf(person: string, bytes: number) {
   return `/v1/people/${person}/files/${((await response.json()) as { id: string }).id}`;
 }
 
-test("the OpenAPI document is valid, and every route responds as it says", async () => {
+test("the OpenAPI document is valid, and every route responds as documented", async () => {
   const document = (await (await fetch(`${hub.url}/openapi.json`)).json()) as Record<string, unknown>;
   expect(await new Validator().validate(structuredClone(document))).toEqual({ valid: true });
   const ajv = new Ajv2020({ strict: false, formats: { binary: true, int64: true } }).addSchema(document, "api");

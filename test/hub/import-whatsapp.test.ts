@@ -103,7 +103,7 @@ test("applies the time zone across clock changes", async () => {
   ]);
 });
 
-test("tells notices and typed dates from messages", async () => {
+test("distinguishes notices and typed dates from messages", async () => {
   const ann = person();
   await ann.import(
     chat(

@@ -182,7 +182,7 @@ describe("JSON Lines", () => {
     expect(await ann.import(reordered)).toMatchObject({ added: 0, known: 3 });
   });
 
-  test("a bad message costs only itself", async () => {
+  test("an invalid message is skipped without affecting the others", async () => {
     const ann = person();
     const bad = [
       { text: "x".repeat(5_000_000) },

@@ -68,7 +68,7 @@ describe.runIf(IS_DEEP && hasKafka())("a broker with TLS, SASL and ACLs", () => 
     }
   });
 
-  test("each mistake is named with its next step, and without the password", async () => {
+  test("each misconfiguration is reported with its next step, and without the password", async () => {
     const mistakes = [
       [at.saslTls, signIn("plain", "admin"), "--kafka-tls"],
       [at.plain, "--kafka-tls", "Use a listener with TLS"],

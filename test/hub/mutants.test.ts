@@ -16,7 +16,7 @@ const VITEST = [
   "--bail=1",
 ];
 
-test("every mutant names a place and a test that exist", () => {
+test("every mutant refers to source text and a test that exist", () => {
   const stale = MUTANTS.filter(
     ({ file, find, foundBy: [testFile, name] }) =>
       textOf(file).split(find).length !== 2 || !textOf(`test/hub/${testFile}`).includes(name),

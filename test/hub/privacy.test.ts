@@ -19,7 +19,7 @@ import { MockService } from "./channels/webhook-mock.ts";
 import { MockWhatsApp } from "./channels/whatsapp-mock.ts";
 import { type Fields, send } from "./secured-hub.ts";
 
-// Rule 6: names, addresses, content and secrets are never stored, logged or traced in plain text.
+// Names, addresses, content and secrets are never stored, logged or traced in plain text.
 
 const unique = (label: string) => `${label}${randomBytes(9).toString("hex")}`;
 const SECRETS = {

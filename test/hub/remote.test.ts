@@ -68,7 +68,7 @@ test("after a lost response, other writes have an unknown outcome", async () => 
   await expect(losing(() => remote.erase("unknown"))).rejects.toMatchObject(unknown);
 });
 
-test("a busy hub is asked again until the time limit, and an upload keeps its content meanwhile", async () => {
+test("a request to a busy hub is retried until the time limit, and an upload keeps its content meanwhile", async () => {
   const busy = new ConcordError("CONCORD_TOO_MANY_REQUESTS", "Busy", { details: { retryAfterSeconds: 0 } });
   const admit = vi.spyOn(hub.access, "admit").mockRejectedValueOnce(busy).mockRejectedValueOnce(busy);
   onTestFinished(() => admit.mockRestore());
@@ -133,7 +133,7 @@ test("names survive a proxy that rewrites paths and adds a prefix", async () => 
   }
 });
 
-test("a wrong address fails at once, and is never taken for an empty history", async () => {
+test("a wrong address fails immediately, and is never mistaken for an empty history", async () => {
   await expect(connect({ url: `${hub.url}/v1` }).get("ann", "m")).rejects.toThrow("There is no route");
   const page = await foreignServer((_, response) => response.end("<html>"));
   await expect(connect({ url: page }).erase("ann")).rejects.toThrow("not as a hub");

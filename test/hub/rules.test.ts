@@ -41,7 +41,7 @@ async function otherWork(rig: Rig): Promise<void> {
   for (const each of numbers(10)) await rig.store.put("other", String(each));
 }
 
-describe("rule 2: a repeated request makes one message", () => {
+describe("a repeated request makes one message", () => {
   const byId = (engine: Engine, text = "Hello") => engine.append("ann", [{ id: "m1", text, content: { a: 1, b: 2 } }]);
   const byKey = (engine: Engine, text = "Hello") =>
     engine.append("ann", [{ text: "First" }, { text }], { idempotencyKey: "k1" });
@@ -148,7 +148,7 @@ describe("rule 2: a repeated request makes one message", () => {
   });
 });
 
-describe("rule 3: order is kept", () => {
+describe("order is kept", () => {
   test("followers and members get concurrent changes in the order of the group", async () => {
     await using rig = await Rig.open({ partitions: 4 });
     const people = ["group", "ann", "bob"];
@@ -216,7 +216,7 @@ describe("rule 3: order is kept", () => {
   });
 });
 
-describe("rule 3: a read sees every acknowledged write", () => {
+describe("a read sees every acknowledged write", () => {
   test("while flushes replace the files", async () => {
     await using rig = await Rig.open();
     const { engine } = rig;
@@ -356,7 +356,7 @@ describe("rule 3: a read sees every acknowledged write", () => {
   });
 });
 
-describe("rule 5: one person never reaches another's data", () => {
+describe("one person never reaches another's data", () => {
   test("with SQL, even if both histories have the same numbers", async () => {
     await using rig = await Rig.open();
     for (const person of ["ann", "bob"]) await rig.engine.append(person, [{ id: "m1", text: `${person}'s` }]);
@@ -394,7 +394,7 @@ describe("rule 5: one person never reaches another's data", () => {
   });
 });
 
-describe("rule 6: content is never stored or logged in plain text", () => {
+describe("content is never stored or logged in plain text", () => {
   test("in the store, the journal, the files, the attachments or the log", async () => {
     using directory = mkdtempDisposableSync(join(tmpdir(), "concord-rules-"));
     const log: unknown[] = [];

@@ -139,7 +139,7 @@ describe("accounts", () => {
     expect((await hub.accounts()).require("bot").settings).toMatchObject({ token: TOKEN });
   });
 
-  it("rejects a row that was moved to another name", async () => {
+  it("rejects an entry that was moved to another name", async () => {
     const hub = registriesIn(store);
     await hub.accounts();
     const { key, value } = (await hub.rows()).at(-1) ?? expect.unreachable();

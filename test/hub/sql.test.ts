@@ -80,7 +80,7 @@ function randomSelect(random: Prng, table: string, depth: number): string {
   ]);
 }
 
-test("rule 5: no SQL reaches another person's data, a file, the network or the environment", async () => {
+test("no SQL reaches another person's data, a file, the network or the environment", async () => {
   vi.stubEnv("HUB_TEST_SECRET", SECRET);
   const dataDir = dataDirectory();
   const logged: unknown[] = [];
@@ -140,7 +140,7 @@ test("rule 5: no SQL reaches another person's data, a file, the network or the e
   expect(JSON.stringify(logged)).not.toMatch(/select|for ann|only-for-bob/);
 });
 
-test("any text and long ids come back unchanged, and an erasure empties the table (pitfalls 10 and 14)", async () => {
+test("any text and long ids come back unchanged, and an erasure empties the table", async () => {
   const history = await openEngine({ memory: true });
   onTestFinished(() => history.close());
   const id = "122097329108006499";

@@ -70,7 +70,7 @@ async function twoFiles(options: OpenOptions = {}) {
 }
 
 describe("files", () => {
-  test("a person is flushed after the quiet time, and the journal is then trimmed", async () => {
+  test("a person is flushed after the idle time, and the journal is then trimmed", async () => {
     await using store = await Concord.open({ memory: true });
     const engine = await open({ store, flushAfterMs: 20 });
     await add(engine, "a");
@@ -325,7 +325,7 @@ describe("erasure", () => {
     expect(await names()).toEqual(["erased", "erased.0a1b2c3d.partial"]);
   });
 
-  test("if the files cannot be removed, the caller is told, and they are removed at the next start", async () => {
+  test("if the files cannot be removed, the caller gets an error, and they are removed at the next start", async () => {
     await twoFiles();
     const remove = () => Promise.reject(locationError("Cannot remove", "the disk is read-only"));
     const first = await open({

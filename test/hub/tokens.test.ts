@@ -50,7 +50,7 @@ test("a person's token that is changed, unsigned, signed by another key or expir
   expect(await read(token)).toBe(INVALID);
 });
 
-test("a provider's token opens the history in its subject, for reading unless it has verbs", async () => {
+test("a provider's token grants access to the history in its subject, read-only unless it has verbs", async () => {
   const token = await provider.sign({ sub: "ann", aud: ["other", "people"] });
   const append = (bearer: string) => hub.call(bearer, "POST /v1/people/ann/messages", { text: "hi" });
   expect(await read(token)).toBe(200);

@@ -58,7 +58,7 @@ test.each<[string, number, (size: number) => Omit<Draft, "address">]>([
   ["messenger", 25 * MB, (size) => ({ files: [link("a.zip", size)] })],
   ["instagram", 1000, (size) => ({ text: "é".repeat(400) + letters(size - 800) })],
   ["instagram", 25 * MB, (size) => ({ files: [link("a.mov", size)] })],
-])("%s accepts up to its limit of %d, and names it beyond", (name, limit, draftOf) => {
+])("%s accepts up to its limit of %d, and reports the limit when it is exceeded", (name, limit, draftOf) => {
   const validate = (size: number) => () => CONNECTORS[name]!.validate!({ address, ...draftOf(size) }, account);
   expect(validate(limit)).not.toThrow();
   expect(validate(limit + 1)).toThrow(`at most ${limit}.`);
@@ -195,7 +195,7 @@ const MEANINGS = {
   },
 };
 
-test.each(Object.entries(MEANINGS))("%s sorts its error codes", (name, meanings) => {
+test.each(Object.entries(MEANINGS))("%s classifies its error codes", (name, meanings) => {
   for (const [meaning, codes] of Object.entries(meanings))
     for (const [code, subcode] of codes.map((each) => [each].flat())) {
       const { result } = run(CONNECTORS[name]!.send(outgoing({ text: "a" }), account), error(code, subcode));
@@ -247,7 +247,7 @@ describe.each(Object.entries(CONNECTORS))("%s", (_, connector) => {
   });
 });
 
-test("the check leaves a subscription alone, and reports one that it cannot make", () => {
+test("the check leaves a subscription alone, and reports one that it cannot create", () => {
   const business = { ...account, settings: { ...account.settings, businessAccountId: "2" } };
   const listed = { json: { data: [{ whatsapp_business_api_data: { id: "9" } }] } };
   const { requests } = run(whatsapp.check!(business), listed, { json: { id: "9" } });

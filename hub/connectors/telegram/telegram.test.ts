@@ -122,7 +122,7 @@ describe("sending", () => {
     expect(send({ text: "a", original }).requests[0]?.json).toMatchObject({ direct_messages_topic_id: 5 });
   });
 
-  test("groups and channels have a slower pace", () => {
+  test("groups and channels have a lower send rate", () => {
     const paceOf = (address: string) => telegram.limitsFor?.(outgoing({ address })).perSecondInConversation;
     expect(["4711", "-4", "@news"].map(paceOf)).toEqual([undefined, 1 / 3, 1 / 3]);
   });
@@ -161,7 +161,7 @@ describe("receiving", () => {
     expect(eventOf(fields)).toMatchObject({ sender: "-1003", senderName: "News" });
   });
 
-  test("a custom reaction is not taken for a removal", () => {
+  test("a custom reaction is not mistaken for a removal", () => {
     const event = eventOf({ new_reaction: [{ type: "custom_emoji", custom_emoji_id: "1" }] }, "message_reaction");
     expect(event).toMatchObject({ reaction: undefined, replyTo: "17", native: { update_id: 1 } });
   });
@@ -173,7 +173,7 @@ describe("receiving", () => {
     });
   });
 
-  test("a poll confirms the highest update, and keeps its place if there is none", () => {
+  test("a poll confirms the highest update, and keeps its offset if there is none", () => {
     expect(run(telegram.poll?.(bot, "3"), ok([{ update_id: 8 }, { update_id: 7 }, {}])).result).toMatchObject({
       after: "9",
     });

@@ -16,7 +16,7 @@ test.each([
   ["a file that was given up", "1-10-10.lost 11-20-20", "1-10-10.lost 11-20-20", ""],
   ["a file that was given up and then restored", "1-10-10.lost 1-10-10", "1-10-10", ""],
   ["other files", "1-10-10 1-10-11.0a1b2c3d.partial notes", "1-10-10", ""],
-])("the names alone say which files count: %s", (_, names, files, leftovers) => {
+])("file names alone determine which files are live: %s", (_, names, files, leftovers) => {
   const resolved = resolveFiles(named(names));
   expect(resolved.files.map(({ name }) => name)).toEqual(named(files));
   expect(resolved.leftovers.map(({ name }) => name)).toEqual(named(leftovers));

@@ -6,7 +6,7 @@ afterEach(() => void vi.useRealTimers());
 
 const UNAVAILABLE = { code: "CONCORD_UNHEALTHY", retryable: true };
 
-test("after a read falls silent, others fail at once until a probe succeeds", async () => {
+test("after a read hangs, other reads fail immediately until a probe succeeds", async () => {
   const watchdog = new Watchdog("s3://bucket/");
   const silent = vi.fn(() => new Promise(() => undefined));
   const first = expect(watchdog.watch(silent)).rejects.toMatchObject(UNAVAILABLE);

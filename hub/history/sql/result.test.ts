@@ -56,7 +56,7 @@ describe("JSON results", () => {
     expect((await json(`select ${expression} as value`)).rows).toEqual([{ value }]);
   });
 
-  test("no column is lost to its name", async () => {
+  test("keeps every column, whatever its name", async () => {
     const { rows } = await json(`select 1 as a, 2 as a, 3 as a_1, {'__proto__': 4} as __proto__, 5 as constructor`);
     expect(JSON.stringify(rows)).toBe('[{"a":1,"a_2":2,"a_1":3,"__proto__":{"__proto__":4},"constructor":5}]');
   });

@@ -51,7 +51,7 @@ async function singleMember(): Promise<{ url: string; admin: AdminClient } & Asy
   };
 }
 
-test("a role, a user and a token are made, checked and revoked, and the audit log tells of it", async () => {
+test("creates, checks and revokes a role, a user and a token, and shows the changes in the audit log", async () => {
   const { access } = cluster.admin;
   const page = await (await openProfile()).tab(cluster.url, "#/access/roles");
   const [dialog, main] = [page.getByRole("dialog"), page.getByRole("main")];
@@ -155,7 +155,7 @@ test("a role, a user and a token are made, checked and revoked, and the audit lo
   expect(await access.tenant("team")).toMatchObject({ prefix: "team/", limits: { keys: 5, bytes: 0 } });
 });
 
-test("an administrator gets no buttons for users, roles and tokens that have more rights", async () => {
+test("hides the buttons for users, roles and tokens that have more permissions than the administrator", async () => {
   const reading = (keyText: string) => [{ verbs: ["read" as const], keyText, prefix: true }];
   await cluster.addUser("warden", { capabilities: ["access"], permissions: reading("yard/") });
   await cluster.addUser("lesser", { permissions: reading("yard/shed/") });
@@ -187,7 +187,7 @@ test("an administrator gets no buttons for users, roles and tokens that have mor
   await sees(row("lesser"), "has permissions that you lack");
 });
 
-test("the administrator of a tenant stays inside it, and a plain user changes its password", async () => {
+test("confines a tenant's administrator to the tenant, and lets a regular user change their password", async () => {
   const { access } = cluster.admin;
   await access.putTenant("shop", { prefix: "shop/", limits: { keys: 1 } });
   await cluster.client.put("shop/a", "1");
@@ -221,7 +221,7 @@ test("the administrator of a tenant stays inside it, and a plain user changes it
   expect(await ann.access.ownTokens.list()).toHaveLength(1);
 });
 
-test("11. signing in with a password and with a token, in two tabs and two clusters, and losing a permission", async () => {
+test("signs in with a password or a token across two tabs and two clusters, and reacts to a lost permission", async () => {
   const { access } = cluster.admin;
   await cluster.addUser("mara", { capabilities: ["access"] });
   const { token, id } = await access.tokens.create({ user: "mara" });

@@ -8,7 +8,7 @@ const openProfile = useBrowser();
 /** `CONCORD_SCENES=keys,locks` limits the check to those scenes. */
 const expected = process.env["CONCORD_SCENES"]?.split(",");
 
-test("16. axe finds nothing on any page, in both themes, at 390 and 1440 px, and none scrolls sideways", async () => {
+test("every page passes axe in both themes at 390 and 1440 px, without horizontal scrolling", async () => {
   const scenes = (await allScenes()).filter(({ name }) => expected?.includes(name) ?? true);
   const found: string[] = [];
   const views = new Set<string>();

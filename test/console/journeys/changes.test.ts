@@ -6,7 +6,7 @@ import { sees, useBrowser } from "../support/journey.ts";
 const openProfile = useBrowser();
 const PER_TXN = 500;
 
-test("9. of 100,000 changes none is missing and few are elements; pause and search", async () => {
+test("counts 100,000 changes while rendering only a few rows, and supports pause and search", async () => {
   await using cluster = await ConsoleCluster.start();
   const { client } = cluster;
   const page = await (await openProfile()).tab(cluster.url, "#/changes?prefix=load/");

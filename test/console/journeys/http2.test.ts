@@ -4,7 +4,7 @@ import { serverTls } from "../../support/server-tls.ts";
 import { launchBrowser } from "../support/browser.ts";
 import { sees } from "../support/journey.ts";
 
-test("with TLS the console loads over HTTP/2, and its WebSocket still connects", async () => {
+test("loads over HTTP/2 with TLS, and still connects its WebSocket", async () => {
   const { tls } = await serverTls();
   const server = await startTestServer({ tls, clientCertAuth: false, clusterUid: "" });
   onTestFinished(() => server.close());

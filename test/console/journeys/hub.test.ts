@@ -63,7 +63,7 @@ test("hub: a new user signs in behind a path prefix, chats with the keyboard, an
   expect(urls.filter((each) => each.includes(hub.root) || !each.startsWith(`${url}/`))).toEqual([]);
 });
 
-test("hub: without auth there is no sign-in, and a conversation follows every kind of change", async () => {
+test("hub: needs no sign-in without auth, and updates a conversation on every kind of change", async () => {
   await using hub = await securedHub({ auth: "off" });
   const messages = Array.from({ length: 60 }, (_, at) => ({ id: `m${at}`, text: `Number ${at}.` }));
   await hub.call(undefined, "POST /v1/people/ann/messages", { messages });
@@ -93,7 +93,7 @@ test("hub: without auth there is no sign-in, and a conversation follows every ki
   await sees(log(page), /^This conversation has no messages\.$/);
 });
 
-test("hub: text from people stays text, files are only downloaded, and nothing remote is loaded", async () => {
+test("hub: renders untrusted text as text, only downloads files, and loads nothing remote", async () => {
   await using hub = await hubWithService();
   const html = `<img src=x onerror=alert(1)>`;
   const from = `../?#%${html}${"W".repeat(150)}`;
@@ -123,7 +123,7 @@ test("hub: text from people stays text, files are only downloaded, and nothing r
   expect([...hosts]).toEqual([hub.url]);
 });
 
-test("hub: a lost connection, a lost response, missing permissions and a revoked token", async () => {
+test("hub: handles a lost connection, a lost response, missing permissions and a revoked token", async () => {
   await using hub = await securedHub();
   const token = await hub.user("agent", "read hub/person/sandbox:ann", "write hub/account/sandbox");
   const proxy = proxyBelow("", hub);

@@ -44,7 +44,7 @@ async function press(page: Page, name: string): Promise<void> {
   await page.keyboard.press("Enter");
 }
 
-test("the first key appears by itself", async () => {
+test("shows the first key without a reload", async () => {
   const page = await open("#/keys");
   await sees(page.getByRole("region", { name: "Top level" }), "No keys yet");
   await mara.put("config/first", "hello");
@@ -52,7 +52,7 @@ test("the first key appears by itself", async () => {
   await sees(page.getByRole("table"), "config/");
 });
 
-test("5. edit, reload, review and save; somebody else saved first", async () => {
+test("keeps an edit across a reload, and merges it when someone else saved first", async () => {
   const key = "config/checkout/limits.json";
   const json = (hold: number, items: number): string =>
     `\ufeff{\r\n  "hold": ${hold},\r\n  "id": 12345678901234567890,\r\n  "items": ${items}\r\n}`;
@@ -94,7 +94,7 @@ test("5. edit, reload, review and save; somebody else saved first", async () => 
   expect(await textAt(key)).toBe("later");
 });
 
-test("my change to a one-line JSON flag keeps the kill switch that someone else set meanwhile", async () => {
+test("merges an edit to a one-line JSON flag without undoing a concurrent change to another field", async () => {
   const key = "flags/dark-mode";
   await mara.put(key, '{"enabled":true,"rollout":25,"id":12345678901234567890,"price":1.10}');
   const page = await open(`#/keys/${key}`);
@@ -127,7 +127,7 @@ test("my change to a one-line JSON flag keeps the kill switch that someone else 
   await page.getByRole("heading", { name: "Nothing has changed" }).waitFor();
 });
 
-test("6. history, restore of a deleted key, a binary value and a long one", async () => {
+test("shows the history, restores a deleted key, and edits binary and large values", async () => {
   const key = "flags/search";
   await mara.put(key, '{"share":10}');
   const { revision } = await mara.put(key, '{"share":25}');
@@ -167,7 +167,7 @@ test("6. history, restore of a deleted key, a binary value and a long one", asyn
   expect((await downloaded(page, "Download")).equals(buffer)).toBe(true);
 });
 
-test("7. export and delete a folder; refused after a key in it changed; undo", async () => {
+test("exports a folder, rejects its deletion after a concurrent change, then deletes and restores it", async () => {
   const prefix = "config/old/";
   const binary = Buffer.concat([Buffer.from(prefix), Uint8Array.of(0xff)]);
   await mara.txn({ then: [op.put(`${prefix}a`, "secret"), op.put(binary, Uint8Array.of(0xfe))] });
@@ -199,7 +199,7 @@ test("7. export and delete a folder; refused after a key in it changed; undo", a
   expect(await mara.count({ prefix })).toBe(3);
 });
 
-test("create a key that expires, export it, delete it, and import the export with the command line", async () => {
+test("creates, exports and deletes a key with a TTL, and the command line imports the export", async () => {
   const key = "flags/sale/banner";
   const page = await open("#/keys/flags/", "mara");
   await page.getByRole("link", { name: "New key" }).click();
@@ -226,7 +226,7 @@ test("create a key that expires, export it, delete it, and import the export wit
   expect(await textAt(key)).toBe("on");
 });
 
-test("import a file: a mistake is named with its line, and nothing is written before the review", async () => {
+test("reports an import error with its line, and writes nothing before the review", async () => {
   await mara.txn({ then: [op.put("config/shop/same", "1"), op.put("config/shop/port", "80")] });
   const page = await open("#/keys/config/shop/", "mara");
   const choose = async (text: string) => {
@@ -243,7 +243,7 @@ test("import a file: a mistake is named with its line, and nothing is written be
   expect([await textAt("config/shop/port"), await textAt("config/shop/db/pin")]).toEqual(["8080", "007"]);
 });
 
-test("8. the answer to a save is lost: unknown, then saved, and applied once", async () => {
+test("retries a save whose response was lost, and applies it once", async () => {
   const key = "config/mode";
   await mara.put(key, "slow");
   const proxy = await FaultProxy.open(() => Number(new URL(cluster.url).port));
@@ -269,7 +269,7 @@ test("8. the answer to a save is lost: unknown, then saved, and applied once", a
   }
 });
 
-test("15. with the keyboard alone: edit with a clash, and delete a folder that has changed", async () => {
+test("resolves an edit conflict and deletes a changed folder using only the keyboard", async () => {
   await mara.put("config/board/colour", "red");
   const page = await open("#/keys/config/", "mara");
   const { keyboard } = page;
@@ -304,7 +304,7 @@ test("15. with the keyboard alone: edit with a clash, and delete a folder that h
   expect(await mara.count({ prefix: "config/board/" })).toBe(0);
 });
 
-test("4. one of 100,000 keys by tree, by prefix and by part of its name", async () => {
+test("finds one of 100,000 keys by tree, by prefix and by substring", async () => {
   const order = (n: number): string => `orders/${String(n).padStart(6, "0")}`;
   await Promise.all(
     Array.from({ length: 4 }, async (_, writer) => {

@@ -7,7 +7,7 @@ import { goTo, signIn, WAIT_MS } from "../support/tabs.ts";
 
 const openProfile = useBrowser();
 
-test("10. a lock shows its holder, its queue and why it is held; after a revoke the next one holds it", async () => {
+test("shows a lock's holder, queue and lease, and passes the lock on when the lease is revoked", async () => {
   await using cluster = await ConsoleCluster.start({ auth: true });
   const jobs = { verbs: ["read" as const, "write" as const, "delete" as const], keyText: "jobs/", prefix: true };
   await cluster.addUser("report", { permissions: [jobs] });

@@ -10,7 +10,7 @@ const KEY = "flags/dark-mode";
 const PAGE = '<!doctype html><output></output><script type="module" src="page.js"></script>';
 const openProfile = useBrowser();
 
-test("the page of docs/develop/browsers.md watches a key from another origin with auth on, and resumes", async () => {
+test("the example in docs/develop/browsers.md watches a key from another origin with auth on, and resumes", async () => {
   const files = new Map([["/", PAGE]]);
   const serve = () =>
     listening(

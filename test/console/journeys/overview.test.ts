@@ -24,7 +24,7 @@ async function greeted(page: Page): Promise<void> {
   await goTo(page, "#/overview?view=start");
 }
 
-test("1. and 15. The first minutes, with the keyboard alone: the command of the page writes a key, which appears", async () => {
+test("guides through the first steps by keyboard, and shows the key that the copied command writes", async () => {
   await using cluster = await ConsoleCluster.start();
   const page = await (await openProfile({ permissions: ["clipboard-read", "clipboard-write"] })).tab(cluster.url);
   await greeted(page);
@@ -69,7 +69,7 @@ test("1. and 15. The first minutes, with the keyboard alone: the command of the 
   await sees(region(page, "History retention"), /History older than|Automatic compaction is off/);
 });
 
-test("2. and 3. A member stops and comes back; then the majority is lost, and at last the member of the page", async () => {
+test("reports a member's restart, the loss of the majority, and the loss of the page's own member", async () => {
   await using cluster = await ConsoleCluster.start({ auth: true, elections: true });
   const { servers } = cluster.members;
   await cluster.client.put("flags/dark-mode", "on");
@@ -121,7 +121,7 @@ test("2. and 3. A member stops and comes back; then the majority is lost, and at
   await sees(phone.getByRole("main"), /Overview\s+As of \d\d:\d\d:\d\d/);
 });
 
-test("An operator compares settings, takes a backup, moves the leadership and removes a member", async () => {
+test("compares settings, reports a backup, transfers leadership and removes a member", async () => {
   await using cluster = await ConsoleCluster.start();
   const page = await (await openProfile()).tab(cluster.url, "#/settings?find=election");
   await sees(page.getByRole("row", { name: /^election-timeout/ }), /20000 ms\s+flag\s+the same/);

@@ -19,7 +19,7 @@ afterAll(() => cluster[Symbol.asyncDispose]());
 
 const main = (page: Page) => page.getByRole("main");
 
-test("behind a proxy that asks for its own password by basic authentication", async () => {
+test("works behind a proxy that uses basic authentication", async () => {
   await using guarded = await ConsoleCluster.start({ auth: true, names: ["a"] });
   await guarded.client.put("greeting", "hello");
   const port = await listening(proxyBelow("", guarded, `Basic ${btoa("gate:secret")}`));
@@ -34,7 +34,7 @@ test("behind a proxy that asks for its own password by basic authentication", as
   expect(challenges.join()).not.toContain("Bearer");
 });
 
-test("13. behind a proxy with a path prefix, and through concord console", async () => {
+test("works behind a proxy with a path prefix, and through concord console", async () => {
   const proxied = `http://127.0.0.1:${await listening(proxyBelow("/tools/kv", cluster))}/tools/kv`;
   const endpoints = cluster.members.urls.join();
   const { base } = await runningConsole((options) => runCommand(["console", "--no-open"], { ...options, endpoints }));
@@ -54,7 +54,7 @@ test("13. behind a proxy with a path prefix, and through concord console", async
   }
 });
 
-test("a member that knows neither users nor the console, as release 0.1.0, still has an overview", async () => {
+test("shows the overview for a member without users or console support, such as release 0.1.0", async () => {
   const profile = await openProfile();
   const about = { name: "old", label: "", version: "", features: [], links: [] };
   await profile.context.route("**/about.json", (route) => route.fulfill({ json: about }));
@@ -62,7 +62,7 @@ test("a member that knows neither users nor the console, as release 0.1.0, still
   await sees(main(await profile.tab(cluster.url)), WELL);
 });
 
-test("14. a page of another site can neither frame, read nor write, and markup stays text", async () => {
+test("prevents other sites from framing, reading or writing, and renders markup as text", async () => {
   await cluster.client.put("secret", "hidden");
   const profile = await openProfile();
   const page = await profile.context.newPage();
@@ -116,7 +116,7 @@ test("14. a page of another site can neither frame, read nor write, and markup s
   }
 });
 
-test("12. a viewer sees no button that would be refused, and no value without permission", async () => {
+test("hides the buttons and values for which a read-only user lacks permission", async () => {
   await using guarded = await ConsoleCluster.start({ auth: true });
   await guarded.addUser("viewer", { permissions: [{ verbs: ["read"], keyText: "config/", prefix: true }] });
   for (const value of ["the old limit", "the new limit"]) await guarded.client.put("config/limit", value);

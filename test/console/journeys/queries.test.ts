@@ -24,7 +24,7 @@ const fill = (page: Page, label: string, text: string): Promise<void> =>
   page.getByLabel(label, { exact: true }).fill(text);
 const refunded = `#/queries?prefix=orders/&where=${encodeURIComponent('{"/status": "refunded"}')}`;
 
-test("a query runs from a link, goes on page by page, and says what it has searched", async () => {
+test("runs a query from a link, continues page by page, and reports its progress", async () => {
   await cluster.client.put("large/1", JSON.stringify({ id: Array<number>(10_001).fill(1) }));
   await cluster.addUser("reader", {
     permissions: [
@@ -65,7 +65,7 @@ test("a query runs from a link, goes on page by page, and says what it has searc
   }
 });
 
-test("an index is created for a query and serves it, and is neither overwritten nor deleted unseen", async () => {
+test("creates an index for a query, and neither overwrites nor deletes a concurrent change to it", async () => {
   const { client } = cluster;
   const name = "orders-by-status";
   const page = await open(refunded);
@@ -101,7 +101,7 @@ test("an index is created for a query and serves it, and is neither overwritten 
   expect(await client.list({ prefix: ".concord/index/" })).toEqual([]);
 });
 
-test("a durable watch is created, reset under its running consumer, and deleted", async () => {
+test("creates a durable watch, resets it while its consumer is running, and deletes it", async () => {
   const { client } = cluster;
   const consume = (): ReturnType<typeof client.consume> =>
     client.consume("billing", { prefix: "bills/" }, { where: { "/due": true } });

@@ -12,7 +12,7 @@ import * as permissions from "../../../node/console/pages/access/permissions.ts"
 import type { Permission } from "../../../node/contract/access.ts";
 import type { AuditPage } from "../../../node/contract/audit.ts";
 
-describe("the permissions of a role in its form", () => {
+describe("permissions in the role form", () => {
   it.each<Omit<Permission, "verbs">>([
     { keyText: "a" },
     { keyText: "base64:AA==" },
@@ -22,18 +22,18 @@ describe("the permissions of a role in its form", () => {
     { keyText: "a", rangeEndText: "c" },
     { keyText: "a", rangeEndText: "\0" },
     { keyText: "a", rangeEnd: "/v8=" },
-  ])("are saved as they were read: %j", (keys) => {
+  ])("are saved unchanged: %j", (keys) => {
     const typed = permissions.typedPermission({ verbs: ["read"], ...keys });
     expect(permissions.isComplete(typed)).toBe(true);
     expect(permittedKeys(rangeOf(permissions.permissionOf(typed)))).toEqual(keys);
   });
 
-  it("never take an empty prefix for all keys", () => {
+  it("never treat an empty prefix as all keys", () => {
     for (const key of ["", "base64:"])
       expect(permissions.isComplete({ verbs: ["read"], scope: "prefix", key, end: "" })).toBe(false);
   });
 
-  it("differ verb by verb", () => {
+  it("are compared per verb", () => {
     const keys = { keyText: "a/", prefix: true };
     const before = permissions.grantsOf({
       permissions: [{ verbs: ["read", "write"], ...keys }],
@@ -48,7 +48,7 @@ describe("the permissions of a role in its form", () => {
   });
 });
 
-describe("a search of the audit log", () => {
+describe("audit log search", () => {
   const line = (revision: number): Line => {
     const time = new Date(1000 * revision).toISOString();
     return { time, member: "a", event: "write", operation: "put", hash: String(revision), revision };
@@ -67,7 +67,7 @@ describe("a search of the audit log", () => {
     expect(search).toMatchObject({ searched: 29, damaged: 1 });
   });
 
-  it("stops after its pages and says how far it came, or is complete at the start of the time range", async () => {
+  it("stops at its page limit and reports its progress, or completes at the start of the time range", async () => {
     const step = { lines: 50, pages: 1 };
     const paused = await searchOn(NEW_SEARCH, { revision: "3" }, step, pageBefore);
     expect([paused.found, paused.reached?.revision, isComplete(paused)]).toEqual([[], 21, false]);

@@ -108,7 +108,7 @@ test.each(TABLE)("%s", (title, tone, status, byHand, operated) => {
   }
 });
 
-test("the worst is the verdict, and no note behind it says that writes work", () => {
+test("shows the most severe finding first, and no later note claims that writes work", () => {
   const status = statusOf([{ ...FULL, version: "0.9.3" }, { configurationRejected: true }, GONE]);
   const advice = advise(status, BY_HAND);
   expect(advice.map(({ code }) => code)).toEqual(["noSpace", "memberMissing", "configurationRejected", "versions"]);
@@ -125,7 +125,7 @@ test.each([
   expect(passedChecks(status).includes("The disks are fast")).toBe(passes);
 });
 
-test("a restart is one plain line, and only a problem that has not ended stands out", () => {
+test("shows a restart as one line, and highlights only ongoing problems", () => {
   const event = (seconds: number, type: ClusterEvent["type"], member: string): ClusterEvent => ({
     ...{ atMs: seconds * 1000, type, member, seenBy: "m1" },
   });
@@ -147,7 +147,7 @@ test("a restart is one plain line, and only a problem that has not ended stands 
   ]);
 });
 
-test("the name of a member can neither hide text nor end a command", () => {
+test("escapes a member's name in text and in commands", () => {
   const [{ title, steps }] = advise(statusOf([{}, {}, { ...GONE, name: "x\u202e; reboot" }]), BY_HAND);
   expect(title).toBe("x\\u202e; reboot is not responding");
   expect(steps.at(-1)?.command).toBe("concord members remove 'x\\u202e; reboot'");
@@ -167,7 +167,7 @@ test("a bar chart has a bar for each step with a value, and no two overlap", () 
   );
 });
 
-test("new steps replace those of their time, and only an hour is kept", () => {
+test("replaces samples with the same time, and keeps only one hour", () => {
   const step = (atMs: number, databaseBytes = 0): ClusterStep => ({
     ...{ atMs, databaseBytes, writesPerSecond: 0, readsPerSecond: 0, members: [] },
   });

@@ -8,7 +8,7 @@ function deletion(revision: number, last = true, key = `k/${revision}`): Watched
   return { type: "delete", key, keyBytes, value: undefined, previous: undefined, revision, last, resumeFrom };
 }
 
-test("the feed counts all changes and holds the last, the newest first", () => {
+test("the feed counts all changes and keeps the latest, newest first", () => {
   const feed = new Feed();
   for (let revision = 1; revision <= 2 * HELD_MAX + 5; revision += 1) feed.add(deletion(revision), 0);
   expect(feed.count).toBe(2 * HELD_MAX + 5);
@@ -17,7 +17,7 @@ test("the feed counts all changes and holds the last, the newest first", () => {
   expect(feed.held()[0]).toMatchObject({ isKeyTruncated: true, key: { length: 1024 } });
 });
 
-test("a watch that starts again leaves a gap only where revisions were passed, and a search keeps it", () => {
+test("a restarted watch leaves a gap only for skipped revisions, and a search keeps the gap", () => {
   const feed = new Feed();
   feed.started(5);
   feed.add(deletion(5), 0);
@@ -28,7 +28,7 @@ test("a watch that starts again leaves a gap only where revisions were passed, a
   expect(search(feed.held(), "K/5", false)).toMatchObject([{ type: "gap", from: 6, to: 8 }, { revision: 5 }]);
 });
 
-test("it is behind while old changes arrive, and not while none come", () => {
+test("the feed is behind while old changes arrive, but not while it is idle", () => {
   const feed = new Feed();
   feed.started(1);
   for (let second = 0; second <= 4; second += 1) {

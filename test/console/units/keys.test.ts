@@ -10,7 +10,7 @@ import type { Caller } from "../../../node/contract/access.ts";
 import type { Row } from "../../../node/client/store/row.ts";
 import { Prng } from "../../support/prng.ts";
 
-test("a value that nobody has touched comes back byte for byte", () => {
+test("an unedited value round-trips byte for byte", () => {
   const prng = new Prng("values");
   const parts = ["\ufeff", "\r\n", "\r", "\n", "a", "ä", "😀", " "];
   for (let round = 0; round < 500; round += 1) {
@@ -40,7 +40,7 @@ test.each([
   expect(textOf(bytesOf({ ...content, savesOneLine: false })!)).toContain('\n  "a": 1.10');
 });
 
-test("a multi-line edit does not spread their one-line value over lines", () => {
+test("merging a multi-line edit keeps the other side's value on one line", () => {
   const row = (text: string) => ({ modRevision: 2, value: utf8(text) }) as unknown as Row;
   const edit = editOf(row('{\n  "on": true\n}'));
   const content = { ...edit.content, text: '{\n  "on": true,\n  "to": [\n    1\n  ]\n}' };
@@ -55,7 +55,7 @@ test("one-line JSON is compared formatted, unless only its layout differs", () =
   expect(compared(utf8('{"a":1}'), utf8('{"a": 1}')).edits).toEqual([{ from: 0, to: 1, lines: ['{"a": 1}'] }]);
 });
 
-test("colouring keeps every character of a line that is still being typed", () => {
+test("highlighting keeps every character of an incomplete line", () => {
   const prng = new Prng("colours");
   for (let round = 0; round < 500; round += 1) {
     const line = Array.from({ length: prng.below(10) }, () => prng.pick(Array.from('"\\{:, a1\u2028'))).join("");
@@ -63,19 +63,19 @@ test("colouring keeps every character of a line that is still being typed", () =
   }
 });
 
-test("values are JSON, text, hex or files", () => {
+test("detects whether a value is JSON, text, hex or a file", () => {
   const values = ['\ufeff{"a":1}', "{a}", "12", "a\0", "a".repeat(256 * 1024 + 1)];
   expect(values.map((value) => formatOf(utf8(value)))).toEqual(["json", "text", "text", "hex", "file"]);
   expect(bytesOf({ format: "hex", text: "0a f", source: "" })).toBeUndefined();
 });
 
-test("a value with too many lines for a text field is edited as a file, and stays as it is", () => {
+test("a value with too many lines for a text area is edited as a file, without changing it", () => {
   const value = utf8("1\n".repeat(80_000));
   expect(contentOf(value).format).toBe("file");
   expect(Buffer.compare(bytesOf(contentOf(value))!, value)).toBe(0);
 });
 
-test("formatting changes only the space between tokens", () => {
+test("formatting changes only the whitespace between tokens", () => {
   const usual = { a: [1, [], {}, [{ b: null }]], 'c": ,': "\\ [" };
   expect(formatted(JSON.stringify(usual))).toBe(JSON.stringify(usual, null, 2));
   expect(formatted('{"a":12345678901234567890,"a":1.0e0}\n')).toBe(
@@ -90,11 +90,11 @@ test.each([
   ["on", "off", "on → off"],
   ["a\nb", "a\nb\nc\nd", "2 lines added"],
   ["\0", "\0\0", "1 byte → 2 bytes"],
-])("from %j to %j is %j", (before, after, words) => {
+])("summarizes the change from %j to %j as %j", (before, after, words) => {
   expect(summary(utf8(before), utf8(after))).toBe(words);
 });
 
-test("a time to live has a unit, or is in seconds", () => {
+test("parses a TTL with a unit, and defaults to seconds", () => {
   expect(["90", "1.5 h", "7d", "0", "", "soon"].map(ttlMsOf)).toEqual([
     90_000,
     5_400_000,
@@ -124,12 +124,12 @@ test("the tree shows open folders in place, and .concord/ last", () => {
   expect(drawn(root, folder("a/", ["", " x", false]))).toBe("a a/ >a/ >a/x b/ .concord/");
 });
 
-test("pages of a folder leave gaps until they meet", () => {
+test("the tree shows gaps between pages that are not adjacent", () => {
   expect(drawn(folder("", ["m", "m n", true], ["", "a b", true]))).toBe("a b … m n …");
   expect(drawn(folder("", ["m", "m n", false], ["", "a b", true], ["b\0", "c m", true]))).toBe("a b c m n");
 });
 
-test("what somebody may read of a prefix is ranges in order, without overlap", () => {
+test("the readable ranges of a prefix are sorted and do not overlap", () => {
   const ranges = [
     { keyText: "b/", prefix: true },
     { keyText: "b/x/", prefix: true },

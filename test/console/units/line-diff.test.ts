@@ -12,7 +12,7 @@ function commonLength(a: readonly string[], b: readonly string[]): number {
   return row.at(-1)!;
 }
 
-test("edits lead from one text to the other, are as few as possible, and are shown with the right numbers", () => {
+test("edits transform one text into the other, are minimal, and have correct line numbers", () => {
   const prng = new Prng("line diff");
   const text = (): string[] => Array.from({ length: prng.below(20) }, () => prng.pick(["a", "b", "c", ""]));
   for (let round = 0; round < 1000; round += 1) {
@@ -27,7 +27,7 @@ test("edits lead from one text to the other, are as few as possible, and are sho
   }
 });
 
-test("texts that differ too much are one edit", () => {
+test("falls back to a single edit for texts that differ too much", () => {
   const text = (mark: string): string[] => Array.from({ length: 20_001 }, (_, n) => (n % 2 === 0 ? mark : String(n)));
   expect(editsBetween(text("a"), text("b"))).toEqual([{ from: 0, to: 20_001, lines: text("b") }]);
 });
@@ -38,6 +38,6 @@ test.each([
   ["a b c", "a c", "x a b c", "x a c", true],
   ["a b c", "a mine c", "a theirs c d", "a mine c d", false],
   ["a b", "a mine b", "a theirs b", "a mine b", false],
-])("%s, with mine %s and theirs %s, is %s", (base, mine, theirs, both, isClean) => {
+])("merges base %s, mine %s and theirs %s into %s", (base, mine, theirs, both, isClean) => {
   expect(merged(base.split(" "), mine.split(" "), theirs.split(" "))).toEqual({ lines: both.split(" "), isClean });
 });

@@ -19,12 +19,15 @@ test.each([
   ],
   [4, 60_000, true, "The holder has not renewed its lease for 26 s and may have stopped."],
   [4, 60_000, false, "The cluster has no leader, so leases are neither renewed nor expired."],
-])("a lease with %i s left, renewed %i ms after joining, leader: %s", (ttlSeconds, renewedMs, hasLeader, reason) => {
-  const lease = { id: "00000000000000a7", grantedTtlSeconds: 30, ttlSeconds, renewedMs };
-  expect(reasonOf(standingOf(lease, hasLeader, 0), lease, 1)).toContain(reason);
-});
+])(
+  "explains a lease with %i s left, renewed %i ms after joining, leader: %s",
+  (ttlSeconds, renewedMs, hasLeader, reason) => {
+    const lease = { id: "00000000000000a7", grantedTtlSeconds: 30, ttlSeconds, renewedMs };
+    expect(reasonOf(standingOf(lease, hasLeader, 0), lease, 1)).toContain(reason);
+  },
+);
 
-test("a limited user gets the widest prefixes that are readable as a whole", () => {
+test("finds the widest fully readable prefixes for a restricted user", () => {
   const permissions: Permission[] = [
     ...["shop/jobs/", "shop/", "jobs/a/"].map((keyText): Permission => ({ verbs: ["read"], keyText, prefix: true })),
     { verbs: ["write"], keyText: "logs/", prefix: true },

@@ -7,7 +7,7 @@ import { Permissions, permissionsOfRole } from "../../../node/machine/access/per
 
 const NOBODY: Caller = { auth: "on", roles: [], permissions: [], capabilities: [] };
 
-test("a verb is allowed on a range exactly if each key of it is in some permission for that verb", () => {
+test("allows a verb on a range if and only if permissions for that verb cover every key in it", () => {
   const point = fc.integer({ min: 250, max: 255 });
   const span = fc.uniqueArray(point, { minLength: 2, maxLength: 2 }).map((ends) => ends.toSorted() as [number, number]);
   const granted = fc.array(fc.tuple(span, fc.constantFrom("read", "write")), { maxLength: 6 });
@@ -28,7 +28,7 @@ test("a verb is allowed on a range exactly if each key of it is in some permissi
   expect(responses.size).toBe(2);
 });
 
-test("a key is not the prefix of its name, and only an empty prefix is every key", () => {
+test("a permission on a key does not cover its prefix, and only an empty prefix covers all keys", () => {
   const one: Caller = { ...NOBODY, permissions: [{ verbs: ["write"], keyText: "a" }] };
   expect([allows(one, "write", { key: "a" }), allows(one, "write", { prefix: "a" })]).toEqual([true, false]);
   expect([allows(one, "write"), allows(one, "delete")]).toEqual([true, false]);
@@ -36,7 +36,7 @@ test("a key is not the prefix of its name, and only an empty prefix is every key
   expect(["", "a"].map((prefix) => allows(under(prefix), "read", { prefix: "" }))).toEqual([true, false]);
 });
 
-test("while auth is not on, the rights of a user do not count", () => {
+test("ignores the user's permissions while auth is not enabled", () => {
   const caller: Caller = {
     ...NOBODY,
     auth: "off",
@@ -46,7 +46,7 @@ test("while auth is not on, the rights of a user do not count", () => {
   expect([allows(caller, "operate"), allows(caller, "delete", { prefix: "" })]).toEqual([false, true]);
 });
 
-test("the page and the member agree on whether a role has rights that the caller lacks", () => {
+test("the page and the member agree on whether a role has permissions that the caller lacks", () => {
   const range = fc
     .uniqueArray(fc.integer({ min: 0, max: 4 }), { minLength: 2, maxLength: 2 })
     .map((ends) => ends.toSorted() as [number, number])

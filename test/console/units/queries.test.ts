@@ -17,13 +17,13 @@ test.each<[string, string, Partial<typeof BOOTSTRAP>, IndexStatus[] | undefined,
   ["did not use the index n", QUERY.where, {}, [INDEX], undefined],
   ["too few keys", QUERY.where, { keys: 20 }, [], undefined],
   ["More than a quarter of the keys match", QUERY.where, { matched: 1251 }, [], undefined],
-])("the plan says: %s", (text, where, found, indexes, path) => {
+])("explains the plan: %s", (text, where, found, indexes, path) => {
   const plan = planOf({ ...QUERY, where }, { ...BOOTSTRAP, ...found }, indexes);
   expect(plan.text).toContain(text);
   expect(plan.wanted?.path).toBe(path);
 });
 
-test("a command and code say what was typed, whatever it contains", () => {
+test("generates a command and code that preserve any input", () => {
   const query = { ...QUERY, prefix: "-x", where: '{\n  "/n": "it\'s  \u202e"\n}' };
   expect(commandOf(query, false)).toBe(`list --where '{ "/n": "it'\\''s  \\u202e" }' -- -x`);
   expect(codeOf(query, true)).toContain(`where: { "/n": "it's  \\u202e" },`);
@@ -31,7 +31,7 @@ test("a command and code say what was typed, whatever it contains", () => {
   expect(codeOf({ ...QUERY, prefix: "base64:/w==" }, false)).toContain('Buffer.from("/w==", "base64")');
 });
 
-test("a position lies within the history, and moving it skips or repeats what lies between", () => {
+test("a position must be within the history, and moving it skips or repeats the revisions in between", () => {
   const history = { compacted: 10, newest: 20 };
   const revisions = [9, 10, 20, 21];
   const at = (revision: number): number | undefined =>

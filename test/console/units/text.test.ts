@@ -19,21 +19,21 @@ const awkward = fc.constantFrom(..."/?&=#%+ '\"\\$`!~*ä\n\u202e\ufeff".split(""
 const anyKey = fc.oneof(fc.uint8Array(), fc.string({ unit: awkward }).map(utf8));
 
 describe("keys", () => {
-  test("what would be invisible, or is no text, is shown as what it is", () => {
+  test("escapes invisible characters and shows binary keys as base64", () => {
     expect(formatKey(utf8("invoice\u202efdp.exe\n"))).toBe("invoice\\u202efdp.exe\\u000a");
     expect(formatKey(utf8("\ufeffgrüße/🔑"))).toBe("\\ufeffgrüße/🔑");
     expect(formatKey(Uint8Array.of(0xff, 0))).toBe("base64:/wA=");
     expect(visibleLines("a\tb\n\u2066c\0")).toBe("a\tb\n\\u2066c\\u0000");
   });
 
-  test("any key comes back from an input field", () => {
+  test("any key round-trips through an input field", () => {
     fc.assert(
       fc.property(anyKey, (key) => Buffer.compare(typedKey(editableKey(key)), key) === 0),
       SEEDED,
     );
   });
 
-  test("they are ordered as in the store", () => {
+  test("sorts keys in the same order as the store", () => {
     const near = fc.uint8Array({ max: 2, maxLength: 3 });
     fc.assert(
       fc.property(near, near, (a, b) => Math.sign(compareBytes(a, b)) === Buffer.compare(a, b)),
@@ -41,7 +41,7 @@ describe("keys", () => {
     );
   });
 
-  test("a shell reads any key back from a command, and runs none of it", () => {
+  test("quotes any key so that a shell reads it back without executing it", () => {
     // An argument cannot hold a zero byte.
     const keys = fc.sample(anyKey, SEEDED).filter((key) => !key.includes(0));
     const printed = execFileSync("bash", ["-c", `printf '%s\\0' ${keys.map(shellWord).join(" ")}`]);
@@ -49,8 +49,8 @@ describe("keys", () => {
   });
 });
 
-describe("addresses", () => {
-  test("any key and any filter come back from a browser's address bar", () => {
+describe("URLs", () => {
+  test("any key and filter round-trip through the address bar", () => {
     fc.assert(
       fc.property(anyKey, anyKey, (key, prefix) => {
         const { page, rest, parameters } = parseAddress(new URL(link("keys", key, { prefix }), "http://host/").hash);
@@ -60,12 +60,12 @@ describe("addresses", () => {
     );
   });
 
-  test("they read like the key, and a key that ends in a slash is not its folder", () => {
+  test("keeps keys readable, and distinguishes a key that ends in a slash from its folder", () => {
     expect(keyLink(utf8("config/limits.json"), { tab: "history" })).toBe("#/keys/config/limits.json?tab=history");
     expect(keyLink(utf8("config/"))).toBe("#/keys/config/?as=key");
   });
 
-  test("what people type is taken as they mean it", () => {
+  test("accepts hand-typed URLs", () => {
     expect(parseAddress("").page).toBe("overview");
     expect(parseAddress("#/keys/100%/ä").rest).toEqual(utf8("100%/ä"));
   });
@@ -79,11 +79,11 @@ describe("times and numbers", () => {
     ["2026-12-19T23:58:41Z", "UTC", "19 Dec, 23:58"],
     ["2026-12-19T23:58:41Z", "Europe/Berlin", "00:58:41"],
     ["2025-12-20T00:08:41Z", "UTC", "20 Dec 2025"],
-  ])("%s in %s reads %s", (time, zone, text) => {
+  ])("formats %s in %s as %s", (time, zone, text) => {
     expect(moment(Date.parse(time), now, zone)).toBe(text);
   });
 
-  test("a length of time has one unit, or two for a few hours", () => {
+  test("formats a duration with one unit, or two for a few hours", () => {
     const seconds = [0, 59.9, 60, 3600, 4320, 47 * 3600, 12 * 86_400];
     expect(seconds.map((each) => duration(each * 1000))).toEqual([
       "0 s",
@@ -97,7 +97,7 @@ describe("times and numbers", () => {
     expect([-660_000, -300, 4000].map((ms) => relative(now + ms, now))).toEqual(["11 min ago", "just now", "in 4 s"]);
   });
 
-  test("sizes and rates have about three digits", () => {
+  test("formats sizes and rates with about three digits", () => {
     expect([0, 1, 1023, 1024, 1.21 * 2 ** 30].map(size)).toEqual([
       "0 bytes",
       "1 byte",

@@ -15,7 +15,7 @@ describe.each([
 ])("$channel", ({ channel, Mock }) => {
   const start = (id?: string) => startWith<MockMessenger>(new Mock(id));
 
-  test("pitfall 2: repeated reactions and postbacks, which have no id, are stored once", async () => {
+  test("repeated reactions and postbacks, which have no id, are stored once", async () => {
     const hub = await start();
     const react = (action: string, timestamp: number) =>
       hub.mock.event(ANN, { timestamp, reaction: { mid: "m_1", action, emoji: "❤" } });
@@ -25,7 +25,7 @@ describe.each([
     expect((await hub.messages()).map(({ reaction, choice }) => reaction ?? choice)).toEqual(["❤", "", "❤", "start"]);
   });
 
-  test.each(["before", "after"])("pitfall 4: echoes %s the responses add no message", async (order) => {
+  test.each(["before", "after"])("echoes %s the responses add no message", async (order) => {
     const hub = await start();
     const responses = [hub.mock.hold(), hub.mock.hold()];
     await hub.send(ANN, { text: "Here it is", files: [IMAGE] });
@@ -41,7 +41,7 @@ describe.each([
     expect((await hub.messages()).map((message) => message.text)).toEqual(["Here it is", "last"]);
   });
 
-  test("pitfall 4: an echo from Meta's inbox during a send is kept, even with the same text", async () => {
+  test("an echo from Meta's inbox during a send is kept, even with the same text", async () => {
     const hub = await start();
     const respond = hub.mock.hold();
     await hub.send(ANN, { text: "Hello" });
@@ -53,7 +53,7 @@ describe.each([
     await until(hub.messages).toMatchObject([{ status: "sent" }, { direction: "out", channelId: "m_inbox" }]);
   });
 
-  test("pitfall 12: a read receipt can overtake the response", async () => {
+  test("a read receipt can overtake the response", async () => {
     const hub = await start();
     const respond = hub.mock.hold();
     await hub.send(ANN, { text: "hello" });
@@ -66,7 +66,7 @@ describe.each([
     expect(await hub.messages()).toMatchObject([{ status: "read" }]);
   });
 
-  test("pitfall 14: long ids stay exact, also as JSON numbers", async () => {
+  test("long ids stay exact, also as JSON numbers", async () => {
     const [account, person] = ["122097329108006499", "122097329108006497"];
     const hub = await start(account);
     await hub.deliver(Buffer.from(JSON.stringify(hub.mock.message(person, "hello")).replace(/"(\d{18})"/g, "$1")));
@@ -77,7 +77,7 @@ describe.each([
     await expect(hub.send(Number(person), { text: "rounded" })).rejects.toThrow("as a string");
   });
 
-  test("pitfall 20: an edit replaces the text, and an older edit does not undo it", async () => {
+  test("an edit replaces the text, and an older edit does not undo it", async () => {
     const hub = await start();
     const edit = (text: string, timestamp: number) =>
       hub.mock.event(ANN, { timestamp, message_edit: { mid: "m_1", text } });
@@ -127,7 +127,7 @@ describe.each([
   });
 });
 
-test("pitfall 21: all attachments are downloaded in order and without the token, although one is gone", async () => {
+test("all attachments are downloaded in order and without the token, although one is gone", async () => {
   const hub = await startWith(new MockMessenger());
   const names = ["1.png", "2.png", "gone.png", "3.png"];
   for (const name of names) hub.mock.media.set(name, { name, type: "image/png", content: Buffer.from(name) });
@@ -145,7 +145,7 @@ test("pitfall 21: all attachments are downloaded in order and without the token,
   expect(downloads.filter(({ headers }) => headers.authorization)).toEqual([]);
 });
 
-test("pitfall 3: Instagram's media stay links, and an unsent message leaves nothing behind", async () => {
+test("Instagram's media stay links, and an unsent message leaves nothing behind", async () => {
   const hub = await startWith(new MockInstagram());
   const { mock } = hub;
   const url = `${mock.url}/cdn/private-link`;
@@ -171,7 +171,7 @@ test("pitfall 3: Instagram's media stay links, and an unsent message leaves noth
   expect(mock.requests.filter(({ path }) => path.startsWith("/cdn/"))).toEqual([]);
 });
 
-test("pitfall 3: a deletion also reaches a message for an account that the hub does not have", async () => {
+test("a deletion also reaches a message for an account that the hub does not have", async () => {
   const hub = await startWith(new MockInstagram());
   const stranger = new MockInstagram("17841400000000003");
   await hub.deliver(stranger.message(ANN, "private words", "m_1"));

@@ -59,7 +59,7 @@ describe.each([
     await eventually(() => mock.updates).toEqual([]);
   });
 
-  test("pitfall 8: a pressed button is acknowledged while the conversation's messages wait", async () => {
+  test("a pressed button is acknowledged while the conversation's messages wait", async () => {
     const { name, mock, rest, send, messages } = await newBot(hub);
     const question = await send({ text: "Today?", choices: [{ id: "yes", text: "Yes, please" }] });
     mock.fault("hang");
@@ -73,7 +73,7 @@ describe.each([
     ]);
   });
 
-  test("pitfall 15: a file that is too big keeps its caption, and blocks nothing", async () => {
+  test("a file that is too big keeps its caption, and blocks nothing", async () => {
     const { mock, messages } = await newBot(hub);
     mock.say("4711", { document: { ...mock.file(60e6), file_name: "Film.mov" }, caption: "Look" });
     mock.say("4711", "Did you get it?");
@@ -83,7 +83,7 @@ describe.each([
     ]);
   });
 
-  test("pitfall 22: reactions arrive, because the hub subscribes to them", async () => {
+  test("reactions arrive, because the hub subscribes to them", async () => {
     const { mock, send, messages } = await newBot(hub);
     const sent = await send({ text: "Delivered" });
     const thumb = [{ type: "emoji", emoji: "👍" }];
@@ -200,7 +200,7 @@ test("the files of an album are downloaded into the history", async () => {
   }
 });
 
-test("pitfall 5: a message to a migrated group is sent again to its new id", async () => {
+test("a message to a migrated group is sent again to its new id", async () => {
   const { mock, send, messages } = await newBot();
   mock.migrated.set("-4000000001", "-1002000000001");
   expect(await send({ to: "-4000000001", text: "One" })).toMatchObject({ status: "sent" });
@@ -215,7 +215,7 @@ test("pitfall 5: a message to a migrated group is sent again to its new id", asy
 test.each([
   ["-42", "-10042", "-42", { migrate_to_chat_id: -10042 }],
   ["-43", "-10043", "-10043", { migrate_from_chat_id: -43 }],
-])("pitfall 5: an update moves the group %s", async (old, moved, chat, fields) => {
+])("an update moves the group %s", async (old, moved, chat, fields) => {
   const { mock, send, messages } = await newBot();
   mock.say(old, "Before");
   mock.say(chat, fields);
@@ -225,7 +225,7 @@ test.each([
   expect(mock.calls("sendMessage")).toMatchObject([{ fields: { chat_id: moved } }]);
 });
 
-test("pitfall 7: another poller is named, sending goes on, and polling resumes", async () => {
+test("another poller is named, sending goes on, and polling resumes", async () => {
   const { mock, send, messages, info } = await newBot();
   const conflict = telegramError(409, "Conflict: terminated by other getUpdates request");
   const stop = mock.fault({ respond: conflict }, { times: Infinity, when: ({ path }) => path.endsWith("getUpdates") });
@@ -238,7 +238,7 @@ test("pitfall 7: another poller is named, sending goes on, and polling resumes",
   await eventually(info).toMatchObject({ state: "active" });
 });
 
-test("pitfall 7: another program's webhook is named and stays, even at the path of a hub", async () => {
+test("another program's webhook is named and stays, even at the path of a hub", async () => {
   const url = `https://other.example/v1/hooks/bot-${count + 1}`;
   const { mock, send, info } = await newBot(polling, (telegram) => (telegram.webhook = { url }));
   const problem = expect.stringMatching(/webhook at other\.example,.*deleteWebhook/) as string;
@@ -247,7 +247,7 @@ test("pitfall 7: another program's webhook is named and stays, even at the path 
   expect(mock.webhook).toEqual({ url });
 });
 
-test("pitfall 9: a long text is rejected with the limit, and an emoji counts once", async () => {
+test("a long text is rejected with the limit, and an emoji counts once", async () => {
   const { name, mock, send } = await newBot();
   const text = `${"a".repeat(4095)}😀`;
   const json = { account: name, to: "4711", text: text + "a".repeat(100) };
@@ -258,7 +258,7 @@ test("pitfall 9: a long text is rejected with the limit, and an emoji counts onc
   expect(mock.texts("4711")).toEqual([text]);
 });
 
-test("pitfall 14: ids beyond 2⁵³ stay exact", async () => {
+test("ids beyond 2⁵³ stay exact", async () => {
   const { name, mock, rest, send, messages } = await newBot(hooked);
   const id = "122097329108006499";
   mock.fault({ respond: { body: `{"ok": true, "result": {"message_id": ${id}}}` } });
@@ -271,7 +271,7 @@ test("pitfall 14: ids beyond 2⁵³ stay exact", async () => {
   await messages(2, id);
 });
 
-test("pitfall 17: the same id in other chats and bots is another message", async () => {
+test("the same id in other chats and bots is another message", async () => {
   const [first, second] = [await newBot(), await newBot()];
   const places = [
     { ...first, chat: "4711" },
@@ -286,7 +286,7 @@ test("pitfall 17: the same id in other chats and bots is another message", async
   expect(await first.messages(1)).toMatchObject([{ text: "Text 0" }]);
 });
 
-test("pitfall 18: a reply names a thread only if it is a topic", async () => {
+test("a reply names a thread only if it is a topic", async () => {
   const { mock, send, messages, shown } = await newBot();
   mock.topics.add(33);
   mock.say("-1018", { text: "General", message_thread_id: 66 });
@@ -298,7 +298,7 @@ test("pitfall 18: a reply names a thread only if it is a topic", async () => {
   ]);
 });
 
-test("pitfall 20: an edit is an event, and changes the one message", async () => {
+test("an edit is an event, and changes the one message", async () => {
   const { mock, messages } = await newBot();
   const message = mock.message("4720", "2 tickets");
   mock.emit({ message });

@@ -35,7 +35,7 @@ async function listen(hub: Hub) {
   return () => app.requests.map(({ headers, fields }) => ({ id: headers["webhook-id"], ...(fields as MessageEvent) }));
 }
 
-test("pitfall 1: a reply from the number without its ninth digit joins the history, also after a restart", async () => {
+test("a reply from the number without its ninth digit joins the history, also after a restart", async () => {
   const hub = await startBrazil();
   await hub.settle(TYPED, { text: "Olá" });
   await hub.restart();
@@ -45,7 +45,7 @@ test("pitfall 1: a reply from the number without its ninth digit joins the histo
   expect(hub.mock.sent.map(({ to }) => to)).toEqual(["5531988888888", WA_ID]);
 });
 
-test.each(["with", "without"])("pitfall 1: a reply %s a receipt can overtake the response", async (receipt) => {
+test.each(["with", "without"])("a reply %s a receipt can overtake the response", async (receipt) => {
   const hub = await startBrazil();
   const respond = hub.mock.hold();
   await hub.send(TYPED, { text: "Olá" });
@@ -57,21 +57,21 @@ test.each(["with", "without"])("pitfall 1: a reply %s a receipt can overtake the
   await expectOneHistory(hub, ["Olá", "Oi"]);
 });
 
-test("pitfall 1: if the person wrote first, the typed number leads to that history", async () => {
+test("if the person wrote first, the typed number leads to that history", async () => {
   const hub = await startBrazil();
   await hub.deliver(hub.mock.message(WA_ID, "Oi"));
   await hub.settle(TYPED, { text: "Olá" });
   expect((await hub.settle(TYPED, { text: "Tudo bem?" })).person).toBe(`whatsapp:${WA_ID}`);
 });
 
-test("pitfall 1: a landline with a similar number stays another person", async () => {
+test("a landline with a similar number stays another person", async () => {
   const hub = await start();
   await hub.settle("+55 31 93888-8888", { text: "mobile" });
   await hub.deliver(hub.mock.message("553138888888", "landline"));
   expect(new Set((await hub.messages()).map(({ person }) => person)).size).toBe(2);
 });
 
-test("pitfall 2: a repeated delivery makes one message and one event, also after a flush and a restart", async () => {
+test("a repeated delivery makes one message and one event, also after a flush and a restart", async () => {
   const hub = await start();
   const events = await listen(hub);
   const delivery = hub.mock.message(ANN, { type: "text", text: { body: "once" }, timestamp: "1697043223" });
@@ -88,7 +88,7 @@ test("pitfall 2: a repeated delivery makes one message and one event, also after
 test.each([
   ["the next message", [{ files: [IMAGE] }, { text: "goodbye" }]],
   ["the next part", [{ files: [IMAGE], text: "goodbye", choices: [{ id: "ok", text: "OK" }] }]],
-])("pitfall 6: %s waits until an image is delivered", async (_, messages) => {
+])("%s waits until an image is delivered", async (_, messages) => {
   const hub = await start();
   for (const message of messages) await hub.send(ANN, message);
   await until(async () => (await hub.messages())[0]?.channelId).toBeDefined();
@@ -99,13 +99,13 @@ test.each([
   await until(() => hub.mock.texts(ANN)).toEqual([undefined, "goodbye"]);
 });
 
-test.runIf(IS_DEEP)("pitfall 6: without a receipt, the wait ends by itself", async () => {
+test.runIf(IS_DEEP)("without a receipt, the wait ends by itself", async () => {
   const hub = await start();
   await hub.send(ANN, { files: [IMAGE] });
   expect(await hub.settle(ANN, { text: "goodbye" })).toMatchObject({ status: "sent" });
 });
 
-test("pitfall 11: a document has its name, as an attachment and as a link", async () => {
+test("a document has its name, as an attachment and as a link", async () => {
   const hub = await start();
   await hub.settle(ANN, { files: [await hub.upload(PERSON, "Invoice 17.pdf", "%PDF")], text: "Your invoice" });
   await hub.settle("15555550102", { files: [{ url: "https://files.example/Invoice%2017.pdf?signature=1" }] });
@@ -122,7 +122,7 @@ test.each([
   ["without the reference", ANN, { biz_opaque_callback_data: undefined }],
   ["with another application's data", ANN, { biz_opaque_callback_data: "order 17" }],
   ["from an address that only the response reveals", WA_ID, { biz_opaque_callback_data: undefined }],
-])("pitfall 12: a receipt %s can overtake the response, and a late one changes nothing", async (_, address, fields) => {
+])("a receipt %s can overtake the response, and a late one changes nothing", async (_, address, fields) => {
   const hub = await startBrazil();
   const respond = hub.mock.hold();
   await hub.send(address === ANN ? ANN : TYPED, { text: "hello" });
@@ -136,7 +136,7 @@ test.each([
   ]);
 });
 
-test("pitfall 12: an early receipt prevents a second copy if a restart loses the response", async () => {
+test("an early receipt prevents a second copy if a restart loses the response", async () => {
   const hub = await start();
   hub.mock.hold();
   await hub.send(ANN, { text: "hello" });
@@ -148,7 +148,7 @@ test("pitfall 12: an early receipt prevents a second copy if a restart loses the
   expect(await hub.messages()).toMatchObject([{ status: "delivered" }, { status: "sent" }]);
 });
 
-test("pitfall 13: every event of a batch reaches its account and person, despite malformed neighbors", async () => {
+test("every event of a batch reaches its account and person, despite malformed neighbors", async () => {
   const hub = await start();
   const other = new MockWhatsApp("100000000000003");
   await hub.delivery.accounts.put("other", { ...hub.mock.account, phoneNumberId: other.id });
@@ -168,7 +168,7 @@ test("pitfall 13: every event of a batch reaches its account and person, despite
   expect(lines.filter((line) => line.startsWith("account:shop"))).toHaveLength(2);
 });
 
-test("pitfall 14: a long id stays exact in settings, responses and webhooks", async () => {
+test("a long id stays exact in settings, responses and webhooks", async () => {
   const ID = "122097329108006499";
   const hub = await startWith(new MockWhatsApp(ID));
   hub.mock.media.set(ID, { name: "", type: "image/png", content: Buffer.from("png") });
@@ -184,7 +184,7 @@ test("pitfall 14: a long id stays exact in settings, responses and webhooks", as
   await expect(hub.delivery.accounts.put("rounded", rounded)).rejects.toThrow("quotes");
 });
 
-test("pitfall 16: after an expired link the file is looked up again, also across a restart", async () => {
+test("after an expired link the file is looked up again, also across a restart", async () => {
   const hub = await start();
   hub.mock.media.set("77", { name: "", type: "image/jpeg", content: Buffer.from("jpeg") });
   hub.mock.expiredLinks = 1;
@@ -201,13 +201,13 @@ test("pitfall 16: after an expired link the file is looked up again, also across
   expect(JSON.stringify(message)).not.toContain(hub.mock.token);
 });
 
-test("pitfall 16: a file that WhatsApp no longer has is reported in its message", async () => {
+test("a file that WhatsApp no longer has is reported in its message", async () => {
   const hub = await start();
   await hub.deliver(hub.mock.message(ANN, { type: "document", document: { id: "78", filename: "old.pdf" } }));
   await until(hub.messages).toMatchObject([{ files: [{ name: "old.pdf", error: expect.stringContaining("#100") }] }]);
 });
 
-test("pitfall 19: a person who hides their number gets replies in `recipient`, and keeps one history", async () => {
+test("a person who hides their number gets replies in `recipient`, and keeps one history", async () => {
   const hub = await start();
   const hidden = { from_user_id: USER_ID, id: "wamid.1", type: "text", text: { body: "hidden" } };
   await hub.deliver(hub.mock.delivery({ contacts: [{ user_id: USER_ID }], messages: [hidden] }));
@@ -221,7 +221,7 @@ test("pitfall 19: a person who hides their number gets replies in `recipient`, a
   await expectOneHistory(hub, ["hidden", "reply", "revealed", "by number"]);
 });
 
-test("pitfall 19: a group is a person of its own, apart from its members", async () => {
+test("a group is a person of its own, apart from its members", async () => {
   const hub = await start();
   const group = "Y2FwaV9ncm91cDoxNTU1NTU1MDEwMDoxMjAzNjMwMDAwMDAwMDAwMDEZD";
   await hub.deliver(hub.mock.message(ANN, { group_id: group, from_user_id: USER_ID, text: { body: "all" } }));
@@ -231,7 +231,7 @@ test("pitfall 19: a group is a person of its own, apart from its members", async
   expect((await hub.send(USER_ID, { text: "private" })).person).toBe(`whatsapp:${USER_ID}`);
 });
 
-test.each(["after", "before"])("pitfall 20: an edit that arrives %s its original leaves one message", async (order) => {
+test.each(["after", "before"])("an edit that arrives %s its original leaves one message", async (order) => {
   const hub = await start();
   const events = await listen(hub);
   const edit = { original_message_id: "wamid.1", message: { type: "text", text: { body: "3 tickets" } } };

@@ -103,7 +103,7 @@ test("waiting messages and events survive the loss of their hub", async () => {
   ]);
 });
 
-test("an account's pace holds for all hubs together", async () => {
+test("an account's send rate applies across all hubs", async () => {
   const { a, b, channel } = await twoHubs({ perSecond: 40 });
   const addresses = [a, b].flatMap((hub) =>
     Array.from({ length: 16 }, (_, at) => hub.own(`p${at}-`, (to) => `shop:${to}`)),
@@ -115,7 +115,7 @@ test("an account's pace holds for all hubs together", async () => {
   expect(performance.now() - startedMs).toBeGreaterThan(30 * 25 - 100);
 });
 
-test("a channel's request for a pause holds at every hub, until the account is saved", async () => {
+test("a channel's request for a pause applies at every hub, until the account is saved", async () => {
   const { a, b, channel, ann, bob } = await twoHubs({ perSecond: 1000 });
   channel.fault({ retryAfterSeconds: 3600 });
   await send(a, ann, "1");
@@ -130,7 +130,7 @@ test("a channel's request for a pause holds at every hub, until the account is s
   await until(() => [channel.texts(ann), channel.texts(bob)]).toEqual([["1"], ["2"]]);
 });
 
-test("a rate limit holds for all hubs together", async () => {
+test("a rate limit applies across all hubs", async () => {
   const { a, b } = await twoHubs({}, { access: { totalRate: 4 } });
   const statuses = [];
   for (const hub of [a, b, a, b, a, b]) statuses.push((await hub.call("GET /v1/people")).status);

@@ -179,7 +179,7 @@ test("a former owner's merged file does not hide the changes of the new owner", 
   own.release();
 });
 
-test("a hub whose lease has ended registers again, and one whose rows were deleted writes them again", async () => {
+test("a hub whose lease has expired registers again, and one whose keys were deleted rewrites them", async () => {
   const { cluster, a, b } = await twoHubs();
   const ann = a.own();
   await a.engine.append(ann, [{ text: "one" }]);

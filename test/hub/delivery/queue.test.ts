@@ -50,7 +50,7 @@ function queueWith(
   return { queue, add, finished, times, names: () => calls.map(([name]) => name).join(" ") };
 }
 
-test("an account keeps its pace, and saves none up while it is idle", async () => {
+test("an account keeps its send rate, and accumulates no burst while it is idle", async () => {
   const { add, times } = queueWith(() => DONE, { perSecond: () => 2 });
   await pass(60_000);
   add("a1 b1 c1 a2");
@@ -58,14 +58,14 @@ test("an account keeps its pace, and saves none up while it is idle", async () =
   expect(times()).toEqual([60_000, 60_480, 60_980, 61_480]);
 });
 
-test("a task that makes no call uses no pace", async () => {
+test("a task that makes no call does not count against the send rate", async () => {
   const { add, times } = queueWith((name) => (name === "a4" ? DONE : SKIPPED), { perSecond: () => 1 });
   add("a1 a2 a3 a4");
   await pass(10_000);
   expect(times()).toEqual([0, 0, 0, 0]);
 });
 
-test("a conversation gets its burst and then its pace, which delays no other", async () => {
+test("a conversation gets its burst and then its send rate, without delaying others", async () => {
   const limits = { perSecond: Infinity, perSecondInConversation: 1 / 6, burstInConversation: 3 };
   const { add, times } = queueWith(() => ({ result: "done", limits }));
   add("a1 a2 a3 a4");

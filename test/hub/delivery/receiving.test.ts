@@ -145,7 +145,7 @@ describe("a status only moves forward", () => {
   const rankOf = (status: string) => (SENDING_STATUSES as readonly string[]).indexOf(status);
   const NEWS = SENDING_STATUSES.slice(1);
 
-  test("for any sequence of news", () => {
+  test("for any sequence of status updates", () => {
     const random = new Prng(1);
     for (let round = 0; round < 500; round++) {
       let message: Message = {

@@ -168,7 +168,7 @@ test("while the store fails, the delivery reports the problem and recovers by it
   expect(rig.channel.texts("ann")).toEqual(["first", "second"]);
 });
 
-test("a file that cannot be read delays its conversation, and is no problem of the account", async () => {
+test("a file that cannot be read delays its conversation, and is not a problem of the account", async () => {
   const rig = await DeliveryRig.open();
   const repair = rig.channel.fault("fail", ALWAYS);
   const message = await rig.send("ann", "flushed");

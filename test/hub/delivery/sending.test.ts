@@ -50,7 +50,7 @@ test("an account, an endpoint and a conversation that hang delay no other", asyn
   expect([other.requests.length, rig.channel.requests.length]).toEqual([1, 3]);
 });
 
-test("an account's own pace and a message's bulk flag reach the queue", async () => {
+test("an account's own send rate and a message's bulk flag reach the queue", async () => {
   const rig = await DeliveryRig.open({}, { perSecond: 1e-3 });
   await rig.reached("sent", await rig.send("ann", "first"));
   await rig.send("ann", "offer", { bulk: true });
