@@ -119,7 +119,7 @@ function checkAccess(me: Me, { auth, prefix }: StoreSettings): void {
     if (auth === "off") return;
     throw invalidConfiguration(
       `The cluster's auth is "${me.auth}", so anyone who reaches it can create a token for the hub. ` +
-        "Turn auth on (docs/secure/enabling-auth.md), or start the hub with --auth=off",
+        "Enable auth (docs/secure/users.md), or start the hub with --auth=off",
     );
   }
   const data = `${prefix}data/`;

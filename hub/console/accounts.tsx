@@ -37,7 +37,7 @@ export function Accounts({ about }: { about: About }): VNode {
   const columns = healthColumns<AccountInfo>({
     columns: [
       { name: "Type", cell: ({ type }) => type },
-      { name: "Hook URL", cell: ({ hookUrl }) => (hookUrl ? hook(hookUrl) : <span class="quiet">None</span>) },
+      { name: "Hook URL", cell: ({ hookUrl }) => (hookUrl ? hook(hookUrl) : <span class="muted">None</span>) },
     ],
     failed: () => "Failed messages",
     edit,

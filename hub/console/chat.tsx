@@ -4,12 +4,12 @@ import { pause } from "../../node/client/store/timers.ts";
 import { failureOf } from "../../node/console/cluster/api.ts";
 import { type Loaded, useLoad } from "../../node/console/cluster/load.ts";
 import { useSave } from "../../node/console/cluster/save.ts";
-import { attention } from "../../node/console/cluster/visibility.ts";
+import { visibility } from "../../node/console/cluster/visibility.ts";
 import { Field, Form } from "../../node/console/parts/form.tsx";
 import { notify } from "../../node/console/parts/notices.tsx";
 import { Loading } from "../../node/console/shared/loading.tsx";
 import { SaveNote, Submit } from "../../node/console/shared/saving.tsx";
-import { explained } from "../../node/console/text/failures.ts";
+import { describeError } from "../../node/console/text/failures.ts";
 import type { MessagePage } from "../history/schema.ts";
 import { call, follow } from "./api.ts";
 import { Bubble, type OnChoice } from "./message.tsx";
@@ -27,7 +27,7 @@ export function useChat(person: string, conversation: string): Chat {
   const loaded = useLoad(async () => new Transcript(conversation, await list()), [person, conversation]);
   const { data: transcript } = loaded;
   // A browser opens only six connections to a host, so hidden tabs give theirs up.
-  const isVisible = attention.value === "visible";
+  const isVisible = visibility.value === "visible";
   useEffect(() => {
     if (transcript === undefined || !isVisible) return undefined;
     const stop = new AbortController();
@@ -45,7 +45,7 @@ export function useChat(person: string, conversation: string): Chat {
       transcript?.addPage(await list(transcript.cursor));
       redraw({});
     } catch (error) {
-      notify({ text: `Could not load older messages. ${explained(failureOf(error))}` });
+      notify({ text: `Could not load older messages. ${describeError(failureOf(error))}` });
     }
   };
   return { ...loaded, loadOlder };
@@ -56,7 +56,7 @@ export function Messages({ chat, empty, onChoice }: { chat: Chat; empty: string;
     <div class={onChoice ? "chat customer" : "chat"} role="log" aria-label="Messages" tabIndex={0}>
       <div>
         {transcript.cursor !== undefined && <button onClick={() => void chat.loadOlder()}>Show older messages</button>}
-        {transcript.messages.length === 0 && <p class="quiet">{empty}</p>}
+        {transcript.messages.length === 0 && <p class="muted">{empty}</p>}
         {transcript.messages.map((each) => (
           <Bubble key={each.id} message={each} original={transcript.get(each.replyTo ?? "")} onChoice={onChoice} />
         ))}

@@ -20,7 +20,7 @@ export function Conversations(): VNode {
   const nobody = <Empty title="No conversations yet" children={<a href="#/sandbox">Try the sandbox</a>} />;
   return (
     <Page title="Conversations">
-      <div class={person === "" ? "columns people" : "columns people chosen"}>
+      <div class={person === "" ? "columns people" : "columns people selected"}>
         <Panel title="People">
           <Form class="composer" onSubmit={() => go(chatLink(typed))}>
             <Field label="Open by name" placeholder="telegram:4711" value={typed} onInput={setTyped} required />

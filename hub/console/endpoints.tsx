@@ -9,7 +9,7 @@ import { type Column, Table } from "../../node/console/parts/table.tsx";
 import { parameter } from "../../node/console/route.ts";
 import { ChangeDialog, SaveNote } from "../../node/console/shared/saving.tsx";
 import { visible } from "../../node/console/text/bytes.ts";
-import { counted } from "../../node/console/text/numbers.ts";
+import { formatCount } from "../../node/console/text/numbers.ts";
 import type { EndpointInfo, FailedEvent, RetryReport } from "../delivery/schema.ts";
 import { call } from "./api.ts";
 import { Failures, healthColumns, problemOf } from "./health.tsx";
@@ -25,7 +25,7 @@ export function Endpoints(): VNode {
       { name: "URL", cell: ({ url }) => <code>{visible(url)}</code> },
       { name: "Events", cell: ({ types }) => types?.join(", ") ?? "All" },
     ],
-    failed: ({ failed }) => counted(failed, "failed event"),
+    failed: ({ failed }) => formatCount(failed, "failed event"),
     remove: (name) => setDialog(<RemoveDialog kind="endpoint" {...{ name, effect, onClose }} />),
   });
   const empty = <Empty title="No endpoints yet" children={<p>Add one to receive every message as a signed POST.</p>} />;
@@ -47,7 +47,7 @@ function FailedEvents({ name }: { name: string }): VNode {
   const retry = async (body: { ids?: string[] }): Promise<void> => {
     const post = (): Promise<RetryReport> => call("POST", "v1/endpoints/-/retry", { query: { name }, body });
     const outcome = await saving.run(post, { once: true });
-    if (outcome.state === "saved") announce(`Queued ${counted(outcome.result.retried, "event")} again.`);
+    if (outcome.state === "saved") announce(`Queued ${formatCount(outcome.result.retried, "event")} again.`);
   };
   const columns: Column<FailedEvent>[] = [
     { name: "Event", cell: ({ type }) => <code>{type}</code> },

@@ -32,7 +32,7 @@ function App(): VNode {
   const loaded = useLoad((signal) => call<About>("GET", "console/about.json", { signal }), [], REFRESH_MS);
   if (loaded.data?.auth === "off" || (loaded.data && token.value !== undefined)) return <Frame about={loaded.data} />;
   return (
-    <main class="alone">
+    <main class="centered">
       <div class="panel stack">
         <div class="row">
           <Logo />
@@ -63,7 +63,7 @@ function Frame({ about }: { about: About }): VNode {
         <chrome.TimeZone />
         <button class="plain" aria-haspopup="dialog" onClick={() => setOpen(true)}>
           <Icon name="user" />
-          <span class="unseen">Preferences</span>
+          <span class="visually-hidden">Preferences</span>
         </button>
       </header>
       <nav class="menu side-bar" aria-label="Pages">

@@ -6,7 +6,7 @@ import { notify } from "../../node/console/parts/notices.tsx";
 import { Tag } from "../../node/console/parts/state.tsx";
 import { Time } from "../../node/console/shared/time.tsx";
 import { visible, visibleLines } from "../../node/console/text/bytes.ts";
-import { explained } from "../../node/console/text/failures.ts";
+import { describeError } from "../../node/console/text/failures.ts";
 import { size } from "../../node/console/text/numbers.ts";
 import type { Failure, Message, MessageFile } from "../history/schema.ts";
 import { request } from "./api.ts";
@@ -43,12 +43,12 @@ function Attachment({ person, file }: { person: string; file: MessageFile }): VN
   const save = (): void =>
     void request("GET", "v1/people/-/files/-", { query: { person, id } })
       .then(async (response) => download(name, [await response.blob()]))
-      .catch((thrown: unknown) => notify({ text: `Could not download ${name}. ${explained(failureOf(thrown))}` }));
+      .catch((thrown: unknown) => notify({ text: `Could not download ${name}. ${describeError(failureOf(thrown))}` }));
   return (
     <p>
       {id === undefined ? <Link url={url ?? ""}>{name}</Link> : <button onClick={save}>Download {name}</button>}{" "}
-      <small class="quiet">{pending === true ? "downloading" : bytes !== undefined && size(bytes)}</small>{" "}
-      {error !== undefined && <small class="wrong">{visible(error)}</small>}
+      <small class="muted">{pending === true ? "downloading" : bytes !== undefined && size(bytes)}</small>{" "}
+      {error !== undefined && <small class="invalid">{visible(error)}</small>}
     </p>
   );
 }
@@ -107,8 +107,8 @@ export function Bubble(props: { message: Message; original: Message | undefined;
             </details>
           ),
       )}
-      {error && <p class="wrong small">{failureText(error)}</p>}
-      <div class="row wrap quiet small">
+      {error && <p class="invalid small">{failureText(error)}</p>}
+      <div class="row wrap muted small">
         <bdi>{readable((role === "system" ? "Notice" : (sender ?? role)) ?? "")}</bdi>
         <Time ms={Date.parse(message.time)} />
         {message.edited !== undefined && <span>edited</span>}

@@ -59,7 +59,7 @@ export function Sandbox({ about }: { about: About }): VNode {
             <div class="stack tight pad">
               <p>This command sends the same reply:</p>
               <Command text={command} />
-              <p class="quiet">
+              <p class="muted">
                 To receive messages, <a href="#/endpoints">add an endpoint</a>. To see a failed delivery,{" "}
                 <a href="#/sandbox?customer=unreachable">reply to the customer “unreachable”</a>.
               </p>

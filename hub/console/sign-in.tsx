@@ -7,7 +7,7 @@ import * as tabs from "../../node/console/cluster/token.ts";
 import { Command } from "../../node/console/parts/command.tsx";
 import { Field, Form } from "../../node/console/parts/form.tsx";
 import { Note } from "../../node/console/parts/state.tsx";
-import { explained } from "../../node/console/text/failures.ts";
+import { describeError } from "../../node/console/text/failures.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 import { call, rejectedToken } from "./api.ts";
 
@@ -53,10 +53,10 @@ export function SignInForm(): VNode {
   return (
     <Form onSubmit={() => signIn(token.trim()).catch((thrown: unknown) => setError(failureOf(thrown)))}>
       {!isSecureContext && <Note>This connection is not encrypted: others on the network can read what you send.</Note>}
-      {error !== undefined && <Note tone="bad">{explained(error)}</Note>}
+      {error !== undefined && <Note tone="bad">{describeError(error)}</Note>}
       <Field label="Token" type="password" value={token} onInput={setToken} placeholder="cnc_…" required autofocus />
       <button class="primary">Sign in</button>
-      <p class="quiet small">Root's token is in the hub's data directory. With the default directory, run:</p>
+      <p class="muted small">Root's token is in the hub's data directory. With the default directory, run:</p>
       <Command text={PRINT_ROOT_TOKEN} />
     </Form>
   );

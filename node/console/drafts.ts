@@ -5,25 +5,25 @@
 import { signal } from "@preact/signals";
 import { store, stored } from "./storage.ts";
 
-const drafts = signal<Readonly<Record<string, unknown>>>(takeOver());
+const drafts = signal<Readonly<Record<string, unknown>>>(restoreDrafts());
 
-function takeOver(): Record<string, unknown> {
+function restoreDrafts(): Record<string, unknown> {
   const text = stored("sessionStorage", "drafts");
   store("sessionStorage", "drafts", undefined);
   return JSON.parse(text ?? "{}") as Record<string, unknown>;
 }
 
-function handOver(): boolean {
+function persistDrafts(): boolean {
   return Object.keys(drafts.value).length === 0 || store("sessionStorage", "drafts", JSON.stringify(drafts.value));
 }
 
-addEventListener("pagehide", handOver);
+addEventListener("pagehide", persistDrafts);
 // The back button can restore the page without reloading it.
-addEventListener("pageshow", takeOver);
+addEventListener("pageshow", restoreDrafts);
 addEventListener("beforeunload", (event) => {
   // If storage is full, the browser asks for confirmation before the drafts are lost.
-  if (!handOver()) event.preventDefault();
-  takeOver();
+  if (!persistDrafts()) event.preventDefault();
+  restoreDrafts();
 });
 
 export interface Draft<T> {

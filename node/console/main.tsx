@@ -1,7 +1,7 @@
 import "./dispose.ts";
 import { render } from "preact";
-import { begin } from "./cluster/account.ts";
+import { start } from "./cluster/account.ts";
 import { App } from "./frame/app.tsx";
 
 render(<App />, document.body);
-void begin();
+void start();

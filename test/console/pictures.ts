@@ -1,7 +1,7 @@
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { allScenes, type Looker, tour } from "./scenes/tour.ts";
+import { allScenes, type Visitor, tour } from "./scenes/tour.ts";
 import { launchBrowser } from "./support/browser.ts";
 import { tourHub } from "./support/hub-tour.ts";
 import { Profile } from "./support/tabs.ts";
@@ -22,7 +22,7 @@ const scenes = (await allScenes()).filter(({ name }) => positionals.length === 0
 mkdirSync(FOLDER, { recursive: true });
 await using browser = await launchBrowser();
 await using profile = await Profile.open(browser);
-const photograph: Looker = async (page, name, { theme, width }) => {
+const photograph: Visitor = async (page, name, { theme, width }) => {
   const file = `${name}-${width}-${theme}.png`;
   const fullPage = (await page.getByRole("dialog").count()) === 0;
   // In a full-page screenshot, the fixed bottom bar would cover the middle of the page.
@@ -38,4 +38,4 @@ const photograph: Looker = async (page, name, { theme, width }) => {
 };
 await tour(profile, scenes, photograph);
 if (positionals.length === 0 || positionals.includes("hub")) await tourHub(profile, photograph);
-if (profile.mishaps.length > 0) throw new Error(profile.mishaps.join("\n"));
+if (profile.pageErrors.length > 0) throw new Error(profile.pageErrors.join("\n"));

@@ -32,12 +32,13 @@ effect(() => {
   if (rejections.value > 0) fetchIdentity().catch(() => undefined);
 });
 
-export const offers = (feature: ConsoleFeature): boolean => about.value?.features.includes(feature) === true;
+export const hasFeature = (feature: ConsoleFeature): boolean => about.value?.features.includes(feature) === true;
 
 /** Without a majority, a member can accept credentials that it knows, but cannot be sure that others are invalid. */
-const isUnproven = ({ code }: ConcordError): boolean => isAuthenticationFailure(code) || code === "CONCORD_NO_LEADER";
+const isUnauthenticated = ({ code }: ConcordError): boolean =>
+  isAuthenticationFailure(code) || code === "CONCORD_NO_LEADER";
 
-export async function begin(): Promise<void> {
+export async function start(): Promise<void> {
   listenToOtherTabs({
     offered(secret) {
       if (mustSignIn.value) adopt(secret).catch(() => undefined);
@@ -72,7 +73,7 @@ export async function fetchIdentity(): Promise<void> {
     if (JSON.stringify(caller) !== JSON.stringify(me.peek())) me.value = caller;
     mustSignIn.value = false;
   } catch (error) {
-    if (!isUnproven(failureOf(error))) throw error;
+    if (!isUnauthenticated(failureOf(error))) throw error;
     if (requested !== token.peek() || mustSignIn.peek()) return;
     mustSignIn.value = true;
     requestFromOtherTabs();

@@ -32,7 +32,7 @@ export async function call<T>(
   options: CallOptions = {},
 ): Promise<T> {
   const { query = {}, body, signal, timeoutMs = TIMEOUT_MS, token: secret = token.peek() ?? "" } = options;
-  const pending = (why: string, cause?: unknown): ConcordError =>
+  const noResponse = (why: string, cause?: unknown): ConcordError =>
     new ConcordError(method === "GET" ? "CONCORD_UNREACHABLE" : "CONCORD_OUTCOME_UNKNOWN", why, { cause });
   const sentAt = Date.now();
   let response: Response;
@@ -55,14 +55,14 @@ export async function call<T>(
     text = await response.text();
   } catch (cause) {
     if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
-    throw pending(`${location.host} is not responding`, cause);
+    throw noResponse(`${location.host} is not responding`, cause);
   }
-  const stranger = `Unexpected response with HTTP status ${response.status}. Check any proxy in front of the member`;
-  if (!response.ok) throw problemError(response.status, text, location.origin) ?? pending(stranger);
+  const unexpected = `Unexpected response with HTTP status ${response.status}. Check any proxy in front of the member`;
+  if (!response.ok) throw problemError(response.status, text, location.origin) ?? noResponse(unexpected);
   try {
     return JSON.parse(text === "" ? "{}" : text) as T;
   } catch (cause) {
-    throw pending(stranger, cause);
+    throw noResponse(unexpected, cause);
   }
 }
 

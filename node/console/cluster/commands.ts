@@ -37,6 +37,6 @@ export const concord = (words: string): string => `${program()}${endpointFlag()}
  * @param words - builds the arguments from the already quoted name of the ConcordCluster
  */
 export function kubectl(words: (name: string) => string): string | undefined {
-  const place = about.value?.kubernetes;
-  return place && `kubectl -n ${shellWord(place.namespace)} ${words(shellWord(place.name))}`;
+  const resource = about.value?.kubernetes;
+  return resource && `kubectl -n ${shellWord(resource.namespace)} ${words(shellWord(resource.name))}`;
 }

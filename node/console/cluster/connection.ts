@@ -12,7 +12,7 @@ export const rejections = signal(0);
 export const isLeaderless = signal(false);
 
 /** A sentence that explains why saving is disabled, or undefined if it is enabled. */
-export const whyNotSave = computed(() => {
+export const saveDisabledReason = computed(() => {
   if (lostAt.value !== undefined) return "Saving is disabled until the connection is restored.";
   return isLeaderless.value ? "Saving is disabled while the cluster has no leader." : undefined;
 });

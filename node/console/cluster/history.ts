@@ -6,12 +6,12 @@ const [EVENTS_KEPT, STEPS_KEPT] = [200, 360];
 const byTime = (a: { atMs: number }, b: { atMs: number }): number => a.atMs - b.atMs;
 
 /** Merges the known history with the events and samples that a member has added since the cursor. */
-export function joinHistory(known: ClusterHistory | undefined, news: ClusterHistory): ClusterHistory {
-  if (known === undefined || news.isComplete) return news;
-  const steps = new Map([...known.steps, ...news.steps].map((step) => [step.atMs, step]));
+export function joinHistory(known: ClusterHistory | undefined, update: ClusterHistory): ClusterHistory {
+  if (known === undefined || update.isComplete) return update;
+  const steps = new Map([...known.steps, ...update.steps].map((step) => [step.atMs, step]));
   return {
-    ...news,
-    events: [...known.events, ...news.events].sort(byTime).slice(-EVENTS_KEPT),
+    ...update,
+    events: [...known.events, ...update.events].sort(byTime).slice(-EVENTS_KEPT),
     steps: [...steps.values()].sort(byTime).slice(-STEPS_KEPT),
   };
 }

@@ -13,7 +13,7 @@ import { dialMember } from "./browser-socket.ts";
 import { clusterTime } from "./clock.ts";
 import { generation, isLeaderless, lostAt } from "./connection.ts";
 import { token } from "./token.ts";
-import { attention } from "./visibility.ts";
+import { visibility } from "./visibility.ts";
 
 const STATUS_MS = 3000;
 const HIDDEN_STATUS_MS = 30_000;
@@ -43,13 +43,13 @@ export function refreshStatus(): void {
   wake.abort();
 }
 
-const isRequested = computed(() => me.value !== undefined && !mustSignIn.value && attention.value !== "asleep");
+const shouldConnect = computed(() => me.value !== undefined && !mustSignIn.value && visibility.value !== "asleep");
 /** Counts how often a different cluster has responded at this address, such as after `concord dev` lost its data. */
 const replacements = signal(0);
 
 effect(() => {
   const [secret] = [token.value, replacements.value];
-  if (!isRequested.value) return undefined;
+  if (!shouldConnect.value) return undefined;
   const dial: Dial = (listener) =>
     dialMember({
       ...listener,
@@ -69,7 +69,7 @@ effect(() => {
   const stop = new AbortController();
   current = link;
   generation.value = generation.peek() + 1;
-  void keepInTouch(link, stop.signal);
+  void pollStatus(link, stop.signal);
   return () => {
     stop.abort();
     link.close();
@@ -77,7 +77,7 @@ effect(() => {
 });
 
 effect(() => {
-  if (attention.value === "visible") refreshStatus();
+  if (visibility.value === "visible") refreshStatus();
 });
 
 async function readStatus(link: SessionLink): Promise<Status> {
@@ -87,7 +87,7 @@ async function readStatus(link: SessionLink): Promise<Status> {
 }
 
 /** Polls the status. Browsers do not expose WebSocket pings, so these requests also serve as the liveness check. */
-async function keepInTouch(link: SessionLink, stop: AbortSignal): Promise<void> {
+async function pollStatus(link: SessionLink, stop: AbortSignal): Promise<void> {
   let respondedAt = clusterTime();
   let requestedAt = performance.now();
   for (;;) {
@@ -112,6 +112,6 @@ async function keepInTouch(link: SessionLink, stop: AbortSignal): Promise<void> 
       fetchIdentity().catch(() => undefined);
     }
     if (hasFailed) await pause(isRejection(response.code) ? LOST_AFTER_MS : RETRY_MS, stop);
-    else await pause(attention.peek() === "visible" ? STATUS_MS : HIDDEN_STATUS_MS, wake.signal);
+    else await pause(visibility.peek() === "visible" ? STATUS_MS : HIDDEN_STATUS_MS, wake.signal);
   }
 }

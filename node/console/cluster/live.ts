@@ -9,7 +9,7 @@ import { percentEncoded } from "../text/bytes.ts";
 import { me } from "./account.ts";
 import { failureOf } from "./api.ts";
 import { generation } from "./connection.ts";
-import { attention } from "./visibility.ts";
+import { visibility } from "./visibility.ts";
 
 const WATCHES_MAX = 8;
 /** One revision can contain any number of changes, so the watch yields to rendering and input after this many. */
@@ -104,11 +104,11 @@ const subscriptions = signal(0);
 
 effect(() => {
   // A failed watch is retried when the session or the permissions change.
-  const [isAwake] = [["visible", "hidden"].includes(attention.value), subscriptions.value, generation.value, me.value];
+  const [isAwake] = [["visible", "hidden"].includes(visibility.value), subscriptions.value, generation.value, me.value];
   // The timer gives a closed session time to end its watches.
   const timer = setTimeout(() => {
-    for (const [place, watch] of [...watches.values()].entries())
-      if (isAwake && place < WATCHES_MAX) watch.start();
+    for (const [index, watch] of [...watches.values()].entries())
+      if (isAwake && index < WATCHES_MAX) watch.start();
       else watch.stop();
   });
   return () => clearTimeout(timer);

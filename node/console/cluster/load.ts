@@ -5,7 +5,7 @@ import type { ConcordError } from "../../contract/errors.ts";
 import { failureOf } from "./api.ts";
 import { clusterTime } from "./clock.ts";
 import { generation, permissionsVersion, rejections } from "./connection.ts";
-import { attention } from "./visibility.ts";
+import { visibility } from "./visibility.ts";
 
 const RETRY_MS = 2000;
 
@@ -39,7 +39,7 @@ export function useLoad<T>(
   );
   const [round, setRound] = useState(0);
   const [, draw] = useState({});
-  const isPaused = everyMs !== undefined && attention.value !== "visible";
+  const isPaused = everyMs !== undefined && visibility.value !== "visible";
   useEffect(() => {
     const stop = new AbortController();
     const attempt = async (): Promise<number | undefined> => {

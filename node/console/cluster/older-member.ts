@@ -3,7 +3,7 @@ import type { Finding, Health } from "../../contract/health/health.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
 
 /** Builds a reduced cluster status, without history or details, for a member that lacks `/api/v1/cluster`. */
-export function ofOlderMember(status: StoreStatus): ClusterStatus {
+export function statusOfOlderMember(status: StoreStatus): ClusterStatus {
   const { memberId, memberName, clusterId, health = withoutMembers(status) } = status;
   const { awaited, members, time } = health;
   return { memberId, memberName, clusterId, clusterUid: "", atMs: Date.parse(time), awaited, health, members };

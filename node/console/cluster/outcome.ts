@@ -11,7 +11,7 @@ export type Outcome<T> =
 export function outcomeAfter<T>(earlier: Outcome<T> | undefined, attempt: { result: T } | ConcordError): Outcome<T> {
   if (!ConcordError.is(attempt)) return { state: "saved", result: attempt.result };
   // An attempt that never reached the log does not reveal the outcome of an earlier one.
-  const isSilent = attempt.retryable || isRejection(attempt.code);
-  const isOpen = attempt.outcome === "unknown" || (earlier?.state === "unknown" && isSilent);
-  return { state: isOpen ? "unknown" : "failed", error: attempt };
+  const isInconclusive = attempt.retryable || isRejection(attempt.code);
+  const isUnknown = attempt.outcome === "unknown" || (earlier?.state === "unknown" && isInconclusive);
+  return { state: isUnknown ? "unknown" : "failed", error: attempt };
 }

@@ -9,7 +9,7 @@ import { keyAfter, compareBytes, NO_BYTES, utf8 } from "../text/bytes.ts";
 export const VERBS: readonly Verb[] = ["read", "write", "delete"];
 
 /** A capability, or a verb with keys. A verb without keys checks whether it is allowed on any key. */
-export type Question = readonly [action: Capability] | readonly [action: Verb, keys?: Selection];
+export type PermissionCheck = readonly [action: Capability] | readonly [action: Verb, keys?: Selection];
 
 /** The half-open range from `start` to `end`. An undefined `end` means that the range is unbounded. */
 interface Span {
@@ -17,7 +17,7 @@ interface Span {
   readonly end: Uint8Array | undefined;
 }
 
-export function allows(caller: Caller, ...[action, keys]: Question): boolean {
+export function allows(caller: Caller, ...[action, keys]: PermissionCheck): boolean {
   const { withoutAuth } = caller;
   if (action !== "read" && action !== "write" && action !== "delete")
     return (withoutAuth ?? caller).capabilities.includes(action);

@@ -9,7 +9,7 @@ import { type Outcome, outcomeAfter } from "./outcome.ts";
 
 const RETRY_MS = 1000;
 /** This is how long a change is retried. It is well within the 24 hours for which members keep idempotency keys. */
-const REQUEST_FOR_MS = 10 * 60_000;
+const RETRY_FOR_MS = 10 * 60_000;
 
 export interface Saving {
   /** `settling` means that the response was lost and the page is retrying. `unknown` means that it has given up. */
@@ -36,7 +36,7 @@ export function useSave(): Saving {
     reset: () => show({ state: "idle" }),
     async run<T>(change: (idempotencyKey: string) => Promise<T>, { once } = { once: false }) {
       const key = toBase64Url(crypto.getRandomValues(new Uint8Array(16)));
-      const until = performance.now() + REQUEST_FOR_MS;
+      const until = performance.now() + RETRY_FOR_MS;
       const attempt = async (): Promise<{ result: T }> => ({ result: await change(key) });
       show({ state: "saving" });
       for (let outcome: Outcome<T> | undefined; ; await pause(RETRY_MS)) {

@@ -3,13 +3,13 @@
  * would share it.
  */
 import { signal } from "@preact/signals";
-import { ownName, store, stored } from "../storage.ts";
+import { scopedName, store, stored } from "../storage.ts";
 
 type Message = { readonly type: "ask" | "signedOut" } | { readonly type: "token"; readonly token: string };
 
 export const token = signal(stored("sessionStorage", "token"));
 
-const tabs = new BroadcastChannel(ownName("token"));
+const tabs = new BroadcastChannel(scopedName("token"));
 const broadcast = (message: Message): void => tabs.postMessage(message);
 
 export function setToken(value: string | undefined): void {

@@ -12,7 +12,7 @@ export function AccountDialog({ onClose }: { onClose: () => void }): VNode {
     <Dialog title="Account and preferences" onClose={onClose}>
       {auth === "on" ? (
         <Details
-          facts={[
+          items={[
             ["User", user === undefined ? "a client certificate" : visible(user)],
             ["Roles", roles.length === 0 ? "none" : visible(roles.join(", "))],
           ]}

@@ -3,7 +3,7 @@ import { about, me, mustSignIn, startFailure } from "../cluster/account.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { Notices } from "../parts/notices.tsx";
 import { Note } from "../parts/state.tsx";
-import { explained } from "../text/failures.ts";
+import { describeError } from "../text/failures.ts";
 import { LostConnection, SkipLink } from "./chrome.tsx";
 import { CurrentPage } from "./current-page.tsx";
 import { BottomBar, SideBar } from "./navigation.tsx";
@@ -15,14 +15,14 @@ export function App(): VNode {
   if (about.value !== undefined && mustSignIn.value) return <SignInPage about={about.value} />;
   const failure = startFailure.value;
   return (
-    <main class="alone">
+    <main class="centered">
       {failure === undefined ? (
         <p class="loading">Connecting …</p>
       ) : (
         <div class="panel stack">
           <h1>The console cannot start</h1>
-          <Note tone="bad">{explained(failure)}</Note>
-          <p class="quiet">Retrying automatically.</p>
+          <Note tone="bad">{describeError(failure)}</Note>
+          <p class="muted">Retrying automatically.</p>
         </div>
       )}
     </main>

@@ -1,7 +1,7 @@
 import { signal } from "@preact/signals";
 import type { FunctionComponent, VNode } from "preact";
 import { useEffect, useErrorBoundary } from "preact/hooks";
-import { about, offers } from "../cluster/account.ts";
+import { about, hasFeature } from "../cluster/account.ts";
 import { Empty, Page } from "../parts/layout.tsx";
 import { route } from "../route.ts";
 import { useFocusOnNavigation } from "./chrome.tsx";
@@ -57,7 +57,7 @@ function Guarded({ page }: { page: PageEntry }): VNode {
       </Empty>
     </Page>
   );
-  if (page.needs !== undefined && !offers(page.needs))
+  if (page.needs !== undefined && !hasFeature(page.needs))
     return instead("This page requires a newer version of Concord", "Upgrade the cluster, then reload.");
   if (Content === "failed")
     return instead(

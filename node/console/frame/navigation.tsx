@@ -1,12 +1,12 @@
 import type { VNode } from "preact";
-import { about, offers } from "../cluster/account.ts";
+import { about, hasFeature } from "../cluster/account.ts";
 import { Icon } from "../parts/icon.tsx";
 import { Page } from "../parts/layout.tsx";
 import { route } from "../route.ts";
 import { PageLink } from "./chrome.tsx";
 import { type PageEntry, PAGES } from "./pages.ts";
 
-const offered = (): readonly PageEntry[] => PAGES.filter(({ needs }) => needs === undefined || offers(needs));
+const offered = (): readonly PageEntry[] => PAGES.filter(({ needs }) => needs === undefined || hasFeature(needs));
 
 function Groups({ pages }: { pages: readonly PageEntry[] }): VNode {
   const tools = about.value?.links ?? [];

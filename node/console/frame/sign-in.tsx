@@ -8,16 +8,16 @@ import { failureOf } from "../cluster/api.ts";
 import { Command } from "../parts/command.tsx";
 import { Field, Form } from "../parts/form.tsx";
 import { Note } from "../parts/state.tsx";
-import { explained } from "../text/failures.ts";
+import { describeError } from "../text/failures.ts";
 import { shellWord } from "../../text/shell.ts";
 import { ClusterName, Logo } from "./brand.tsx";
 
 export function SignInPage({ about }: { about: About }): VNode {
   useEffect(() => void (document.title = `Sign in · ${about.name} · Concord`), [about]);
-  const place = about.kubernetes;
-  const command = place && `kubectl concord console ${shellWord(place.name)} -n ${shellWord(place.namespace)}`;
+  const resource = about.kubernetes;
+  const command = resource && `kubectl concord console ${shellWord(resource.name)} -n ${shellWord(resource.namespace)}`;
   return (
-    <main class="alone">
+    <main class="centered">
       <div class="panel stack">
         <div class="row">
           <Logo />
@@ -27,7 +27,7 @@ export function SignInPage({ about }: { about: About }): VNode {
         </div>
         <SignInForms user={undefined} />
         <div class="stack tight">
-          <p class="quiet small">To use a client certificate instead, run:</p>
+          <p class="muted small">To use a client certificate instead, run:</p>
           <Command text={command ?? "concord console --cert=client.crt --key=client.key"} />
         </div>
       </div>
@@ -40,7 +40,7 @@ function rejection(error: ConcordError): string {
     return "This member does not recognize these credentials and cannot verify them without a majority. Check them, or try older ones.";
   if (error.code === "CONCORD_OUTCOME_UNKNOWN") return "The member is not responding. Try again in a moment.";
   const isWrongToken = isAuthenticationFailure(error.code) && error.code !== "CONCORD_LOGIN_FAILED";
-  return isWrongToken ? "The token is invalid, has expired, or was revoked." : explained(error);
+  return isWrongToken ? "The token is invalid, has expired, or was revoked." : describeError(error);
 }
 
 export function SignInForms({ user }: { user: string | undefined }): VNode {

@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { about, me, offers } from "../cluster/account.ts";
+import { about, me, hasFeature } from "../cluster/account.ts";
 import { lostAt } from "../cluster/connection.ts";
 import { status } from "../cluster/link.ts";
 import { Icon } from "../parts/icon.tsx";
@@ -21,15 +21,15 @@ export function TopBar(): VNode {
         <Logo />
         <span>Concord</span>
       </a>
-      <span class="quiet cluster-caption">Cluster</span>
+      <span class="muted cluster-caption">Cluster</span>
       <ClusterName about={about.value} />
-      {offers("folders") && <GoToKey />}
+      {hasFeature("folders") && <GoToKey />}
       <Connection />
       <TimeZone />
       <button class="plain account" aria-haspopup="dialog" onClick={() => setOpen(true)}>
         <Icon name="user" />
         <span class="user">{user === undefined ? "Preferences" : visible(user)}</span>
-        <span class="unseen">Account and preferences</span>
+        <span class="visually-hidden">Account and preferences</span>
       </button>
       {isOpen && <AccountDialog onClose={() => setOpen(false)} />}
     </header>

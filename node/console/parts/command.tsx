@@ -33,7 +33,7 @@ export function CopyButton({ text, what }: { text: string; what: string }): VNod
   return (
     <button type="button" class="square" aria-label={`Copy ${what}`} title={`Copy ${what}`} onClick={onClick}>
       <Icon name={result === "" ? "copy" : result === "Copied" ? "check" : "close"} />
-      <span class="unseen" aria-live="polite">
+      <span class="visually-hidden" aria-live="polite">
         {result}
       </span>
     </button>

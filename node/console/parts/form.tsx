@@ -39,7 +39,7 @@ export function Field({ label, onInput, hint, error, mono, bare, type, ...input 
   const below = error ?? hint;
   return (
     <div class="field">
-      <label for={id} class={bare === true ? "unseen" : undefined}>
+      <label for={id} class={bare === true ? "visually-hidden" : undefined}>
         {label}
       </label>
       <input
@@ -55,7 +55,7 @@ export function Field({ label, onInput, hint, error, mono, bare, type, ...input 
         {...input}
       />
       {below !== undefined && (
-        <small id={`${id}-below`} class={error === undefined ? "quiet" : "wrong"}>
+        <small id={`${id}-below`} class={error === undefined ? "muted" : "invalid"}>
           {below}
         </small>
       )}

@@ -14,7 +14,7 @@ export function Page({ title, detail, actions, children }: Heading): VNode {
     <div class="stack">
       <div class="row wrap page-title">
         <h1>{title}</h1>
-        {detail !== undefined && <span class="quiet">{detail}</span>}
+        {detail !== undefined && <span class="muted">{detail}</span>}
         {actions !== undefined && <div class="row wrap end">{actions}</div>}
       </div>
       {children}
@@ -27,7 +27,7 @@ export function Panel({ title, detail, actions, children }: Heading): VNode {
     <section class="panel" aria-label={title}>
       <header>
         <h2>{title}</h2>
-        {detail !== undefined && <span class="quiet small">{detail}</span>}
+        {detail !== undefined && <span class="muted small">{detail}</span>}
         {actions !== undefined && <div class="row wrap end">{actions}</div>}
       </header>
       {children}
@@ -47,10 +47,10 @@ export function Empty({ title, children }: { title: string; children?: Component
 
 export type Detail = readonly [name: string, value: ComponentChildren, detail?: ComponentChildren];
 
-export function Details({ facts }: { facts: readonly Detail[] }): VNode {
+export function Details({ items }: { items: readonly Detail[] }): VNode {
   return (
-    <dl class="facts">
-      {facts.map(([name, value, detail]) => (
+    <dl class="description-list">
+      {items.map(([name, value, detail]) => (
         <div key={name}>
           <dt>{name}</dt>
           <dd>

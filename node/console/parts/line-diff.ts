@@ -27,7 +27,8 @@ export function editsBetween(before: readonly string[], after: readonly string[]
 type Front = Int32Array;
 
 const reachOf = (front: Front | undefined, k: number): number => front?.[k + (front.length - 1) / 2] ?? -1;
-const comesByAdding = (front: Front | undefined, k: number): boolean => reachOf(front, k - 1) < reachOf(front, k + 1);
+const isReachedByInsertion = (front: Front | undefined, k: number): boolean =>
+  reachOf(front, k - 1) < reachOf(front, k + 1);
 
 /** Implements Myers, "An O(ND) difference algorithm and its variations". Returns undefined if it exceeds a limit. */
 function shortestEdits(before: readonly string[], after: readonly string[]): Edit[] | undefined {
@@ -35,9 +36,9 @@ function shortestEdits(before: readonly string[], after: readonly string[]): Edi
   for (let distance = 0, steps = 0; distance <= DISTANCE_MAX; distance += 1) {
     const [last, front] = [fronts.at(-1), new Int32Array(2 * distance + 1)];
     for (let k = -distance; k <= distance; k += 2) {
-      let x = comesByAdding(last, k) ? reachOf(last, k + 1) : reachOf(last, k - 1) + 1;
+      let x = isReachedByInsertion(last, k) ? reachOf(last, k + 1) : reachOf(last, k - 1) + 1;
       for (; x < before.length && before[x] === after[x - k]; steps += 1) x += 1;
-      if (x >= before.length && x - k >= after.length) return editsOnTheWay(fronts, k, after);
+      if (x >= before.length && x - k >= after.length) return backtrack(fronts, k, after);
       if (steps > STEPS_MAX) return undefined;
       front[k + distance] = x;
     }
@@ -46,11 +47,11 @@ function shortestEdits(before: readonly string[], after: readonly string[]): Edi
   return undefined;
 }
 
-function editsOnTheWay(fronts: readonly Front[], lastDiagonal: number, after: readonly string[]): Edit[] {
+function backtrack(fronts: readonly Front[], lastDiagonal: number, after: readonly string[]): Edit[] {
   const edits: Edit[] = [];
   let k = lastDiagonal;
   for (const front of fronts.toReversed()) {
-    const isAdded = comesByAdding(front, k);
+    const isAdded = isReachedByInsertion(front, k);
     k += isAdded ? 1 : -1;
     const from = reachOf(front, k);
     const [to, lines] = isAdded ? [from, after.slice(from - k, from - k + 1)] : [from + 1, []];

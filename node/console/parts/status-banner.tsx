@@ -15,7 +15,7 @@ export interface StatusBannerProps {
 /** The headline at the top of a page. */
 export function StatusBanner({ label, tone, title, text, children }: StatusBannerProps): VNode {
   return (
-    <section class={`panel verdict ${tone}`} aria-label={label}>
+    <section class={`panel status-banner ${tone}`} aria-label={label}>
       <Icon name={tone} />
       <div>
         <div role="status">
@@ -23,7 +23,7 @@ export function StatusBanner({ label, tone, title, text, children }: StatusBanne
         </div>
         <p>{text}</p>
       </div>
-      <div class="verdict-more stack">{children}</div>
+      <div class="status-banner-details stack">{children}</div>
     </section>
   );
 }

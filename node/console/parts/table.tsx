@@ -26,7 +26,7 @@ export function Table<T>({ label, columns, rows, idOf, details }: TableProps<T>)
           <tr>
             {columns.map(({ name, kind }) => (
               <th key={name} scope="col" class={kind}>
-                {kind === "actions" ? <span class="unseen">{name}</span> : name}
+                {kind === "actions" ? <span class="visually-hidden">{name}</span> : name}
               </th>
             ))}
           </tr>

@@ -3,7 +3,7 @@ import type { Loaded } from "../cluster/load.ts";
 import { lostAt } from "../cluster/connection.ts";
 import { Empty } from "../parts/layout.tsx";
 import { Note } from "../parts/state.tsx";
-import { explained } from "../text/failures.ts";
+import { describeError } from "../text/failures.ts";
 import { Time } from "./time.tsx";
 
 /**
@@ -24,7 +24,7 @@ export function Loading<T>(props: {
       {isOwnFailure && (
         <Note tone="warn">
           <span>
-            <b>{data === undefined ? `Could not load ${props.what}.` : <AsOf ms={at} />}</b> {explained(error)}
+            <b>{data === undefined ? `Could not load ${props.what}.` : <AsOf ms={at} />}</b> {describeError(error)}
           </span>
           <button onClick={reload}>Try again</button>
         </Note>

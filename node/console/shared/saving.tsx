@@ -1,11 +1,11 @@
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Saving } from "../cluster/save.ts";
-import { whyNotSave } from "../cluster/connection.ts";
+import { saveDisabledReason } from "../cluster/connection.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { Field, Form } from "../parts/form.tsx";
 import { Note } from "../parts/state.tsx";
-import { explained } from "../text/failures.ts";
+import { describeError } from "../text/failures.ts";
 
 /**
  * Shows the outcome of a change, or why saving is disabled.
@@ -33,8 +33,10 @@ export function SaveNote({ saving, done = "saved" }: { saving: Saving; done?: st
       `It may or may not have been ${done}.`,
       "The response was lost. Check the result before you try again.",
     );
-  if (state === "failed" && error !== undefined) return report("bad", `Not ${done}.`, explained(error));
-  return whyNotSave.value === undefined ? null : <Note tone="warn">{whyNotSave.value} Your input is kept.</Note>;
+  if (state === "failed" && error !== undefined) return report("bad", `Not ${done}.`, describeError(error));
+  return saveDisabledReason.value === undefined ? null : (
+    <Note tone="warn">{saveDisabledReason.value} Your input is kept.</Note>
+  );
 }
 
 export interface SubmitProps {
@@ -50,7 +52,7 @@ export function Submit({ saving, disabled, danger, children }: SubmitProps): VNo
   return (
     <button
       class={danger === true ? "danger" : "primary"}
-      disabled={!saving.isBusy && (disabled === true || whyNotSave.value !== undefined)}
+      disabled={!saving.isBusy && (disabled === true || saveDisabledReason.value !== undefined)}
       aria-disabled={saving.isBusy}
       onClick={(event) => {
         if (saving.isBusy) event.preventDefault();

@@ -34,7 +34,7 @@ export function reword(texts: typeof PLAIN): void {
 }
 
 /** Returns the error and the next step as full sentences. */
-export function explained({ code, message }: ConcordError): string {
+export function describeError({ code, message }: ConcordError): string {
   const plain = PLAIN[code];
   if (plain !== undefined) return plain;
   if (isAuthenticationFailure(code)) return "The token is invalid, has expired, or was revoked. Sign in again.";

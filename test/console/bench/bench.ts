@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { launchBrowser } from "../support/browser.ts";
 import { BUDGET_BYTES, builtBytes } from "../support/sizes.ts";
-import { measureChanges, measureResult } from "./page.ts";
+import { measureChanges, measureStatus } from "./page.ts";
 import { report } from "./report.ts";
 import { measureReads } from "./rest-reads.ts";
 import { measureViewers } from "./viewers.ts";
@@ -21,7 +21,7 @@ const PARTS: Readonly<Record<string, () => Promise<void> | void>> = {
     report("first view, after gzip", `${(firstView / 1000).toFixed(1)} KB`, firstView <= BUDGET_BYTES.firstView);
     report("everything, after gzip", `${(everything / 1000).toFixed(1)} KB`, everything <= BUDGET_BYTES.everything);
   },
-  verdict: () => measureResult(browser),
+  status: () => measureStatus(browser),
   changes: () => measureChanges(browser),
   reads: () => measureReads(),
   viewers: () => measureViewers(browser, Number(values.keys), Number(values.tabs)),

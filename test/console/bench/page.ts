@@ -4,7 +4,7 @@ import { paced, startMembers } from "./members.ts";
 import { quantile } from "../../support/quantile.ts";
 import { report, spread } from "./report.ts";
 
-const RESULT_MS = 1000;
+const STATUS_MS = 1000;
 const ROUNDS = 9;
 const CHANGES = 100_000;
 const TASK_MS = 100;
@@ -12,7 +12,7 @@ const TASK_MS = 100;
 const GROWTH_BYTES = 2 * 2 ** 20;
 
 /** Measures the time to the first status with an empty cache, by the page's clock, which starts at navigation. */
-export async function measureResult(browser: Browser): Promise<void> {
+export async function measureStatus(browser: Browser): Promise<void> {
   await using members = await startMembers(3);
   const times = [];
   for (let round = 0; round < ROUNDS; round += 1) {
@@ -21,15 +21,15 @@ export async function measureResult(browser: Browser): Promise<void> {
       const observer = new MutationObserver(() => {
         if (document.querySelector("main")?.textContent.includes("Everything works") !== true) return;
         observer.disconnect();
-        requestAnimationFrame(() => performance.mark("verdict"));
+        requestAnimationFrame(() => performance.mark("status"));
       });
       observer.observe(document, { subtree: true, childList: true, characterData: true });
     });
     const page = await profile.tab(members.url);
-    const marked = await page.waitForFunction(() => performance.getEntriesByName("verdict")[0]?.startTime);
+    const marked = await page.waitForFunction(() => performance.getEntriesByName("status")[0]?.startTime);
     times.push((await marked.jsonValue())!);
   }
-  report("from opening the page to the status", `${spread(times)} ms`, quantile(times, 0.5) <= RESULT_MS);
+  report("from opening the page to the status", `${spread(times)} ms`, quantile(times, 0.5) <= STATUS_MS);
 }
 
 /** Measures the Live changes page under a minute of single puts, with values shown. */

@@ -8,7 +8,7 @@ import { quantile } from "../../support/quantile.ts";
 import { report } from "./report.ts";
 
 const SECONDS = 20;
-const PUTS_A_SECOND = 20;
+const PUTS_PER_SECOND = 20;
 const BATCH = 500;
 const VALUE = "x".repeat(100);
 const keyOf = (n: number): string => `registry/pods/pod-${String(n).padStart(7, "0")}`;
@@ -31,7 +31,7 @@ export async function measureViewers(browser: Browser, keys: number, tabs: numbe
   await members.client.lock("jobs/nightly-report");
   // This lets checkpoints and garbage collection catch up after the bulk load.
   await delay(SECONDS * 1000);
-  const title = `${keys.toLocaleString("en")} keys, ${PUTS_A_SECOND} puts a second`;
+  const title = `${keys.toLocaleString("en")} keys, ${PUTS_PER_SECOND} puts a second`;
   await observe(members, `${title}, no tab`);
   await using profile = await Profile.open(browser);
   const before = cpuSecondsOf(members.pids[0]!);
@@ -48,7 +48,7 @@ async function observe({ pids, client }: Members, title: string): Promise<void> 
   const before = pids.map(cpuSecondsOf);
   const began = performance.now();
   const times: number[] = [];
-  await paced(PUTS_A_SECOND * SECONDS, SECONDS, async (n) => {
+  await paced(PUTS_PER_SECOND * SECONDS, SECONDS, async (n) => {
     const sent = performance.now();
     await client.put(keyOf(n), VALUE);
     times.push(performance.now() - sent);

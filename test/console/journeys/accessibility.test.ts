@@ -6,10 +6,10 @@ import { useBrowser } from "../support/journey.ts";
 const openProfile = useBrowser();
 
 /** `CONCORD_SCENES=keys,locks` limits the check to those scenes. */
-const expected = process.env["CONCORD_SCENES"]?.split(",");
+const selected = process.env["CONCORD_SCENES"]?.split(",");
 
 test("every page passes axe in both themes at 390 and 1440 px, without horizontal scrolling", async () => {
-  const scenes = (await allScenes()).filter(({ name }) => expected?.includes(name) ?? true);
+  const scenes = (await allScenes()).filter(({ name }) => selected?.includes(name) ?? true);
   const found: string[] = [];
   const views = new Set<string>();
   await tour(await openProfile(), scenes, async (page, name, { theme, width }) => {

@@ -13,8 +13,8 @@ test("shows a lock's holder, queue and lease, and passes the lock on when the le
   await cluster.addUser("report", { permissions: [jobs] });
   await cluster.addUser("mara", { permissions: [jobs, { verbs: ["read"], keyText: "search/leader/", prefix: true }] });
   const credentials = { user: "report", password: PASSWORD };
-  const gracePeriod = { timeoutMs: WAIT_MS, connectTimeoutMs: WAIT_MS };
-  await using report = await connect({ endpoints: [cluster.members.urls[1]!], credentials, ...gracePeriod });
+  const timeouts = { timeoutMs: WAIT_MS, connectTimeoutMs: WAIT_MS };
+  await using report = await connect({ endpoints: [cluster.members.urls[1]!], credentials, ...timeouts });
   const lease = await report.lease(3600);
   await report.lock("jobs/nightly", { lease, holder: "nightly run" });
   await report.put("jobs/progress", "half", { lease: lease.id });

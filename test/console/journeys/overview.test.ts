@@ -4,30 +4,30 @@ import { promisify } from "node:util";
 import type { Locator, Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
-import { sees, tabTo, useBrowser, WELL } from "../support/journey.ts";
+import { sees, tabTo, useBrowser, HEALTHY } from "../support/journey.ts";
 import { goTo, signIn, WAIT_MS } from "../support/tabs.ts";
 
 const openProfile = useBrowser();
 const CONCORD = join(import.meta.dirname, "../../../node/cli/concord.js");
 
 const region = (page: Page, name: string): Locator => page.getByRole("region", { name, exact: true });
-const result = (page: Page): Locator => region(page, "Cluster status");
+const banner = (page: Page): Locator => region(page, "Cluster status");
 const member = (page: Page, name: string): Locator =>
   page.getByRole("row").filter({ has: page.getByRole("cell", { name, exact: true }) });
 
-const isWell = (page: Page): Promise<void> => sees(result(page).getByRole("status"), WELL);
+const expectHealthy = (page: Page): Promise<void> => sees(banner(page).getByRole("status"), HEALTHY);
 
 /** The first steps open automatically only on a healthy cluster, and a busy machine can make this one degraded. */
-async function greeted(page: Page): Promise<void> {
+async function openFirstSteps(page: Page): Promise<void> {
   await page.getByRole("link", { name: /^(First steps|Go to the overview)$/ }).waitFor();
-  if ((await result(page).innerText()).includes("Everything works")) return;
+  if ((await banner(page).innerText()).includes("Everything works")) return;
   await goTo(page, "#/overview?view=start");
 }
 
 test("guides through the first steps by keyboard, and shows the key that the copied command writes", async () => {
   await using cluster = await ConsoleCluster.start();
   const page = await (await openProfile({ permissions: ["clipboard-read", "clipboard-write"] })).tab(cluster.url);
-  await greeted(page);
+  await openFirstSteps(page);
   const write = region(page, "1. Write a key");
   await sees(write, "Waiting for your first write");
 
@@ -79,27 +79,27 @@ test("reports a member's restart, the loss of the majority, and the loss of the 
   await page.getByRole("button", { name: "Edit", exact: true }).click();
   await page.getByRole("textbox", { name: "Value" }).fill("off");
   await goTo(page, "#/overview");
-  await isWell(page);
+  await expectHealthy(page);
 
   await servers[2]!.stop();
-  await sees(result(page).getByRole("status"), /^c is not responding$/);
+  await sees(banner(page).getByRole("status"), /^c is not responding$/);
   await sees(
-    result(page),
+    banner(page),
     /Since \d\d:\d\d:\d\d, .* Reads and writes still work\. If one more member fails, writes stop/,
   );
   await sees(page.getByRole("list", { name: "What to do" }), "members remove c");
   await sees(member(page, "c"), "Not responding");
   await sees(region(page, "Recent events"), "c stopped responding");
   await cluster.members.restart(2);
-  await isWell(page);
+  await expectHealthy(page);
   await sees(region(page, "Recent events"), /c restarted \(unavailable for \d+ (s|min)/);
   expect(await region(page, "Recent events").innerText()).not.toContain("c stopped responding");
 
   await Promise.all([servers[1]!.stop(), servers[2]!.stop()]);
   const lost = /Writes fail: a cannot reach the other 2 members\s+Since \d\d:\d\d:\d\d/;
-  await sees(result(page), lost);
+  await sees(banner(page), lost);
   await sees(member(page, "b"), /Not responding\s+since \d\d:\d\d:\d\d/);
-  await sees(result(page), "Default reads fail too");
+  await sees(banner(page), "Default reads fail too");
   await sees(region(page, "Members"), /b\s+Not responding[^]*Client address http:\S+\s+Peer address \S+\s+c\s/);
   await expect.poll(() => page.getByRole("button", { name: /^Remove/ }).count(), { timeout: WAIT_MS }).toBe(0);
   await page.getByRole("link", { name: "Review what would be lost" }).click();
@@ -112,12 +112,12 @@ test("reports a member's restart, the loss of the majority, and the loss of the 
 
   const phone = await (await openProfile({ viewport: { width: 320, height: 640 } })).tab(cluster.url);
   await signIn(phone, "ann", PASSWORD);
-  await sees(result(phone), lost);
+  await sees(banner(phone), lost);
   await sees(phone.getByRole("main"), "Charts and events require the monitor capability");
   expect(await phone.getByRole("button", { name: /^Remove/ }).count()).toBe(0);
 
   await servers[0]!.stop();
-  await sees(result(phone), /This page cannot reach a\s.*Last known state, at \d\d:\d\d:\d\d: Writes fail/s);
+  await sees(banner(phone), /This page cannot reach a\s.*Last known state, at \d\d:\d\d:\d\d: Writes fail/s);
   await sees(phone.getByRole("main"), /Overview\s+As of \d\d:\d\d:\d\d/);
 });
 
@@ -142,7 +142,7 @@ test("compares settings, reports a backup, transfers leadership and removes a me
   await page.getByRole("button", { name: "Remove: c" }).click();
   await page.getByLabel("to confirm").fill("c");
   await page.getByRole("button", { name: "Remove member" }).click();
-  await sees(result(page), "A single failure stops writes");
+  await sees(banner(page), "A single failure stops writes");
   const { health } = await cluster.admin.storeStatus();
   expect(health?.members.map(({ name, role }) => `${name} ${role}`)).toEqual(["a follower", "b leader"]);
 });

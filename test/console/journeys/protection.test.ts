@@ -5,7 +5,7 @@ import { runCommand } from "../../support/command.ts";
 import { runningConsole } from "../../support/running-console.ts";
 import { OTHER_SITE } from "../support/browser.ts";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
-import { sees, useBrowser, WELL } from "../support/journey.ts";
+import { sees, useBrowser, HEALTHY } from "../support/journey.ts";
 import { listening, proxyBelow } from "../support/proxy.ts";
 import { goTo, signIn } from "../support/tabs.ts";
 
@@ -44,7 +44,7 @@ test("works behind a proxy with a path prefix, and through concord console", asy
     const page = await profile.context.newPage();
     await page.goto(`${url}/`);
     expect(page.url()).toBe(`${url}/console/`);
-    await sees(main(page), WELL);
+    await sees(main(page), HEALTHY);
     await goTo(page, `#/keys/${name}`);
     await main(page).getByRole("button", { name: "Edit" }).click();
     await main(page).getByRole("textbox", { name: "Value" }).fill("after");
@@ -59,7 +59,7 @@ test("shows the overview for a member without users or console support, such as 
   const about = { name: "old", label: "", version: "", features: [], links: [] };
   await profile.context.route("**/about.json", (route) => route.fulfill({ json: about }));
   await profile.context.route("**/api/v1/me", (route) => route.continue({ url: `${cluster.url}/api/v1/unknown` }));
-  await sees(main(await profile.tab(cluster.url)), WELL);
+  await sees(main(await profile.tab(cluster.url)), HEALTHY);
 });
 
 test("prevents other sites from framing, reading or writing, and renders markup as text", async () => {
@@ -83,8 +83,8 @@ test("prevents other sites from framing, reading or writing, and renders markup 
     return { session, read };
   }, cluster.url);
   expect(tried).toEqual({ session: "error", read: "refused" });
-  await expect.poll(() => profile.mishaps).toEqual([expect.stringContaining("frame-ancestors 'none'")]);
-  profile.mishaps.length = 0;
+  await expect.poll(() => profile.pageErrors).toEqual([expect.stringContaining("frame-ancestors 'none'")]);
+  profile.pageErrors.length = 0;
 
   // After DNS rebinding, the browser treats the member as the other site's own origin.
   await page.goto(`${cluster.url.replace("127.0.0.1", OTHER_SITE)}/console/`);
@@ -125,7 +125,7 @@ test("hides the buttons and values for which a read-only user lacks permission",
   await guarded.client.lock("config/deploy");
   /** Each view has a text that shows that it has loaded, for both users. */
   const views = [
-    ["#/overview", WELL],
+    ["#/overview", HEALTHY],
     ["#/keys/config/", "limit"],
     ["#/keys/config/limit", "the new limit"],
     ["#/keys/config/limit?tab=history", "Diff"],

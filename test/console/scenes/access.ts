@@ -31,8 +31,8 @@ export const scene: Scene = {
     await access.tokens.create({ user: "search-indexer" });
     const indexer = await cluster.clientOf("search-indexer");
     await indexer.put("config/search/weights", "{}").catch(() => undefined);
-    await using stranger = new AdminClient(cluster.url, { credentials: { user: "jonas", password: "a typo" } });
-    await stranger.access.me().catch(() => undefined);
+    await using unauthenticated = new AdminClient(cluster.url, { credentials: { user: "jonas", password: "a typo" } });
+    await unauthenticated.access.me().catch(() => undefined);
   },
   views: [
     {

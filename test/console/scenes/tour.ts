@@ -20,10 +20,10 @@ export async function allScenes(): Promise<Scene[]> {
   return modules.flatMap(({ scene }) => scene ?? []);
 }
 
-export type Looker = (page: Page, name: string, look: Look) => Promise<void>;
+export type Visitor = (page: Page, name: string, look: Look) => Promise<void>;
 
 /** Calls `look` for the current view in both themes and at both widths. */
-export async function lookAt(page: Page, name: string, look: Looker): Promise<void> {
+export async function visit(page: Page, name: string, look: Visitor): Promise<void> {
   for (const size of [NARROW, WIDE]) {
     await page.setViewportSize(size);
     for (const theme of ["dark", "light"] as const) {
@@ -34,7 +34,7 @@ export async function lookAt(page: Page, name: string, look: Looker): Promise<vo
 }
 
 /** Calls `look` for every view of the scenes. */
-export async function tour(profile: Profile, scenes: readonly Scene[], look: Looker): Promise<void> {
+export async function tour(profile: Profile, scenes: readonly Scene[], look: Visitor): Promise<void> {
   const together = scenes.filter(({ alone }) => alone !== true);
   for (const group of [together, ...scenes.filter(({ alone }) => alone).map((scene) => [scene])]) {
     if (group.length === 0) continue;
@@ -49,12 +49,12 @@ export async function tour(profile: Profile, scenes: readonly Scene[], look: Loo
       for (const scene of group) await scene.fill?.(cluster, over.signal);
       const page = await profile.tab(cluster.url);
       await page.getByRole("heading", { name: "Sign in" }).waitFor();
-      if (group.some(({ name }) => name === "frame")) await lookAt(page, "sign-in", look);
+      if (group.some(({ name }) => name === "frame")) await visit(page, "sign-in", look);
       await signIn(page, "root", PASSWORD);
       for (const { name, address, reach } of group.flatMap(({ views }) => views)) {
         await goTo(page, address);
         await reach(page, cluster);
-        await lookAt(page, name, look);
+        await visit(page, name, look);
         if ((await page.getByRole("dialog").count()) > 0) await page.keyboard.press("Escape");
       }
       await page.close();

@@ -11,8 +11,8 @@ const ON_MACOS = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
 /** Launches `CONCORD_BROWSER`, or Chromium or Chrome from the PATH. It never downloads a browser. */
 export async function launchBrowser(): Promise<Browser> {
   const folders = (process.env["PATH"] ?? "").split(delimiter);
-  const places = [...NAMES.flatMap((name) => folders.map((folder) => join(folder, name))), ON_MACOS];
-  const executablePath = process.env["CONCORD_BROWSER"] ?? places.find((path) => existsSync(path));
+  const candidates = [...NAMES.flatMap((name) => folders.map((folder) => join(folder, name))), ON_MACOS];
+  const executablePath = process.env["CONCORD_BROWSER"] ?? candidates.find((path) => existsSync(path));
   if (executablePath === undefined)
     throw new Error("This needs Chromium or Chrome. Install one (apt-get install chromium), or set CONCORD_BROWSER");
   return chromium.launch({

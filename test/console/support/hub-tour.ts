@@ -1,14 +1,14 @@
-import { type Looker, lookAt } from "../scenes/tour.ts";
+import { type Visitor, visit } from "../scenes/tour.ts";
 import { button, failEvents, field, hubWithService, SECRET, signInToHub } from "./hub.ts";
 import { goTo, type Profile } from "./tabs.ts";
 
 /** Calls `look` for every page of the hub's console, in both themes and at both widths. */
-export async function tourHub(profile: Profile, look: Looker): Promise<void> {
+export async function tourHub(profile: Profile, look: Visitor): Promise<void> {
   await using hub = await hubWithService();
   const page = await profile.tab(hub.url);
   const view = async (name: string, text: string): Promise<void> => {
     await page.getByText(text).first().waitFor();
-    await lookAt(page, `hub-${name}`, look);
+    await visit(page, `hub-${name}`, look);
   };
   await view("sign-in", "Root's token");
   await signInToHub(page, hub.token);

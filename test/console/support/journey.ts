@@ -4,7 +4,7 @@ import { launchBrowser } from "./browser.ts";
 import { Profile, WAIT_MS } from "./tabs.ts";
 
 /** On a busy machine, members stall, and that warning replaces "Everything works". */
-export const WELL = /Everything works|stalled|is slow|are slow/;
+export const HEALTHY = /Everything works|stalled|is slow|are slow/;
 
 /**
  * Returns a function that opens a new browser profile. Call it at the top of a test file. Profiles are closed after
@@ -19,7 +19,7 @@ export function useBrowser(): (options?: BrowserContextOptions) => Promise<Profi
   afterEach(async () => {
     const used = profiles.splice(0);
     for (const profile of used) await profile[Symbol.asyncDispose]();
-    expect(used.flatMap(({ mishaps }) => mishaps)).toEqual([]);
+    expect(used.flatMap(({ pageErrors }) => pageErrors)).toEqual([]);
   });
   afterAll(async () => browser?.close());
   return async (options) => {

@@ -7,17 +7,17 @@ export const WAIT_MS = Number(process.env["CONCORD_WAIT_MS"] ?? 60_000);
 export class Profile implements AsyncDisposable {
   readonly context: BrowserContext;
   /** Uncaught errors, violations of the content security policy, and `alert()`. */
-  readonly mishaps: string[] = [];
+  readonly pageErrors: string[] = [];
 
   private constructor(context: BrowserContext) {
     this.context = context;
     context.setDefaultTimeout(WAIT_MS);
-    context.on("weberror", (error) => this.mishaps.push(error.error().stack ?? error.error().message));
+    context.on("weberror", (error) => this.pageErrors.push(error.error().stack ?? error.error().message));
     context.on("console", (message) => {
-      if (/Content Security Policy|Trusted(HTML|Script)/.test(message.text())) this.mishaps.push(message.text());
+      if (/Content Security Policy|Trusted(HTML|Script)/.test(message.text())) this.pageErrors.push(message.text());
     });
     context.on("dialog", (dialog) => {
-      this.mishaps.push(`${dialog.type()}: ${dialog.message()}`);
+      this.pageErrors.push(`${dialog.type()}: ${dialog.message()}`);
       void dialog.accept();
     });
   }

@@ -6,7 +6,7 @@ import {
   isComplete,
   type Line,
   NEW_SEARCH,
-  searchOn,
+  continueSearch,
 } from "../../../node/console/pages/access/audit-search.ts";
 import * as permissions from "../../../node/console/pages/access/permissions.ts";
 import type { Permission } from "../../../node/contract/access.ts";
@@ -40,8 +40,11 @@ describe("permissions in the role form", () => {
       capabilities: ["audit"],
     });
     const after = permissions.grantsOf({ permissions: [{ verbs: ["delete", "read"], ...keys }] });
-    expect(permissions.beyond(after, before)).toMatchObject({ permissions: [{ verbs: ["delete"] }], capabilities: [] });
-    expect(permissions.beyond(before, after)).toMatchObject({
+    expect(permissions.difference(after, before)).toMatchObject({
+      permissions: [{ verbs: ["delete"] }],
+      capabilities: [],
+    });
+    expect(permissions.difference(before, after)).toMatchObject({
       permissions: [{ verbs: ["write"] }],
       capabilities: ["audit"],
     });
@@ -61,7 +64,7 @@ describe("audit log search", () => {
 
   it("finds every line once, newest first, in steps of any size", async () => {
     let search = NEW_SEARCH;
-    while (!isComplete(search)) search = await searchOn(search, {}, { lines: 7, pages: 1 }, pageBefore);
+    while (!isComplete(search)) search = await continueSearch(search, {}, { lines: 7, pages: 1 }, pageBefore);
     const revisions = Array.from({ length: 30 }, (_, at) => 30 - at).filter((each) => each !== 16);
     expect(search.found.map(({ revision }) => revision)).toEqual(revisions);
     expect(search).toMatchObject({ searched: 29, damaged: 1 });
@@ -69,14 +72,14 @@ describe("audit log search", () => {
 
   it("stops at its page limit and reports its progress, or completes at the start of the time range", async () => {
     const step = { lines: 50, pages: 1 };
-    const paused = await searchOn(NEW_SEARCH, { revision: "3" }, step, pageBefore);
+    const paused = await continueSearch(NEW_SEARCH, { revision: "3" }, step, pageBefore);
     expect([paused.found, paused.reached?.revision, isComplete(paused)]).toEqual([[], 21, false]);
-    const ranged = await searchOn(NEW_SEARCH, { sinceMs: 25_000, untilMs: 26_000 }, step, pageBefore);
+    const ranged = await continueSearch(NEW_SEARCH, { sinceMs: 25_000, untilMs: 26_000 }, step, pageBefore);
     expect([ranged.found, isComplete(ranged)]).toEqual([[line(26), line(25)], true]);
   });
 
   it("combines members by time, and holds back lines that another search has not reached", async () => {
-    const busy = await searchOn(NEW_SEARCH, {}, { lines: 2, pages: 1 }, pageBefore);
+    const busy = await continueSearch(NEW_SEARCH, {}, { lines: 2, pages: 1 }, pageBefore);
     const quiet = { ...NEW_SEARCH, found: [line(31), line(5)], reached: line(5), searched: 2, hasOlderPages: false };
     expect(combined([busy, quiet])).toMatchObject({ found: [31, 30, 29].map(line), reached: line(29), searched: 4 });
     expect(combined([{ ...busy, waiting: [], hasOlderPages: false }, quiet]).found).toEqual([31, 30, 29, 5].map(line));

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { joinHistory } from "../../../node/console/cluster/history.ts";
-import { ofOlderMember } from "../../../node/console/cluster/older-member.ts";
+import { statusOfOlderMember } from "../../../node/console/cluster/older-member.ts";
 import { advise } from "../../../node/console/pages/overview/advice.ts";
 import { passedChecks } from "../../../node/console/pages/overview/checks.ts";
 import { eventLines } from "../../../node/console/pages/overview/event-lines.ts";
@@ -36,7 +36,7 @@ function statusOf(given: Members, more: Partial<ClusterStatus> = {}): ClusterSta
 }
 
 const oldest = (reported: Partial<StoreStatus>): ClusterStatus =>
-  ofOlderMember({
+  statusOfOlderMember({
     ...{
       state: "serving",
       clusterId: "1",
@@ -60,7 +60,7 @@ const oldest = (reported: Partial<StoreStatus>): ClusterStatus =>
   });
 
 const GONE = { answers: false };
-const UNLED = { role: "follower" } as const;
+const LEADERLESS = { role: "follower" } as const;
 const FULL: Partial<MemberHealth> = { alarms: ["noSpace"], databaseBytes: 100, quotaBytes: 100 };
 
 // prettier-ignore
@@ -69,11 +69,11 @@ const TABLE: readonly (readonly [title: string, tone: string, status: ClusterSta
   ["Starting: waiting for m3", "warn", statusOf([{ state: "waiting" }], { awaited: ["m3"] }), "--initial-cluster", "describe concordcluster shop"],
   ["Starting: waiting for m2 and m3", "warn", statusOf([{}], { awaited: ["m2", "m3"] }), "--initial-cluster", "describe"],
   ["Starting: m2 is getting its data from the leader", "warn", statusOf([{}, { state: "recovering" }, {}]), "Wait", "logs m2-0"],
-  ["Writes fail: m1 cannot reach the other 2 members", "bad", statusOf([UNLED, GONE, GONE]), "start one of them", "get pods,pvc -l concord.io/cluster=shop"],
-  ["Writes fail: m1 cannot reach m2", "bad", statusOf([UNLED, GONE]), "start m2:", "Do not delete any volume"],
-  ["Writes fail: m1 cannot reach m3, m4 and m5", "bad", statusOf([UNLED, {}, GONE, GONE, GONE]), "#/overview/recover", "#/overview/recover"],
-  ["The members are electing a leader", "idle", statusOf([UNLED, {}, {}], { noLeaderSinceMs: NOW - 4000 }), "", ""],
-  ["Writes fail: the members cannot elect a leader", "bad", statusOf([UNLED, {}, {}], { noLeaderSinceMs: NOW - 5000 }), "concord members list", "get networkpolicies"],
+  ["Writes fail: m1 cannot reach the other 2 members", "bad", statusOf([LEADERLESS, GONE, GONE]), "start one of them", "get pods,pvc -l concord.io/cluster=shop"],
+  ["Writes fail: m1 cannot reach m2", "bad", statusOf([LEADERLESS, GONE]), "start m2:", "Do not delete any volume"],
+  ["Writes fail: m1 cannot reach m3, m4 and m5", "bad", statusOf([LEADERLESS, {}, GONE, GONE, GONE]), "#/overview/recover", "#/overview/recover"],
+  ["The members are electing a leader", "idle", statusOf([LEADERLESS, {}, {}], { noLeaderSinceMs: NOW - 4000 }), "", ""],
+  ["Writes fail: the members cannot elect a leader", "bad", statusOf([LEADERLESS, {}, {}], { noLeaderSinceMs: NOW - 5000 }), "concord members list", "get networkpolicies"],
   ["Writes fail: storage is full", "bad", statusOf([FULL, FULL, {}]), "concord compact 47", "disarmAlarms: {}"],
   ["m3 is not responding", "warn", statusOf([{}, {}, GONE]), "concord members remove m3", "get pods"],
   ["A single failure stops writes", "warn", statusOf([{}]), "members add", "scale concordcluster/shop --replicas=3"],
@@ -172,7 +172,7 @@ test("replaces samples with the same time, and keeps only one hour", () => {
     ...{ atMs, databaseBytes, writesPerSecond: 0, readsPerSecond: 0, members: [] },
   });
   const known = { cursor: "1", isComplete: true, events: [], steps: Array.from({ length: 360 }, (_, n) => step(n)) };
-  const news = { cursor: "2", isComplete: false, events: [], steps: [step(359, 7), step(360)] };
-  expect(joinHistory(known, news)).toEqual({ ...news, steps: [...known.steps.slice(1, -1), ...news.steps] });
-  expect(joinHistory(known, { ...news, isComplete: true }).steps).toEqual(news.steps);
+  const update = { cursor: "2", isComplete: false, events: [], steps: [step(359, 7), step(360)] };
+  expect(joinHistory(known, update)).toEqual({ ...update, steps: [...known.steps.slice(1, -1), ...update.steps] });
+  expect(joinHistory(known, { ...update, isComplete: true }).steps).toEqual(update.steps);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { readablePrefixes } from "../../../node/console/cluster/readable.ts";
-import { reasonOf, standingOf } from "../../../node/console/pages/locks/reasons.ts";
+import { reasonOf, leaseStatusOf } from "../../../node/console/pages/locks/reasons.ts";
 import { formatKey, utf8 } from "../../../node/console/text/bytes.ts";
 import type { Caller, Permission } from "../../../node/contract/access.ts";
 
@@ -23,7 +23,7 @@ test.each([
   "explains a lease with %i s left, renewed %i ms after joining, leader: %s",
   (ttlSeconds, renewedMs, hasLeader, reason) => {
     const lease = { id: "00000000000000a7", grantedTtlSeconds: 30, ttlSeconds, renewedMs };
-    expect(reasonOf(standingOf(lease, hasLeader, 0), lease, 1)).toContain(reason);
+    expect(reasonOf(leaseStatusOf(lease, hasLeader, 0), lease, 1)).toContain(reason);
   },
 );
 

@@ -11,7 +11,7 @@ test("allows a verb on a range if and only if permissions for that verb cover ev
   const point = fc.integer({ min: 250, max: 255 });
   const span = fc.uniqueArray(point, { minLength: 2, maxLength: 2 }).map((ends) => ends.toSorted() as [number, number]);
   const granted = fc.array(fc.tuple(span, fc.constantFrom("read", "write")), { maxLength: 6 });
-  const responses = new Set<boolean>();
+  const results = new Set<boolean>();
   fc.assert(
     fc.property(granted, span, (spans, [from, to]) => {
       const permissions = spans.map(([[start, end], verb]) => ({
@@ -19,13 +19,13 @@ test("allows a verb on a range if and only if permissions for that verb cover ev
         ...permittedKeys({ key: Uint8Array.of(start), rangeEnd: Uint8Array.of(end) }),
       }));
       const isIn = (key: number) => spans.some(([[start, end], verb]) => verb === "read" && start <= key && key < end);
-      const response = allows({ ...NOBODY, permissions }, "read", { from: Uint8Array.of(from), to: Uint8Array.of(to) });
-      responses.add(response);
-      return response === Array.from({ length: to - from }, (_, at) => from + at).every(isIn);
+      const result = allows({ ...NOBODY, permissions }, "read", { from: Uint8Array.of(from), to: Uint8Array.of(to) });
+      results.add(result);
+      return result === Array.from({ length: to - from }, (_, at) => from + at).every(isIn);
     }),
     { seed: 25, numRuns: 500 },
   );
-  expect(responses.size).toBe(2);
+  expect(results.size).toBe(2);
 });
 
 test("a permission on a key does not cover its prefix, and only an empty prefix covers all keys", () => {
@@ -63,19 +63,19 @@ test("the page and the member agree on whether a role has permissions that the c
       permissions: fc.array(range, { maxLength }),
       capabilities: fc.subarray(["audit"] as const),
     });
-  const responses = new Set<boolean>();
+  const results = new Set<boolean>();
   fc.assert(
     fc.property(role(6), role(2), (...both) => {
       const [own, other] = both.map((each) => ({
         ...each,
         permissions: each.permissions.map((keys) => ({ verbs: keys.verbs, ...permittedKeys(keys) })),
       }));
-      const [ownRights, otherRights] = both.map((each) => permissionsOfRole({ kind: "role", ...each }));
-      const response = includesRole({ ...NOBODY, ...own }, other!);
-      responses.add(response);
-      return response === new Permissions([ownRights!]).includes(otherRights!);
+      const [ownPermissions, otherPermissions] = both.map((each) => permissionsOfRole({ kind: "role", ...each }));
+      const result = includesRole({ ...NOBODY, ...own }, other!);
+      results.add(result);
+      return result === new Permissions([ownPermissions!]).includes(otherPermissions!);
     }),
     { seed: 25, numRuns: 1000 },
   );
-  expect(responses.size).toBe(2);
+  expect(results.size).toBe(2);
 });

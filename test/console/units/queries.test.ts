@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { planOf } from "../../../node/console/pages/queries/plan.ts";
 import { codeOf, commandOf } from "../../../node/console/pages/queries/query.ts";
-import { effectOf, keptFrom, wrongTarget } from "../../../node/console/pages/watches/watch.ts";
+import { effectOf, keptFrom, targetError } from "../../../node/console/pages/watches/watch.ts";
 import type { IndexStatus } from "../../../node/contract/wire/query-types.ts";
 
 const QUERY = { prefix: "a/", where: '{"/n": 1}', sort: "", descending: false };
-const BOOTSTRAP = { keys: 5000, looked: 5000, matched: 3 };
+const RESULT = { keys: 5000, looked: 5000, matched: 3 };
 const INDEX: IndexStatus = { name: "n", prefix: "", path: "/n", state: "ready", reason: "", entries: 0, bytes: 0 };
 
-test.each<[string, string, Partial<typeof BOOTSTRAP>, IndexStatus[] | undefined, string | undefined]>([
+test.each<[string, string, Partial<typeof RESULT>, IndexStatus[] | undefined, string | undefined]>([
   ["No index covers /n under a/", '{"and": [{"/n": {"gt": 1}}]}', {}, [{ ...INDEX, prefix: "a/b" }], "/n"],
   ["No index covers /m", '{"/n": 1, "/m": null}', {}, [INDEX], "/m"],
   ["An index requires an eq", '{"or": [{"/n": 1}], "/m": {"contains": "x"}, "version": 1}', {}, [], undefined],
@@ -18,9 +18,9 @@ test.each<[string, string, Partial<typeof BOOTSTRAP>, IndexStatus[] | undefined,
   ["too few keys", QUERY.where, { keys: 20 }, [], undefined],
   ["More than a quarter of the keys match", QUERY.where, { matched: 1251 }, [], undefined],
 ])("explains the plan: %s", (text, where, found, indexes, path) => {
-  const plan = planOf({ ...QUERY, where }, { ...BOOTSTRAP, ...found }, indexes);
+  const plan = planOf({ ...QUERY, where }, { ...RESULT, ...found }, indexes);
   expect(plan.text).toContain(text);
-  expect(plan.wanted?.path).toBe(path);
+  expect(plan.suggested?.path).toBe(path);
 });
 
 test("generates a command and code that preserve any input", () => {
@@ -37,7 +37,7 @@ test("a position must be within the history, and moving it skips or repeats the 
   const at = (revision: number): number | undefined =>
     keptFrom({ name: new Uint8Array(), position: { revision, of: "" }, waiting: 0 }, history);
   expect(revisions.map(at)).toEqual([undefined, 10, 20, undefined]);
-  expect([...revisions.map(String), "1e1"].filter((text) => wrongTarget(text, history) === undefined)).toEqual([
+  expect([...revisions.map(String), "1e1"].filter((text) => targetError(text, history) === undefined)).toEqual([
     "10",
     "20",
   ]);

@@ -10,7 +10,7 @@ import {
   utf8,
   visibleLines,
 } from "../../../node/console/text/bytes.ts";
-import { measured, size } from "../../../node/console/text/numbers.ts";
+import { formatNumber, size } from "../../../node/console/text/numbers.ts";
 import { shellWord } from "../../../node/text/shell.ts";
 import { duration, moment, relative } from "../../../node/console/text/times.ts";
 
@@ -105,6 +105,6 @@ describe("times and numbers", () => {
       "1 KiB",
       "1.21 GiB",
     ]);
-    expect([0, 0.417, 4.14, 1642.4].map(measured)).toEqual(["0", "0.42", "4.1", "1,642"]);
+    expect([0, 0.417, 4.14, 1642.4].map(formatNumber)).toEqual(["0", "0.42", "4.1", "1,642"]);
   });
 });

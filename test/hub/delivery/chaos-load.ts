@@ -202,7 +202,7 @@ export class Load {
   }
 
   /** Repairs the broken parts, lets the queues drain, and checks the ledger. */
-  async verdict(times: Pick<Recording, "periods" | "faults">): Promise<Result> {
+  async finish(times: Pick<Recording, "periods" | "faults">): Promise<Result> {
     await this.drain();
     this.findings.count(
       "7 messages that waited for the broken account",

@@ -28,7 +28,7 @@ export async function runChaos(options: ChaosOptions): Promise<Result> {
   load.isStormy = false;
   await load.drain();
   const beside = await load.period("Beside the broken parts", () => delay(1000 * calmSeconds));
-  return await load.verdict({ periods: { "with nothing broken": alone, "with three parts broken": beside } });
+  return await load.finish({ periods: { "with nothing broken": alone, "with three parts broken": beside } });
 }
 
 /** Only the time in which the hub runs counts, so a slow machine gets the same kills. */

@@ -58,7 +58,7 @@ export async function runAtScale(options: ScaleOptions): Promise<Result> {
     }
   };
   await load.period("With faults", inTurn, UNCONFIRMED_MAX);
-  return await load.verdict({ periods: {}, faults: [{ kind: "no fault", ...calm }, ...faults.periods] });
+  return await load.finish({ periods: {}, faults: [{ kind: "no fault", ...calm }, ...faults.periods] });
 }
 
 class Faults {

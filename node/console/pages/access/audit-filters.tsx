@@ -30,7 +30,7 @@ function TimeField({ label, name }: { label: string; name: "since" | "until" }):
   return (
     <div class="field access-time">
       <label for={id}>
-        {label} <span class="quiet small">{zone.value}</span>
+        {label} <span class="muted small">{zone.value}</span>
       </label>
       <input
         id={id}

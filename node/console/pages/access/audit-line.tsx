@@ -66,7 +66,7 @@ export function Denial({ line }: { line: Line }): VNode {
       {event === "login" ? <>A sign-in {who && <>as {who} </>}failed</> : (who ?? "An unauthenticated client")}
       {event !== "login" && (keys ? ` tried to ${operation}` : ` was denied: ${operation}`)}
       <Subjects line={line} />
-      {from !== undefined && <span class="quiet"> from {visible(from)}</span>}
+      {from !== undefined && <span class="muted"> from {visible(from)}</span>}
     </>
   );
 }

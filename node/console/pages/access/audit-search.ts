@@ -94,7 +94,7 @@ function parsed(text: string): Line | undefined {
 }
 
 /** Continues a search until it has found `atMost.lines` more lines or read `atMost.pages` more pages. */
-export async function searchOn(
+export async function continueSearch(
   earlier: Search,
   filter: Filter,
   atMost: { readonly lines: number; readonly pages: number },

@@ -19,7 +19,7 @@ import { Loading } from "../../shared/loading.tsx";
 import { Time } from "../../shared/time.tsx";
 import { link } from "../../text/address.ts";
 import { typedKey, visible, visibleLines } from "../../text/bytes.ts";
-import { counted } from "../../text/numbers.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { AuditFilters, FILTERS, timeParameter } from "./audit-filters.tsx";
 import { Denial, type KnownKey, Subjects } from "./audit-line.tsx";
@@ -31,7 +31,7 @@ import {
   NEW_SEARCH,
   newestFirst,
   type Search,
-  searchOn,
+  continueSearch,
 } from "./audit-search.ts";
 import { Name } from "./grants.tsx";
 import { linkTo, TYPING_MS } from "./objects.ts";
@@ -75,7 +75,7 @@ async function search(
     const pageBefore = (cursor: string | undefined): Promise<AuditPage> =>
       call("GET", "admin/v1/audit", { query: { ...query, cursor, memberId }, signal });
     try {
-      return { ...(await searchOn(own, filter, atMost, pageBefore)), memberId };
+      return { ...(await continueSearch(own, filter, atMost, pageBefore)), memberId };
     } catch (error) {
       if (memberId === undefined || signal.aborted) throw error;
       const { code, message } = failureOf(error);
@@ -222,7 +222,7 @@ function Log({ onRefresh }: { onRefresh: () => void }): VNode {
                   </button>
                 )}
               </div>
-              <p class="quiet small">
+              <p class="muted small">
                 Writes are recorded only with <code>--audit=writes</code>. Without it, the History tab of a key shows
                 who changed it since the last compaction. To search from a terminal:
               </p>
@@ -243,10 +243,10 @@ function Progress({ search: done }: { search: ClusterSearch & ReturnType<typeof 
   return (
     <p role="status" aria-label="Search progress">
       <b>
-        Found {found.length > 0 ? counted(found.length, "line") : "nothing"}
+        Found {found.length > 0 ? formatCount(found.length, "line") : "nothing"}
         {!isDone && " so far"}.
       </b>{" "}
-      Searched {counted(searched, "line")}
+      Searched {formatCount(searched, "line")}
       {reached && (
         <>
           , back to <Time ms={Date.parse(reached.time)} />
@@ -255,7 +255,7 @@ function Progress({ search: done }: { search: ClusterSearch & ReturnType<typeof 
       {isDone
         ? `. This covers the ${isRange ? "selected time range on" : "entire log of"} ${members}.`
         : ". Older lines are available."}
-      {damaged > 0 && ` Skipped ${counted(damaged, "damaged line")}.`}
+      {damaged > 0 && ` Skipped ${formatCount(damaged, "damaged line")}.`}
     </p>
   );
 }

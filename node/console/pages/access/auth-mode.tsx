@@ -32,7 +32,7 @@ function Rejected({ observation }: { observation: Observation }): VNode {
   return (
     <>
       <GrantList grants={grantsOf({ permissions })} />
-      {morePermissions && <span class="quiet">and more</span>}
+      {morePermissions && <span class="muted">and more</span>}
     </>
   );
 }
@@ -61,7 +61,7 @@ export function AuthMode({ mode }: { mode: "off" | "observe" }): VNode {
         <p>When no member records new rejections, enable auth:</p>
         {switchTo("On", "enable")}
         {!may("access") && (
-          <p class="quiet">
+          <p class="muted">
             Until then, you can manage users only from the member's machine or with an administrator certificate.
           </p>
         )}
@@ -84,7 +84,7 @@ function Observations(): VNode {
     <Loading loaded={loaded} what="the observations">
       {(observations) => (
         <div class="access-observations">
-          <p class="quiet small">
+          <p class="muted small">
             Since it started, member {visible(status.value?.memberName ?? "")} would have rejected{" "}
             {observations.length === 0 ? "no requests" : "these requests"}. Each member has its own list. Administrative
             requests from the console or the concord command are not listed, but will also require a login.

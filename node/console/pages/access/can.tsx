@@ -65,7 +65,7 @@ export function Can(): VNode {
         </div>
         <div class="stack" role="status" aria-label="Result">
           {user === "" || (isVerb && key === "") ? (
-            <p class="quiet">Fill in all fields to see the result.</p>
+            <p class="muted">Fill in all fields to see the result.</p>
           ) : (
             <Decision user={user} action={action} words={words} scope={scope} keyText={isVerb ? key : ""} />
           )}

@@ -12,7 +12,7 @@ import { notify } from "../../parts/notices.tsx";
 import { Note } from "../../parts/state.tsx";
 import { ChangeDialog, type ChangeDialogProps, ConfirmDialog } from "../../shared/saving.tsx";
 import { visible } from "../../text/bytes.ts";
-import { explained } from "../../text/failures.ts";
+import { describeError } from "../../text/failures.ts";
 import { callNamed, type Kind, type Named, ONCE, pathOf, unchanged } from "./objects.ts";
 
 /** Counts this tab's attempted changes. Lists reload after each one. */
@@ -21,12 +21,17 @@ export const attempts = signal(0);
 /**
  * Returns the result, or undefined unless the change was saved.
  *
- * @param clash - the message to show if the condition fails
+ * @param conflictMessage - the message to show if the condition fails
  */
-export async function change<T>(saving: Saving, request: () => Promise<T>, clash?: string): Promise<T | undefined> {
+export async function change<T>(
+  saving: Saving,
+  request: () => Promise<T>,
+  conflictMessage?: string,
+): Promise<T | undefined> {
   const explain = (error: unknown): never => {
-    if (!ConcordError.is(error) || error.code !== "CONCORD_CONDITION_FAILED" || clash === undefined) throw error;
-    throw new ConcordError(error.code, clash);
+    if (!ConcordError.is(error) || error.code !== "CONCORD_CONDITION_FAILED" || conflictMessage === undefined)
+      throw error;
+    throw new ConcordError(error.code, conflictMessage);
   };
   const outcome = await saving.run(() => request().catch(explain), ONCE);
   attempts.value += 1;
@@ -72,24 +77,24 @@ interface EditProps<T, Form> extends Pick<ChangeDialogProps, "disabled" | "wide"
   body: () => unknown;
   nameHint?: string;
   /** Keeps the input after a conflict and compares it with the new version. Use it only in a form that shows a diff. */
-  keepsTyped?: boolean;
+  keepsInput?: boolean;
 }
 
 export function EditDialog<T extends Named, Form>(props: EditProps<T, Form>): VNode {
   const { kind, value, open, update, close } = props.editor;
   const { base, name = "" } = value ?? {};
   const saving = useSave();
-  const [unread, setUnread] = useState("");
+  const [readError, setReadError] = useState("");
   const path = pathOf(kind, base?.name ?? name.trim());
   const save = async (): Promise<void> => {
-    const clash =
+    const conflictMessage =
       base === undefined
         ? `A ${kind} with this name already exists`
         : `Someone else has changed or deleted this ${kind} since you opened it`;
     const request = (): Promise<T> => callNamed("PUT", path, { body: props.body(), headers: unchanged(base) });
     const own =
       saving.state === "unknown" ? ". Your previous attempt may have succeeded, although its response was lost" : "";
-    const saved = await change(saving, request, clash + own);
+    const saved = await change(saving, request, conflictMessage + own);
     if (saved === undefined) return;
     close();
     notify({ text: `${base === undefined ? "Created" : "Saved"} the ${kind} ${visible(saved.name)}.` });
@@ -97,12 +102,12 @@ export function EditDialog<T extends Named, Form>(props: EditProps<T, Form>): VN
   // This bypasses `saving`, because a failed read does not affect the outcome of the change.
   const catchUp = (current: T): void => {
     saving.reset();
-    setUnread("");
-    if (props.keepsTyped === true) update({ base: current });
+    setReadError("");
+    if (props.keepsInput === true) update({ base: current });
     else open(current);
   };
   const readAgain = (): void =>
-    void callNamed<T>("GET", path).then(catchUp, (error: unknown) => setUnread(explained(failureOf(error))));
+    void callNamed<T>("GET", path).then(catchUp, (error: unknown) => setReadError(describeError(failureOf(error))));
   const isBehind =
     saving.state === "unknown" || (base !== undefined && saving.error?.code === "CONCORD_CONDITION_FAILED");
   return (
@@ -128,15 +133,15 @@ export function EditDialog<T extends Named, Form>(props: EditProps<T, Form>): VN
       {props.children}
       {isBehind && (
         <button type="button" onClick={readAgain}>
-          {props.keepsTyped === true ? "Compare with the current version" : "Start again from the current version"}
+          {props.keepsInput === true ? "Compare with the current version" : "Start again from the current version"}
         </button>
       )}
-      {isBehind && unread !== "" && <Note tone="warn">{unread}</Note>}
+      {isBehind && readError !== "" && <Note tone="warn">{readError}</Note>}
     </ChangeDialog>
   );
 }
 
-export interface Destruction {
+export interface DestructiveAction {
   /** The button label, such as `Delete user`. */
   readonly action: string;
   readonly done?: string;
@@ -148,7 +153,7 @@ export interface Destruction {
   readonly request: () => Promise<unknown>;
 }
 
-export function deletion(kind: Kind, object: Named, consequence: string): Destruction {
+export function deletion(kind: Kind, object: Named, consequence: string): DestructiveAction {
   const name = visible(object.name);
   const request = (): Promise<unknown> =>
     callNamed("DELETE", pathOf(kind, object.name), { headers: unchanged(object) });
@@ -156,17 +161,18 @@ export function deletion(kind: Kind, object: Named, consequence: string): Destru
 }
 
 /** The dialog belongs to the tab, because its row may disappear before the user has read the outcome. */
-export function useDestruction(): [ask: (what: Destruction) => void, dialog: ComponentChildren] {
-  const [what, ask] = useState<Destruction | undefined>(undefined);
-  return [ask, what && <DestroyDialog what={what} onClose={() => ask(undefined)} />];
+export function useConfirmation(): [confirm: (what: DestructiveAction) => void, dialog: ComponentChildren] {
+  const [what, confirm] = useState<DestructiveAction | undefined>(undefined);
+  return [confirm, what && <ConfirmationDialog what={what} onClose={() => confirm(undefined)} />];
 }
 
-function DestroyDialog({ what, onClose }: { what: Destruction; onClose: () => void }): VNode {
+function ConfirmationDialog({ what, onClose }: { what: DestructiveAction; onClose: () => void }): VNode {
   const { action, done = "deleted", name, consequence, request } = what;
   const saving = useSave();
   const destroy = async (): Promise<void> => {
-    const clash = "Someone else has changed it since it was loaded. Close this dialog and review the current version";
-    if ((await change(saving, request, clash)) === undefined) return;
+    const conflictMessage =
+      "Someone else has changed it since it was loaded. Close this dialog and review the current version";
+    if ((await change(saving, request, conflictMessage)) === undefined) return;
     onClose();
     notify({ text: what.result });
   };

@@ -8,7 +8,7 @@ import { Loading } from "../../shared/loading.tsx";
 import { visible } from "../../text/bytes.ts";
 import { formatInteger } from "../../text/numbers.ts";
 import { type Kind, linkTo, readRoles } from "./objects.ts";
-import { type Grants, grantsOf, isEmpty, keysInWords } from "./permissions.ts";
+import { type Grants, grantsOf, isEmpty, describeKeys } from "./permissions.ts";
 
 /** Renders a name, as a link if the user has the access capability. */
 export function Name({ kind, name }: { kind: Kind; name: string }): VNode {
@@ -16,7 +16,7 @@ export function Name({ kind, name }: { kind: Kind; name: string }): VNode {
 }
 
 export function RoleNames({ names }: { names: readonly string[] }): VNode {
-  if (names.length === 0) return <span class="quiet">none</span>;
+  if (names.length === 0) return <span class="muted">none</span>;
   return (
     <>
       {names.map((name, at) => (
@@ -31,24 +31,24 @@ export function RoleNames({ names }: { names: readonly string[] }): VNode {
 
 export function GrantList({ grants, atMost = Infinity }: { grants: Grants; atMost?: number }): VNode {
   const { permissions, capabilities } = grants;
-  if (isEmpty(grants)) return <span class="quiet">nothing</span>;
+  if (isEmpty(grants)) return <span class="muted">nothing</span>;
   return (
     <ul class="access-grants">
       {permissions.slice(0, atMost).map((each, at) => (
         <li key={at}>
           {VERBS.filter((verb) => each.verbs.includes(verb)).join(", ")}{" "}
-          {keysInWords(each).map((part, position) =>
+          {describeKeys(each).map((part, position) =>
             position % 2 === 1 ? (
               <code key={position}>{part}</code>
             ) : (
-              <span key={position} class="quiet">
+              <span key={position} class="muted">
                 {part}
               </span>
             ),
           )}
         </li>
       ))}
-      {permissions.length > atMost && <li class="quiet">and {formatInteger(permissions.length - atMost)} more</li>}
+      {permissions.length > atMost && <li class="muted">and {formatInteger(permissions.length - atMost)} more</li>}
       {capabilities.length > 0 && (
         <li class="row wrap">
           {capabilities.map((each) => (
@@ -62,7 +62,7 @@ export function GrantList({ grants, atMost = Infinity }: { grants: Grants; atMos
 
 export function GrantsByRole({ names }: { names: readonly string[] }): VNode {
   const loaded = useLoad((signal) => readRoles(names, signal), [JSON.stringify(names)]);
-  if (names.length === 0) return <p class="quiet">A user without roles cannot read or write any key.</p>;
+  if (names.length === 0) return <p class="muted">A user without roles cannot read or write any key.</p>;
   return (
     <Loading loaded={loaded} what="the permissions">
       {(roles) => (

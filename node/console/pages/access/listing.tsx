@@ -8,7 +8,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { linkWith, parameter, setParameters } from "../../route.ts";
 import { Loading } from "../../shared/loading.tsx";
 import { visible } from "../../text/bytes.ts";
-import { counted, formatInteger } from "../../text/numbers.ts";
+import { formatCount, formatInteger } from "../../text/numbers.ts";
 import { attempts } from "./changing.tsx";
 import { type Kind, type Listed, readList, readOne } from "./objects.ts";
 
@@ -58,16 +58,16 @@ export function Listing<T>(props: ListingProps<T>): VNode {
           <Command text={first[1]} />
         </Empty>
       );
-    const requested = find.toLowerCase();
-    const rows = items.filter((row) => props.wordsOf(row).some((word) => word.toLowerCase().includes(requested)));
+    const needle = find.toLowerCase();
+    const rows = items.filter((row) => props.wordsOf(row).some((word) => word.toLowerCase().includes(needle)));
     const pages = Math.max(1, Math.ceil(rows.length / ROWS));
     const page = Math.max(1, Math.min(pages, parseInt(parameter("page")) || 1));
-    const turn = (name: string, to: number): VNode => (
+    const pageButton = (name: string, to: number): VNode => (
       <button disabled={to < 1 || to > pages} onClick={() => setParameters({ page: String(to) })}>
         {name}
       </button>
     );
-    const read = `${cursor === undefined ? "" : "the first "}${counted(items.length, kind)}`;
+    const read = `${cursor === undefined ? "" : "the first "}${formatCount(items.length, kind)}`;
     return (
       <>
         {rows.length > 0 && (
@@ -81,13 +81,13 @@ export function Listing<T>(props: ListingProps<T>): VNode {
         )}
         {!isOne && (
           <footer class="row wrap">
-            <span class="quiet small" role="status">
+            <span class="muted small" role="status">
               {find === "" ? `Showing ${read}.` : `Showing ${formatInteger(rows.length)} of ${read}.`}
               {pages > 1 && ` Page ${page} of ${pages}.`}
             </span>
             <span class="row wrap end">
               {cursor !== undefined && <button onClick={readMore}>Load more</button>}
-              {pages > 1 && [turn("Previous", page - 1), turn("Next", page + 1)]}
+              {pages > 1 && [pageButton("Previous", page - 1), pageButton("Next", page + 1)]}
             </span>
           </footer>
         )}
@@ -142,6 +142,6 @@ export function RowButton(props: { name: string; of: string; onClick: () => void
 }
 
 /** Replaces the buttons of a row that the user may not change. */
-export function OutOfReach(): VNode {
-  return <span class="quiet">has permissions that you lack</span>;
+export function NotManageable(): VNode {
+  return <span class="muted">has permissions that you lack</span>;
 }

@@ -9,7 +9,7 @@ import { Details, Panel } from "../../parts/layout.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { ChangeDialog } from "../../shared/saving.tsx";
 import { visible } from "../../text/bytes.ts";
-import { useDestruction } from "./changing.tsx";
+import { useConfirmation } from "./changing.tsx";
 import { GrantList, RoleNames } from "./grants.tsx";
 import { ONCE } from "./objects.ts";
 import { grantsOf } from "./permissions.ts";
@@ -19,10 +19,10 @@ import { logout } from "./users.tsx";
 /** Renders the identity that the member returned at sign-in, so it works without a majority. */
 export function Own({ caller, user }: { caller: Caller; user: string }): VNode {
   const [isChanging, setChanging] = useState(false);
-  const [ask, question] = useDestruction();
+  const [confirm, confirmation] = useConfirmation();
   const actions = hasLogin() && (
     <>
-      <button onClick={() => ask(logout(user))}>Sign out everywhere</button>
+      <button onClick={() => confirm(logout(user))}>Sign out everywhere</button>
       <button onClick={() => setChanging(true)}>Change password</button>
     </>
   );
@@ -30,15 +30,15 @@ export function Own({ caller, user }: { caller: Caller; user: string }): VNode {
     <Panel title="Your access" actions={actions}>
       <div class="stack pad">
         <Details
-          facts={[
+          items={[
             ["User", visible(user), caller.tokenId && `with the token ${caller.tokenId}`],
             ["Roles", <RoleNames key="roles" names={caller.roles} />],
           ]}
         />
-        <Details facts={[["Permissions", <GrantList key="grants" grants={grantsOf(caller)} />]]} />
-        {!hasLogin() && <p class="quiet">To change your password, sign in with it.</p>}
+        <Details items={[["Permissions", <GrantList key="grants" grants={grantsOf(caller)} />]]} />
+        {!hasLogin() && <p class="muted">To change your password, sign in with it.</p>}
       </div>
-      {question}
+      {confirmation}
       {isChanging && <PasswordDialog user={user} onClose={() => setChanging(false)} />}
     </Panel>
   );

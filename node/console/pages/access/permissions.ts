@@ -46,7 +46,7 @@ export const isComplete = ({ verbs, scope, key }: TypedPermission): boolean =>
   verbs.length > 0 && (scope === "all" || typedKey(key).length > 0);
 
 /** Describes the keys of a permission. Entries alternate between text and keys. */
-export function keysInWords({ scope, key, end }: TypedPermission): string[] {
+export function describeKeys({ scope, key, end }: TypedPermission): string[] {
   const [first, last] = [formatKey(typedKey(key)), formatKey(typedKey(end))];
   if (scope === "all") return ["all keys"];
   if (scope === "range")
@@ -68,7 +68,7 @@ export const isEmpty = ({ permissions, capabilities }: Grants): boolean =>
   permissions.length + capabilities.length === 0;
 
 /** Returns the grants in `first` that `second` lacks, per verb. Key ranges are equal only if written the same way. */
-export function beyond(first: Grants, second: Grants): Grants {
+export function difference(first: Grants, second: Grants): Grants {
   const idOf = (each: TypedPermission): string => JSON.stringify(permissionOf({ ...each, verbs: [] }));
   const others = Map.groupBy(second.permissions, idOf);
   return {

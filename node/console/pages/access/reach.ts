@@ -8,7 +8,7 @@ import { hasAllPermissions, includesRole } from "../../cluster/permissions.ts";
 import { attempts } from "./changing.tsx";
 import { readList } from "./objects.ts";
 
-export const reachesRole = (role: RoleInfo): boolean => me.value !== undefined && includesRole(me.value, role);
+export const canManageRole = (role: RoleInfo): boolean => me.value !== undefined && includesRole(me.value, role);
 
 interface Lists {
   users: UserInfo;
@@ -27,20 +27,20 @@ function useAll<K extends keyof Lists>(list: K): readonly Lists[K][] | undefined
 }
 
 /** Returns a function that checks whether the current user may change a user. It gives undefined while loading. */
-export function useUserReach(): (user: Pick<UserInfo, "roles">) => boolean | undefined {
+export function useCanManageUser(): (user: Pick<UserInfo, "roles">) => boolean | undefined {
   const roles = useAll("roles");
   // The root role exists even if it is not stored.
-  const beyond = new Set(
-    [{ name: "root" }, ...(roles ?? []).filter((role) => !reachesRole(role))].map(({ name }) => name),
+  const forbidden = new Set(
+    [{ name: "root" }, ...(roles ?? []).filter((role) => !canManageRole(role))].map(({ name }) => name),
   );
   if (me.value !== undefined && hasAllPermissions(me.value)) return () => true;
-  return (user) => roles && !user.roles.some((name) => beyond.has(name));
+  return (user) => roles && !user.roles.some((name) => forbidden.has(name));
 }
 
-/** Like `useUserReach`, but checks the owner of a token by name. */
-export function useOwnerReach(): (owner: string) => boolean | undefined {
-  const reaches = useUserReach();
+/** Like `useCanManageUser`, but checks the owner of a token by name. */
+export function useCanManageOwner(): (owner: string) => boolean | undefined {
+  const canManage = useCanManageUser();
   const users = useAll("users");
   const byName = new Map(users?.map((user) => [user.name, user]));
-  return (owner) => users && reaches(byName.get(owner) ?? { roles: [] });
+  return (owner) => users && canManage(byName.get(owner) ?? { roles: [] });
 }

@@ -2,7 +2,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { Checkbox, Field } from "../../parts/form.tsx";
 import { visible } from "../../text/bytes.ts";
-import { counted } from "../../text/numbers.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { toggled } from "./permissions.ts";
 
 const DISPLAYED_MAX = 24;
@@ -15,17 +15,19 @@ export function RoleChoice(props: {
 }): VNode {
   const { offered, chosen } = props;
   const [find, setFind] = useState("");
-  const fitting = offered.filter((name) => name.includes(find));
-  const displayed = [...new Set([...fitting.slice(0, DISPLAYED_MAX), ...chosen])].sort();
+  const matching = offered.filter((name) => name.includes(find));
+  const displayed = [...new Set([...matching.slice(0, DISPLAYED_MAX), ...chosen])].sort();
   const hint =
-    fitting.length > DISPLAYED_MAX ? `${counted(fitting.length, "role")} match. Type more of the name.` : undefined;
+    matching.length > DISPLAYED_MAX
+      ? `${formatCount(matching.length, "role")} match. Type more of the name.`
+      : undefined;
   return (
     <fieldset class="access-group">
       <legend>Roles</legend>
       {offered.length > DISPLAYED_MAX && (
         <Field bare label="Find a role" placeholder="Find a role" value={find} onInput={setFind} hint={hint} />
       )}
-      {offered.length === 0 && <p class="quiet">No roles are available.</p>}
+      {offered.length === 0 && <p class="muted">No roles are available.</p>}
       <div class="access-choices">
         {displayed.map((name) => (
           <Checkbox

@@ -9,12 +9,12 @@ import { Icon } from "../../parts/icon.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { parameter } from "../../route.ts";
 import { link } from "../../text/address.ts";
-import { deletion, EditDialog, type Editing, editor, useDestruction } from "./changing.tsx";
+import { deletion, EditDialog, type Editing, editor, useConfirmation } from "./changing.tsx";
 import { GrantList, Name } from "./grants.tsx";
-import { Listing, OutOfReach, RowButton } from "./listing.tsx";
+import { Listing, NotManageable, RowButton } from "./listing.tsx";
 import { readList } from "./objects.ts";
 import {
-  beyond,
+  difference,
   CAPABILITIES,
   type Grants,
   grantsOf,
@@ -24,7 +24,7 @@ import {
   toggled,
   type TypedPermission,
 } from "./permissions.ts";
-import { reachesRole } from "./reach.ts";
+import { canManageRole } from "./reach.ts";
 
 const PERMISSIONS_IN_LIST = 4;
 const NEW_PERMISSION: TypedPermission = { verbs: ["read"], scope: "prefix", key: "", end: "" };
@@ -41,17 +41,17 @@ const edited = editor<RoleInfo, Grants>("role", (role) =>
 );
 
 export function Roles(): VNode {
-  const [ask, question] = useDestruction();
+  const [confirm, confirmation] = useConfirmation();
   const tenants = useLoad((signal) => readList<TenantInfo>("admin/v1/tenants", 1, signal), []).data?.items ?? [];
   const actions = (role: RoleInfo): VNode => {
-    if (role.name === "root") return <span class="quiet">built in</span>;
-    if (tenants.some(({ name }) => name === role.name)) return <span class="quiet">managed by its tenant</span>;
-    if (!reachesRole(role)) return <OutOfReach />;
+    if (role.name === "root") return <span class="muted">built in</span>;
+    if (tenants.some(({ name }) => name === role.name)) return <span class="muted">managed by its tenant</span>;
+    if (!canManageRole(role)) return <NotManageable />;
     const consequence = "Every user that has this role loses it immediately. This cannot be undone.";
     return (
       <>
         <RowButton name="Edit" of={role.name} onClick={() => edited.open(role)} />
-        <RowButton name="Delete" of={role.name} onClick={() => ask(deletion("role", role, consequence))} />
+        <RowButton name="Delete" of={role.name} onClick={() => confirm(deletion("role", role, consequence))} />
       </>
     );
   };
@@ -92,7 +92,7 @@ export function Roles(): VNode {
         }
         first={["A role defines which keys its users can read, write and delete.", concord("role add orders")]}
       />
-      {question}
+      {confirmation}
       {edited.value && <RoleDialog {...edited.value} />}
     </div>
   );
@@ -101,12 +101,12 @@ export function Roles(): VNode {
 function RoleDialog({ base, form }: Editing<RoleInfo, Grants>): VNode {
   const { permissions, capabilities } = form;
   const [before, after] = [grantsOf(base), { capabilities, permissions: permissions.filter(isComplete) }];
-  const [added, removed] = [beyond(after, before), beyond(before, after)];
+  const [added, removed] = [difference(after, before), difference(before, after)];
   const isSame = isEmpty(added) && isEmpty(removed);
   const isUnfinished = !permissions.every(isComplete);
   const body = (): RoleRequest => ({ permissions: permissions.map(permissionOf), capabilities: [...capabilities] });
   return (
-    <EditDialog editor={edited} body={body} disabled={isUnfinished || (base !== undefined && isSame)} wide keepsTyped>
+    <EditDialog editor={edited} body={body} disabled={isUnfinished || (base !== undefined && isSame)} wide keepsInput>
       <div class="stack tight">
         {permissions.map((each, at) => (
           <PermissionFields
@@ -129,7 +129,7 @@ function RoleDialog({ base, form }: Editing<RoleInfo, Grants>): VNode {
             key={name}
             label={
               <span class="access-capability">
-                {name} <span class="quiet small">{allows}</span>
+                {name} <span class="muted small">{allows}</span>
               </span>
             }
             checked={capabilities.includes(name)}
@@ -154,9 +154,9 @@ function RoleDialog({ base, form }: Editing<RoleInfo, Grants>): VNode {
             ),
         )}
         {isUnfinished ? (
-          <p class="quiet">Each permission needs keys and at least one verb. Complete or remove it.</p>
+          <p class="muted">Each permission needs keys and at least one verb. Complete or remove it.</p>
         ) : (
-          isSame && <p class="quiet">No changes yet.</p>
+          isSame && <p class="muted">No changes yet.</p>
         )}
       </section>
     </EditDialog>

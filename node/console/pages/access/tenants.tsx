@@ -11,7 +11,7 @@ import { NotAllowed } from "../../shared/loading.tsx";
 import { link } from "../../text/address.ts";
 import { visible } from "../../text/bytes.ts";
 import { size, formatInteger } from "../../text/numbers.ts";
-import { deletion, EditDialog, type Editing, editor, useDestruction } from "./changing.tsx";
+import { deletion, EditDialog, type Editing, editor, useConfirmation } from "./changing.tsx";
 import { Name } from "./grants.tsx";
 import { isLimit, LimitField, limitText } from "./limit-field.tsx";
 import { Listing, RowButton } from "./listing.tsx";
@@ -31,8 +31,8 @@ const edited = editor<TenantInfo, TenantForm>("tenant", (tenant) => ({
 function useManagesTenants(): boolean {
   const { auth, user, roles = [] } = me.value ?? {};
   const isPlain = auth !== "on" || user === undefined || !may("access");
-  const requested = isPlain ? [] : roles.filter((name) => !name.includes("/"));
-  const { data = [] } = useLoad((signal) => readRoles(requested, signal), [JSON.stringify(requested)]);
+  const globalRoles = isPlain ? [] : roles.filter((name) => !name.includes("/"));
+  const { data = [] } = useLoad((signal) => readRoles(globalRoles, signal), [JSON.stringify(globalRoles)]);
   return isPlain ? may("access") : data.some(({ capabilities }) => capabilities.includes("access"));
 }
 
@@ -40,7 +40,7 @@ function Usage({ used, limit, text }: { used: number; limit: number; text: (amou
   if (limit === 0)
     return (
       <>
-        {text(used)} <span class="quiet">(no limit)</span>
+        {text(used)} <span class="muted">(no limit)</span>
       </>
     );
   return (
@@ -54,7 +54,7 @@ function Usage({ used, limit, text }: { used: number; limit: number; text: (amou
 }
 
 export function Tenants(): VNode {
-  const [ask, question] = useDestruction();
+  const [confirm, confirmation] = useConfirmation();
   const manages = useManagesTenants();
   const own = /^([^/]+)\//.exec(me.value?.user ?? "")?.[1];
   if (!may("access") && own === undefined) return <NotAllowed missing="the access capability" />;
@@ -85,7 +85,7 @@ export function Tenants(): VNode {
       name: "Requests per second",
       kind: "number",
       cell: ({ limits: { requestsPerSecond: rate } }) =>
-        rate === 0 ? <span class="quiet">no limit</span> : `up to ${formatInteger(rate)}`,
+        rate === 0 ? <span class="muted">no limit</span> : `up to ${formatInteger(rate)}`,
     },
     {
       name: "Actions",
@@ -94,7 +94,11 @@ export function Tenants(): VNode {
         manages && (
           <>
             <RowButton name="Edit" of={tenant.name} onClick={() => edited.open(tenant)} />
-            <RowButton name="Delete" of={tenant.name} onClick={() => ask(deletion("tenant", tenant, consequence))} />
+            <RowButton
+              name="Delete"
+              of={tenant.name}
+              onClick={() => confirm(deletion("tenant", tenant, consequence))}
+            />
           </>
         ),
     },
@@ -127,7 +131,7 @@ export function Tenants(): VNode {
           concord("tenant add shop shop/ --keys 100000"),
         ]}
       />
-      {question}
+      {confirmation}
       {manages && edited.value && <TenantDialog {...edited.value} />}
     </>
   );

@@ -46,19 +46,19 @@ interface Rotation {
   readonly overlap: string;
 }
 
-const requested = draft<TokenForm>("access/token");
+const tokenDraft = draft<TokenForm>("access/token");
 const rotation = draft<Rotation>("access/rotation");
 /** The secret is kept only in memory. It is outside the form, because the response may arrive after that closes. */
 const issued = signal<CreatedToken | undefined>(undefined);
 
 export const tokensPath = (): string => (may("access") ? "admin/v1/tokens" : "api/v1/me/tokens");
-export const beginToken = (user: string): void => requested.set({ user, description: "", lifetime: String(90 * DAY) });
+export const beginToken = (user: string): void => tokenDraft.set({ user, description: "", lifetime: String(90 * DAY) });
 export const beginRotation = (old: TokenInfo): void => rotation.set({ old, overlap: String(DAY) });
 
 export function TokenDialogs(): VNode {
   return (
     <>
-      {requested.value && <NewTokenDialog form={requested.value} />}
+      {tokenDraft.value && <NewTokenDialog form={tokenDraft.value} />}
       {rotation.value && <RotateDialog {...rotation.value} />}
     </>
   );
@@ -86,7 +86,7 @@ function NewTokenDialog({ form }: { form: TokenForm }): VNode {
   const saving = useSave();
   const { description, lifetime, roles } = form;
   const user = form.user.trim();
-  const edit = (changed: Partial<TokenForm>): void => requested.set({ ...form, ...changed });
+  const edit = (changed: Partial<TokenForm>): void => tokenDraft.set({ ...form, ...changed });
   const body = { user, description, roles, ttlSeconds: Number(lifetime) || undefined };
   return (
     <ChangeDialog
@@ -95,8 +95,8 @@ function NewTokenDialog({ form }: { form: TokenForm }): VNode {
       done="created"
       saving={saving}
       disabled={user === "" || roles?.length === 0}
-      onSubmit={() => issue(saving, () => call("POST", tokensPath(), { body }), requested.clear)}
-      onClose={requested.clear}
+      onSubmit={() => issue(saving, () => call("POST", tokensPath(), { body }), tokenDraft.clear)}
+      onClose={tokenDraft.clear}
     >
       {may("access") && (
         <Field label="User" value={form.user} onInput={(typed) => edit({ user: typed, roles: roles && [] })} mono />

@@ -13,11 +13,11 @@ import { NotAllowed } from "../../shared/loading.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { visible } from "../../text/bytes.ts";
 import { shellWord } from "../../../text/shell.ts";
-import { type Destruction, useDestruction } from "./changing.tsx";
+import { type DestructiveAction, useConfirmation } from "./changing.tsx";
 import { Name, RoleNames } from "./grants.tsx";
-import { Listing, OutOfReach, RowButton } from "./listing.tsx";
+import { Listing, NotManageable, RowButton } from "./listing.tsx";
 import { unchanged } from "./objects.ts";
-import { useOwnerReach } from "./reach.ts";
+import { useCanManageOwner } from "./reach.ts";
 import { beginRotation, beginToken, TokenDialogs, tokensPath } from "./token-dialogs.tsx";
 
 const SOON_MS = 14 * 86_400_000;
@@ -27,7 +27,7 @@ export const hasLogin = (): boolean =>
   me.value?.auth === "on" && me.value.tokenId === undefined && ownSecret.value !== undefined;
 
 function Expiry({ at }: { at: string | undefined }): VNode {
-  if (at === undefined) return <span class="quiet">never</span>;
+  if (at === undefined) return <span class="muted">never</span>;
   const ms = Date.parse(at);
   const left = ms - clusterTime();
   if (left > SOON_MS) return <Ago ms={ms} />;
@@ -41,7 +41,7 @@ function Expiry({ at }: { at: string | undefined }): VNode {
   );
 }
 
-const revocation = (token: TokenInfo): Destruction => ({
+const revocation = (token: TokenInfo): DestructiveAction => ({
   action: "Revoke token",
   done: "revoked",
   name: token.id,
@@ -51,8 +51,8 @@ const revocation = (token: TokenInfo): Destruction => ({
 });
 
 export function Tokens(): VNode {
-  const [ask, question] = useDestruction();
-  const reaches = useOwnerReach();
+  const [confirm, confirmation] = useConfirmation();
+  const canManage = useCanManageOwner();
   const { user: self, tokenId } = me.value ?? {};
   const isAdmin = may("access");
   if (!isAdmin && self === undefined) return <NotAllowed missing="a signed-in user or the access capability" />;
@@ -65,31 +65,31 @@ export function Tokens(): VNode {
         <>
           <code>{id}</code> {id === tokenId && <Tag tone="accent">current session</Tag>}{" "}
           {initial && <Tag>initial token</Tag>}
-          <div class="quiet small">{visible(description)}</div>
+          <div class="muted small">{visible(description)}</div>
         </>
       ),
     },
     { name: "User", cell: (token) => <Name kind="user" name={token.user} /> },
     {
       name: "Roles",
-      cell: ({ roles }) => (roles ? <RoleNames names={roles} /> : <span class="quiet">all of the user's roles</span>),
+      cell: ({ roles }) => (roles ? <RoleNames names={roles} /> : <span class="muted">all of the user's roles</span>),
     },
     { name: "Created", cell: ({ createdAt }) => <Ago ms={Date.parse(createdAt)} /> },
     { name: "Expires", cell: ({ expiresAt }) => <Expiry at={expiresAt} /> },
-    { name: "Last used (UTC)", cell: ({ lastUsedOn }) => lastUsedOn ?? <span class="quiet">never</span> },
+    { name: "Last used (UTC)", cell: ({ lastUsedOn }) => lastUsedOn ?? <span class="muted">never</span> },
     {
       name: "Actions",
       kind: "actions",
       cell: (token) => {
-        const isReached = !isAdmin || reaches(token.user);
-        if (isReached !== true && token.id !== tokenId) return isReached === false && <OutOfReach />;
+        const isManageable = !isAdmin || canManage(token.user);
+        if (isManageable !== true && token.id !== tokenId) return isManageable === false && <NotManageable />;
         return (
           <>
-            {mayChange && isReached === true && (
+            {mayChange && isManageable === true && (
               <RowButton name="Rotate" of={token.id} onClick={() => beginRotation(token)} />
             )}
             {(mayChange || token.id === tokenId) && (
-              <RowButton name="Revoke" of={token.id} onClick={() => ask(revocation(token))} />
+              <RowButton name="Revoke" of={token.id} onClick={() => confirm(revocation(token))} />
             )}
           </>
         );
@@ -119,8 +119,8 @@ export function Tokens(): VNode {
           concord(`token create ${shellWord(owner || "web")} --expires 90d`),
         ]}
       />
-      {!mayChange && <p class="quiet">To create or rotate tokens, sign in with your password.</p>}
-      {question}
+      {!mayChange && <p class="muted">To create or rotate tokens, sign in with your password.</p>}
+      {confirmation}
       {mayChange && <TokenDialogs />}
     </>
   );

@@ -13,12 +13,12 @@ import { Loading } from "../../shared/loading.tsx";
 import { link } from "../../text/address.ts";
 import { visible } from "../../text/bytes.ts";
 import { formatInteger } from "../../text/numbers.ts";
-import { deletion, type Destruction, EditDialog, type Editing, editor, useDestruction } from "./changing.tsx";
+import { deletion, type DestructiveAction, EditDialog, type Editing, editor, useConfirmation } from "./changing.tsx";
 import { GrantsByRole, Name, RoleNames } from "./grants.tsx";
 import { isLimit, LimitField, limitText } from "./limit-field.tsx";
-import { Listing, OutOfReach, RowButton } from "./listing.tsx";
+import { Listing, NotManageable, RowButton } from "./listing.tsx";
 import { callNamed, pathOf, readList } from "./objects.ts";
-import { reachesRole, useUserReach } from "./reach.ts";
+import { canManageRole, useCanManageUser } from "./reach.ts";
 import { RoleChoice } from "./role-choice.tsx";
 
 interface UserForm {
@@ -35,7 +35,7 @@ const edited = editor<UserInfo, UserForm>("user", (user) => ({
   dropsPassword: false,
 }));
 
-export const logout = (name: string): Destruction => ({
+export const logout = (name: string): DestructiveAction => ({
   action: "Sign out",
   done: "signed out",
   name: visible(name),
@@ -45,8 +45,8 @@ export const logout = (name: string): Destruction => ({
 });
 
 export function Users(): VNode {
-  const [ask, question] = useDestruction();
-  const reaches = useUserReach();
+  const [confirm, confirmation] = useConfirmation();
+  const canManage = useCanManageUser();
   const consequence =
     "The user's tokens and sessions are revoked immediately. No keys are deleted. This cannot be undone.";
   const columns: Column<UserInfo>[] = [
@@ -63,23 +63,23 @@ export function Users(): VNode {
       name: "State",
       cell: ({ disabled }) => <State tone={disabled ? "idle" : "good"}>{disabled ? "Disabled" : "Enabled"}</State>,
     },
-    { name: "Password", cell: ({ hasPassword }) => (hasPassword ? "set" : <span class="quiet">none</span>) },
+    { name: "Password", cell: ({ hasPassword }) => (hasPassword ? "set" : <span class="muted">none</span>) },
     {
       name: "Requests per second",
       kind: "number",
       cell: ({ requestsPerSecond: rate }) =>
-        rate === 0 ? <span class="quiet">no limit</span> : `up to ${formatInteger(rate)}`,
+        rate === 0 ? <span class="muted">no limit</span> : `up to ${formatInteger(rate)}`,
     },
     {
       name: "Actions",
       kind: "actions",
       cell: (user) => {
-        if (reaches(user) !== true) return reaches(user) === false && <OutOfReach />;
+        if (canManage(user) !== true) return canManage(user) === false && <NotManageable />;
         return (
           <>
             <RowButton name="Edit" of={user.name} onClick={() => edited.open(user)} />
             {(user.name !== "root" || me.value?.auth !== "on") && (
-              <RowButton name="Delete" of={user.name} onClick={() => ask(deletion("user", user, consequence))} />
+              <RowButton name="Delete" of={user.name} onClick={() => confirm(deletion("user", user, consequence))} />
             )}
           </>
         );
@@ -106,8 +106,8 @@ export function Users(): VNode {
             Show audit log
           </a>
         )}
-        {hasPassword && reaches({ roles }) === true && (
-          <button onClick={() => ask(logout(name))}>Sign out everywhere</button>
+        {hasPassword && canManage({ roles }) === true && (
+          <button onClick={() => confirm(logout(name))}>Sign out everywhere</button>
         )}
       </div>
     </div>
@@ -131,7 +131,7 @@ export function Users(): VNode {
           concord("user add root --roles root"),
         ]}
       />
-      {question}
+      {confirmation}
       {edited.value && <UserDialog {...edited.value} />}
     </>
   );
@@ -161,7 +161,9 @@ function UserDialog({ base, form }: Editing<UserInfo, UserForm>): VNode {
         {({ items }) => (
           <RoleChoice
             // The root role exists even if it is not stored yet.
-            offered={[...new Set([...(isRoot ? ["root"] : []), ...items.filter(reachesRole).map(({ name }) => name)])]}
+            offered={[
+              ...new Set([...(isRoot ? ["root"] : []), ...items.filter(canManageRole).map(({ name }) => name)]),
+            ]}
             chosen={form.roles}
             onChange={(chosen) => edited.edit({ roles: chosen })}
           />

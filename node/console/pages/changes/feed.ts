@@ -94,8 +94,8 @@ export const valueText = ({ valueStart }: ChangeEntry): string =>
 /** Searches keys, and optionally values, ignoring case. Gaps are kept, because they may hide a match. */
 export function search(entries: readonly Entry[], text: string, inValues: boolean): readonly Entry[] {
   if (text === "") return entries;
-  const requested = text.toLowerCase();
-  const has = (displayed: string): boolean => displayed.toLowerCase().includes(requested);
+  const needle = text.toLowerCase();
+  const has = (displayed: string): boolean => displayed.toLowerCase().includes(needle);
   return entries.filter(
     (each) => each.type === "gap" || has(formatKey(each.key)) || (inValues && has(valueText(each))),
   );

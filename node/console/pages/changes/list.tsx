@@ -80,11 +80,11 @@ export function ChangeList({ entries, showsValues, view, onTouch }: ListProps): 
 function Change({ entry, time, showsValue }: { entry: ChangeEntry; time: string; showsValue: boolean }): VNode {
   const { type, revision, key, valueStart, valueBytes } = entry;
   const name = formatKey(key);
-  const cut = valueStart.length < valueBytes ? " …" : "";
+  const ellipsis = valueStart.length < valueBytes ? " …" : "";
   return (
     <>
-      <span class="quiet">{time}</span>
-      <span class="quiet">rev {revision}</span>
+      <span class="muted">{time}</span>
+      <span class="muted">rev {revision}</span>
       <Tag tone={type === "put" ? "good" : "bad"}>{type}</Tag>
       {entry.isKeyTruncated ? (
         <span>{name} …</span>
@@ -93,8 +93,8 @@ function Change({ entry, time, showsValue }: { entry: ChangeEntry; time: string;
           {name}
         </a>
       )}
-      <span class="quiet">
-        {type === "put" && (showsValue && valueStart.length > 0 ? valueText(entry) + cut : size(valueBytes))}
+      <span class="muted">
+        {type === "put" && (showsValue && valueStart.length > 0 ? valueText(entry) + ellipsis : size(valueBytes))}
       </span>
     </>
   );

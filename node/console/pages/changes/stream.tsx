@@ -13,8 +13,8 @@ import { Note, State } from "../../parts/state.tsx";
 import { parameter, setParameters } from "../../route.ts";
 import { Time } from "../../shared/time.tsx";
 import { joinBytes, utf8 } from "../../text/bytes.ts";
-import { explained } from "../../text/failures.ts";
-import { counted, measured, formatInteger } from "../../text/numbers.ts";
+import { describeError } from "../../text/failures.ts";
+import { formatCount, formatNumber, formatInteger } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { type Entry, Feed, type Gap, HELD_MAX, search } from "./feed.ts";
 import { ChangeList, gapText } from "./list.tsx";
@@ -73,10 +73,10 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
           <State tone={feed.isBehind ? "warn" : "good"}>{feed.isBehind ? "Catching up" : "Watching"}</State>
         )}
         <b class="changes-number" role="group" aria-label="Changes received">
-          {counted(painted.count, "change")}
+          {formatCount(painted.count, "change")}
         </b>
-        <span class="quiet changes-number">
-          since <Time ms={beganMs} />, now {measured(feed.perSecond)} per second
+        <span class="muted changes-number">
+          since <Time ms={beganMs} />, now {formatNumber(feed.perSecond)} per second
         </span>
         <div class="row end changes-tools">
           <Field
@@ -92,7 +92,7 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
           </button>
         </div>
       </header>
-      {typeof watch === "object" && <Note tone="warn">The watch has stopped. {explained(watch)}</Note>}
+      {typeof watch === "object" && <Note tone="warn">The watch has stopped. {describeError(watch)}</Note>}
       {lastGap !== undefined && lastGap !== dismissed && (
         <Note>
           <span>
@@ -110,10 +110,10 @@ export function Stream({ prefix, only, showsValues }: StreamProps): VNode {
       ) : (
         <ChangeList entries={found} showsValues={showsValues} view={`${resumes} ${find}`} onTouch={pause} />
       )}
-      <footer class="quiet small">
+      <footer class="muted small">
         {find === ""
           ? `Newest first, with the time of arrival. Pause to scroll through the last ${formatInteger(HELD_MAX)}.`
-          : `Found in ${formatInteger(changesIn(found))} of the last ${counted(changesIn(entries), "change")}, by key${showsValues ? " and value" : ""}.`}
+          : `Found in ${formatInteger(changesIn(found))} of the last ${formatCount(changesIn(entries), "change")}, by key${showsValues ? " and value" : ""}.`}
         {showsValues && ` Values are truncated to ${VALUE_BYTES} bytes.`}
       </footer>
     </div>

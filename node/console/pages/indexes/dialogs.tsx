@@ -61,7 +61,7 @@ export function CreateDialog({ form, reload }: { form: NewIndex; reload: () => v
         {...field("path")}
         hint="The field to index, such as /email. Leave empty for the whole value."
       />
-      <p class="quiet">
+      <p class="muted">
         Each member builds the index in memory, in the background. Queries use a scan until it is ready.
       </p>
     </ChangeDialog>

@@ -139,7 +139,7 @@ function Indexes(): VNode {
                 columns={[...COLUMNS, { name: "Actions", kind: "actions", cell: actions }]}
                 rows={indexes}
                 idOf={({ row }) => percentEncoded(row.keyBytes)}
-                details={({ reason }) => reason !== "" && <span class="quiet">{visible(reason)}.</span>}
+                details={({ reason }) => reason !== "" && <span class="muted">{visible(reason)}.</span>}
               />
             </Panel>
           )

@@ -6,7 +6,7 @@ import { Field, Form } from "../../parts/form.tsx";
 import { Note } from "../../parts/state.tsx";
 import { parameter, route, setParameters } from "../../route.ts";
 import { percentEncoded, typedKey, visible } from "../../text/bytes.ts";
-import { explained } from "../../text/failures.ts";
+import { describeError } from "../../text/failures.ts";
 import { formatInteger } from "../../text/numbers.ts";
 import { announceChange, useAnnouncedChange } from "./own-changes.ts";
 import { Search } from "./search.tsx";
@@ -28,11 +28,11 @@ export function KeyBrowser({ selected, total }: { selected: string; total: numbe
   useEffect(() => void (tree.folders.peek().size > 0 && tree.refresh()), [generation.value, me.value]);
   useAnnouncedChange(() => tree.refresh());
   useEffect(() => {
-    let isRequested = true;
+    let isCurrent = true;
     void tree
-      .reveal(path, () => isRequested)
-      .then((id) => isRequested && setReached({ pathId, target: id === undefined ? undefined : { id } }));
-    return () => void (isRequested = false);
+      .reveal(path, () => isCurrent)
+      .then((id) => isCurrent && setReached({ pathId, target: id === undefined ? undefined : { id } }));
+    return () => void (isCurrent = false);
   }, [pathId, generation.value]);
 
   const error = tree.error.value;
@@ -58,7 +58,7 @@ export function KeyBrowser({ selected, total }: { selected: string; total: numbe
         </Form>
       </header>
       <div role="status">{isMissing && <p class="keys-progress">No key begins with “{visible(find)}”.</p>}</div>
-      {error !== undefined && lostAt.value === undefined && <Note tone="warn">{explained(error)}</Note>}
+      {error !== undefined && lostAt.value === undefined && <Note tone="warn">{describeError(error)}</Note>}
       {searched !== undefined ? (
         <Search key={`${searched} ${JSON.stringify(me.value)}`} text={searched} total={total} />
       ) : tree.rows.value.length > 0 ? (

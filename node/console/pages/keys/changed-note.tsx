@@ -15,18 +15,18 @@ import { authorOf, useOrigins } from "./origins.tsx";
  */
 export function ChangedNote(props: { path: Uint8Array; revision: number; onShow?: () => void }): VNode {
   const { path, revision, onShow } = props;
-  const [heard, setHeard] = useState<Change>();
+  const [received, setReceived] = useState<Change>();
   // A deleted key that is being restored has revision 0, and its deletion must not be reported as a new change.
   const isNews = (each: Change): boolean => each.revision > revision && (revision > 0 || each.type === "put");
-  const change = heard !== undefined && isNews(heard) ? heard : undefined;
+  const change = received !== undefined && isNews(received) ? received : undefined;
   const lookBack = async (): Promise<void> => {
     const [latest] = (await store().history(path, { ...LOCAL, limit: 1, valueBytesMax: 0 })).changes;
-    if (latest !== undefined && isNews(latest)) setHeard(latest);
+    if (latest !== undefined && isNews(latest)) setReceived(latest);
   };
   useChanges(
     change === undefined ? { key: path } : undefined,
     { valueBytesMax: 0 },
-    { started: () => void lookBack().catch(() => undefined), change: setHeard },
+    { started: () => void lookBack().catch(() => undefined), change: setReceived },
   );
   const author = authorOf(useOrigins(change === undefined ? [] : [change])[0]);
   const verb = change?.value === undefined ? "Deleted" : change.value.version === 1 ? "Created" : "Changed";

@@ -2,12 +2,12 @@
 import { type FieldChange, fieldChanges } from "../../../text/json-fields.ts";
 import { type Edit, editsBetween } from "../../parts/line-diff.ts";
 import { compareBytes, visible } from "../../text/bytes.ts";
-import { counted, size } from "../../text/numbers.ts";
+import { formatCount, size } from "../../text/numbers.ts";
 import { formatOf, hexLines, plainText, readableText } from "./content.ts";
 import { formatted, isOneLine } from "./json.ts";
 
 /** Every row of the history has a summary, so larger values are summarized by size only. */
-const SUMMED_BYTES_MAX = 32 * 1024;
+const SUMMARY_BYTES_MAX = 32 * 1024;
 const NAMED_MAX = 3;
 const WORD_MAX = 40;
 
@@ -40,15 +40,15 @@ export function compared(before: Uint8Array, after: Uint8Array): Comparison {
 export function linesChanged(edits: readonly Edit[]): string {
   const added = edits.reduce((sum, { lines }) => sum + lines.length, 0);
   const removed = edits.reduce((sum, { from, to }) => sum + to - from, 0);
-  if (added === removed) return added === 0 ? "The same value" : `${counted(added, "line")} changed`;
-  if (added === 0) return `${counted(removed, "line")} removed`;
-  return `${counted(added, "line")} added${removed === 0 ? "" : `, ${removed} removed`}`;
+  if (added === removed) return added === 0 ? "The same value" : `${formatCount(added, "line")} changed`;
+  if (added === 0) return `${formatCount(removed, "line")} removed`;
+  return `${formatCount(added, "line")} added${removed === 0 ? "" : `, ${removed} removed`}`;
 }
 
 /** Summarizes a change, by field where possible: `holdStockSeconds 600 → 900`. */
 export function summary(before: Uint8Array, after: Uint8Array): string {
   if (compareBytes(before, after) === 0) return linesChanged([]);
-  const [old, now] = [before, after].map(summedLines);
+  const [old, now] = [before, after].map(summaryLines);
   if (old === undefined || now === undefined) return `${size(before.length)} → ${size(after.length)}`;
   const edits = editsBetween(old, now);
   if (edits.length === 0) return "Only the layout changed";
@@ -57,8 +57,8 @@ export function summary(before: Uint8Array, after: Uint8Array): string {
   return fields.length === 0 || fields.length > NAMED_MAX ? linesChanged(edits) : fields.map(fieldChange).join(", ");
 }
 
-function summedLines(bytes: Uint8Array): string[] | undefined {
-  const text = bytes.length > SUMMED_BYTES_MAX ? undefined : readableText(bytes);
+function summaryLines(bytes: Uint8Array): string[] | undefined {
+  const text = bytes.length > SUMMARY_BYTES_MAX ? undefined : readableText(bytes);
   if (text === undefined) return undefined;
   return (formatOf(bytes) === "json" ? formatted(plainText(text)) : plainText(text)).split("\n");
 }

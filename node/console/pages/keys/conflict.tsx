@@ -11,7 +11,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Loading } from "../../shared/loading.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { NO_BYTES, visible } from "../../text/bytes.ts";
-import { counted } from "../../text/numbers.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { baseBytes, rebased } from "./edit.ts";
 import type { EditorProps } from "./editor.tsx";
 import { authorOf, useOrigins } from "./origins.tsx";
@@ -68,13 +68,13 @@ function Resolution(props: Props & { row: Row | undefined; changedAtMs: number |
       <div class="keys-sides">
         <div class="stack tight">
           <h2 ref={heading} tabIndex={-1}>
-            Their change <small class="quiet">{changedAtMs !== undefined && <Ago ms={changedAtMs} />}</small>
+            Their change <small class="muted">{changedAtMs !== undefined && <Ago ms={changedAtMs} />}</small>
           </h2>
           <ValueDiff label="Their change" before={before} after={row?.value ?? NO_BYTES} />
         </div>
         <div class="stack tight">
           <h2>
-            Your change <small class="quiet">not saved</small>
+            Your change <small class="muted">not saved</small>
           </h2>
           <ValueDiff label="Your change" before={before} after={put.value} />
         </div>
@@ -98,7 +98,7 @@ function Resolution(props: Props & { row: Row | undefined; changedAtMs: number |
 const fieldName = ({ path }: FieldConflict): string => (path === "" ? "the whole value" : visible(path));
 
 function fieldValue(json: string | undefined): VNode {
-  if (json === undefined) return <span class="quiet">removed</span>;
+  if (json === undefined) return <span class="muted">removed</span>;
   return <code>{visible(json.length > VALUE_DISPLAYED_MAX ? `${json.slice(0, VALUE_DISPLAYED_MAX)}…` : json)}</code>;
 }
 
@@ -122,8 +122,8 @@ function Fields(props: { conflicts: readonly FieldConflict[]; onChoose: (path: s
   ];
   return (
     <div class="stack tight">
-      <h2>You both changed {counted(conflicts.length, "field")}</h2>
-      <p class="quiet">
+      <h2>You both changed {formatCount(conflicts.length, "field")}</h2>
+      <p class="muted">
         Choose the value to keep. An array counts as one value.{" "}
         {conflicts.length > CONFLICTS_DISPLAYED &&
           `Only the first ${CONFLICTS_DISPLAYED} are listed. Check the rest in the review.`}

@@ -2,13 +2,13 @@
 import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
 import { applied, editsBetween } from "../../parts/line-diff.ts";
 import { NO_BYTES, textOf, utf8 } from "../../text/bytes.ts";
-import { formatted, isOneLine, jsonMistake, onOneLine } from "./json.ts";
+import { formatted, isOneLine, jsonError, onOneLine } from "./json.ts";
 
 /** Larger values are downloaded and uploaded as files. */
 export const DISPLAYED_BYTES_MAX = 256 * 1024;
 /** Browsers lay out every line of a `textarea` on each keystroke, so longer values are also edited as files. */
 const EDITED_LINES_MAX = 10_000;
-export const HEX_BYTES_A_LINE = 16;
+export const HEX_BYTES_PER_LINE = 16;
 const BOM = "\ufeff";
 const LINE_END = /\r\n|\r|\n/g;
 const CONTROL = /(?![\t\n\r])\p{Cc}/u;
@@ -33,7 +33,7 @@ export function readableText(bytes: Uint8Array): string | undefined {
 
 export const plainText = (text: string): string => text.replace(/^\ufeff/, "").replace(LINE_END, "\n");
 
-const isJson = (text: string): boolean => jsonMistake(plainText(text)) === undefined;
+const isJson = (text: string): boolean => jsonError(plainText(text)) === undefined;
 
 export function formatOf(bytes: Uint8Array): Format {
   if (bytes.length > DISPLAYED_BYTES_MAX) return "file";
@@ -45,8 +45,8 @@ export function formatOf(bytes: Uint8Array): Format {
 
 export function hexLines(bytes: Uint8Array): string[] {
   const pairs = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0"));
-  return Array.from({ length: Math.ceil(pairs.length / HEX_BYTES_A_LINE) }, (_, line) =>
-    pairs.slice(line * HEX_BYTES_A_LINE, (line + 1) * HEX_BYTES_A_LINE).join(" "),
+  return Array.from({ length: Math.ceil(pairs.length / HEX_BYTES_PER_LINE) }, (_, line) =>
+    pairs.slice(line * HEX_BYTES_PER_LINE, (line + 1) * HEX_BYTES_PER_LINE).join(" "),
   );
 }
 
@@ -93,8 +93,8 @@ function withEndsOf(original: string, edited: string): string {
 }
 
 /** Returns a validation message, or undefined if the text is valid. */
-export function mistakeIn(content: Content): string | undefined {
-  if (content.format === "json") return jsonMistake(content.text);
+export function validationErrorOf(content: Content): string | undefined {
+  if (content.format === "json") return jsonError(content.text);
   return content.format === "hex" && bytesOf(content) === undefined
     ? "Each byte must be two hex digits (0-9, a-f)."
     : undefined;

@@ -16,8 +16,8 @@ import { Note } from "../../parts/state.tsx";
 import { Loading } from "../../shared/loading.tsx";
 import { ConfirmDialog } from "../../shared/saving.tsx";
 import { percentEncoded, formatKey } from "../../text/bytes.ts";
-import { explained } from "../../text/failures.ts";
-import { counted, size, formatInteger } from "../../text/numbers.ts";
+import { describeError } from "../../text/failures.ts";
+import { formatCount, size, formatInteger } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { announceChange } from "./own-changes.ts";
 import { lastName } from "./path.tsx";
@@ -35,7 +35,7 @@ export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose
       saving,
       { prefix },
       unchanged,
-      (keys) => `${counted(keys, "key")} under ${formatKey(prefix)}`,
+      (keys) => `${formatCount(keys, "key")} under ${formatKey(prefix)}`,
     );
     if (result === "deleted") onClose();
     if (result === "changed")
@@ -43,7 +43,7 @@ export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose
         setShown(await store().folder(prefix, { limit: 1, signal })),
       );
   };
-  const keys = counted(shown.keys, "key");
+  const keys = formatCount(shown.keys, "key");
   return (
     <ConfirmDialog
       title={`Delete ${keys}?`}
@@ -61,7 +61,7 @@ export function DeleteFolder(props: { prefix: Uint8Array; shown: Folder; onClose
       <DeletedKeys key={shown.revision} prefix={prefix} folder={shown} />
       {may("write", { prefix }) && (
         <div class="stack tight">
-          <p class="quiet">
+          <p class="muted">
             To restore them, choose Undo afterwards, or run this command before the history is compacted. The command
             also undoes later changes in the folder. Keys with a lease stay deleted, and TTLs are not restored.
           </p>
@@ -92,7 +92,7 @@ function DeletedKeys({ prefix, folder }: { prefix: Uint8Array; folder: Folder })
               {formatKey(keyBytes)}
             </li>
           ))}
-          {folder.keys > rows.length && <li class="quiet">and {formatInteger(folder.keys - rows.length)} more</li>}
+          {folder.keys > rows.length && <li class="muted">and {formatInteger(folder.keys - rows.length)} more</li>}
         </ul>
       )}
     </Loading>
@@ -122,7 +122,7 @@ export function DeleteKey({ row, onClose }: { row: Row; onClose: () => void }): 
         This deletes <code>{formatKey(key)}</code> for all clients.
       </p>
       {may("write", { key }) && row.lease === undefined && (
-        <p class="quiet">
+        <p class="muted">
           To restore it, choose Undo afterwards, or restore revision {row.modRevision} from its History tab before the
           history is compacted. A TTL is not restored.
         </p>
@@ -168,12 +168,12 @@ async function undo(saving: Saving, selection: Selection, revision: number): Pro
   if (outcome.state !== "saved") {
     const title = outcome.state === "failed" ? "Undo failed." : "The undo may or may not have been applied.";
     const action = { name: "Try again", run: () => undo(saving, selection, revision) };
-    notify({ text: `${title} ${explained(outcome.error)}`, action });
+    notify({ text: `${title} ${describeError(outcome.error)}`, action });
     return;
   }
   const { reverted, skippedChanged, skippedAlive } = outcome.result;
   const sentences = [
-    `Restored ${counted(reverted, "key")}.`,
+    `Restored ${formatCount(reverted, "key")}.`,
     skippedChanged > 0 ? `Skipped because they were written again: ${formatInteger(skippedChanged)}.` : "",
     skippedAlive > 0 ? `Not restored because of a lease or a TTL: ${formatInteger(skippedAlive)}.` : "",
   ];

@@ -7,9 +7,9 @@ import { CONTENT_TYPE_MAX, TTL_SECONDS_MAX } from "../../../contract/rest-limits
 import { type FieldConflict, mergeFields, type Side } from "../../../text/json-fields.ts";
 import { merged } from "../../parts/line-diff.ts";
 import { NO_BYTES, textOf, utf8 } from "../../text/bytes.ts";
-import { counted, formatInteger } from "../../text/numbers.ts";
+import { formatCount, formatInteger } from "../../text/numbers.ts";
 import { bytesOf, type Content, contentOf, plainText, readableText, DISPLAYED_BYTES_MAX } from "./content.ts";
-import { isOneLine, jsonMistake, onOneLine } from "./json.ts";
+import { isOneLine, jsonError, onOneLine } from "./json.ts";
 
 const SECONDS: Readonly<Record<string, number>> = { "": 1, s: 1, m: 60, min: 60, h: 3600, d: 86_400 };
 
@@ -82,15 +82,15 @@ type MergedValue = Pick<KeyEdit, "content" | "remark"> & Partial<Pick<Rebased, "
 
 function mergedByField(values: readonly Uint8Array[], choices?: ReadonlyMap<string, Side>): MergedValue | undefined {
   const [base = "", own = "", theirs = ""] = values.map(textOf);
-  if ([own, theirs].some((text) => jsonMistake(plainText(text)) !== undefined)) return undefined;
+  if ([own, theirs].some((text) => jsonError(plainText(text)) !== undefined)) return undefined;
   const both = mergeFields({ base, mine: isOneLine(theirs) ? onOneLine(own, theirs) : own, theirs }, choices);
   if (both === undefined) return undefined;
   const { conflicts } = both;
   const replaced = conflicts.filter(({ kept }) => kept === "mine").length;
   const text =
     replaced === 0
-      ? `Their change is kept in full. Your edits to ${counted(conflicts.length, "conflicting field")} are dropped.`
-      : `Your value replaces theirs in ${formatInteger(replaced)} of ${counted(conflicts.length, "conflicting field")}. ` +
+      ? `Their change is kept in full. Your edits to ${formatCount(conflicts.length, "conflicting field")} are dropped.`
+      : `Your value replaces theirs in ${formatInteger(replaced)} of ${formatCount(conflicts.length, "conflicting field")}. ` +
         "Their other changes are kept.";
   const remark = conflicts.length === 0 ? BOTH_KEPT : ({ tone: "warn", text } as const);
   return { content: contentOf(utf8(both.text)), remark, conflicts };

@@ -12,7 +12,7 @@ import { editableKey, NO_BYTES, percentEncoded, typedKey, visible } from "../../
 import { size } from "../../text/numbers.ts";
 import { ChangedNote } from "./changed-note.tsx";
 import { CodeField } from "./code-field.tsx";
-import { bytesOf, type Content, contentOf, type Format, mistakeIn, readableText } from "./content.ts";
+import { bytesOf, type Content, contentOf, type Format, validationErrorOf, readableText } from "./content.ts";
 import { editOf, isContentType, type KeyEdit, leaseOf, putOf, ttlMsOf } from "./edit.ts";
 import { formatted } from "./json.ts";
 import { Detail } from "./path.tsx";
@@ -63,7 +63,7 @@ export function Editor(props: EditorProps): VNode {
 function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { isComplete: boolean }): VNode {
   const { name, content, expiry, base } = edit;
   const set = (changed: Partial<KeyEdit>): void => onChange({ ...edit, ...changed });
-  const mistake = useMemo(() => mistakeIn(content), [content]);
+  const validationError = useMemo(() => validationErrorOf(content), [content]);
   const form = useRef<HTMLDivElement>(null);
   useEffect(() => form.current?.querySelector<HTMLElement>("input[type=text], textarea")?.focus(), []);
   const isAllowed = path.length > 0 && may("write", { key: path }) && may("read", { key: path });
@@ -71,7 +71,7 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
   const expiries: [KeyEdit["expiry"], string][] = [["keep", base.expires ? "unchanged" : "never"]];
   if (base.expires) expiries.push(["never", "never"]);
   if (path.length === 0 || may("delete", { key: path })) expiries.push(["ttl", "after …"], ["lease", "with a lease …"]);
-  const wrong = (text: string, parsed: unknown, advice: string): string | undefined =>
+  const errorIfInvalid = (text: string, parsed: unknown, advice: string): string | undefined =>
     text !== "" && parsed === undefined ? advice : undefined;
   return (
     <div ref={form} class="pad">
@@ -88,7 +88,11 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
             onInput={(text) => set({ name: text })}
           />
         )}
-        <ValueField content={content} mistake={mistake} onChange={(changed) => set({ content: changed })} />
+        <ValueField
+          content={content}
+          validationError={validationError}
+          onChange={(changed) => set({ content: changed })}
+        />
         <div class="keys-fields">
           <Select label="Expires" value={expiry} choices={expiries} onChange={(each) => set({ expiry: each })} />
           {expiry === "ttl" && (
@@ -96,7 +100,7 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
               label="Time to live"
               placeholder="90 s, 15 min, 2 h or 7 d"
               value={edit.ttl}
-              error={wrong(edit.ttl, ttlMsOf(edit.ttl), "Enter a number followed by s, min, h or d.")}
+              error={errorIfInvalid(edit.ttl, ttlMsOf(edit.ttl), "Enter a number followed by s, min, h or d.")}
               onInput={(ttl) => set({ ttl })}
             />
           )}
@@ -105,7 +109,7 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
               mono
               label="Lease ID"
               value={edit.lease}
-              error={wrong(edit.lease, leaseOf(edit.lease), "Enter a lease ID of up to 16 hex digits.")}
+              error={errorIfInvalid(edit.lease, leaseOf(edit.lease), "Enter a lease ID of up to 16 hex digits.")}
               onInput={(lease) => set({ lease })}
             />
           )}
@@ -121,7 +125,7 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
           <button type="button" onClick={() => onEnd(false)}>
             Cancel
           </button>
-          <button class="primary" disabled={!isComplete || !isAllowed || mistake !== undefined}>
+          <button class="primary" disabled={!isComplete || !isAllowed || validationError !== undefined}>
             {name === undefined ? "Review change" : "Review"}
           </button>
         </div>
@@ -132,11 +136,11 @@ function EditForm({ path, edit, onChange, onEnd, isComplete }: EditorProps & { i
 
 interface ValueFieldProps {
   content: Content;
-  mistake: string | undefined;
+  validationError: string | undefined;
   onChange: (content: Content) => void;
 }
 
-function ValueField({ content, mistake, onChange }: ValueFieldProps): VNode {
+function ValueField({ content, validationError, onChange }: ValueFieldProps): VNode {
   const { format, text } = content;
   const id = useId();
   const chooser = useRef<HTMLInputElement>(null);
@@ -179,7 +183,7 @@ function ValueField({ content, mistake, onChange }: ValueFieldProps): VNode {
           <button
             type="button"
             class="plain"
-            disabled={mistake !== undefined}
+            disabled={validationError !== undefined}
             onClick={() => onChange({ ...content, text: formatted(text) })}
           >
             Format
@@ -209,20 +213,20 @@ function ValueField({ content, mistake, onChange }: ValueFieldProps): VNode {
         <CodeField
           text={text}
           isJson={format === "json"}
-          isInvalid={mistake !== undefined}
+          isInvalid={validationError !== undefined}
           describedBy={id}
           onInput={(typed) => onChange({ ...content, text: typed })}
         />
       )}
       <small id={id}>
-        {mistake !== undefined ? (
+        {validationError !== undefined ? (
           <State tone="bad">
-            {visible(mistake)} {format === "json" && "To save it as it is, choose Text."}
+            {visible(validationError)} {format === "json" && "To save it as it is, choose Text."}
           </State>
         ) : format === "json" ? (
           <State tone="good">Valid JSON, {length}</State>
         ) : (
-          <span class="quiet">{format === "file" ? `${length}: too large to edit here.` : length}</span>
+          <span class="muted">{format === "file" ? `${length}: too large to edit here.` : length}</span>
         )}
       </small>
     </div>

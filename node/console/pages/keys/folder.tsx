@@ -14,7 +14,7 @@ import { linkWith, parameter, parameterBytes, setParameters } from "../../route.
 import { Loading } from "../../shared/loading.tsx";
 import { keyLink, link } from "../../text/address.ts";
 import { keyAfter, joinBytes, percentEncoded, utf8, visible } from "../../text/bytes.ts";
-import { counted, size, formatInteger } from "../../text/numbers.ts";
+import { formatCount, size, formatInteger } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { hexLines, readableText } from "./content.ts";
 import { DeleteFolder } from "./delete.tsx";
@@ -24,7 +24,7 @@ import { Detail, nameIn } from "./path.tsx";
 import { useTask } from "./task.tsx";
 import { ExportButton, ImportButton } from "./transfer.tsx";
 
-const ROWS_A_PAGE = 50;
+const ROWS_PER_PAGE = 50;
 const PREVIEW_BYTES = 60;
 
 const pathOf = (entry: FolderEntry): Uint8Array => (entry.type === "key" ? entry.row.keyBytes : entry.prefixBytes);
@@ -32,11 +32,11 @@ const pathOf = (entry: FolderEntry): Uint8Array => (entry.type === "key" ? entry
 export function FolderView({ prefix }: { prefix: Uint8Array }): VNode {
   const startAt = parameterBytes("from");
   const loaded = useLoad(
-    (signal) => store().folder(prefix, { ...LOCAL, startAt, limit: ROWS_A_PAGE, signal }),
+    (signal) => store().folder(prefix, { ...LOCAL, startAt, limit: ROWS_PER_PAGE, signal }),
     [percentEncoded(startAt)],
   );
   useAnnouncedChange(loaded.reload);
-  const [doomed, setDoomed] = useState<Folder>();
+  const [deleting, setDeleting] = useState<Folder>();
   const [exporting, importing] = [useTask(), useTask()];
   const folder = loaded.data;
   const actions = folder !== undefined && (
@@ -44,7 +44,7 @@ export function FolderView({ prefix }: { prefix: Uint8Array }): VNode {
       {may("write", { prefix }) && <ImportButton prefix={prefix} task={importing} />}
       {folder.keys > 0 && <ExportButton prefix={prefix} task={exporting} />}
       {folder.keys > 0 && prefix.length > 0 && may("read", { prefix }) && may("delete", { prefix }) && (
-        <button class="danger" onClick={() => setDoomed(folder)}>
+        <button class="danger" onClick={() => setDeleting(folder)}>
           Delete all …
         </button>
       )}
@@ -54,7 +54,7 @@ export function FolderView({ prefix }: { prefix: Uint8Array }): VNode {
     <Detail
       label={prefix.length === 0 ? "Top level" : "Selected folder"}
       path={prefix}
-      detail={folder && `${counted(folder.keys, "key")}, ${size(folder.bytes)}`}
+      detail={folder && `${formatCount(folder.keys, "key")}, ${size(folder.bytes)}`}
       actions={actions}
       mode={String(folder?.keys === 0)}
     >
@@ -72,7 +72,9 @@ export function FolderView({ prefix }: { prefix: Uint8Array }): VNode {
           )
         }
       </Loading>
-      {doomed !== undefined && <DeleteFolder prefix={prefix} shown={doomed} onClose={() => setDoomed(undefined)} />}
+      {deleting !== undefined && (
+        <DeleteFolder prefix={prefix} shown={deleting} onClose={() => setDeleting(undefined)} />
+      )}
     </Detail>
   );
 }
@@ -82,9 +84,10 @@ function Entries({ prefix, folder, readAt }: { prefix: Uint8Array; folder: Folde
   const rows = entries.flatMap((entry) => (entry.type === "key" ? entry.row : []));
   const origins = useOrigins(rows.map(({ keyBytes, modRevision }) => ({ keyBytes, revision: modRevision })));
   const hasValues = parameter("values") !== "";
-  const cut = { ...LOCAL, valueBytesMax: PREVIEW_BYTES };
+  const previewOptions = { ...LOCAL, valueBytesMax: PREVIEW_BYTES };
   const previews = useLoad(
-    (signal) => Promise.all((hasValues ? rows : []).map((row) => store().read(row.keyBytes, { ...cut, signal }))),
+    (signal) =>
+      Promise.all((hasValues ? rows : []).map((row) => store().read(row.keyBytes, { ...previewOptions, signal }))),
     [hasValues, folder.revision],
   );
   const ofKey = (name: string, cell: (row: Row, at: number) => VNode | string): Column<FolderEntry>[] =>
@@ -96,7 +99,7 @@ function Entries({ prefix, folder, readAt }: { prefix: Uint8Array; folder: Folde
       <a class="mono" href={entry.type === "key" ? keyLink(pathOf(entry)) : link("keys", pathOf(entry))}>
         {nameIn(prefix, pathOf(entry))}
       </a>
-      {entry.type === "folder" && <span class="quiet keys-count">{counted(entry.keys, "key")}</span>}
+      {entry.type === "folder" && <span class="muted keys-count">{formatCount(entry.keys, "key")}</span>}
     </>
   );
   const columns: Column<FolderEntry>[] = [

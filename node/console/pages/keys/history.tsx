@@ -24,18 +24,18 @@ import { useAnnouncedChange } from "./own-changes.ts";
 import { useTask } from "./task.tsx";
 import { ValueDiff } from "./value.tsx";
 
-const ROWS_A_PAGE = 20;
+const ROWS_PER_PAGE = 20;
 
 const isTruncated = (row: Row | undefined): boolean => row !== undefined && row.value.length < row.valueBytes;
 
 export function KeyHistory({ path }: { path: Uint8Array }): VNode {
   const toRevision = /^\d{1,15}$/.test(parameter("until")) ? Number(parameter("until")) : 0;
   // One extra change is loaded so that the last row has a predecessor to compare with.
-  const options = { ...LOCAL, toRevision, limit: ROWS_A_PAGE + 1, valueBytesMax: DISPLAYED_BYTES_MAX };
+  const options = { ...LOCAL, toRevision, limit: ROWS_PER_PAGE + 1, valueBytesMax: DISPLAYED_BYTES_MAX };
   const loaded = useLoad((signal) => store().history(path, { ...options, signal }), [toRevision]);
   useAnnouncedChange(loaded.reload);
   const changes = loaded.data?.changes ?? [];
-  const last = changes.length > ROWS_A_PAGE ? changes[ROWS_A_PAGE - 1] : undefined;
+  const last = changes.length > ROWS_PER_PAGE ? changes[ROWS_PER_PAGE - 1] : undefined;
   const compacted = status.value?.compactRevision ?? 0;
   return (
     <>
@@ -49,7 +49,7 @@ export function KeyHistory({ path }: { path: Uint8Array }): VNode {
         }
       </Loading>
       <footer class="row wrap">
-        <span class="quiet small">
+        <span class="muted small">
           {compacted > 0 ? `History before revision ${compacted} was compacted. ` : "No history has been compacted. "}
           <a href={link("settings", "", { find: "compact" })}>Retention settings</a>
         </span>
@@ -72,7 +72,7 @@ export function KeyHistory({ path }: { path: Uint8Array }): VNode {
 
 function Changes({ path, history, toRevision }: { path: Uint8Array; history: History; toRevision: number }): VNode {
   const { changes } = history;
-  const displayed = changes.slice(0, ROWS_A_PAGE);
+  const displayed = changes.slice(0, ROWS_PER_PAGE);
   const origins = useOrigins(displayed);
   const summaries = useMemo(
     () => displayed.map((each, at) => summaryOf(each.value, changes[at + 1]?.value)),

@@ -8,7 +8,7 @@ const PART = /"[^"\\]*(?:\\.?[^"\\]*)*"?|[{}[\],:]|[^\s"{}[\],:]+|\s+/g;
 const INDENTS_MAX = 32;
 
 /** Returns an error message with line and column, or undefined for valid JSON. */
-export function jsonMistake(text: string): string | undefined {
+export function jsonError(text: string): string | undefined {
   try {
     parseJson(text, "The value", "CONCORD_INVALID_ARGUMENT");
     return undefined;

@@ -61,7 +61,7 @@ function ReadableKey({ path }: { path: Uint8Array }): VNode {
     () => (row === undefined || row.valueBytes > DISPLAYED_BYTES_MAX ? "file" : formatOf(row.value)),
     [row],
   );
-  const [doomed, setDoomed] = useState<Row>();
+  const [deleting, setDeleting] = useState<Row>();
   const task = useTask();
   const kept = editDraft(path);
   const edit = kept.value;
@@ -81,7 +81,7 @@ function ReadableKey({ path }: { path: Uint8Array }): VNode {
     <>
       {may("write", { key: path }) && <button onClick={beginEdit}>Edit</button>}
       {may("delete", { key: path }) && (
-        <button class="danger" onClick={() => setDoomed(row)}>
+        <button class="danger" onClick={() => setDeleting(row)}>
           Delete …
         </button>
       )}
@@ -111,7 +111,7 @@ function ReadableKey({ path }: { path: Uint8Array }): VNode {
         !isEditing &&
         loaded.data !== undefined &&
         (row === undefined ? <NoSuchKey path={path} /> : <ValueTab row={row} format={format} />)}
-      {doomed !== undefined && <DeleteKey row={doomed} onClose={() => setDoomed(undefined)} />}
+      {deleting !== undefined && <DeleteKey row={deleting} onClose={() => setDeleting(undefined)} />}
     </Detail>
   );
 }
@@ -119,9 +119,9 @@ function ReadableKey({ path }: { path: Uint8Array }): VNode {
 function KeyInfo({ row, format, readAt }: { row: Row; format: Format; readAt: number }): VNode {
   const [origin] = useOrigins([{ keyBytes: row.keyBytes, revision: row.modRevision }]);
   return (
-    <div class="pad keys-facts">
+    <div class="pad keys-info">
       <Details
-        facts={[
+        items={[
           ["Changed", <When key="when" origin={origin} />, origin?.timeMs && timeText(origin.timeMs)],
           ["By", authorOf(origin) ?? "–"],
           ["Revision", row.modRevision, `created in ${row.createRevision}`],

@@ -6,7 +6,7 @@ import { Empty } from "../../parts/layout.tsx";
 import { linkWith } from "../../route.ts";
 import { keyLink, link } from "../../text/address.ts";
 import { NO_BYTES, formatKey, startsWith } from "../../text/bytes.ts";
-import { counted } from "../../text/numbers.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { foldersOf } from "./tree-rows.ts";
 
 const SIMILAR_MAX = 20;
@@ -56,7 +56,7 @@ export function Similar({ path }: { path: Uint8Array }): VNode | null {
             <a class="mono" href={href}>
               {formatKey(name)}
             </a>
-            {keys !== undefined && <span class="quiet keys-count">{counted(keys, "key")}</span>}
+            {keys !== undefined && <span class="muted keys-count">{formatCount(keys, "key")}</span>}
           </li>
         ))}
       </ul>

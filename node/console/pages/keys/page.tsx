@@ -55,7 +55,7 @@ function Keys(): VNode {
   );
   return (
     <Page title="Keys" detail={total.data === undefined ? undefined : formatInteger(total.data)} actions={actions}>
-      <div class={hasDetail ? "keys keys-chosen" : "keys"}>
+      <div class={hasDetail ? "keys keys-selected" : "keys"}>
         <KeyBrowser selected={id} total={total.data} />
         {isCreating ? (
           <CreateKey key={id} path={path} />

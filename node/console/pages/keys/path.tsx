@@ -51,7 +51,7 @@ export function Detail({ label, path, detail, actions, mode, children }: DetailP
           </h2>
           {path.length > 0 && <CopyButton text={editableKey(path)} what="the name" />}
         </div>
-        {detail !== undefined && <span class="quiet">{detail}</span>}
+        {detail !== undefined && <span class="muted">{detail}</span>}
         <div class="row wrap end">{actions}</div>
       </header>
       {children}

@@ -23,9 +23,9 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
   const { path, edit, put, onChange, onEnd } = props;
   const { base, name, remark } = edit;
   const saving = useSave();
-  const [refused, setRefused] = useState<KeyEdit>();
+  const [rejected, setRejected] = useState<KeyEdit>();
   const before = useMemo(() => baseBytes(edit), [base]);
-  const isConflict = refused === edit && name === undefined;
+  const isConflict = rejected === edit && name === undefined;
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => heading.current?.focus(), [isConflict]);
   if (isConflict) return <Conflict {...props} />;
@@ -34,7 +34,7 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
     const outcome = await saving.run(compareAndSet(put, base.revision));
     if (outcome.state !== "saved") return;
     if (!outcome.result.succeeded) {
-      setRefused(edit);
+      setRejected(edit);
       return;
     }
     notify({ text: `Saved ${formatKey(path)} as revision ${outcome.result.revision}.` });
@@ -50,7 +50,7 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
         <h2 ref={heading} tabIndex={-1}>
           {isNew ? `Create ${formatKey(path)}` : isSame ? "Nothing has changed" : "Review your change"}
         </h2>
-        <p class="quiet">If someone else {isNew ? "creates" : "changes"} this key first, nothing is saved.</p>
+        <p class="muted">If someone else {isNew ? "creates" : "changes"} this key first, nothing is saved.</p>
       </div>
       {remark !== undefined && <Note tone={remark.tone}>{remark.text}</Note>}
       <ValueDiff label="Changes" before={before} after={put.value} />
@@ -58,7 +58,7 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
         <p key={text}>{text}</p>
       ))}
       <SaveNote saving={saving} />
-      {refused === edit && (
+      {rejected === edit && (
         <Note tone="bad">
           <span>
             <b>Not saved.</b> This key already exists. Go back and choose another name.
@@ -69,7 +69,7 @@ export function Review(props: EditorProps & { put: PutOperation }): VNode {
         </Note>
       )}
       <div class="row wrap">
-        {!isNew && <span class="quiet small">Based on revision {base.revision}</span>}
+        {!isNew && <span class="muted small">Based on revision {base.revision}</span>}
         <div class="row end">
           <button type="button" class="plain" disabled={saving.isBusy} onClick={() => onEnd(false)}>
             Discard

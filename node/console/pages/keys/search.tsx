@@ -10,8 +10,8 @@ import { Note } from "../../parts/state.tsx";
 import { parameter, route } from "../../route.ts";
 import { keyLink } from "../../text/address.ts";
 import { compareBytes, NO_BYTES, percentEncoded, formatKey, visible } from "../../text/bytes.ts";
-import { explained } from "../../text/failures.ts";
-import { counted, formatInteger } from "../../text/numbers.ts";
+import { describeError } from "../../text/failures.ts";
+import { formatCount, formatInteger } from "../../text/numbers.ts";
 import { type Range, readableRanges } from "../../cluster/readable.ts";
 
 /** The search pauses after the page that reaches either limit. A member examines up to 100,000 keys per page. */
@@ -29,7 +29,12 @@ interface Progress {
   readonly unread: number;
 }
 
-const beginning = (): Progress => ({ ranges: readableRanges(me.peek(), NO_BYTES), hits: [], looked: 0, unread: 0 });
+const initialProgress = (): Progress => ({
+  ranges: readableRanges(me.peek(), NO_BYTES),
+  hits: [],
+  looked: 0,
+  unread: 0,
+});
 
 async function* search(text: string, from: Progress, signal: AbortSignal): AsyncGenerator<Progress> {
   let now = from;
@@ -55,7 +60,7 @@ async function* search(text: string, from: Progress, signal: AbortSignal): Async
  * @param total - the number of keys that the user may read
  */
 export function Search({ text, total }: { text: string; total: number | undefined }): VNode {
-  const [progress, setProgress] = useState(beginning);
+  const [progress, setProgress] = useState(initialProgress);
   const [start, setStart] = useState({ progress });
   const [end, setEnd] = useState<{ start: unknown; error?: ConcordError }>();
   useEffect(() => {
@@ -76,19 +81,19 @@ export function Search({ text, total }: { text: string; total: number | undefine
   const error = isRunning ? undefined : end.error;
   const isLost = error?.code === "CONCORD_COMPACTED";
   const resume = (): void => {
-    if (!isRunning) setStart({ progress: isLost ? beginning() : progress });
+    if (!isRunning) setStart({ progress: isLost ? initialProgress() : progress });
   };
   return (
     <>
       <div class="row wrap keys-progress">
         <p role="status" aria-label="Search">
           {ranges.length > 0
-            ? `Searched ${formatInteger(looked)} of ${counted(Math.max(looked, total ?? 0), "key")}${isRunning ? " …" : "."}`
-            : `Searched all ${counted(looked, "key")}.`}{" "}
+            ? `Searched ${formatInteger(looked)} of ${formatCount(Math.max(looked, total ?? 0), "key")}${isRunning ? " …" : "."}`
+            : `Searched all ${formatCount(looked, "key")}.`}{" "}
           {hits.length > 0 && `${formatInteger(hits.length)} found.`}
           {hits.length + ranges.length + unread === 0 &&
             `No key contains “${visible(text)}”. The search is case-sensitive.`}
-          {unread > 0 && ` ${counted(unread, "key")} could not be searched.`}
+          {unread > 0 && ` ${formatCount(unread, "key")} could not be searched.`}
         </p>
         {ranges.length > 0 && end !== undefined && (
           <button aria-disabled={isRunning} onClick={resume}>
@@ -96,7 +101,7 @@ export function Search({ text, total }: { text: string; total: number | undefine
           </button>
         )}
       </div>
-      {error !== undefined && <Note tone="warn">{explained(error)}</Note>}
+      {error !== undefined && <Note tone="warn">{describeError(error)}</Note>}
       <ul class="keys-hits" aria-label="Search results">
         {hits.map((key) => (
           <li key={percentEncoded(key)}>

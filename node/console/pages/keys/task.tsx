@@ -3,7 +3,7 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import type { ConcordError } from "../../../contract/errors.ts";
 import { failureOf } from "../../cluster/api.ts";
 import { Note } from "../../parts/state.tsx";
-import { explained } from "../../text/failures.ts";
+import { describeError } from "../../text/failures.ts";
 
 export interface Task {
   readonly isBusy: boolean;
@@ -35,7 +35,7 @@ export function useTask(): Task {
       typeof state === "string" ? undefined : (
         <Note tone="bad">
           <span>
-            <b>{state.failed}</b> {explained(state.error)}
+            <b>{state.failed}</b> {describeError(state.error)}
           </span>
         </Note>
       ),

@@ -22,7 +22,7 @@ import { Note } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { ChangeDialog } from "../../shared/saving.tsx";
 import { percentEncoded, formatKey, visible } from "../../text/bytes.ts";
-import { counted, size, formatInteger } from "../../text/numbers.ts";
+import { formatCount, size, formatInteger } from "../../text/numbers.ts";
 import { announceChange } from "./own-changes.ts";
 import { lastName } from "./path.tsx";
 import type { Task } from "./task.tsx";
@@ -52,7 +52,7 @@ export function ExportButton({ prefix, task }: Props): VNode {
       const options = { ...LOCAL, signal, onProgress: setRead };
       const { entries, revision, warnings } = await readExported(store(), prefix, ranges, options);
       download(`${lastName(prefix).slice(0, -1) || "keys"}-${revision}.json`, [...writeJson(entries, prefix)]);
-      const done = `Exported ${counted(entries.length, "key")} as of revision ${revision}`;
+      const done = `Exported ${formatCount(entries.length, "key")} as of revision ${revision}`;
       notify({ text: visible(`${[done, ...warnings].join(". ")}.`) });
     });
   return (
@@ -104,14 +104,14 @@ function ImportDialog({ plan, onClose }: { plan: ImportPlan; onClose: () => void
     const outcome = await saving.run(write, { once: true });
     announceChange();
     if (outcome.state !== "saved") return;
-    notify({ text: `Imported ${counted(steps.length, "key")}.` });
+    notify({ text: `Imported ${formatCount(steps.length, "key")}.` });
     onClose();
   };
   const changed = steps.filter(({ action }) => action === "change").length;
   return (
     <ChangeDialog
       title="Review the import"
-      action={`Import ${counted(steps.length, "key")}`}
+      action={`Import ${formatCount(steps.length, "key")}`}
       done="imported"
       saving={saving}
       disabled={steps.length === 0}
@@ -119,7 +119,7 @@ function ImportDialog({ plan, onClose }: { plan: ImportPlan; onClose: () => void
       onClose={onClose}
     >
       <p>
-        This creates {counted(steps.length - changed, "key")}, overwrites {formatInteger(changed)} and leaves{" "}
+        This creates {formatCount(steps.length - changed, "key")}, overwrites {formatInteger(changed)} and leaves{" "}
         {formatInteger(unchanged)} unchanged. Nothing is deleted.
       </p>
       {warnings.map((warning) => (
@@ -135,10 +135,10 @@ function ImportDialog({ plan, onClose }: { plan: ImportPlan; onClose: () => void
           idOf={({ key }) => percentEncoded(key)}
         />
       )}
-      {steps.length > LISTED_MAX && <p class="quiet">And {formatInteger(steps.length - LISTED_MAX)} more.</p>}
+      {steps.length > LISTED_MAX && <p class="muted">And {formatInteger(steps.length - LISTED_MAX)} more.</p>}
       {written > 0 && (
         <p role="status">
-          {formatInteger(written)} of {counted(steps.length, "key")} written.
+          {formatInteger(written)} of {formatCount(steps.length, "key")} written.
           {!saving.isBusy && ` ${visible(saving.error?.message ?? "")}`}
         </p>
       )}

@@ -32,7 +32,7 @@ export function TreeNews({ tree }: { tree: TreeState }): VNode {
 
 function FolderNews({ tree, folder }: { tree: TreeState; folder: OpenFolder }): null {
   const { prefix, pages } = folder;
-  const heard = useRef(0);
+  const received = useRef(0);
   const [isFull, setFull] = useState(false);
   // An empty tree can reload immediately, because it has no rows that could shift.
   const isEmpty = prefix.length === 0 && pages[0]?.entries.length === 0;
@@ -47,9 +47,9 @@ function FolderNews({ tree, folder }: { tree: TreeState; folder: OpenFolder }): 
     {
       started: () => void lookForFirstKey(),
       change({ keyBytes, value }) {
-        heard.current += 1;
-        if (heard.current > NEWS_MAX) setFull(true);
-        else if (isEmpty && heard.current === 1) void lookForFirstKey();
+        received.current += 1;
+        if (received.current > NEWS_MAX) setFull(true);
+        else if (isEmpty && received.current === 1) void lookForFirstKey();
         else if (value?.version === 1) tree.noteCreated(prefix, keyBytes);
       },
     },

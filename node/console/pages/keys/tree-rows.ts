@@ -37,7 +37,7 @@ export interface TreeRow extends Entry {
   readonly parent: Uint8Array;
   readonly depth: number;
   /** The 1-based position among its siblings. */
-  readonly place: number;
+  readonly position: number;
   /** This is -1 while some siblings are not loaded, as `aria-setsize` requires. */
   readonly siblings: number;
   readonly isOpen: boolean;
@@ -109,7 +109,7 @@ export function rowsOf(open: OpenFolders): TreeRow[] {
     const siblings = children.some(({ kind }) => kind === "gap") ? -1 : children.length;
     for (const [at, child] of children.entries()) {
       const inner = child.kind === "folder" ? open.get(percentEncoded(child.path)) : undefined;
-      rows.push({ ...child, parent: folder.prefix, depth, place: at + 1, siblings, isOpen: inner !== undefined });
+      rows.push({ ...child, parent: folder.prefix, depth, position: at + 1, siblings, isOpen: inner !== undefined });
       if (inner !== undefined) walk(inner, depth + 1);
     }
   };

@@ -54,18 +54,18 @@ export class TreeState {
   }
 
   /** Opens the folders down to the first entry that begins with the path, and returns the id of its row. */
-  async reveal(path: Uint8Array, isRequested: () => boolean): Promise<string | undefined> {
+  async reveal(path: Uint8Array, isCurrent: () => boolean): Promise<string | undefined> {
     let id: string | undefined;
     for (const prefix of foldersOf(path)) {
       await this.open(prefix);
       if (prefix.length === path.length) break;
       const child = childOf(prefix, path);
       const before = this.#folder(prefix);
-      if (before === undefined || !isRequested()) return undefined;
+      if (before === undefined || !isCurrent()) return undefined;
       if (firstWith(before, child)?.path.length !== child.length)
         await this.load(prefix, pageFor(before, child)?.from ?? child);
       const entry = firstWith(this.#folder(prefix) ?? before, child);
-      if (entry === undefined || !isRequested()) return undefined;
+      if (entry === undefined || !isCurrent()) return undefined;
       id = rowId(entry.keys === undefined ? "key" : "folder", entry.path);
     }
     return id;

@@ -13,7 +13,7 @@ import { rowId, type TreeRow } from "./tree-rows.ts";
 import type { TreeState } from "./tree-state.ts";
 
 const ROW_PX = matchMedia("(pointer: coarse)").matches ? 44 : 28;
-const SPARE_ROWS = 8;
+const OVERSCAN_ROWS = 8;
 
 export interface TreeProps {
   tree: TreeState;
@@ -56,14 +56,14 @@ export function Tree({ tree, selected, target }: TreeProps): VNode {
     if (at >= 0) moveTo(at, true);
   }, [target, view.height === 0]);
 
-  const first = Math.max(0, Math.floor(view.top / ROW_PX) - SPARE_ROWS);
-  const inSight = rows.slice(first, Math.ceil((view.top + view.height) / ROW_PX) + SPARE_ROWS);
-  const drawn = new Map(inSight.map((row, at) => [first + at, row]));
+  const first = Math.max(0, Math.floor(view.top / ROW_PX) - OVERSCAN_ROWS);
+  const visibleRows = rows.slice(first, Math.ceil((view.top + view.height) / ROW_PX) + OVERSCAN_ROWS);
+  const drawn = new Map(visibleRows.map((row, at) => [first + at, row]));
   const current = rows[active];
   if (current !== undefined) drawn.set(active, current);
 
   // A gap at the end of a folder loads automatically. An earlier gap does not, since it would displace later rows.
-  const end = inSight.find((row, at) => row.kind === "gap" && rows[first + at + 1]?.parent !== row.parent);
+  const end = visibleRows.find((row, at) => row.kind === "gap" && rows[first + at + 1]?.parent !== row.parent);
   useEffect(() => void (end && tree.load(end.parent, end.path)), [end?.id]);
 
   const toggle = (row: TreeRow): void => (row.isOpen ? tree.close(row.path) : void tree.open(row.path));
@@ -98,7 +98,7 @@ export function Tree({ tree, selected, target }: TreeProps): VNode {
     event.preventDefault();
     element.current?.focus({ preventScroll: true });
     moveTo(at);
-    if (row.kind === "folder" && (event.target as Element).closest(".keys-twist") !== null) toggle(row);
+    if (row.kind === "folder" && (event.target as Element).closest(".keys-toggle") !== null) toggle(row);
     else choose(row);
   };
 
@@ -124,7 +124,7 @@ export function Tree({ tree, selected, target }: TreeProps): VNode {
           style={{ "--at": at, "--depth": row.depth }}
           tabIndex={-1}
           aria-level={row.depth + 1}
-          aria-posinset={row.place}
+          aria-posinset={row.position}
           aria-setsize={row.siblings}
           aria-expanded={row.kind === "folder" ? row.isOpen : undefined}
           aria-selected={row.id === selected}
@@ -141,7 +141,7 @@ function RowContent({ row, news }: { row: TreeRow; news: number }): VNode {
   const isGap = row.kind === "gap";
   return (
     <>
-      <span class="keys-twist">{row.kind !== "key" && <Icon name={isGap ? "more" : "right"} />}</span>
+      <span class="keys-toggle">{row.kind !== "key" && <Icon name={isGap ? "more" : "right"} />}</span>
       <span class="keys-name" title={isGap ? undefined : formatKey(row.path)}>
         {isGap ? "Show more" : nameIn(row.parent, row.path)}
       </span>

@@ -5,7 +5,7 @@ import { Lines } from "../../parts/lines.tsx";
 import { compareBytes, textOf, visibleLines } from "../../text/bytes.ts";
 import { size } from "../../text/numbers.ts";
 import { compared, linesChanged } from "./comparison.ts";
-import { type Format, HEX_BYTES_A_LINE, hexLines, plainText, DISPLAYED_BYTES_MAX } from "./content.ts";
+import { type Format, HEX_BYTES_PER_LINE, hexLines, plainText, DISPLAYED_BYTES_MAX } from "./content.ts";
 import { formatted, tokensOf } from "./json.ts";
 
 /** Each token is a DOM element, so highlighting stops after this many characters. */
@@ -52,12 +52,12 @@ export function coloured(line: string, format: (text: string) => string): Compon
 }
 
 function hexLine(bytes: Uint8Array, hex: string, at: number): VNode {
-  const offset = at * HEX_BYTES_A_LINE;
-  const letters = String.fromCharCode(...bytes.subarray(offset, offset + HEX_BYTES_A_LINE)).replace(/[^ -~]/g, "·");
+  const offset = at * HEX_BYTES_PER_LINE;
+  const letters = String.fromCharCode(...bytes.subarray(offset, offset + HEX_BYTES_PER_LINE)).replace(/[^ -~]/g, "·");
   return (
     <div class="keys-hex" data-number={offset.toString(16).padStart(5, "0")}>
       <span>{hex}</span>
-      <span class="quiet">{letters}</span>
+      <span class="muted">{letters}</span>
     </div>
   );
 }
@@ -70,7 +70,7 @@ export function ValueDiff({ label, before, after }: { label: string; before: Uin
     const comparison = compared(before, after);
     return (
       <div class="panel keys-diff">
-        <p class="quiet small">
+        <p class="muted small">
           {linesChanged(comparison.edits)} · {sizes}
         </p>
         <Diff label={label} {...comparison} />

@@ -10,13 +10,13 @@ import { keyLink, link } from "../../text/address.ts";
 import { formatKey } from "../../text/bytes.ts";
 import { formatInteger } from "../../text/numbers.ts";
 import { bytesOf } from "./queues.ts";
-import { renewerText, standingOf, timeLeft } from "./reasons.ts";
+import { renewerText, leaseStatusOf, timeLeft } from "./reasons.ts";
 
 export const hasLeader = computed(() => status.value?.leaderId !== "");
 
-export function LeaseStanding({ lease, joinedMs }: { lease: LeaseState; joinedMs?: number | undefined }): VNode {
+export function LeaseStatusLabel({ lease, joinedMs }: { lease: LeaseState; joinedMs?: number | undefined }): VNode {
   const left = timeLeft(lease);
-  switch (standingOf(lease, hasLeader.value, joinedMs)) {
+  switch (leaseStatusOf(lease, hasLeader.value, joinedMs)) {
     case "frozen":
       return <State tone="idle">{left} left, paused</State>;
     case "overdue":
@@ -54,7 +54,7 @@ export function LeaseLink({ id }: { id: string }): VNode {
 
 /** @param count - the total number of keys attached to the lease */
 export function LeaseKeys({ keys, count }: { keys: readonly KeyName[]; count: number }): VNode {
-  if (count === 0) return <span class="quiet">none</span>;
+  if (count === 0) return <span class="muted">none</span>;
   return (
     <ul class="locks-keys" aria-label="Attached keys">
       {keys.map(({ key }) => (
@@ -64,7 +64,7 @@ export function LeaseKeys({ keys, count }: { keys: readonly KeyName[]; count: nu
           </a>
         </li>
       ))}
-      {count > keys.length && <li class="quiet">and {formatInteger(count - keys.length)} more</li>}
+      {count > keys.length && <li class="muted">and {formatInteger(count - keys.length)} more</li>}
     </ul>
   );
 }
@@ -73,7 +73,7 @@ export function LeaseKeys({ keys, count }: { keys: readonly KeyName[]; count: nu
 export function Pager(props: { first: string | undefined; next: string | undefined; children: string }): VNode {
   return (
     <footer class="row wrap">
-      <span class="quiet small">{props.children}</span>
+      <span class="muted small">{props.children}</span>
       <span class="row end">
         {props.first !== undefined && (
           <a class="button" href={props.first}>

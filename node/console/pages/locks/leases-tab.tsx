@@ -7,9 +7,9 @@ import { Empty } from "../../parts/layout.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { linkWith, parameter } from "../../route.ts";
 import { Loading } from "../../shared/loading.tsx";
-import { counted, formatInteger } from "../../text/numbers.ts";
+import { formatCount, formatInteger } from "../../text/numbers.ts";
 import { duration } from "../../text/times.ts";
-import { LeaseKeys, LeaseLink, LeaseStanding, Pager, Renewal } from "./lease-parts.tsx";
+import { LeaseKeys, LeaseLink, LeaseStatusLabel, Pager, Renewal } from "./lease-parts.tsx";
 import { type LeaseDetails, loadLease, loadLeases, POLL_MS } from "./queues.ts";
 import { type OnRevoke, RevokeButton } from "./revoke.tsx";
 
@@ -69,7 +69,7 @@ function AllLeases({ onRevoke }: { onRevoke: OnRevoke }): VNode {
               first={cursor === "" ? undefined : linkWith({ cursor: undefined })}
               next={next && linkWith({ cursor: next })}
             >
-              {`${items.length < count ? `${formatInteger(items.length)} of ` : ""}${counted(count, "lease")}, in no particular order.`}
+              {`${items.length < count ? `${formatInteger(items.length)} of ` : ""}${formatCount(count, "lease")}, in no particular order.`}
             </Pager>
           </>
         )
@@ -81,7 +81,7 @@ function AllLeases({ onRevoke }: { onRevoke: OnRevoke }): VNode {
 function Leases({ leases, onRevoke }: { leases: readonly LeaseDetails[]; onRevoke: OnRevoke }): VNode {
   const columns: Column<LeaseDetails>[] = [
     { name: "Lease", cell: ({ id }) => <LeaseLink id={id} /> },
-    { name: "Time left", cell: (lease) => <LeaseStanding lease={lease} /> },
+    { name: "Time left", cell: (lease) => <LeaseStatusLabel lease={lease} /> },
     { name: "TTL", kind: "number", cell: (lease) => duration(1000 * lease.grantedTtlSeconds) },
     { name: "Granted or renewed", cell: (lease) => <Renewal lease={lease} /> },
     { name: "Keys", cell: ({ keys, keyCount }) => <LeaseKeys keys={keys} count={keyCount} /> },

@@ -15,9 +15,9 @@ import { linkWith, parameter, parameterBytes } from "../../route.ts";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { compareBytes, joinBytes, NO_BYTES, percentEncoded, formatKey, utf8, visible } from "../../text/bytes.ts";
-import { counted, formatInteger } from "../../text/numbers.ts";
+import { formatCount, formatInteger } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
-import { LeaseStanding, Pager } from "./lease-parts.tsx";
+import { LeaseStatusLabel, Pager } from "./lease-parts.tsx";
 import { OpenQueue, useQueue } from "./open-queue.tsx";
 import { bytesOf, keysOf, loadQueues, POLL_MS, type Position, type Queue } from "./queues.ts";
 import { whoIs } from "./reasons.ts";
@@ -39,7 +39,7 @@ const COLUMNS: readonly Column<Queue>[] = [
     name: "Requested",
     cell: ofHolder(({ joined }) => (joined.timeMs === undefined ? "unknown" : <Ago ms={joined.timeMs} />)),
   },
-  { name: "Lease", cell: ofHolder(({ lease, joined }) => <LeaseStanding lease={lease} joinedMs={joined.timeMs} />) },
+  { name: "Lease", cell: ofHolder(({ lease, joined }) => <LeaseStatusLabel lease={lease} joinedMs={joined.timeMs} />) },
   { name: "Waiting", kind: "number", cell: ({ waiting }) => formatInteger(waiting) },
   { name: "Fencing token", kind: "number", cell: ofHolder(({ fencingToken }) => String(fencingToken)) },
 ];
@@ -84,7 +84,7 @@ export function LocksTab({ onRevoke }: { onRevoke: OnRevoke }): VNode {
               <NoLocks isAll={isFirst && next === undefined} under={prefixes[0] ?? NO_BYTES} />
             )}
             <Pager first={isFirst ? undefined : pageLink(undefined)} next={next && pageLink(next)}>
-              {`${counted(rows.length, "lock or election", "locks and elections")}${isFirst && next === undefined ? "" : " on this page"}.${scope}`}
+              {`${formatCount(rows.length, "lock or election", "locks and elections")}${isFirst && next === undefined ? "" : " on this page"}.${scope}`}
             </Pager>
           </>
         );
@@ -119,7 +119,7 @@ function Holder({ holder }: { holder: Contender }): VNode {
   const [who, address] = [whoIs(holder), holder.lease.renewer?.address];
   return (
     <span class="locks-who">
-      {who} {address !== undefined && address !== who && <span class="quiet">{visible(address)}</span>}
+      {who} {address !== undefined && address !== who && <span class="muted">{visible(address)}</span>}
     </span>
   );
 }

@@ -8,10 +8,10 @@ import { Checkbox } from "../../parts/form.tsx";
 import { parameter, setParameters } from "../../route.ts";
 import { Ago, Time } from "../../shared/time.tsx";
 import { percentEncoded, formatKey, visibleLines } from "../../text/bytes.ts";
-import { counted, size } from "../../text/numbers.ts";
-import { hasLeader, LeaseLink, LeaseStanding, Renewal } from "./lease-parts.tsx";
+import { formatCount, size } from "../../text/numbers.ts";
+import { hasLeader, LeaseLink, LeaseStatusLabel, Renewal } from "./lease-parts.tsx";
 import { bytesOf, keysOf, loadHeldSince, loadQueue, POLL_MS, type Queue } from "./queues.ts";
-import { reasonOf, renewerText, standingOf, whoIs } from "./reasons.ts";
+import { reasonOf, renewerText, leaseStatusOf, whoIs } from "./reasons.ts";
 import { type OnRevoke, RevokeButton } from "./revoke.tsx";
 
 /** Reloads are throttled, because a busy lock can change hands hundreds of times per second. */
@@ -24,16 +24,16 @@ const showsValues = (): boolean => parameter("values") === "on";
  * because lease renewals do not change any key.
  */
 export function useQueue(name: Uint8Array): Loaded<Queue | null> {
-  const isRequested = name.length > 0 && may("read", { prefix: keysOf(name) });
+  const isEnabled = name.length > 0 && may("read", { prefix: keysOf(name) });
   const pending = useRef({ isLoading: false, isDue: false }).current;
   const withValues = useRef(false);
   withValues.current = showsValues();
   const load = async (signal: AbortSignal): Promise<Queue | null> => {
-    if (!isRequested) return null;
+    if (!isEnabled) return null;
     pending.isLoading = true;
     return loadQueue(name, withValues.current, signal).finally(() => (pending.isLoading = false));
   };
-  const loaded = useLoad(load, [percentEncoded(name), isRequested], isRequested ? POLL_MS : undefined);
+  const loaded = useLoad(load, [percentEncoded(name), isEnabled], isEnabled ? POLL_MS : undefined);
   const change = (): void => {
     if (pending.isDue) return;
     pending.isDue = true;
@@ -43,7 +43,7 @@ export function useQueue(name: Uint8Array): Loaded<Queue | null> {
       if (!pending.isLoading) loaded.reload();
     }, SETTLE_MS);
   };
-  useChanges(isRequested ? { prefix: keysOf(name) } : undefined, { valueBytesMax: 0 }, { change });
+  useChanges(isEnabled ? { prefix: keysOf(name) } : undefined, { valueBytesMax: 0 }, { change });
   return loaded;
 }
 
@@ -62,9 +62,9 @@ export function OpenQueue(props: { queue: Queue; reload: () => void; onRevoke: O
       <div class="stack tight locks-reason">
         <p>
           <b>Why is it still held?</b>{" "}
-          {reasonOf(standingOf(holder.lease, hasLeader.value, holder.joined.timeMs), holder.lease, waiting)}
+          {reasonOf(leaseStatusOf(holder.lease, hasLeader.value, holder.joined.timeMs), holder.lease, waiting)}
         </p>
-        <p class="quiet">
+        <p class="muted">
           The lease was last granted or renewed <Renewal lease={holder.lease} />. Revoking it releases the lock now,
           even if the holder is still working.
         </p>
@@ -72,16 +72,16 @@ export function OpenQueue(props: { queue: Queue; reload: () => void; onRevoke: O
       <ol class="locks-queue" aria-label="Queue">
         {contenders.map((each, at) => (
           <li key={each.key}>
-            <span class="locks-place">{at + 1}</span>
+            <span class="locks-position">{at + 1}</span>
             <div>
               <b>{whoIs(each)}</b> {at === 0 ? <HeldSince name={name} holder={each} /> : <Waits contender={each} />}
-              <div class="quiet small">
+              <div class="muted small">
                 Lease <LeaseLink id={each.lease.id} />
                 {at > 0 && each.lease.renewer !== undefined && `, renewed ${renewerText(each.lease.renewer)}`}
               </div>
               {showsValues() && each.value !== "" && <Value contender={each} />}
             </div>
-            {at > 0 && <LeaseStanding lease={each.lease} joinedMs={each.joined.timeMs} />}
+            {at > 0 && <LeaseStatusLabel lease={each.lease} joinedMs={each.joined.timeMs} />}
             <RevokeButton
               keys={[each]}
               isMain={at === 0}
@@ -91,7 +91,7 @@ export function OpenQueue(props: { queue: Queue; reload: () => void; onRevoke: O
         ))}
       </ol>
       {waiting >= contenders.length && (
-        <p class="quiet">And {counted(waiting + 1 - contenders.length, "other")} waiting.</p>
+        <p class="muted">And {formatCount(waiting + 1 - contenders.length, "other")} waiting.</p>
       )}
       {contenders.some(({ valueBytes }) => valueBytes > 0) && (
         <Checkbox label="Show candidate values" checked={showsValues()} onChange={showValues} />

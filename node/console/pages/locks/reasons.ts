@@ -4,13 +4,13 @@ import { visible } from "../../text/bytes.ts";
 import { duration } from "../../text/times.ts";
 
 /** `frozen` means that there is no leader, so leases do not expire. `fresh` means that no renewal is due yet. */
-export type Standing = "frozen" | "overdue" | "fresh" | "renewed";
+export type LeaseStatus = "frozen" | "overdue" | "fresh" | "renewed";
 
 /** The join time is rounded down to a second, and the lease was granted just before it. */
 const JOINING_MS = 1500;
 
 /** Clients renew after a third of the TTL, so a lease with less than half of it left has missed a renewal. */
-export function standingOf(lease: LeaseState, hasLeader: boolean, joinedMs?: number): Standing {
+export function leaseStatusOf(lease: LeaseState, hasLeader: boolean, joinedMs?: number): LeaseStatus {
   if (!hasLeader) return "frozen";
   if (lease.ttlSeconds < lease.grantedTtlSeconds / 2) return "overdue";
   return joinedMs !== undefined && lease.renewedMs > joinedMs + JOINING_MS ? "renewed" : "fresh";
@@ -32,11 +32,11 @@ export function renewerText({ user, address, member }: NonNullable<LeaseState["r
 }
 
 /** @param waiting - the number of clients queued after the holder */
-export function reasonOf(standing: Standing, lease: LeaseState, waiting: number): string {
+export function reasonOf(status: LeaseStatus, lease: LeaseState, waiting: number): string {
   const [ttl, left] = [duration(1000 * lease.grantedTtlSeconds), timeLeft(lease)];
   const then = waiting > 0 ? "the next in line gets the lock" : "the lock is free";
   const age = duration(1000 * (lease.grantedTtlSeconds - lease.ttlSeconds));
-  switch (standing) {
+  switch (status) {
     case "frozen":
       return `The cluster has no leader, so leases are neither renewed nor expired. This one will have ${left} left once there is a leader.`;
     case "overdue":

@@ -8,7 +8,7 @@ import { notify } from "../../parts/notices.tsx";
 import { Note } from "../../parts/state.tsx";
 import { Loading } from "../../shared/loading.tsx";
 import { ConfirmDialog } from "../../shared/saving.tsx";
-import { counted } from "../../text/numbers.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { LeaseKeys } from "./lease-parts.tsx";
 import { bytesOf, loadLease, POLL_MS } from "./queues.ts";
 
@@ -44,7 +44,7 @@ export function RevokeDialog({ id, lock, onClose }: Revocation & { onClose: () =
       call<Deleted>("DELETE", `api/v1/leases/${id}`, { headers: { "idempotency-key": key } }),
     );
     if (outcome.state !== "saved") return;
-    notify({ text: `Revoked lease ${id} and deleted ${counted(outcome.result.deleted, "key")}.` });
+    notify({ text: `Revoked lease ${id} and deleted ${formatCount(outcome.result.deleted, "key")}.` });
     onClose();
   };
   return (
@@ -66,7 +66,9 @@ export function RevokeDialog({ id, lock, onClose }: Revocation & { onClose: () =
             <>
               <div class="stack tight">
                 <b>
-                  {lease.keyCount === 0 ? "The lease has no keys." : `This deletes ${counted(lease.keyCount, "key")}:`}
+                  {lease.keyCount === 0
+                    ? "The lease has no keys."
+                    : `This deletes ${formatCount(lease.keyCount, "key")}:`}
                 </b>
                 {lease.keyCount > 0 && <LeaseKeys keys={lease.keys} count={lease.keyCount} />}
               </div>

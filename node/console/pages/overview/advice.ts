@@ -5,7 +5,7 @@ import type { FindingCode } from "../../../contract/health/health.ts";
 import { majorityOf } from "../../../contract/health/no-leader.ts";
 import { listText, roughly } from "../../../contract/text.ts";
 import { visible } from "../../text/bytes.ts";
-import { counted } from "../../text/numbers.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { type Member, membersOf } from "./members.ts";
 import { sentence, type Situation, type Step, stepsFor, type Tools } from "./steps.ts";
 
@@ -113,7 +113,7 @@ const WORDINGS: Partial<Record<FindingCode, (situation: Situation) => Wording>> 
   }),
   fewVoters: ({ all }) => ({
     title: "A single failure stops writes",
-    text: `Everything works, with only ${counted(all.filter(({ role }) => role !== "learner").length, "voter")}.`,
+    text: `Everything works, with only ${formatCount(all.filter(({ role }) => role !== "learner").length, "voter")}.`,
   }),
   learner: (situation) => ({
     tone: "idle",
@@ -167,7 +167,7 @@ export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, .
       SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) || ORDER.indexOf(a.code) - ORDER.indexOf(b.code),
   );
   const firsts = findings.filter((finding) => finding === findings.find(({ code }) => code === finding.code));
-  const [verdict, ...notes] = firsts.map((finding): Advice => {
+  const [headline, ...notes] = firsts.map((finding): Advice => {
     const { code, severity, message } = finding;
     const named = findings.flatMap((each) => (each.code === code ? each.members : []));
     const affected = all.filter((_, at) => named.includes(status.health.members[at]?.name ?? ""));
@@ -180,12 +180,12 @@ export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, .
   const margin =
     spare > 0 ? ` The cluster keeps working if ${spare === 1 ? "one of them fails" : `${spare} of them fail`}.` : "";
   const text = `${all.length === 1 ? "The only member is" : `All ${all.length} members are`} up to date.${margin}`;
-  const well =
+  const healthy =
     all.length === 0
       ? {
           title: `${visible(status.memberName)} has a leader`,
           text: "Its version does not report the health of the other members.",
         }
       : { title: "Everything works", text };
-  return [verdict ?? { ...well, tone: "good", steps: [] }, ...notes];
+  return [headline ?? { ...healthy, tone: "good", steps: [] }, ...notes];
 }

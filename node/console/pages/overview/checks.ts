@@ -33,7 +33,7 @@ export function passedChecks(status: ClusterStatus): string[] {
   if (members.some(({ details, slowestSyncMs = 0 }) => (details?.load.syncP99Ms ?? slowestSyncMs) >= FAST_SYNC_MS))
     failed.add("slowDisk");
   return CHECKS.filter(
-    ([, codes, fact]) =>
-      !codes.some((code) => failed.has(code)) && members.some((member) => member[fact] !== undefined),
+    ([, codes, field]) =>
+      !codes.some((code) => failed.has(code)) && members.some((member) => member[field] !== undefined),
   ).map(([text]) => text);
 }

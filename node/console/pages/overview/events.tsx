@@ -5,10 +5,10 @@ import { Panel } from "../../parts/layout.tsx";
 import { State } from "../../parts/state.tsx";
 import { linkWith, parameter } from "../../route.ts";
 import { Ago, Time } from "../../shared/time.tsx";
-import { counted } from "../../text/numbers.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { duration } from "../../text/times.ts";
 import { eventLines } from "./event-lines.ts";
-import { membersOf, presentDetails } from "./members.ts";
+import { membersOf, currentDetails } from "./members.ts";
 
 const DISPLAYED = 8;
 
@@ -64,17 +64,17 @@ export function ComingUp({ status }: { status: ClusterStatus }): VNode | null {
 }
 
 export function Retention({ status }: { status: ClusterStatus }): VNode | null {
-  const compaction = presentDetails(status)[0]?.autoCompaction;
+  const compaction = currentDetails(status)[0]?.autoCompaction;
   if (compaction === undefined) return null;
   const { mode, retentionMs = 0, revisions = 0 } = compaction;
-  const kept = mode === "periodic" ? duration(retentionMs) : counted(revisions, "revision");
+  const kept = mode === "periodic" ? duration(retentionMs) : formatCount(revisions, "revision");
   return (
     <Panel title="History retention" actions={<a href="#/settings?find=compaction">Settings</a>}>
       <div class="pad stack tight">
         {mode === "off" ? (
           <>
             <State tone="warn">Automatic compaction is off</State>
-            <p class="quiet">
+            <p class="muted">
               History grows until the storage is full. Set{" "}
               <code class="overview-flag">--auto-compaction-retention</code> to limit it.
             </p>

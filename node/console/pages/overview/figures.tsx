@@ -2,10 +2,10 @@ import type { VNode } from "preact";
 import type { ClusterStatus, ClusterStep } from "../../../contract/cluster/status.ts";
 import { Chart } from "../../parts/chart.tsx";
 import { zone } from "../../preferences.ts";
-import { measured, size } from "../../text/numbers.ts";
+import { formatNumber, size } from "../../text/numbers.ts";
 import type { Point } from "../../text/series.ts";
 import { clockTime } from "../../text/times.ts";
-import { presentDetails, sum } from "./members.ts";
+import { currentDetails, sum } from "./members.ts";
 
 const STEP_MS = 10_000;
 /** The charts of a new cluster span only the time since it started. */
@@ -14,7 +14,7 @@ const [SPAN_MIN_MS, SPAN_MAX_MS] = [60_000, 3_600_000];
 type Measure = Exclude<keyof ClusterStep, "atMs" | "members">;
 
 export function Figures({ status, steps }: { status: ClusterStatus; steps: readonly ClusterStep[] }): VNode {
-  const details = presentDetails(status);
+  const details = currentDetails(status);
   const loads = details.map(({ load }) => load);
   const latencies = loads.flatMap(({ writeP99Ms }) => writeP99Ms ?? []);
   const quota = Math.min(...details.map(({ quotaBytes }) => quotaBytes).filter((bytes) => bytes > 0));
@@ -25,13 +25,13 @@ export function Figures({ status, steps }: { status: ClusterStatus; steps: reado
   const figure = (name: string, measure: Measure, present: number | undefined, unit: string): VNode => {
     const isData = measure === "databaseBytes";
     const isLatency = measure === "writeP99Ms";
-    const numberText = isData ? size : measured;
+    const numberText = isData ? size : formatNumber;
     const valueText = (value: number): string => numberText(value) + (isData ? "" : isLatency ? " ms" : "/s");
     const points = [...steps.map((step): Point => [step.atMs + STEP_MS, step[measure]]), [toMs, present] as const];
     return (
       <section class="panel" aria-label={name}>
-        <h2 class="quiet small">{name}</h2>
-        <p class="quiet">
+        <h2 class="muted small">{name}</h2>
+        <p class="muted">
           <b>{present === undefined ? "–" : numberText(present)}</b>{" "}
           <span class="overview-unit">{present === undefined ? "no recent writes" : unit}</span>
         </p>

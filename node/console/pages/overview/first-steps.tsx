@@ -12,10 +12,10 @@ import { State } from "../../parts/state.tsx";
 import { parameter, setParameters } from "../../route.ts";
 import { keyLink } from "../../text/address.ts";
 import { formatKey } from "../../text/bytes.ts";
-import { explained } from "../../text/failures.ts";
-import { counted } from "../../text/numbers.ts";
+import { describeError } from "../../text/failures.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
-import { presentDetails, sum } from "./members.ts";
+import { currentDetails, sum } from "./members.ts";
 import { LANGUAGES, samples } from "./samples.ts";
 import { Steps } from "./status-banner.tsx";
 
@@ -32,7 +32,7 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
     { valueBytesMax: 0 },
     {
       started: () => setWaiting("Waiting for your first write"),
-      failed: (error) => setWaiting(explained(error)),
+      failed: (error) => setWaiting(describeError(error)),
       change({ type, key, keyBytes }) {
         if (key.startsWith(`${LOCK}/`))
           setQueue((last = []) => [...last.filter((each) => each !== key), ...(type === "put" ? [key] : [])]);
@@ -41,7 +41,7 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
     },
   );
   const keys = (own.value?.keys ?? 0) - (queue?.length ?? 0);
-  const watches = sum(presentDetails(status).map((details) => details.watches)) - 1;
+  const watches = sum(currentDetails(status).map((details) => details.watches)) - 1;
   const { url, run, preparations, user } = connection();
   const language = LANGUAGES.find((each) => each === parameter("language")) ?? LANGUAGES[0];
   const sample = samples(url, user)[language];
@@ -53,7 +53,7 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
       was written
     </>
   ) : (
-    keys > 0 && <a href="#/keys">The cluster has {counted(keys, "key")}</a>
+    keys > 0 && <a href="#/keys">The cluster has {formatCount(keys, "key")}</a>
   );
   return (
     <>
@@ -64,7 +64,7 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
           </div>
         </Panel>
       )}
-      <div class="overview-tries">
+      <div class="overview-tasks">
         <Try title="1. Write a key" command={run("put greeting Hello")} waiting={waiting} effect={wrote}>
           Run it in a terminal, and watch this page.
         </Try>
@@ -72,7 +72,7 @@ export function FirstSteps({ status }: { status: ClusterStatus }): VNode {
           title="2. Watch changes"
           command={run("watch greet")}
           waiting={status.history && "No watches yet"}
-          effect={watches > 0 && `${counted(watches, "watch", "watches")} besides this page`}
+          effect={watches > 0 && `${formatCount(watches, "watch", "watches")} besides this page`}
         >
           Write the key again in a second terminal: the change is printed, and shown under{" "}
           <a href="#/changes">Live changes</a>.
@@ -151,7 +151,7 @@ function Try(props: {
     <section class="panel pad" aria-label={title}>
       <h2>{title}</h2>
       <Command text={command} />
-      <p class="quiet">{children}</p>
+      <p class="muted">{children}</p>
       <p role="status">
         {waiting !== undefined && (
           <State tone={isDone ? "good" : "idle"}>

@@ -7,7 +7,7 @@ import { Command } from "../../parts/command.tsx";
 import { Dialog } from "../../parts/dialog.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { ChangeDialog, ConfirmDialog } from "../../shared/saving.tsx";
-import { counted } from "../../text/numbers.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { shellWord } from "../../../text/shell.ts";
 import type { Member } from "./members.ts";
 import { operation } from "./steps.ts";
@@ -50,7 +50,7 @@ export function RemoveDialog({ member: { id, name }, status, onClose }: Props): 
     <ConfirmDialog title={`Remove ${name}?`} name={name} action="Remove member" done="removed" {...form}>
       <p>
         The member stops and can only rejoin as a new member with an empty data directory. That leaves{" "}
-        {counted(voters, "voter")}. {voters < 3 && <b>A single failure then stops writes.</b>}{" "}
+        {formatCount(voters, "voter")}. {voters < 3 && <b>A single failure then stops writes.</b>}{" "}
         {id === status.memberId && "This member serves the console, so this page will lose its connection."}
       </p>
     </ConfirmDialog>

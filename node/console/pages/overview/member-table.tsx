@@ -8,7 +8,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { parameter, setParameters } from "../../route.ts";
 import { Time } from "../../shared/time.tsx";
 import { visible } from "../../text/bytes.ts";
-import { counted, measured, size } from "../../text/numbers.ts";
+import { formatCount, formatNumber, size } from "../../text/numbers.ts";
 import { duration } from "../../text/times.ts";
 import { FAST_SYNC_MS } from "./checks.ts";
 import { RemoveDialog, ReplaceDialog, TransferDialog } from "./member-dialogs.tsx";
@@ -17,7 +17,7 @@ import { type Member, membersOf } from "./members.ts";
 const ROLES = { leader: "Leader", follower: "Follower", learner: "Learner" };
 
 const milliseconds = (ms: number | undefined): string | undefined =>
-  ms === undefined ? undefined : `${measured(ms)} ms`;
+  ms === undefined ? undefined : `${formatNumber(ms)} ms`;
 
 function stateOf({ answers, state, role }: Member, isLed: boolean): readonly [Tone, string] {
   if (!answers) return ["bad", "Not responding"];
@@ -30,7 +30,7 @@ function stateOf({ answers, state, role }: Member, isLed: boolean): readonly [To
 const figure = (name: string, of: (member: Member) => ComponentChildren): Column<Member> => ({
   name,
   kind: "number",
-  cell: (member) => <span class={member.answers ? undefined : "quiet"}>{of(member) ?? "–"}</span>,
+  cell: (member) => <span class={member.answers ? undefined : "muted"}>{of(member) ?? "–"}</span>,
 });
 
 const DETAILS = [
@@ -65,7 +65,7 @@ function addresses({ answers, clientUrls, peerUrls }: Member): ComponentChildren
   const listed = (name: string, urls: readonly string[]): ComponentChildren =>
     urls.length > 0 && (
       <span>
-        <span class="quiet">{name}</span> <code>{visible(urls.join(", "))}</code>
+        <span class="muted">{name}</span> <code>{visible(urls.join(", "))}</code>
       </span>
     );
   return (
@@ -78,8 +78,8 @@ function addresses({ answers, clientUrls, peerUrls }: Member): ComponentChildren
   );
 }
 
-/** @param isOld - whether the status is stale, in which case no member is shown as healthy */
-export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: boolean }): VNode {
+/** @param isStale - whether the status is stale, in which case no member is shown as healthy */
+export function MemberTable({ status, isStale }: { status: ClusterStatus; isStale: boolean }): VNode {
   const members = membersOf(status);
   const isLed = members.some(({ role, answers }) => role === "leader" && answers);
   const isOperated = about.value?.kubernetes !== undefined;
@@ -109,11 +109,11 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
       cell(member) {
         const [tone, word] = stateOf(member, isLed);
         return (
-          <State tone={isOld ? "idle" : tone}>
+          <State tone={isStale ? "idle" : tone}>
             <span class="overview-role">
               {word}
               {member.silentSinceMs !== undefined && (
-                <small class="quiet">
+                <small class="muted">
                   since <Time ms={member.silentSinceMs} />
                 </small>
               )}
@@ -123,7 +123,7 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
       },
     },
     figure("Lag", ({ lag, role }) =>
-      lag === undefined || role === "leader" ? null : counted(lag, "entry", "entries"),
+      lag === undefined || role === "leader" ? null : formatCount(lag, "entry", "entries"),
     ),
     ...(status.history === undefined ? [] : DETAILS),
     figure("Version", ({ version, details, isOlderRelease }) =>
@@ -134,8 +134,8 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
   ];
   const chosen = (action: string): Member | undefined =>
     members.find(({ id }) => may("operate") && id !== "" && id === parameter(action));
-  const [heir, leaver] = [chosen("transfer"), chosen("remove")];
-  const Leave = isOperated ? ReplaceDialog : RemoveDialog;
+  const [nextLeader, removed] = [chosen("transfer"), chosen("remove")];
+  const RemoveOrReplace = isOperated ? ReplaceDialog : RemoveDialog;
   const onClose = (): void => setParameters({ transfer: "", remove: "" });
   return (
     <Panel title="Members" detail={`as seen by member ${visible(status.memberName)}`}>
@@ -148,8 +148,8 @@ export function MemberTable({ status, isOld }: { status: ClusterStatus; isOld: b
           details={addresses}
         />
       </div>
-      {heir && <TransferDialog member={heir} status={status} onClose={onClose} />}
-      {leaver && <Leave member={leaver} status={status} onClose={onClose} />}
+      {nextLeader && <TransferDialog member={nextLeader} status={status} onClose={onClose} />}
+      {removed && <RemoveOrReplace member={removed} status={status} onClose={onClose} />}
     </Panel>
   );
 }

@@ -10,7 +10,7 @@ export function membersOf({ health, members }: ClusterStatus): Member[] {
 }
 
 /** Omits unresponsive members, whose details are stale. */
-export const presentDetails = (status: ClusterStatus): MemberDetails[] =>
+export const currentDetails = (status: ClusterStatus): MemberDetails[] =>
   membersOf(status).flatMap(({ answers, details }) => (answers && details) || []);
 
 export const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);

@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { useEffect, useMemo } from "preact/hooks";
 import type { ClusterStatus } from "../../../contract/cluster/status.ts";
-import { offers } from "../../cluster/account.ts";
+import { hasFeature } from "../../cluster/account.ts";
 import { now } from "../../cluster/clock.ts";
 import { useClusterStatus } from "../../cluster/cluster-status.ts";
 import { may } from "../../cluster/may.ts";
@@ -12,35 +12,35 @@ import { Page, Panel } from "../../parts/layout.tsx";
 import { parameter, route, setParameters } from "../../route.ts";
 import { AsOf } from "../../shared/loading.tsx";
 import { textOf } from "../../text/bytes.ts";
-import { counted } from "../../text/numbers.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { passedChecks } from "./checks.ts";
 import { ComingUp, Events, Retention } from "./events.tsx";
 import { Figures } from "./figures.tsx";
 import { FirstSteps } from "./first-steps.tsx";
 import { MemberTable } from "./member-table.tsx";
-import { presentDetails, sum } from "./members.ts";
+import { currentDetails, sum } from "./members.ts";
 import { Recover } from "./recover.tsx";
 import { ClusterStatusBanner } from "./status-banner.tsx";
 
 /** Responses arrive every second. A hung member causes no error, so only the age of its last response reveals it. */
-const BELIEVED_MS = 4000;
+const STALE_AFTER_MS = 4000;
 const TITLES = { cluster: "Overview", start: "First steps", recover: "Recover from a lost majority" };
 
 /** The first steps depend on features that members of release 0.1.0 lack. */
-const hasFirstSteps = (): boolean => offers("folders");
+const hasFirstSteps = (): boolean => hasFeature("folders");
 
 export default function OverviewPage(): VNode {
   const loaded = useClusterStatus();
   const { data: status, at, error } = loaded;
-  const isOld = error !== undefined || now.value - at > BELIEVED_MS;
+  const isStale = error !== undefined || now.value - at > STALE_AFTER_MS;
   const view = useView(status);
   // The top bar polls less often and should not contradict the banner.
-  useEffect(refreshStatus, [status?.health.state, isOld]);
+  useEffect(refreshStatus, [status?.health.state, isStale]);
   const other = view === "cluster" ? "start" : "cluster";
   return (
     <Page
       title={TITLES[view ?? "cluster"]}
-      detail={status && (isOld ? <AsOf ms={at} /> : view === "cluster" && summary(status))}
+      detail={status && (isStale ? <AsOf ms={at} /> : view === "cluster" && summary(status))}
       actions={
         view &&
         hasFirstSteps() && (
@@ -48,8 +48,8 @@ export default function OverviewPage(): VNode {
         )
       }
     >
-      <ClusterStatusBanner loaded={loaded} isOld={isOld} withSteps={view !== "recover"} />
-      {status && view === "cluster" && <Cluster status={status} isOld={isOld} />}
+      <ClusterStatusBanner loaded={loaded} isStale={isStale} withSteps={view !== "recover"} />
+      {status && view === "cluster" && <Cluster status={status} isStale={isStale} />}
       {status && view === "start" && <FirstSteps status={status} />}
       {status && view === "recover" && <Recover status={status} />}
     </Page>
@@ -76,29 +76,29 @@ function useView(status: ClusterStatus | undefined): keyof typeof TITLES | undef
 }
 
 function summary(status: ClusterStatus): string {
-  const details = presentDetails(status);
+  const details = currentDetails(status);
   const clients = [
-    counted(sum(details.map(({ sessions }) => sessions)), "session"),
-    counted(sum(details.map(({ watches }) => watches)), "watch", "watches"),
+    formatCount(sum(details.map(({ sessions }) => sessions)), "session"),
+    formatCount(sum(details.map(({ watches }) => watches)), "watch", "watches"),
   ];
-  return details.length === 0 ? "" : [counted(status.members.length, "member"), ...clients].join(" · ");
+  return details.length === 0 ? "" : [formatCount(status.members.length, "member"), ...clients].join(" · ");
 }
 
-function Cluster({ status, isOld }: { status: ClusterStatus; isOld: boolean }): VNode {
+function Cluster({ status, isStale }: { status: ClusterStatus; isStale: boolean }): VNode {
   const { history } = status;
-  const checks = isOld || !offers("cluster") ? [] : passedChecks(status);
-  const lacking = offers("cluster") ? "the monitor capability" : "a newer version of Concord";
+  const checks = isStale || !hasFeature("cluster") ? [] : passedChecks(status);
+  const lacking = hasFeature("cluster") ? "the monitor capability" : "a newer version of Concord";
   return (
     <>
       {history && <Figures status={status} steps={history.steps} />}
-      {status.members.length > 0 && <MemberTable status={status} isOld={isOld} />}
+      {status.members.length > 0 && <MemberTable status={status} isStale={isStale} />}
       <div class="overview-columns">
-        {history ? <Events events={history.events} /> : <p class="quiet">Charts and events require {lacking}.</p>}
+        {history ? <Events events={history.events} /> : <p class="muted">Charts and events require {lacking}.</p>}
         <div class="stack">
           {history && <Retention status={status} />}
           {history && <ComingUp status={status} />}
           {checks.length > 0 && (
-            <Panel title={`${counted(checks.length, "check")} passed`}>
+            <Panel title={`${formatCount(checks.length, "check")} passed`}>
               <ul class="pad overview-checks">
                 {checks.map((check) => (
                   <li key={check} class="row">

@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import type { Folder } from "../../../client/store/folder.ts";
 import type { ClusterStatus } from "../../../contract/cluster/status.ts";
-import { offers } from "../../cluster/account.ts";
+import { hasFeature } from "../../cluster/account.ts";
 import { concord, kubectl } from "../../cluster/commands.ts";
 import { type Loaded, LOCAL, useLoad } from "../../cluster/load.ts";
 import { may } from "../../cluster/may.ts";
@@ -12,7 +12,7 @@ import { StatusBanner } from "../../parts/status-banner.tsx";
 import { Ago, Time } from "../../shared/time.tsx";
 import { link } from "../../text/address.ts";
 import { formatKey, visible } from "../../text/bytes.ts";
-import { explained } from "../../text/failures.ts";
+import { describeError } from "../../text/failures.ts";
 import { size, formatInteger } from "../../text/numbers.ts";
 import { type Advice, advise } from "./advice.ts";
 import { membersOf } from "./members.ts";
@@ -22,18 +22,18 @@ export const TOOLS: Tools = { concord, kubectl };
 const LABEL = "Cluster status";
 const FOLDERS_DISPLAYED = 5;
 
-/** @param props.isOld - whether the last response is too old to trust */
+/** @param props.isStale - whether the last response is too old to trust */
 export function ClusterStatusBanner(props: {
   loaded: Loaded<ClusterStatus>;
-  isOld: boolean;
+  isStale: boolean;
   withSteps: boolean;
 }): VNode {
   const { data: status, at, error } = props.loaded;
-  const [verdict, ...notes] = status === undefined ? [] : advise(status, TOOLS);
-  if (verdict !== undefined && !props.isOld)
+  const [headline, ...notes] = status === undefined ? [] : advise(status, TOOLS);
+  if (headline !== undefined && !props.isStale)
     return (
-      <StatusBanner label={LABEL} tone={verdict.tone} title={verdict.title} text={<Meaning advice={verdict} />}>
-        {props.withSteps && verdict.steps.length > 0 && <Remedy advice={verdict} />}
+      <StatusBanner label={LABEL} tone={headline.tone} title={headline.title} text={<Impact advice={headline} />}>
+        {props.withSteps && headline.steps.length > 0 && <Remediation advice={headline} />}
         {notes.map((note) => (
           <details key={note.code} class="overview-note">
             <summary>
@@ -41,30 +41,34 @@ export function ClusterStatusBanner(props: {
             </summary>
             <div class="stack tight">
               <p>
-                <Meaning advice={note} />
+                <Impact advice={note} />
               </p>
-              <Remedy advice={note} />
+              <Remediation advice={note} />
             </div>
           </details>
         ))}
       </StatusBanner>
     );
   const name = visible(status?.memberName ?? location.host);
-  const isSilent = error === undefined ? lostAt.value !== undefined : error.code === "CONCORD_UNREACHABLE";
+  const isUnreachable = error === undefined ? lostAt.value !== undefined : error.code === "CONCORD_UNREACHABLE";
   const text = (
     <>
-      {isSilent ? "The cluster may still work without it." : error && explained(error)}{" "}
-      {verdict !== undefined && (
+      {isUnreachable ? "The cluster may still work without it." : error && describeError(error)}{" "}
+      {headline !== undefined && (
         <>
-          Last known state, at <Time ms={at} />: {verdict.title}.
+          Last known state, at <Time ms={at} />: {headline.title}.
         </>
       )}
     </>
   );
-  const title = isSilent ? `This page cannot reach ${name}` : error ? "The status is unknown" : `Contacting ${name} …`;
+  const title = isUnreachable
+    ? `This page cannot reach ${name}`
+    : error
+      ? "The status is unknown"
+      : `Contacting ${name} …`;
   return (
-    <StatusBanner label={LABEL} tone={isSilent ? "bad" : error ? "warn" : "idle"} title={title} text={text}>
-      {isSilent && <Steps steps={stepsWithoutMember(name, status)} />}
+    <StatusBanner label={LABEL} tone={isUnreachable ? "bad" : error ? "warn" : "idle"} title={title} text={text}>
+      {isUnreachable && <Steps steps={stepsWithoutMember(name, status)} />}
     </StatusBanner>
   );
 }
@@ -87,7 +91,7 @@ function stepsWithoutMember(name: string, status: ClusterStatus | undefined): St
   ];
 }
 
-function Meaning({ advice: { sinceMs, text, warning } }: { advice: Advice }): VNode {
+function Impact({ advice: { sinceMs, text, warning } }: { advice: Advice }): VNode {
   return (
     <>
       {sinceMs !== undefined && (
@@ -100,11 +104,11 @@ function Meaning({ advice: { sinceMs, text, warning } }: { advice: Advice }): VN
   );
 }
 
-function Remedy({ advice: { code, steps } }: { advice: Advice }): VNode {
+function Remediation({ advice: { code, steps } }: { advice: Advice }): VNode {
   const isFull = code === "noSpace" || code === "fillsUp";
   return (
     <>
-      {isFull && offers("folders") && may("read", { prefix: "" }) && <LargestFolders />}
+      {isFull && hasFeature("folders") && may("read", { prefix: "" }) && <LargestFolders />}
       {steps.length > 0 && <Steps steps={steps} />}
     </>
   );

@@ -62,7 +62,7 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
   const either = (onKubernetes: Step, elsewhere: Step): Step => (pods === undefined ? elsewhere : onKubernetes);
   const reported: Step = { text: sentence(finding.next) };
   const leading = affected.filter(({ role }) => role === "leader" && all.length > 1);
-  const relieve = (what: string): Step[] => [
+  const contentionSteps = (what: string): Step[] => [
     ...leading.map(({ name }) => ({
       text: `${name} is the leader, so it delays every write. Transfer leadership to another member:`,
       command: operation(tools, "transferLeader: {}") ?? concord("members transfer-leadership"),
@@ -163,9 +163,9 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
       ),
     ],
     fillsUp: makeSpace,
-    slowDisk: relieve("disk"),
-    overloaded: relieve("machine"),
-    pauses: relieve("machine"),
+    slowDisk: contentionSteps("disk"),
+    overloaded: contentionSteps("machine"),
+    pauses: contentionSteps("machine"),
     certificate: [
       either(
         {

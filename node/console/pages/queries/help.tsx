@@ -22,7 +22,7 @@ const WORDS = [
 export function Examples({ onChoose }: { onChoose: (where: string) => void }): VNode {
   return (
     <div class="row wrap small" role="group" aria-label="Examples">
-      <span class="quiet">Examples</span>
+      <span class="muted">Examples</span>
       {EXAMPLES.map(([name, where]) => (
         <button key={name} type="button" title={where} onClick={() => onChoose(where)}>
           {name}
@@ -41,7 +41,7 @@ export function Help(): VNode {
             <dt>
               <code>{words.replaceAll(" ", ", ")}</code>
             </dt>
-            <dd class="quiet small">{meaning}</dd>
+            <dd class="muted small">{meaning}</dd>
           </div>
         ))}
       </dl>

@@ -26,7 +26,7 @@ export default function QueriesPage(): VNode {
   };
   const values = parameter("values") === "on";
   const [run, setRun] = useState(0);
-  const [mistake, setMistake] = useState<string>();
+  const [filterError, setFilterError] = useState<string>();
   // Each query has its own draft, so that a link always shows the query that it encodes.
   const typed = draft<Query>(queryLink(query));
   const form = typed.value ?? query;
@@ -70,7 +70,7 @@ export default function QueriesPage(): VNode {
               value={form.where}
               onInput={(where) => change({ where })}
               hint="A JSON filter. Leave empty to match all keys. Press Ctrl+Enter to run it."
-              error={form.where === query.where ? mistake : undefined}
+              error={form.where === query.where ? filterError : undefined}
             />
             <Examples onChoose={(where) => change({ where })} />
             <div class="row wrap queries-options">
@@ -93,7 +93,7 @@ export default function QueriesPage(): VNode {
               <Command text={concord(`list services/ --where '{"/env": "prod"}'`)} />
             </Empty>
           ) : may("read", { prefix }) ? (
-            <Running key={run} query={query} values={values} onMistake={setMistake} />
+            <Running key={run} query={query} values={values} onFilterError={setFilterError} />
           ) : (
             <NotAllowed
               missing={`permission to read all keys${prefix.length === 0 ? "" : ` that begin with ${formatKey(prefix)}`}`}
@@ -106,22 +106,22 @@ export default function QueriesPage(): VNode {
   );
 }
 
-/** @param props.onMistake - receives errors in the `where` filter, which are shown next to its field */
+/** @param props.onFilterError - receives errors in the `where` filter, which are shown next to its field */
 function Running(props: {
   query: Query;
   values: boolean;
-  onMistake: (text: string | undefined) => void;
+  onFilterError: (text: string | undefined) => void;
 }): VNode | null {
-  const { query, values, onMistake } = props;
+  const { query, values, onFilterError } = props;
   const searching = useSearch(query, values);
   const { error } = searching;
   const invalid = error?.code === "CONCORD_INVALID_ARGUMENT" ? visible(error.message) : undefined;
-  const mistake = invalid?.startsWith("where") === true ? invalid : undefined;
+  const filterError = invalid?.startsWith("where") === true ? invalid : undefined;
   useLayoutEffect(() => {
-    onMistake(mistake);
-    return () => onMistake(undefined);
-  }, [mistake]);
-  if (mistake !== undefined) return null;
+    onFilterError(filterError);
+    return () => onFilterError(undefined);
+  }, [filterError]);
+  if (filterError !== undefined) return null;
   if (invalid !== undefined) return <Note tone="bad">{invalid}</Note>;
   if (error?.code === "CONCORD_COMPACTED")
     return <Note tone="warn">The revision that this query was reading has been compacted. Run the query again.</Note>;

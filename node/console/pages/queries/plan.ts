@@ -1,4 +1,4 @@
-/** Members report the index that they used. This infers why none was used, by the rules in docs/develop/indexes.md. */
+/** Members report the index that they used. This infers why none was used, by the rules in docs/develop/queries.md. */
 import type { IndexStatus } from "../../../contract/wire/query-types.ts";
 import { formatKey, startsWith, textOf, typedKey, utf8, visible } from "../../text/bytes.ts";
 import type { Query } from "./query.ts";
@@ -10,7 +10,7 @@ const FEW_KEYS = 1000;
 export interface Plan {
   readonly text: string;
   /** An index that would help. */
-  readonly wanted?: { readonly prefix: string; readonly path: string };
+  readonly suggested?: { readonly prefix: string; readonly path: string };
 }
 
 /** Returns the paths that an index could serve in a filter that a member has already validated. */
@@ -65,5 +65,5 @@ export function planOf(
   const plan = scan(
     `No index covers ${formatPath(path)} ${prefix === "" ? "in all keys" : `under ${formatKey(bytes)}`}.`,
   );
-  return prefix === undefined ? plan : { ...plan, wanted: { prefix, path } };
+  return prefix === undefined ? plan : { ...plan, suggested: { prefix, path } };
 }

@@ -12,7 +12,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { go } from "../../route.ts";
 import { keyLink, link } from "../../text/address.ts";
 import { percentEncoded, formatKey, textOf, visibleLines } from "../../text/bytes.ts";
-import { counted, measured, size, formatInteger } from "../../text/numbers.ts";
+import { formatCount, formatNumber, size, formatInteger } from "../../text/numbers.ts";
 import { newIndex } from "../indexes/new-index.ts";
 import { planOf } from "./plan.ts";
 import { codeOf, commandOf, type Query } from "./query.ts";
@@ -36,7 +36,7 @@ function Value({ row: { value, valueBytes } }: { row: Row }): VNode {
   // Truncation may have split a character.
   const texts = (isTruncated ? [0, 1, 2, 3] : [0]).map((less) => textOf(value.subarray(0, value.length - less)));
   const text = texts.find((each) => each !== undefined);
-  if (text === undefined || text === "") return <span class="quiet">{text === "" ? "Empty" : "Binary"}</span>;
+  if (text === undefined || text === "") return <span class="muted">{text === "" ? "Empty" : "Binary"}</span>;
   return (
     <pre class="queries-value">
       {visibleLines(text)}
@@ -46,12 +46,12 @@ function Value({ row: { value, valueBytes } }: { row: Row }): VNode {
 }
 
 function progressOf({ next, keys, looked, matched, rows }: Search): string {
-  const matches = counted(matched, "key matches", "keys match");
+  const matches = formatCount(matched, "key matches", "keys match");
   if (next === "start")
     return `This sort may examine all ${formatInteger(keys)} keys in one request, so it does not start automatically.`;
-  if (next === "page") return `${matches} so far. Examined ${formatInteger(looked)} of ${counted(keys, "key")}.`;
+  if (next === "page") return `${matches} so far. Examined ${formatInteger(looked)} of ${formatCount(keys, "key")}.`;
   const displayed = matched > rows.length ? ` The first ${formatInteger(rows.length)} are shown.` : "";
-  return `${matches}. Searched all ${counted(keys, "key")}.${displayed}`;
+  return `${matches}. Searched all ${formatCount(keys, "key")}.${displayed}`;
 }
 
 export function Results(props: { query: Query; values: boolean; search: Search; searching: Searching }): VNode {
@@ -72,8 +72,8 @@ export function Results(props: { query: Query; values: boolean; search: Search; 
         {unread > 0 && (
           <Note tone="warn">
             <span>
-              <b>{counted(unread, "key was", "keys were")} skipped and may also match.</b> Filters are not evaluated on
-              very large values or very long strings.
+              <b>{formatCount(unread, "key was", "keys were")} skipped and may also match.</b> Filters are not evaluated
+              on very large values or very long strings.
             </span>
           </Note>
         )}
@@ -116,7 +116,7 @@ function PlanPanel({ query, search }: { query: Query; search: Search }): VNode {
     async (signal) => (may("read", { prefix: INDEX_PREFIX }) ? store().indexes({ signal }) : undefined),
     [],
   );
-  const { text, wanted } = planOf(query, search, indexes.data);
+  const { text, suggested } = planOf(query, search, indexes.data);
   const create = (index: { prefix: string; path: string }): void => {
     const name = `${index.prefix} by ${index.path}`.match(/[\p{L}\p{N}]+/gu)?.join("-") ?? "";
     newIndex.set({ name, ...index });
@@ -126,20 +126,20 @@ function PlanPanel({ query, search }: { query: Query; search: Search }): VNode {
     <Panel
       title="Plan"
       actions={
-        wanted !== undefined &&
+        suggested !== undefined &&
         may("write", { prefix: INDEX_PREFIX }) && (
-          <button onClick={() => create(wanted)}>Create an index for this query</button>
+          <button onClick={() => create(suggested)}>Create an index for this query</button>
         )
       }
     >
       <div class="pad stack">
         <p>{text}</p>
         <Details
-          facts={[
+          items={[
             ["Keys examined", formatInteger(search.looked)],
             ["Matched", formatInteger(search.matched)],
             ["Skipped", formatInteger(search.unread)],
-            ["Server time", `${measured(search.micros / 1000)} ms`],
+            ["Server time", `${formatNumber(search.micros / 1000)} ms`],
           ]}
         />
       </div>

@@ -12,7 +12,7 @@ const PAGE_ROWS = 100;
 const VALUE_BYTES = 256;
 export const SORTED_ROWS_MAX = 1000;
 /** A sort examines all its keys in one request. Above this limit for a page, it starts only when the user confirms. */
-const UNASKED_KEYS_MAX = 100_000;
+const AUTO_START_KEYS_MAX = 100_000;
 
 /** The accumulated results of all steps so far. */
 export interface Search {
@@ -94,21 +94,21 @@ export interface Searching extends Loaded<Search> {
 export function useSearch(query: Query, values: boolean): Searching {
   const inputs = [queryLink(query, values)];
   // A reconnect reloads the data, which must neither lose the loaded pages nor fetch an extra one.
-  const state = useMemo<{ search?: Search; isWanted: boolean }>(() => ({ isWanted: false }), inputs);
+  const state = useMemo<{ search?: Search; isRequested: boolean }>(() => ({ isRequested: false }), inputs);
   const loaded = useLoad(async (signal) => {
     let search = state.search ?? (await begin(query, signal));
-    const isCheap = search.next === "start" && (!isSorted(query) || search.keys <= UNASKED_KEYS_MAX);
-    if (isCheap || state.isWanted)
+    const isCheap = search.next === "start" && (!isSorted(query) || search.keys <= AUTO_START_KEYS_MAX);
+    if (isCheap || state.isRequested)
       search = await step(query, values, search, signal).catch((error: unknown) => {
         throw isSorted(query) ? withoutRetry(error) : error;
       });
-    if (!signal.aborted) Object.assign(state, { search, isWanted: false });
+    if (!signal.aborted) Object.assign(state, { search, isRequested: false });
     return search;
   }, inputs);
-  const isBusy = state.isWanted && loaded.error === undefined;
+  const isBusy = state.isRequested && loaded.error === undefined;
   const proceed = (): void => {
     if (isBusy) return;
-    state.isWanted = true;
+    state.isRequested = true;
     loaded.reload();
   };
   return { ...loaded, isBusy, proceed };

@@ -27,11 +27,11 @@ export function WhereField(props: {
         }}
       />
       {error === undefined ? (
-        <small id={`${id}-below`} class="quiet">
+        <small id={`${id}-below`} class="muted">
           {props.hint}
         </small>
       ) : (
-        <small id={`${id}-below`} class="wrong" role="alert">
+        <small id={`${id}-below`} class="invalid" role="alert">
           {error}
         </small>
       )}

@@ -12,7 +12,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { parameter, setParameters } from "../../route.ts";
 import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { visible } from "../../text/bytes.ts";
-import { counted, size } from "../../text/numbers.ts";
+import { formatCount, size } from "../../text/numbers.ts";
 
 const EVERY_MS = 10_000;
 const SHOW = [
@@ -33,14 +33,14 @@ export default function SettingsPage(): VNode {
 function Settings(): VNode {
   const loaded = useLoad((signal) => call<ClusterSettings>("GET", "api/v1/cluster/settings", { signal }), [], EVERY_MS);
   const [find, show] = [parameter("find"), parameter("show")];
-  const place = about.value?.kubernetes === undefined ? "its flags or its configuration file" : "the ConcordCluster";
-  const fits = ({ name, description, differs, values }: ClusterSetting): boolean =>
+  const source = about.value?.kubernetes === undefined ? "its flags or its configuration file" : "the ConcordCluster";
+  const matches = ({ name, description, differs, values }: ClusterSetting): boolean =>
     `--${name} ${description}`.toLowerCase().includes(find.trim().toLowerCase()) &&
     (show === "different" ? differs : show !== "set" || values.some(({ from }) => from !== "default"));
   return (
     <Page
       title="Settings"
-      detail={loaded.data && `of ${visible(loaded.data.memberName)}. To change them, edit ${place}`}
+      detail={loaded.data && `of ${visible(loaded.data.memberName)}. To change them, edit ${source}`}
       actions={
         <>
           <Field
@@ -65,17 +65,17 @@ function Settings(): VNode {
             {missing.length > 0 && (
               <Note tone="warn">These members did not respond and are not compared: {visible(listText(missing))}.</Note>
             )}
-            {[...Map.groupBy(settings.filter(fits), ({ group }) => group)].map(([group, rows]) => (
+            {[...Map.groupBy(settings.filter(matches), ({ group }) => group)].map(([group, rows]) => (
               <Panel key={group} title={group}>
                 <div class="settings-table">
                   <Table label={group} columns={columnsOf(memberName)} rows={rows} idOf={({ name }) => name} />
                 </div>
               </Panel>
             ))}
-            {!settings.some(fits) && (
+            {!settings.some(matches) && (
               <Empty title="No matching settings">
                 <p>
-                  Searched the names and descriptions of {counted(settings.length, "setting")}.{" "}
+                  Searched the names and descriptions of {formatCount(settings.length, "setting")}.{" "}
                   <a href="#/settings">Show all</a>
                 </p>
               </Empty>
@@ -102,7 +102,7 @@ function columnsOf(self: string): Column<ClusterSetting>[] {
       cell: ({ name, description, isReloadable }) => (
         <>
           <b class="mono">{name}</b> {isReloadable && <Tag>no restart</Tag>}
-          <p class="quiet small">{description}</p>
+          <p class="muted small">{description}</p>
         </>
       ),
     },
@@ -111,7 +111,7 @@ function columnsOf(self: string): Column<ClusterSetting>[] {
       name: "Source",
       cell(setting) {
         const { from = "default" } = own(setting) ?? {};
-        return from === "default" ? <span class="quiet">default</span> : <Tag tone="accent">{from}</Tag>;
+        return from === "default" ? <span class="muted">default</span> : <Tag tone="accent">{from}</Tag>;
       },
     },
     {
@@ -119,7 +119,7 @@ function columnsOf(self: string): Column<ClusterSetting>[] {
       cell(setting) {
         const others = setting.values.filter(({ value }) => String(value) !== String(own(setting)?.value));
         if (others.length === 0)
-          return <span class="quiet">{setting.isSecret || setting.values.length < 2 ? "–" : "the same"}</span>;
+          return <span class="muted">{setting.isSecret || setting.values.length < 2 ? "–" : "the same"}</span>;
         return others
           .sort((a, b) => a.member.localeCompare(b.member))
           .map((other) => (

@@ -39,7 +39,7 @@ export function ChangeWatchDialog(props: { watch: Watch; history: History; reloa
   const common = { name, saving, onClose: changing.clear };
   const consumer =
     holder === undefined ? (
-      <p class="quiet">No consumer is running.</p>
+      <p class="muted">No consumer is running.</p>
     ) : (
       <Note tone="warn">
         <span>

@@ -11,7 +11,7 @@ import { Loading, NotAllowed } from "../../shared/loading.tsx";
 import { Ago } from "../../shared/time.tsx";
 import { keyLink, link } from "../../text/address.ts";
 import { percentEncoded, formatKey, visible } from "../../text/bytes.ts";
-import { counted, formatInteger } from "../../text/numbers.ts";
+import { formatCount, formatInteger } from "../../text/numbers.ts";
 import { ChangeWatchDialog, changing } from "./change.tsx";
 import { BLANK, consumerCode, CreateDialog, EXAMPLE, newWatch } from "./create.tsx";
 import { loadWatches, type Watches, WATCHES_MAX } from "./load.ts";
@@ -82,7 +82,7 @@ function Content(): VNode {
                     rows={watches}
                     idOf={({ name }) => percentEncoded(name)}
                   />
-                  <footer class="quiet small">
+                  <footer class="muted small">
                     Lag counts the revisions of all keys, and an idle consumer saves its position once a minute. Only
                     the consumer knows which keys it watches, because the position stores only a hash of the range.
                   </footer>
@@ -120,7 +120,7 @@ function columnsOf(history: History, loadedAt: number): Column<Watch>[] {
       name: "Lag",
       kind: "number",
       cell: ({ position, row }) =>
-        position && row ? counted(lagOf(position.revision, row, history.newest), "revision") : "–",
+        position && row ? formatCount(lagOf(position.revision, row, history.newest), "revision") : "–",
     },
     { name: "History kept", kind: "number", cell: (watch) => historyOf(watch, history, loadedAt) },
     { name: "Actions", kind: "actions", cell: actionsOf },
@@ -149,7 +149,7 @@ function historyOf(watch: Watch, history: History, loadedAt: number): ComponentC
   if (keptFrom(watch, history) === undefined) return <State tone="warn">Compacted: expect a resync</State>;
   return (
     <>
-      {counted(history.newest - position.revision, "revision")}
+      {formatCount(history.newest - position.revision, "revision")}
       <small class="queries-below">
         {row.ttlMs === undefined ? (
           "never expires"
@@ -192,13 +192,13 @@ function Compaction({ watches, compacted, newest }: Watches): VNode {
     <Panel title="Compaction">
       <div class="pad stack">
         <Details
-          facts={[
+          items={[
             ["History begins at", Math.max(1, compacted)],
             ["Oldest position", oldest?.from ?? "–", oldest?.name],
             ["Newest revision", newest],
           ]}
         />
-        <p class="quiet queries-text">
+        <p class="muted queries-text">
           Automatic compaction stops at the oldest position, so a watch without a consumer makes the store grow until it
           expires or is deleted. Above 80% of the quota, or when a client requests it, compaction ignores positions. A
           watch whose position is compacted restarts with a resync.

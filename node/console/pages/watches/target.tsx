@@ -1,6 +1,6 @@
 import type { VNode } from "preact";
 import { Field, Segments } from "../../parts/form.tsx";
-import { type History, wrongTarget } from "./watch.ts";
+import { type History, targetError } from "./watch.ts";
 
 /** A target position is either this constant or a revision as typed. */
 export const NOW = "now";
@@ -8,7 +8,7 @@ export const NOW = "now";
 /** Returns undefined if the target is not a revision within the retained history. */
 export function revisionOf(target: string, history: History): number | undefined {
   if (target === NOW) return history.newest;
-  return wrongTarget(target, history) === undefined ? Number(target) : undefined;
+  return targetError(target, history) === undefined ? Number(target) : undefined;
 }
 
 export function TargetField(props: { target: string; history: History; onChange: (target: string) => void }): VNode {
@@ -31,7 +31,7 @@ export function TargetField(props: { target: string; history: History; onChange:
           onInput={(text) => onChange(text.trim())}
           inputMode="numeric"
           hint="Changes up to this revision count as processed."
-          error={target === "" ? undefined : wrongTarget(target, history)}
+          error={target === "" ? undefined : targetError(target, history)}
           mono
         />
       )}

@@ -8,7 +8,7 @@ import { WATCH_LOCK_PREFIX } from "../../../contract/reserved-keys.ts";
 import type { Contender } from "../../../contract/rest-inspection.ts";
 import type { WatchPosition } from "../../../contract/watch-position.ts";
 import { joinBytes, NO_BYTES, utf8 } from "../../text/bytes.ts";
-import { counted } from "../../text/numbers.ts";
+import { formatCount } from "../../text/numbers.ts";
 
 export interface Watch {
   readonly name: Uint8Array;
@@ -42,7 +42,7 @@ export function lagOf(position: number, row: Row, newest: number): number {
 }
 
 /** Returns a validation message if the text is not a retained revision. */
-export function wrongTarget(text: string, { compacted, newest }: History): string | undefined {
+export function targetError(text: string, { compacted, newest }: History): string | undefined {
   const oldest = Math.max(1, compacted);
   const isKept = /^\d+$/.test(text) && Number(text) >= oldest && Number(text) <= newest;
   return isKept ? undefined : `Enter a revision from ${oldest} to ${newest}.`;
@@ -52,7 +52,7 @@ export function effectOf(from: number, to: number): string {
   if (from === to) return "The position does not change.";
   const [first, last] = [Math.min(from, to) + 1, Math.max(from, to)];
   const span =
-    first === last ? `revision ${first}` : `the ${counted(last - first + 1, "revision")} from ${first} to ${last}`;
+    first === last ? `revision ${first}` : `the ${formatCount(last - first + 1, "revision")} from ${first} to ${last}`;
   return `Changes in ${span} are ${to > from ? "skipped and never delivered" : "delivered again"}.`;
 }
 
