@@ -43,11 +43,13 @@ function spansOf(permissions: readonly Permission[], verb: Verb): Span[] {
   return permissions.filter(({ verbs }) => verbs.includes(verb)).map((each) => spanOf(rangeOf(each)));
 }
 
+/** A permission has each of its keys either as text or as base64. */
+export const permissionBytes = (text: string | undefined, base64 = ""): Uint8Array =>
+  text === undefined ? (fromBase64(base64) ?? NO_BYTES) : utf8(text);
+
 export function rangeOf({ key, keyText, rangeEnd, rangeEndText, prefix }: Permission): KeyRange {
-  const bytes = (text: string | undefined, base64 = ""): Uint8Array =>
-    text === undefined ? (fromBase64(base64) ?? NO_BYTES) : utf8(text);
-  const start = bytes(keyText, key);
-  return prefix === true ? prefixRange(start) : { key: start, rangeEnd: bytes(rangeEndText, rangeEnd) };
+  const start = permissionBytes(keyText, key);
+  return prefix === true ? prefixRange(start) : { key: start, rangeEnd: permissionBytes(rangeEndText, rangeEnd) };
 }
 
 function spanOf({ key, rangeEnd }: KeyRange): Span {

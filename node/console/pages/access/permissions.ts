@@ -1,7 +1,8 @@
 /** Converts permissions to and from the form in which users read and edit them. */
-import { fromBase64, toBase64 } from "../../../client/store/base64.ts";
+import { toBase64 } from "../../../client/store/base64.ts";
 import type { Capability, Permission, RoleRequest, Verb } from "../../../contract/access.ts";
-import { editableKey, NO_BYTES, formatKey, typedKey, utf8 } from "../../text/bytes.ts";
+import { permissionBytes } from "../../cluster/permissions.ts";
+import { editableKey, formatKey, typedKey } from "../../text/bytes.ts";
 
 export const CAPABILITIES: readonly (readonly [name: Capability, allows: string])[] = [
   ["monitor", "view the detailed status of members"],
@@ -22,12 +23,9 @@ export interface TypedPermission {
 
 const NO_END = Uint8Array.of(0);
 
-const bytesOf = (text: string | undefined, base64 = ""): Uint8Array =>
-  text === undefined ? (fromBase64(base64) ?? NO_BYTES) : utf8(text);
-
 export function typedPermission(permission: Permission): TypedPermission {
-  const key = editableKey(bytesOf(permission.keyText, permission.key));
-  const end = bytesOf(permission.rangeEndText, permission.rangeEnd);
+  const key = editableKey(permissionBytes(permission.keyText, permission.key));
+  const end = permissionBytes(permission.rangeEndText, permission.rangeEnd);
   const single = { verbs: permission.verbs, scope: "key", key, end: "" } as const;
   if (permission.prefix === true) return { ...single, scope: key === "" ? "all" : "prefix" };
   if (end.length === 0) return single;
