@@ -73,7 +73,7 @@ test("reports an invalid name or an unusable CA [C103]", async () => {
     'The certificate of "CN=n1" is not a CA certificate',
   );
   expect((await concord("client", "x", "--ca-key", join(dir, "n1.key"))).error).toContain(
-    "does not hold the private key",
+    "does not contain the private key",
   );
   expect(existsSync(join(dir, "x.key"))).toBe(false);
 });

@@ -116,8 +116,5 @@ function memberTable({ members, leaderId }: MemberList): string {
 export function memberId({ members }: Pick<MemberStatus, "members">, idOrName: string): string {
   const found = members.find((member) => member.id === idOrName || member.name === idOrName);
   if (found !== undefined) return found.id;
-  throw new ConcordError(
-    "CONCORD_MEMBER_NOT_FOUND",
-    `No member has the id or name "${idOrName}". See concord members list`,
-  );
+  throw new ConcordError("CONCORD_MEMBER_NOT_FOUND", `No member has the id or name "${idOrName}"`);
 }
