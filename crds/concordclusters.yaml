@@ -38,34 +38,32 @@ spec:
                   maximum: 7
                   default: 3
                   description: >-
-                    Number of voting members. Odd numbers are better: 4 members survive no more failures than 3. 0 stops
-                    all members and keeps their data; any other number starts them again.
+                    Number of voting members. Use an odd number: 4 members tolerate no more failures than 3. 0
+                    hibernates the cluster: all members stop and keep their data. Any other number resumes it.
                 image:
                   type: object
                   properties:
                     repository:
                       type: string
                       maxLength: 512
-                      description: 'Name of the image, with its registry. Default: that of the operator''s image.'
+                      description: 'Image name, including the registry. Default: the repository of the operator''s image.'
                       x-kubernetes-validations:
                         - rule: self.matches(r"^([A-Za-z0-9.-]+(:[0-9]+)?/|\[[0-9A-Fa-f:]+\](:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9_.-]*)?(@sha256:[0-9a-f]{64})?$")
-                          message: >-
-                            expected the name of an image in lower case, such as ghcr.io/concord-kv/concord, without
-                            https://
+                          message: expected a lowercase image name, such as ghcr.io/concord-kv/concord, without https://
                     tag:
                       type: string
                       maxLength: 256
                       description: Version to run. Upgrade one minor version at a time.
                       x-kubernetes-validations:
                         - rule: self.matches(r"^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$")
-                          message: expected a tag alone, such as 1.2.3
+                          message: expected only the tag, such as 1.2.3
                     digest:
                       type: string
                       maxLength: 256
                       description: Takes precedence over `tag`.
                       x-kubernetes-validations:
                         - rule: self.matches(r"^sha256:[0-9a-f]{64}$")
-                          message: 'expected sha256: and 64 hex digits'
+                          message: 'expected sha256: followed by 64 hex digits'
                     pullPolicy:
                       type: string
                       enum:
@@ -94,7 +92,7 @@ spec:
                     operator does not change it.
                   x-kubernetes-validations:
                     - rule: '!has(self.tag) || !has(self.repository) || !self.repository.matches('':[^/@]*(@|$)'')'
-                      message: 'the tag is given twice: in image.repository and in image.tag'
+                      message: 'the tag is set in both image.repository and image.tag: remove one'
                 storage:
                   type: object
                   properties:
@@ -106,11 +104,11 @@ spec:
                         It can only grow once volumes hold data.
                       x-kubernetes-validations:
                         - rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('0')) > 0
-                          message: storage.size must be a size such as 10Gi
+                          message: storage.size must be a quantity such as 10Gi
                     storageClassName:
                       type: string
                       maxLength: 253
-                      description: 'Default: the default class of the Kubernetes cluster. It cannot change once volumes hold data.'
+                      description: 'Default: the default StorageClass. It cannot change once volumes hold data.'
                     retentionPolicy:
                       type: object
                       properties:
@@ -120,16 +118,16 @@ spec:
                             - Retain
                             - Delete
                           description: >-
-                            What happens to the volumes when the ConcordCluster is deleted. Default Retain. Deleting the
-                            namespace always deletes the volume claims; their disks are kept only if the reclaim policy
-                            of the storage class is Retain.
+                            Whether the PVCs are kept when the ConcordCluster is deleted. Default Retain. Deleting the
+                            namespace always deletes the PVCs; their volumes are then kept only if the reclaim policy of
+                            the StorageClass is Retain.
                         whenScaled:
                           type: string
                           enum:
                             - Retain
                             - Delete
-                          description: What happens to the volume of a member after the member was safely removed. Default Delete.
-                  description: Each member has one volume, which the operator creates.
+                          description: Whether a member's PVC is kept after the member has been safely removed. Default Delete.
+                  description: Storage configuration. The operator creates one PVC for each member.
                 resources:
                   type: object
                   properties:
@@ -141,7 +139,7 @@ spec:
                       type: object
                       additionalProperties:
                         x-kubernetes-preserve-unknown-fields: true
-                  description: 'Resources of the container `concord`. Default: requests of 100m CPU and 256Mi memory, no limits.'
+                  description: 'Resources of the `concord` container. Default: requests of 100m CPU and 256Mi memory, no limits.'
                 scheduling:
                   type: object
                   properties:
@@ -156,8 +154,9 @@ spec:
                         - Required
                         - Disabled
                       description: >-
-                        Whether members may share a node. Preferred (default): only if there are too few nodes.
-                        Required: never. Disabled: the operator sets no anti-affinity.
+                        Pod anti-affinity between members. Preferred (default): members share a node only if there are
+                        too few nodes. Required: members never share a node. Disabled: the operator sets no
+                        anti-affinity.
                     tolerations:
                       type: array
                       maxItems: 64
@@ -180,8 +179,8 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                       x-kubernetes-list-type: atomic
                       description: >-
-                        core/v1 TopologySpreadConstraint. They replace the one that the operator sets, which spreads
-                        members over zones.
+                        core/v1 TopologySpreadConstraint. These replace the default constraint, which spreads members
+                        across zones.
                     priorityClassName:
                       type: string
                       maxLength: 253
@@ -201,12 +200,12 @@ spec:
                           type: integer
                           minimum: 300
                           maximum: 315360000
-                          description: 'How long before its end a certificate is renewed. Default: a third of its lifetime.'
+                          description: 'How long before expiry a certificate is renewed. Default: a third of its lifetime.'
                         caDurationSeconds:
                           type: integer
                           minimum: 7200
                           maximum: 3153600000
-                          description: Lifetime of the certificate authority. Default ten years.
+                          description: Lifetime of the CA certificate. Default ten years.
                         caSecretRef:
                           type: object
                           required:
@@ -217,9 +216,7 @@ spec:
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
-                              description: >-
-                                Secret with your own certificate authority: `tls.crt`, `tls.key`, and in `ca.crt` the
-                                authorities above it.
+                              description: 'Secret with your own CA: `tls.crt`, `tls.key`, and its issuer chain in `ca.crt`.'
                         issuerRef:
                           type: object
                           required:
@@ -238,8 +235,8 @@ spec:
                               maxLength: 253
                               description: Default cert-manager.io.
                           description: >-
-                            Issuer of cert-manager. It signs a certificate authority, with which the operator issues the
-                            certificates of members and clients.
+                            A cert-manager issuer. It signs an intermediate CA, which the operator uses to issue member
+                            and client certificates.
                         serverSecretRef:
                           type: object
                           required:
@@ -251,19 +248,19 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret with the certificate that members present to clients: `tls.crt`, `tls.key`, and
-                                in `ca.crt` the authority that verifies it. It must be valid for
-                                `*.<cluster>-peers.<namespace>.svc` too. Members use it at once, so clients must trust
-                                its authority first. Default: certificates that the operator issues.
+                                Secret with the server certificate that members present to clients: `tls.crt`,
+                                `tls.key`, and its CA in `ca.crt`. It must also be valid for
+                                `*.<cluster>-peers.<namespace>.svc`. Members use it immediately, so clients must already
+                                trust its CA. Default: certificates issued by the operator.
                         clientAuthentication:
                           type: string
                           enum:
                             - Required
                             - Optional
                           description: >-
-                            Whether clients must present a certificate of the authority. With Optional, everyone who can
-                            reach the members can read and write all keys, unless auth is on. Default: they must, but
-                            while auth is on a token is enough.
+                            Whether clients must present a certificate signed by the client CA. With Optional, anyone
+                            who can reach the members can read and write all keys, unless auth is on. Default: a
+                            certificate is required, but a token is sufficient while auth is on.
                         extraSubjectAltNames:
                           type: array
                           items:
@@ -298,17 +295,17 @@ spec:
                           x-kubernetes-list-map-keys:
                             - namespace
                           description: >-
-                            Namespaces whose applications get an up-to-date copy of `<cluster>-client-tls`. Create a
-                            Secret there with the annotation `concord.io/client-of: <namespace>/<cluster>`: the operator
-                            fills it. A namespace that you remove from this list keeps its last copy.
+                            Namespaces that receive an up-to-date copy of `<cluster>-client-tls`. In each, create a
+                            Secret with the annotation `concord.io/client-of: <namespace>/<cluster>`, which the operator
+                            populates. A namespace that you remove from this list keeps its last copy.
                       description: TLS between clients and members.
                       x-kubernetes-validations:
                         - rule: self.?renewBeforeSeconds.orValue(300) * 2 <= self.?durationSeconds.orValue(7776000)
-                          message: renewBeforeSeconds must be at most half of durationSeconds (90 days if not given)
+                          message: renewBeforeSeconds must be at most half of durationSeconds (default 90 days)
                         - rule: self.?caDurationSeconds.orValue(315360000) >= self.?durationSeconds.orValue(7776000) * 2
-                          message: caDurationSeconds must be at least twice durationSeconds (90 days if not given)
+                          message: caDurationSeconds must be at least twice durationSeconds (default 90 days)
                         - rule: '!has(self.caSecretRef) || !has(self.issuerRef)'
-                          message: the authority comes from caSecretRef or from issuerRef, not from both
+                          message: 'caSecretRef and issuerRef are mutually exclusive: remove one'
                     peer:
                       type: object
                       properties:
@@ -321,12 +318,12 @@ spec:
                           type: integer
                           minimum: 300
                           maximum: 315360000
-                          description: 'How long before its end a certificate is renewed. Default: a third of its lifetime.'
+                          description: 'How long before expiry a certificate is renewed. Default: a third of its lifetime.'
                         caDurationSeconds:
                           type: integer
                           minimum: 7200
                           maximum: 3153600000
-                          description: Lifetime of the certificate authority. Default ten years.
+                          description: Lifetime of the CA certificate. Default ten years.
                         caSecretRef:
                           type: object
                           required:
@@ -337,9 +334,7 @@ spec:
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
-                              description: >-
-                                Secret with your own certificate authority: `tls.crt`, `tls.key`, and in `ca.crt` the
-                                authorities above it.
+                              description: 'Secret with your own CA: `tls.crt`, `tls.key`, and its issuer chain in `ca.crt`.'
                         issuerRef:
                           type: object
                           required:
@@ -358,19 +353,19 @@ spec:
                               maxLength: 253
                               description: Default cert-manager.io.
                           description: >-
-                            Issuer of cert-manager. It signs a certificate authority, with which the operator issues the
-                            certificates of members and clients.
+                            A cert-manager issuer. It signs an intermediate CA, which the operator uses to issue member
+                            and client certificates.
                       description: TLS between members.
                       x-kubernetes-validations:
                         - rule: self.?renewBeforeSeconds.orValue(300) * 2 <= self.?durationSeconds.orValue(7776000)
-                          message: renewBeforeSeconds must be at most half of durationSeconds (90 days if not given)
+                          message: renewBeforeSeconds must be at most half of durationSeconds (default 90 days)
                         - rule: self.?caDurationSeconds.orValue(315360000) >= self.?durationSeconds.orValue(7776000) * 2
-                          message: caDurationSeconds must be at least twice durationSeconds (90 days if not given)
+                          message: caDurationSeconds must be at least twice durationSeconds (default 90 days)
                         - rule: '!has(self.caSecretRef) || !has(self.issuerRef)'
-                          message: the authority comes from caSecretRef or from issuerRef, not from both
+                          message: 'caSecretRef and issuerRef are mutually exclusive: remove one'
                   description: >-
-                    TLS is always on. By default the operator issues all certificates, and clients must present one too,
-                    or a token.
+                    TLS is always on. By default, the operator issues all certificates, and clients must present a
+                    certificate or a token.
                 access:
                   type: object
                   properties:
@@ -381,11 +376,12 @@ spec:
                         - Observe
                         - 'On'
                       description: >-
-                        On: every request needs a user with the right for it. Observe: members only count what On would
-                        refuse. Both raise the machine version, which cannot be undone. Default: a running or restored
+                        On: every request must come from a user with the required permission. Observe: a dry run, in
+                        which members only count the requests that On would reject. Both raise the machine version (the
+                        version of the stored data format), which cannot be undone. Default: a running or restored
                         cluster keeps its mode; a new one starts with On, or with Off if
                         `tls.client.clientAuthentication` is Optional.
-                  description: Whether members check users and their permissions. A change restarts no member.
+                  description: Authentication and authorization of clients. Changing it does not restart the members.
                 config:
                   type: object
                   properties:
@@ -393,43 +389,47 @@ spec:
                       type: integer
                       minimum: 10
                       maximum: 10000
-                      description: Time between two heartbeats of the leader. Default 50.
+                      description: Interval between the leader's heartbeats. Default 50.
                     electionTimeoutMilliseconds:
                       type: integer
                       minimum: 50
                       maximum: 50000
-                      description: Time without a heartbeat before an election starts. At least 5 heartbeats. Default 300.
+                      description: >-
+                        Time without a heartbeat before an election starts. Must be at least 5 heartbeat intervals.
+                        Default 300.
                     snapshotEntries:
                       type: integer
                       minimum: 100
                       maximum: 10000000
                       description: >-
-                        Log entries that are kept after a checkpoint, 16 MiB at most. A member that lags further behind
-                        gets a snapshot. Default 10000.
+                        Number of log entries to keep after a checkpoint, up to 16 MiB. A member that lags further
+                        behind receives a snapshot. Default 10000.
                     quotaBackendBytes:
                       type: integer
                       minimum: 16777216
                       description: >-
                         Size of the data, including history, above which writes are rejected (NOSPACE). Default: the
-                        smallest of 8 GiB, 60 % of the memory that the container may use, and 30 % of what the volume
-                        has beyond 32 MiB.
+                        smallest of 8 GiB, 60% of the container's memory limit, and 30% of the volume size in excess of
+                        32 MiB.
                     maxRequestBytes:
                       type: integer
                       minimum: 1024
                       maximum: 67108864
-                      description: Size of the largest request. Default 1572864.
+                      description: Maximum size of a request. Default 1572864.
                     autoCompactionMode:
                       type: string
                       enum:
                         - periodic
                         - revision
                       description: >-
-                        Whether `autoCompactionRetention` is a time (periodic, the default) or a number of revisions
+                        Whether `autoCompactionRetention` is a duration (periodic, the default) or a number of revisions
                         (revision).
                     autoCompactionRetention:
                       x-kubernetes-int-or-string: true
                       maxLength: 32
-                      description: 'History to keep: a duration such as 1h30m, or a number of revisions. 0 keeps all. Default 1h.'
+                      description: >-
+                        History to keep: a duration such as 1h30m, or a number of revisions. 0 keeps everything. Default
+                        1h.
                       x-kubernetes-validations:
                         - rule: string(self).matches('^([0-9]{1,14}(ms|s|m|h))+$|^[0-9]+$')
                           message: expected a duration such as 1h30m, or a number of revisions
@@ -452,10 +452,10 @@ spec:
                           name:
                             type: string
                             maxLength: 64
-                            description: Without leading dashes.
+                            description: Flag name without leading dashes.
                             x-kubernetes-validations:
                               - rule: self.matches(r"^[a-z][a-z0-9-]*$")
-                                message: expected the name of a flag without leading dashes, such as max-key-bytes
+                                message: expected a flag name without leading dashes, such as max-key-bytes
                           value:
                             x-kubernetes-int-or-string: true
                             maxLength: 1024
@@ -468,22 +468,22 @@ spec:
                               'client-cert-optional', 'config-file', 'trusted-ca-file', 'peer-cert-file',
                               'peer-key-file', 'peer-client-cert-auth', 'peer-trusted-ca-file',
                               'termination-message-path'])
-                            message: the operator sets this flag itself
+                            message: 'this flag is managed by the operator: remove it from config.extra'
                       maxItems: 32
-                      description: Other flags of `concord node`. They take precedence over the fields beside this one.
+                      description: Additional flags for `concord node`. They take precedence over the other fields of `config`.
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
                         - name
                   description: >-
-                    Settings of the members. Reloadable ones apply without a restart, within two minutes. For all others
-                    the members restart, one at a time.
+                    Configuration of the members. Reloadable settings take effect within two minutes without a restart.
+                    All others trigger a rolling update.
                   x-kubernetes-validations:
                     - rule: >-
                         self.?electionTimeoutMilliseconds.orValue(300) >= 5 *
                         self.?heartbeatPeriodMilliseconds.orValue(50)
                       message: >-
-                        electionTimeoutMilliseconds (300 if not given) must be at least 5 heartbeatPeriodMilliseconds
-                        (50)
+                        electionTimeoutMilliseconds (default 300) must be at least 5 times heartbeatPeriodMilliseconds
+                        (default 50)
                     - rule: >-
                         !has(self.autoCompactionMode) || self.autoCompactionMode != 'revision' ||
                         has(self.autoCompactionRetention) && string(self.autoCompactionRetention).matches('^[0-9]+$')
@@ -503,13 +503,13 @@ spec:
                           description: Default ClusterIP.
                         labels:
                           type: object
-                          description: Added to the Service.
+                          description: Labels added to the Service.
                           additionalProperties:
                             type: string
                             maxLength: 4096
                         annotations:
                           type: object
-                          description: Added to the Service.
+                          description: Annotations added to the Service.
                           additionalProperties:
                             type: string
                             maxLength: 4096
@@ -521,20 +521,20 @@ spec:
                       properties:
                         labels:
                           type: object
-                          description: Added to the pods.
+                          description: Labels added to the pods.
                           additionalProperties:
                             type: string
                             maxLength: 4096
                         annotations:
                           type: object
-                          description: Added to the pods.
+                          description: Annotations added to the pods.
                           additionalProperties:
                             type: string
                             maxLength: 4096
                     spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: core/v1 PodSpec, any part of it.
+                      description: A partial core/v1 PodSpec.
                   description: Merged into the generated pod template as a strategic merge patch. The container is named `concord`.
                 podDisruptionBudget:
                   type: object
@@ -542,8 +542,8 @@ spec:
                     enabled:
                       type: boolean
                       description: >-
-                        Whether a PodDisruptionBudget protects the majority while nodes are drained. Default true. A
-                        cluster of one member has none.
+                        Whether a PodDisruptionBudget protects quorum during node drains. Default true. A single-member
+                        cluster has none.
                 recovery:
                   type: object
                   properties:
@@ -553,22 +553,22 @@ spec:
                         enabled:
                           type: boolean
                           description: >-
-                            Whether lost members are replaced automatically. Default true. If false, a lost member waits
-                            for a ConcordOperation with `replaceMember`.
+                            Whether lost members are replaced automatically. Default true. If false, replace a lost
+                            member with a ConcordOperation with `replaceMember`.
                         unreachableSeconds:
                           type: integer
                           minimum: 30
                           maximum: 86400
                           description: >-
-                            How long a node may be unreachable or gone before its member is replaced. A member is
-                            replaced only while the others have a majority. Default 600.
+                            How long a node can be unreachable or deleted before its member is replaced. A member is
+                            replaced only while the others have quorum. Default 600.
                         restartThreshold:
                           type: integer
                           minimum: 3
                           maximum: 100
                           description: >-
-                            Restarts after which a member that keeps crashing is replaced, if another member runs with
-                            the same pod template. Default 5.
+                            Number of restarts after which a crash-looping member is replaced, provided that another
+                            member is running with the same pod template. Default 5.
                 updateStrategy:
                   type: object
                   properties:
@@ -579,15 +579,15 @@ spec:
                         - Supervised
                         - OnDelete
                       description: >-
-                        Rolling (default): members restart one at a time, the leader last. Supervised: the same, but the
-                        leader restarts only after a person moved the leadership or deleted its pod. OnDelete: each
-                        member restarts when a person deletes its pod.
+                        Rolling (default): members restart one at a time, the leader last. Supervised: like Rolling, but
+                        the leader restarts only after you transfer leadership or delete its pod. OnDelete: each member
+                        restarts when you delete its pod.
                     minReadySeconds:
                       type: integer
                       minimum: 0
                       maximum: 86400
                       description: How long a restarted member must be ready before the next one restarts. Default 0.
-                  description: How a changed pod template reaches running members.
+                  description: The strategy for rolling out pod template changes to running members.
                 maintenanceWindows:
                   type: array
                   items:
@@ -599,12 +599,12 @@ spec:
                       schedule:
                         type: string
                         maxLength: 128
-                        description: 'When the window opens, in the five fields of cron: `0 2 * * 6` is every Saturday at 02:00.'
+                        description: 'Start of the window in five-field cron format: `0 2 * * 6` is every Saturday at 02:00.'
                         x-kubernetes-validations:
                           - rule: self.matches(r"^\s*([^\s]+\s+){4}[^\s]+\s*$|^@(yearly|annually|monthly|weekly|daily|midnight|hourly)$")
                             message: >-
-                              expected the five fields of cron, such as '0 2 * * *', or a name like @daily; a time zone
-                              goes into timeZone
+                              expected a five-field cron expression, such as '0 2 * * *', or a macro such as @daily; set
+                              the time zone in timeZone
                       timeZone:
                         type: string
                         maxLength: 64
@@ -617,8 +617,8 @@ spec:
                   maxItems: 16
                   x-kubernetes-list-type: atomic
                   description: >-
-                    Running members restart for a changed pod template only while one of these windows is open. Default:
-                    at any time. Repairs never wait.
+                    Rolling updates run only while one of these windows is open. Default: at any time. Repairs are never
+                    delayed.
                 continuousBackup:
                   type: object
                   required:
@@ -637,7 +637,7 @@ spec:
                               maxLength: 255
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                                  message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
+                                  message: expected a bucket name, such as my-backups, without s3:// or a path
                             prefix:
                               type: string
                               maxLength: 256
@@ -651,10 +651,10 @@ spec:
                             endpoint:
                               type: string
                               maxLength: 256
-                              description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                              description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                                  message: expected the address of a service, such as https://s3.example.com:9000
+                                  message: expected an http or https URL, such as https://s3.example.com:9000
                             region:
                               type: string
                               maxLength: 64
@@ -672,7 +672,7 @@ spec:
                                   description: >-
                                     Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
                                     AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default: the
-                                    AWS identity of the pod, which is renewed automatically: the role of its
+                                    pod's AWS identity, which is refreshed automatically: the IAM role of its
                                     ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
                             serviceAccountName:
                               type: string
@@ -680,8 +680,8 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if
-                                there is no credentialsSecretRef. Default: `default`.
+                                ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                credentialsSecretRef is not set. Default: `default`.
                             caSecretRef:
                               type: object
                               required:
@@ -693,8 +693,8 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: >-
-                                    Secret in the same namespace whose key `ca.crt` holds the certificate authorities of
-                                    the endpoint. Default: the public ones.
+                                    Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                    public CAs.
                         volume:
                           type: object
                           required:
@@ -717,25 +717,25 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
-                                backups, one in each line: the first seals, all open. Default: backups are not
+                                Secret in the same namespace with the backup encryption keys in `seal.key`, one per
+                                line. The first key encrypts, and any of them can decrypt. Default: backups are not
                                 encrypted.
-                      description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                      description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
-                          message: destination needs exactly one of s3 and volume
+                          message: destination must have exactly one of s3 and volume
                     wholePeriodSeconds:
                       type: integer
                       minimum: 300
                       maximum: 2592000
-                      description: Time between two full backups. Default 6 hours.
+                      description: Interval between full backups. Default 6 hours.
                     retentionSeconds:
                       type: integer
                       minimum: 3600
-                      description: 'How far back you can restore. Default: no limit.'
+                      description: 'Length of the recovery window. Default: no limit.'
                   description: >-
-                    Continuous backup: every write reaches the destination within seconds, and you can restore any later
-                    revision or time.
+                    Continuous backup for point-in-time recovery: every write reaches the destination within seconds,
+                    and you can restore to any later revision or time.
                 bootstrap:
                   type: object
                   properties:
@@ -766,9 +766,7 @@ spec:
                                   maxLength: 255
                                   x-kubernetes-validations:
                                     - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                                      message: >-
-                                        expected the name of a bucket alone, such as my-backups, without s3:// and
-                                        folders
+                                      message: expected a bucket name, such as my-backups, without s3:// or a path
                                 prefix:
                                   type: string
                                   maxLength: 256
@@ -782,10 +780,10 @@ spec:
                                 endpoint:
                                   type: string
                                   maxLength: 256
-                                  description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                                  description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                                   x-kubernetes-validations:
                                     - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                                      message: expected the address of a service, such as https://s3.example.com:9000
+                                      message: expected an http or https URL, such as https://s3.example.com:9000
                                 region:
                                   type: string
                                   maxLength: 64
@@ -803,7 +801,7 @@ spec:
                                       description: >-
                                         Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
                                         AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default:
-                                        the AWS identity of the pod, which is renewed automatically: the role of its
+                                        the pod's AWS identity, which is refreshed automatically: the IAM role of its
                                         ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
                                 serviceAccountName:
                                   type: string
@@ -811,8 +809,8 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: >-
-                                    ServiceAccount in the same namespace whose AWS role may use the bucket. It is used
-                                    if there is no credentialsSecretRef. Default: `default`.
+                                    ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                    credentialsSecretRef is not set. Default: `default`.
                                 caSecretRef:
                                   type: object
                                   required:
@@ -824,8 +822,8 @@ spec:
                                       maxLength: 253
                                       pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                       description: >-
-                                        Secret in the same namespace whose key `ca.crt` holds the certificate
-                                        authorities of the endpoint. Default: the public ones.
+                                        Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default:
+                                        the public CAs.
                             volume:
                               type: object
                               required:
@@ -848,27 +846,25 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: >-
-                                    Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
-                                    backups, one in each line: the first seals, all open. Default: backups are not
+                                    Secret in the same namespace with the backup encryption keys in `seal.key`, one per
+                                    line. The first key encrypts, and any of them can decrypt. Default: backups are not
                                     encrypted.
-                          description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                          description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                           x-kubernetes-validations:
                             - rule: has(self.s3) != has(self.volume)
-                              message: destination needs exactly one of s3 and volume
+                              message: destination must have exactly one of s3 and volume
                         path:
                           type: string
                           maxLength: 1024
                           description: >-
-                            With `destination`: key of the object in the bucket, or path in the volume. For a continuous
-                            backup it is the folder, with a slash at its end.
+                            Object key in the bucket, or path in the volume, of `destination`. For a continuous backup,
+                            give the folder with a trailing slash.
                           x-kubernetes-validations:
                             - rule: >-
                                 self.matches(r"^([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                 -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                 -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
-                              message: >-
-                                expected the place in the bucket or volume alone, without s3:// and the name of the
-                                bucket
+                              message: expected a path within the bucket or volume, without s3:// or the bucket name
                         sealKeySecretRef:
                           type: object
                           required:
@@ -880,21 +876,21 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `seal.key` holds the keys of a sealed backup.
-                                Default: that of the backup's destination.
+                                Secret in the same namespace with the keys of an encrypted backup in `seal.key`.
+                                Default: the Secret of the backup's destination.
                         allowUnsealed:
                           type: boolean
                           description: >-
-                            Whether files that are not sealed are read although there is a seal key: for a continuous
-                            backup that began without one. Default false.
+                            Whether to accept unencrypted files even though an encryption key is set. Use it for a
+                            continuous backup that started without a key. Default false.
                         toRevision:
                           type: integer
                           minimum: 1
-                          description: 'For a continuous backup: restore the state right after this revision.'
+                          description: 'Recovery target for a continuous backup: restore up to and including this revision.'
                         toTime:
                           type: string
                           format: date-time
-                          description: 'For a continuous backup: restore the last state up to this time.'
+                          description: 'Recovery target for a continuous backup: restore the latest state at or before this time.'
                         volumeClaimNames:
                           type: array
                           items:
@@ -907,28 +903,33 @@ spec:
                           maxItems: 9
                           x-kubernetes-list-type: set
                           description: >-
-                            Volumes that the members of a deleted cluster left. Name all that exist: acknowledged writes
-                            are on most of them, and the most complete one is used. The volumes are not changed.
+                            PVCs retained from the members of a deleted cluster. List all of them: every acknowledged
+                            write is on a majority, and the most up-to-date volume is used. The volumes are not
+                            modified.
                         keepRevisions:
                           type: boolean
                           description: >-
-                            Whether revisions and history stay as they are in the backup. Use it for data that `concord
-                            migrate` brought from etcd, if clients continue with the revisions that they know. Default
-                            false.
+                            Whether to keep the revisions and history of the backup unchanged. Use it for data that
+                            `concord migrate` imported from etcd, if clients resume from revisions that they already
+                            know. Default false.
                       description: >-
-                        Data that the new cluster starts with. The cluster gets its own id, all revisions are raised by
-                        10⁹, and clients that watched the old cluster must list again.
+                        The data to bootstrap the new cluster from. The cluster gets its own ID, all revisions are
+                        increased by 10⁹, and clients that watched the old cluster must list again.
                       x-kubernetes-validations:
                         - rule: >-
                             has(self.volumeClaimNames) ? !has(self.backupRef) && !has(self.destination) &&
                             !has(self.path) && !has(self.toRevision) && !has(self.toTime) : has(self.backupRef) ?
                             !has(self.destination) && !has(self.path) : has(self.destination) && has(self.path)
-                          message: restore needs either backupRef, or destination and path, or volumeClaimNames
+                          message: 'restore requires one of: backupRef, destination with path, or volumeClaimNames'
                         - rule: >-
                             !has(self.toRevision) && !has(self.toTime) || !has(self.backupRef) && has(self.toRevision)
                             != has(self.toTime) && (!has(self.path) || self.path.endsWith('/'))
-                          message: 'toRevision or toTime, not both, is for a continuous backup: a path that ends with a slash'
-                  description: 'Data that the cluster starts with. It is used once: you can remove it when the cluster is Ready.'
+                          message: >-
+                            set only one of toRevision and toTime, and only for a continuous backup (a path that ends
+                            with a slash)
+                  description: >-
+                    The initial data of the cluster. It is used only once, so you can remove it when the cluster is
+                    Ready.
                 fencedMembers:
                   type: array
                   items:
@@ -938,23 +939,23 @@ spec:
                   maxItems: 7
                   x-kubernetes-list-type: set
                   description: >-
-                    Members that stay stopped, and keep their volumes, until you remove them from this list. No more
-                    members are stopped than the majority can do without.
+                    Members to fence. They stay stopped, and keep their volumes, until you remove them from this list.
+                    The operator never fences so many members that quorum is lost.
                 deletionProtection:
                   type: boolean
                   description: >-
-                    If true, the API server rejects the deletion of this object. It does not prevent the deletion of the
-                    namespace, which deletes the volume claims too: after that, only backups outside of the Kubernetes
-                    cluster are left, and disks whose reclaim policy is Retain. Default false.
+                    If true, the API server rejects the deletion of this object. This does not prevent deleting the
+                    namespace, which also deletes the PVCs and leaves only external backups and volumes whose reclaim
+                    policy is Retain. Default false.
                 paused:
                   type: boolean
-                  description: If true, the operator observes the cluster but changes nothing. Default false.
+                  description: If true, the operator updates the status but makes no changes. Default false.
                 progressDeadlineSeconds:
                   type: integer
                   minimum: 30
                   maximum: 86400
-                  description: Time without progress after which the condition `Stalled` becomes True. Default 600.
-              description: Desired state of the cluster. An empty spec gives three members with TLS and a 1-GiB volume each.
+                  description: Time without progress after which the `Stalled` condition becomes True. Default 600.
+              description: Desired state of the cluster. An empty spec creates three members with TLS and a 1 GiB volume each.
               default: {}
             status:
               type: object
@@ -981,7 +982,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -1000,7 +1001,7 @@ spec:
                     - type
                 clusterID:
                   type: string
-                  description: Id of the cluster. It changes only when the cluster is restored or recovered in place.
+                  description: Cluster ID. It changes only when the cluster is restored or recovered in place.
                 founding:
                   type: object
                   required:
@@ -1013,15 +1014,15 @@ spec:
                       type: string
                     memberID:
                       type: string
-                      description: Raft id of the empty data directory. Another id means that the disk was lost.
+                      description: Raft ID of the empty data directory. A different ID means that the disk was lost.
                     volumeClaimUID:
                       type: string
                     size:
                       type: integer
                       minimum: 1
                   description: >-
-                    The one data directory that may found the cluster, and how many members must vote before the first
-                    write.
+                    The only data directory that is allowed to bootstrap the cluster, and the number of voters required
+                    before the first write.
                 renewal:
                   type: object
                   required:
@@ -1041,7 +1042,7 @@ spec:
                       description: Members with a lower serial belong to the previous cluster.
                     location:
                       type: string
-                      description: Source of the data, as `concord snapshot` accepts it.
+                      description: Source of the data, as passed to `concord snapshot`.
                     destination:
                       type: object
                       properties:
@@ -1055,7 +1056,7 @@ spec:
                               maxLength: 255
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                                  message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
+                                  message: expected a bucket name, such as my-backups, without s3:// or a path
                             prefix:
                               type: string
                               maxLength: 256
@@ -1069,10 +1070,10 @@ spec:
                             endpoint:
                               type: string
                               maxLength: 256
-                              description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                              description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                                  message: expected the address of a service, such as https://s3.example.com:9000
+                                  message: expected an http or https URL, such as https://s3.example.com:9000
                             region:
                               type: string
                               maxLength: 64
@@ -1090,7 +1091,7 @@ spec:
                                   description: >-
                                     Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
                                     AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default: the
-                                    AWS identity of the pod, which is renewed automatically: the role of its
+                                    pod's AWS identity, which is refreshed automatically: the IAM role of its
                                     ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
                             serviceAccountName:
                               type: string
@@ -1098,8 +1099,8 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if
-                                there is no credentialsSecretRef. Default: `default`.
+                                ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                credentialsSecretRef is not set. Default: `default`.
                             caSecretRef:
                               type: object
                               required:
@@ -1111,8 +1112,8 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: >-
-                                    Secret in the same namespace whose key `ca.crt` holds the certificate authorities of
-                                    the endpoint. Default: the public ones.
+                                    Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                    public CAs.
                         volume:
                           type: object
                           required:
@@ -1135,18 +1136,20 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
-                                backups, one in each line: the first seals, all open. Default: backups are not
+                                Secret in the same namespace with the backup encryption keys in `seal.key`, one per
+                                line. The first key encrypts, and any of them can decrypt. Default: backups are not
                                 encrypted.
-                      description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                      description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
-                          message: destination needs exactly one of s3 and volume
+                          message: destination must have exactly one of s3 and volume
                     allowUnsealed:
                       type: boolean
                     shippedBy:
                       type: string
-                      description: UID of the ConcordCluster that made the continuous backup, as others may share its folder.
+                      description: >-
+                        UID of the ConcordCluster that wrote the continuous backup, since other clusters may share its
+                        folder.
                     toRevision:
                       type: integer
                     toTime:
@@ -1154,7 +1157,7 @@ spec:
                     survivor:
                       type: string
                       description: Former member whose data is used.
-                  description: Last time that the cluster was restored or recovered in place.
+                  description: The most recent in-place restore or quorum recovery.
                 relocation:
                   type: object
                   required:
@@ -1162,19 +1165,19 @@ spec:
                   properties:
                     member:
                       type: string
-                      description: 'Member that is removed when another one votes in its place. Absent: no better node was found.'
+                      description: Member that is removed once its replacement is a voter. Absent if no better node was found.
                     startTime:
                       type: string
                       format: date-time
-                  description: A member is being moved to another node, or that was tried within the last hour.
+                  description: The move of a member to another node that is in progress, or was attempted within the last hour.
                 bootstrapTime:
                   type: string
                   format: date-time
-                  description: When all founding members could vote.
+                  description: Time at which all initial members had become voters.
                 nextMemberSerial:
                   type: integer
                   minimum: 1
-                  description: Number in the name of the next member. Numbers are never reused.
+                  description: Serial number for the name of the next member. Numbers are never reused.
                 replicas:
                   type: integer
                   description: Number of voting members.
@@ -1184,13 +1187,13 @@ spec:
                   type: integer
                 selector:
                   type: string
-                  description: Label selector of the pods, for the scale sub-resource.
+                  description: Label selector of the pods, for the scale subresource.
                 image:
                   type: string
                   description: Image that the members should run.
                 leader:
                   type: string
-                  description: Name of the leading member.
+                  description: Name of the current leader.
                 access:
                   type: object
                   required:
@@ -1202,10 +1205,10 @@ spec:
                         - 'Off'
                         - Observe
                         - 'On'
-                      description: Mode that is in force.
+                      description: The mode currently in effect.
                 machineVersion:
                   type: integer
-                  description: What the data may contain. Users need version 2.
+                  description: Version of the stored data format. Users require version 2.
                 quorum:
                   type: object
                   required:
@@ -1222,10 +1225,14 @@ spec:
                       type: integer
                     faultTolerance:
                       type: integer
-                      description: How many more nodes may fail. Members on the same node fail together.
+                      description: >-
+                        Number of additional node failures that the cluster tolerates. Members on the same node fail
+                        together.
                     zoneFaultTolerance:
                       type: integer
-                      description: How many more zones may fail. Absent unless the zone of every ready voter is known.
+                      description: >-
+                        Number of additional zone failures that the cluster tolerates. Absent unless the zone of every
+                        ready voter is known.
                 members:
                   type: array
                   items:
@@ -1240,7 +1247,7 @@ spec:
                         type: string
                       id:
                         type: string
-                        description: Raft id. It is set when the member joins, and then kept.
+                        description: Raft ID. It is set when the member joins and never changes.
                       role:
                         type: string
                         enum:
@@ -1248,7 +1255,7 @@ spec:
                           - Follower
                           - Learner
                           - None
-                        description: Role in Raft; None until the member has joined.
+                        description: Raft role. None until the member has joined.
                       state:
                         type: string
                         enum:
@@ -1259,12 +1266,12 @@ spec:
                           - Replacing
                           - Removing
                           - Stopped
-                        description: State of the member in one word.
+                        description: Summary of the member's state.
                       volumeClaimName:
                         type: string
                       volumeClaimUID:
                         type: string
-                        description: UID of the volume claim that the member joined with.
+                        description: UID of the PVC that the member joined with.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - name
@@ -1275,21 +1282,21 @@ spec:
                   properties:
                     path:
                       type: string
-                      description: Path at the destination of `spec.continuousBackup`, as `restore.path` accepts it.
+                      description: Path within the destination of `spec.continuousBackup`, for use in `restore.path`.
                     firstTime:
                       type: string
                       format: date-time
-                      description: You can restore every state since this time.
+                      description: The first point of recoverability.
                     firstRevision:
                       type: integer
-                      description: First revision that you can restore.
+                      description: The earliest revision that can be restored.
                     lastTime:
                       type: string
                       format: date-time
-                      description: 'Only while the backup is interrupted: you can restore every state up to this time.'
+                      description: The last point of recoverability. Set only while the backup is interrupted.
                     lastRevision:
                       type: integer
-                  description: What you can restore from the continuous backup.
+                  description: The recovery window of the continuous backup.
                 progressDeadlineTime:
                   type: string
                   format: date-time
@@ -1298,27 +1305,27 @@ spec:
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter, consist of lower-case letters, digits and "-", and be at most 40
+                the name must begin with a letter, consist of lowercase letters, digits and "-", and be at most 40
                 characters long
             - rule: >-
                 !(has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.restore)) || (has(self.spec.bootstrap) &&
                 has(self.spec.bootstrap.restore)) || (has(self.status.bootstrapTime) || has(self.status.renewal))
               message: >-
-                the cluster does not have the data of bootstrap.restore yet, and would start empty: remove bootstrap
-                when the cluster is Ready. To start without data, delete the cluster and create it again
+                bootstrap.restore has not completed, so the cluster would start empty: remove bootstrap after the
+                cluster is Ready. To start without data, delete the cluster and create it again
               fieldPath: .spec.bootstrap
             - rule: >-
                 (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.restore)) || !(has(self.spec.bootstrap) &&
                 has(self.spec.bootstrap.restore)) || !(has(self.status.clusterID) || (has(self.status.bootstrapTime) ||
                 has(self.status.renewal)))
-              message: 'the cluster has its data: to go back to a backup, create a ConcordOperation with restore'
+              message: 'the cluster is already bootstrapped: to restore a backup, create a ConcordOperation with restore'
               fieldPath: .spec.bootstrap
             - rule: >-
                 !(has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.restore)) || !(has(self.spec.bootstrap) &&
                 has(self.spec.bootstrap.restore)) || self.spec.bootstrap.restore == oldSelf.spec.bootstrap.restore ||
                 !((has(self.status.quorum) && self.status.quorum.voters > 0) || (has(self.status.bootstrapTime) ||
                 has(self.status.renewal)))
-              message: 'the cluster has its data: to go back to a backup, create a ConcordOperation with restore'
+              message: 'the cluster is already bootstrapped: to restore a backup, create a ConcordOperation with restore'
               fieldPath: .spec.bootstrap
             - rule: >-
                 !has(self.status.clusterID) || (has(self.spec.storage) && has(self.spec.storage.size) ?
@@ -1327,7 +1334,7 @@ spec:
                 has(oldSelf.spec.storage.size) ? (isQuantity(string(oldSelf.spec.storage.size)) ?
                 quantity(string(oldSelf.spec.storage.size)) : quantity('1Gi')) : quantity('1Gi'))) >= 0
               message: >-
-                storage.size cannot shrink once volumes hold data (default 1Gi): make a backup, and create a smaller
+                storage.size cannot shrink once volumes hold data (default 1Gi): take a backup, and create a smaller
                 cluster with bootstrap.restore
               fieldPath: .spec.storage
             - rule: >-
@@ -1335,7 +1342,7 @@ spec:
                 self.spec.storage.storageClassName : '(default)') == (has(oldSelf.spec.storage) &&
                 has(oldSelf.spec.storage.storageClassName) ? oldSelf.spec.storage.storageClassName : '(default)')
               message: >-
-                storage.storageClassName cannot change once volumes hold data: make a backup, and create another cluster
+                storage.storageClassName cannot change once volumes hold data: take a backup, and create a new cluster
                 with bootstrap.restore
               fieldPath: .spec.storage
       subresources:

@@ -20,7 +20,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: 'A team''s share of a Concord cluster: a prefix, its limits, and the namespaces that may use it.'
+          description: 'A tenant of a Concord cluster: a key prefix, its limits, and the namespaces that can use it.'
           required:
             - spec
           properties:
@@ -51,9 +51,7 @@ spec:
                   type: string
                   minLength: 1
                   maxLength: 256
-                  description: >-
-                    All keys of the tenant begin with this, such as `shop/`. It must not overlap with that of another
-                    tenant.
+                  description: Prefix of all keys of the tenant, such as `shop/`. It must not overlap with another tenant's prefix.
                 limits:
                   type: object
                   properties:
@@ -61,20 +59,22 @@ spec:
                       type: integer
                       minimum: 1
                       maximum: 1000000000
-                      description: Number of keys.
+                      description: Maximum number of keys.
                     bytes:
                       x-kubernetes-int-or-string: true
                       maxLength: 16
-                      description: Size of all keys and their present values, such as 100Mi.
+                      description: Maximum total size of all keys and their current values, such as 100Mi.
                       x-kubernetes-validations:
                         - rule: string(self).matches('^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi))$')
-                          message: expected a whole number of bytes, or of Ki, Mi, Gi, k, M or G, such as 100Mi
+                          message: >-
+                            expected an integer number of bytes with an optional suffix (Ki, Mi, Gi, k, M or G), such as
+                            100Mi
                     requestsPerSecond:
                       type: integer
                       minimum: 1
                       maximum: 1000000000
-                      description: Requests of all its users together, at each member.
-                  description: What is left out is not limited. A tenant that is full can still read and delete.
+                      description: Maximum request rate of all its users combined, per member.
+                  description: Quotas of the tenant. Omitted fields are unlimited. A full tenant can still read and delete.
                 namespaces:
                   type: array
                   items:
@@ -85,13 +85,13 @@ spec:
                   maxItems: 1000
                   x-kubernetes-list-type: set
                   description: >-
-                    Other namespaces that may have ConcordUsers of this tenant. Taking one off the list removes its
-                    users from the cluster.
+                    Other namespaces that can have ConcordUsers of this tenant. Removing a namespace from the list
+                    deletes its users from the cluster.
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
-                  message: 'clusterRef cannot be changed: create another tenant'
+                  message: 'clusterRef is immutable: create a new tenant'
                 - rule: self.prefix == oldSelf.prefix
-                  message: 'prefix cannot be changed: create another tenant'
+                  message: 'prefix is immutable: create a new tenant'
             status:
               type: object
               properties:
@@ -117,7 +117,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -144,14 +144,14 @@ spec:
                       type: integer
                     bytes:
                       type: integer
-                  description: What counts towards the limits. It is read every 30 seconds.
+                  description: Current usage of the limits, refreshed every 30 seconds.
               default:
                 observedGeneration: -1
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
-                most 63 characters long
+                the name must begin with a letter or digit, consist of lowercase letters, digits and "-", and be at most
+                63 characters long
       subresources:
         status: {}
       additionalPrinterColumns:

@@ -43,34 +43,32 @@ spec:
                   maximum: 7
                   default: 3
                   description: >-
-                    Number of voting members. Odd numbers are better: 4 members survive no more failures than 3. 0 stops
-                    all members and keeps their data; any other number starts them again.
+                    Number of voting members. Use an odd number: 4 members tolerate no more failures than 3. 0
+                    hibernates the cluster: all members stop and keep their data. Any other number resumes it.
                 image:
                   type: object
                   properties:
                     repository:
                       type: string
                       maxLength: 512
-                      description: 'Name of the image, with its registry. Default: that of the operator''s image.'
+                      description: 'Image name, including the registry. Default: the repository of the operator''s image.'
                       x-kubernetes-validations:
                         - rule: self.matches(r"^([A-Za-z0-9.-]+(:[0-9]+)?/|\[[0-9A-Fa-f:]+\](:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9_.-]*)?(@sha256:[0-9a-f]{64})?$")
-                          message: >-
-                            expected the name of an image in lower case, such as ghcr.io/concord-kv/concord, without
-                            https://
+                          message: expected a lowercase image name, such as ghcr.io/concord-kv/concord, without https://
                     tag:
                       type: string
                       maxLength: 256
                       description: Version to run. Upgrade one minor version at a time.
                       x-kubernetes-validations:
                         - rule: self.matches(r"^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$")
-                          message: expected a tag alone, such as 1.2.3
+                          message: expected only the tag, such as 1.2.3
                     digest:
                       type: string
                       maxLength: 256
                       description: Takes precedence over `tag`.
                       x-kubernetes-validations:
                         - rule: self.matches(r"^sha256:[0-9a-f]{64}$")
-                          message: 'expected sha256: and 64 hex digits'
+                          message: 'expected sha256: followed by 64 hex digits'
                     pullPolicy:
                       type: string
                       enum:
@@ -99,7 +97,7 @@ spec:
                     operator does not change it.
                   x-kubernetes-validations:
                     - rule: '!has(self.tag) || !has(self.repository) || !self.repository.matches('':[^/@]*(@|$)'')'
-                      message: 'the tag is given twice: in image.repository and in image.tag'
+                      message: 'the tag is set in both image.repository and image.tag: remove one'
                 storage:
                   type: object
                   properties:
@@ -111,11 +109,11 @@ spec:
                         It can only grow once volumes hold data.
                       x-kubernetes-validations:
                         - rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('0')) > 0
-                          message: storage.size must be a size such as 10Gi
+                          message: storage.size must be a quantity such as 10Gi
                     storageClassName:
                       type: string
                       maxLength: 253
-                      description: 'Default: the default class of the Kubernetes cluster. It cannot change once volumes hold data.'
+                      description: 'Default: the default StorageClass. It cannot change once volumes hold data.'
                     retentionPolicy:
                       type: object
                       properties:
@@ -125,16 +123,16 @@ spec:
                             - Retain
                             - Delete
                           description: >-
-                            What happens to the volumes when the ConcordCluster is deleted. Default Retain. Deleting the
-                            namespace always deletes the volume claims; their disks are kept only if the reclaim policy
-                            of the storage class is Retain.
+                            Whether the PVCs are kept when the ConcordCluster is deleted. Default Retain. Deleting the
+                            namespace always deletes the PVCs; their volumes are then kept only if the reclaim policy of
+                            the StorageClass is Retain.
                         whenScaled:
                           type: string
                           enum:
                             - Retain
                             - Delete
-                          description: What happens to the volume of a member after the member was safely removed. Default Delete.
-                  description: Each member has one volume, which the operator creates.
+                          description: Whether a member's PVC is kept after the member has been safely removed. Default Delete.
+                  description: Storage configuration. The operator creates one PVC for each member.
                 resources:
                   type: object
                   properties:
@@ -146,7 +144,7 @@ spec:
                       type: object
                       additionalProperties:
                         x-kubernetes-preserve-unknown-fields: true
-                  description: 'Resources of the container `concord`. Default: requests of 100m CPU and 256Mi memory, no limits.'
+                  description: 'Resources of the `concord` container. Default: requests of 100m CPU and 256Mi memory, no limits.'
                 scheduling:
                   type: object
                   properties:
@@ -161,8 +159,9 @@ spec:
                         - Required
                         - Disabled
                       description: >-
-                        Whether members may share a node. Preferred (default): only if there are too few nodes.
-                        Required: never. Disabled: the operator sets no anti-affinity.
+                        Pod anti-affinity between members. Preferred (default): members share a node only if there are
+                        too few nodes. Required: members never share a node. Disabled: the operator sets no
+                        anti-affinity.
                     tolerations:
                       type: array
                       maxItems: 64
@@ -185,8 +184,8 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                       x-kubernetes-list-type: atomic
                       description: >-
-                        core/v1 TopologySpreadConstraint. They replace the one that the operator sets, which spreads
-                        members over zones.
+                        core/v1 TopologySpreadConstraint. These replace the default constraint, which spreads members
+                        across zones.
                     priorityClassName:
                       type: string
                       maxLength: 253
@@ -206,12 +205,12 @@ spec:
                           type: integer
                           minimum: 300
                           maximum: 315360000
-                          description: 'How long before its end a certificate is renewed. Default: a third of its lifetime.'
+                          description: 'How long before expiry a certificate is renewed. Default: a third of its lifetime.'
                         caDurationSeconds:
                           type: integer
                           minimum: 7200
                           maximum: 3153600000
-                          description: Lifetime of the certificate authority. Default ten years.
+                          description: Lifetime of the CA certificate. Default ten years.
                         caSecretRef:
                           type: object
                           required:
@@ -222,9 +221,7 @@ spec:
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
-                              description: >-
-                                Secret with your own certificate authority: `tls.crt`, `tls.key`, and in `ca.crt` the
-                                authorities above it.
+                              description: 'Secret with your own CA: `tls.crt`, `tls.key`, and its issuer chain in `ca.crt`.'
                         issuerRef:
                           type: object
                           required:
@@ -243,8 +240,8 @@ spec:
                               maxLength: 253
                               description: Default cert-manager.io.
                           description: >-
-                            Issuer of cert-manager. It signs a certificate authority, with which the operator issues the
-                            certificates of members and clients.
+                            A cert-manager issuer. It signs an intermediate CA, which the operator uses to issue member
+                            and client certificates.
                         serverSecretRef:
                           type: object
                           required:
@@ -256,19 +253,19 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret with the certificate that members present to clients: `tls.crt`, `tls.key`, and
-                                in `ca.crt` the authority that verifies it. It must be valid for
-                                `*.<cluster>-peers.<namespace>.svc` too. Members use it at once, so clients must trust
-                                its authority first. Default: certificates that the operator issues.
+                                Secret with the server certificate that members present to clients: `tls.crt`,
+                                `tls.key`, and its CA in `ca.crt`. It must also be valid for
+                                `*.<cluster>-peers.<namespace>.svc`. Members use it immediately, so clients must already
+                                trust its CA. Default: certificates issued by the operator.
                         clientAuthentication:
                           type: string
                           enum:
                             - Required
                             - Optional
                           description: >-
-                            Whether clients must present a certificate of the authority. With Optional, everyone who can
-                            reach the members can read and write all keys, unless auth is on. Default: they must, but
-                            while auth is on a token is enough.
+                            Whether clients must present a certificate signed by the client CA. With Optional, anyone
+                            who can reach the members can read and write all keys, unless auth is on. Default: a
+                            certificate is required, but a token is sufficient while auth is on.
                         extraSubjectAltNames:
                           type: array
                           items:
@@ -303,17 +300,17 @@ spec:
                           x-kubernetes-list-map-keys:
                             - namespace
                           description: >-
-                            Namespaces whose applications get an up-to-date copy of `<cluster>-client-tls`. Create a
-                            Secret there with the annotation `concord.io/client-of: <namespace>/<cluster>`: the operator
-                            fills it. A namespace that you remove from this list keeps its last copy.
+                            Namespaces that receive an up-to-date copy of `<cluster>-client-tls`. In each, create a
+                            Secret with the annotation `concord.io/client-of: <namespace>/<cluster>`, which the operator
+                            populates. A namespace that you remove from this list keeps its last copy.
                       description: TLS between clients and members.
                       x-kubernetes-validations:
                         - rule: self.?renewBeforeSeconds.orValue(300) * 2 <= self.?durationSeconds.orValue(7776000)
-                          message: renewBeforeSeconds must be at most half of durationSeconds (90 days if not given)
+                          message: renewBeforeSeconds must be at most half of durationSeconds (default 90 days)
                         - rule: self.?caDurationSeconds.orValue(315360000) >= self.?durationSeconds.orValue(7776000) * 2
-                          message: caDurationSeconds must be at least twice durationSeconds (90 days if not given)
+                          message: caDurationSeconds must be at least twice durationSeconds (default 90 days)
                         - rule: '!has(self.caSecretRef) || !has(self.issuerRef)'
-                          message: the authority comes from caSecretRef or from issuerRef, not from both
+                          message: 'caSecretRef and issuerRef are mutually exclusive: remove one'
                     peer:
                       type: object
                       properties:
@@ -326,12 +323,12 @@ spec:
                           type: integer
                           minimum: 300
                           maximum: 315360000
-                          description: 'How long before its end a certificate is renewed. Default: a third of its lifetime.'
+                          description: 'How long before expiry a certificate is renewed. Default: a third of its lifetime.'
                         caDurationSeconds:
                           type: integer
                           minimum: 7200
                           maximum: 3153600000
-                          description: Lifetime of the certificate authority. Default ten years.
+                          description: Lifetime of the CA certificate. Default ten years.
                         caSecretRef:
                           type: object
                           required:
@@ -342,9 +339,7 @@ spec:
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
-                              description: >-
-                                Secret with your own certificate authority: `tls.crt`, `tls.key`, and in `ca.crt` the
-                                authorities above it.
+                              description: 'Secret with your own CA: `tls.crt`, `tls.key`, and its issuer chain in `ca.crt`.'
                         issuerRef:
                           type: object
                           required:
@@ -363,19 +358,19 @@ spec:
                               maxLength: 253
                               description: Default cert-manager.io.
                           description: >-
-                            Issuer of cert-manager. It signs a certificate authority, with which the operator issues the
-                            certificates of members and clients.
+                            A cert-manager issuer. It signs an intermediate CA, which the operator uses to issue member
+                            and client certificates.
                       description: TLS between members.
                       x-kubernetes-validations:
                         - rule: self.?renewBeforeSeconds.orValue(300) * 2 <= self.?durationSeconds.orValue(7776000)
-                          message: renewBeforeSeconds must be at most half of durationSeconds (90 days if not given)
+                          message: renewBeforeSeconds must be at most half of durationSeconds (default 90 days)
                         - rule: self.?caDurationSeconds.orValue(315360000) >= self.?durationSeconds.orValue(7776000) * 2
-                          message: caDurationSeconds must be at least twice durationSeconds (90 days if not given)
+                          message: caDurationSeconds must be at least twice durationSeconds (default 90 days)
                         - rule: '!has(self.caSecretRef) || !has(self.issuerRef)'
-                          message: the authority comes from caSecretRef or from issuerRef, not from both
+                          message: 'caSecretRef and issuerRef are mutually exclusive: remove one'
                   description: >-
-                    TLS is always on. By default the operator issues all certificates, and clients must present one too,
-                    or a token.
+                    TLS is always on. By default, the operator issues all certificates, and clients must present a
+                    certificate or a token.
                 access:
                   type: object
                   properties:
@@ -386,11 +381,12 @@ spec:
                         - Observe
                         - 'On'
                       description: >-
-                        On: every request needs a user with the right for it. Observe: members only count what On would
-                        refuse. Both raise the machine version, which cannot be undone. Default: a running or restored
+                        On: every request must come from a user with the required permission. Observe: a dry run, in
+                        which members only count the requests that On would reject. Both raise the machine version (the
+                        version of the stored data format), which cannot be undone. Default: a running or restored
                         cluster keeps its mode; a new one starts with On, or with Off if
                         `tls.client.clientAuthentication` is Optional.
-                  description: Whether members check users and their permissions. A change restarts no member.
+                  description: Authentication and authorization of clients. Changing it does not restart the members.
                 config:
                   type: object
                   properties:
@@ -398,43 +394,47 @@ spec:
                       type: integer
                       minimum: 10
                       maximum: 10000
-                      description: Time between two heartbeats of the leader. Default 50.
+                      description: Interval between the leader's heartbeats. Default 50.
                     electionTimeoutMilliseconds:
                       type: integer
                       minimum: 50
                       maximum: 50000
-                      description: Time without a heartbeat before an election starts. At least 5 heartbeats. Default 300.
+                      description: >-
+                        Time without a heartbeat before an election starts. Must be at least 5 heartbeat intervals.
+                        Default 300.
                     snapshotEntries:
                       type: integer
                       minimum: 100
                       maximum: 10000000
                       description: >-
-                        Log entries that are kept after a checkpoint, 16 MiB at most. A member that lags further behind
-                        gets a snapshot. Default 10000.
+                        Number of log entries to keep after a checkpoint, up to 16 MiB. A member that lags further
+                        behind receives a snapshot. Default 10000.
                     quotaBackendBytes:
                       type: integer
                       minimum: 16777216
                       description: >-
                         Size of the data, including history, above which writes are rejected (NOSPACE). Default: the
-                        smallest of 8 GiB, 60 % of the memory that the container may use, and 30 % of what the volume
-                        has beyond 32 MiB.
+                        smallest of 8 GiB, 60% of the container's memory limit, and 30% of the volume size in excess of
+                        32 MiB.
                     maxRequestBytes:
                       type: integer
                       minimum: 1024
                       maximum: 67108864
-                      description: Size of the largest request. Default 1572864.
+                      description: Maximum size of a request. Default 1572864.
                     autoCompactionMode:
                       type: string
                       enum:
                         - periodic
                         - revision
                       description: >-
-                        Whether `autoCompactionRetention` is a time (periodic, the default) or a number of revisions
+                        Whether `autoCompactionRetention` is a duration (periodic, the default) or a number of revisions
                         (revision).
                     autoCompactionRetention:
                       x-kubernetes-int-or-string: true
                       maxLength: 32
-                      description: 'History to keep: a duration such as 1h30m, or a number of revisions. 0 keeps all. Default 1h.'
+                      description: >-
+                        History to keep: a duration such as 1h30m, or a number of revisions. 0 keeps everything. Default
+                        1h.
                       x-kubernetes-validations:
                         - rule: string(self).matches('^([0-9]{1,14}(ms|s|m|h))+$|^[0-9]+$')
                           message: expected a duration such as 1h30m, or a number of revisions
@@ -457,10 +457,10 @@ spec:
                           name:
                             type: string
                             maxLength: 64
-                            description: Without leading dashes.
+                            description: Flag name without leading dashes.
                             x-kubernetes-validations:
                               - rule: self.matches(r"^[a-z][a-z0-9-]*$")
-                                message: expected the name of a flag without leading dashes, such as max-key-bytes
+                                message: expected a flag name without leading dashes, such as max-key-bytes
                           value:
                             x-kubernetes-int-or-string: true
                             maxLength: 1024
@@ -473,22 +473,22 @@ spec:
                               'client-cert-optional', 'config-file', 'trusted-ca-file', 'peer-cert-file',
                               'peer-key-file', 'peer-client-cert-auth', 'peer-trusted-ca-file',
                               'termination-message-path'])
-                            message: the operator sets this flag itself
+                            message: 'this flag is managed by the operator: remove it from config.extra'
                       maxItems: 32
-                      description: Other flags of `concord node`. They take precedence over the fields beside this one.
+                      description: Additional flags for `concord node`. They take precedence over the other fields of `config`.
                       x-kubernetes-list-type: map
                       x-kubernetes-list-map-keys:
                         - name
                   description: >-
-                    Settings of the members. Reloadable ones apply without a restart, within two minutes. For all others
-                    the members restart, one at a time.
+                    Configuration of the members. Reloadable settings take effect within two minutes without a restart.
+                    All others trigger a rolling update.
                   x-kubernetes-validations:
                     - rule: >-
                         self.?electionTimeoutMilliseconds.orValue(300) >= 5 *
                         self.?heartbeatPeriodMilliseconds.orValue(50)
                       message: >-
-                        electionTimeoutMilliseconds (300 if not given) must be at least 5 heartbeatPeriodMilliseconds
-                        (50)
+                        electionTimeoutMilliseconds (default 300) must be at least 5 times heartbeatPeriodMilliseconds
+                        (default 50)
                     - rule: >-
                         !has(self.autoCompactionMode) || self.autoCompactionMode != 'revision' ||
                         has(self.autoCompactionRetention) && string(self.autoCompactionRetention).matches('^[0-9]+$')
@@ -508,13 +508,13 @@ spec:
                           description: Default ClusterIP.
                         labels:
                           type: object
-                          description: Added to the Service.
+                          description: Labels added to the Service.
                           additionalProperties:
                             type: string
                             maxLength: 4096
                         annotations:
                           type: object
-                          description: Added to the Service.
+                          description: Annotations added to the Service.
                           additionalProperties:
                             type: string
                             maxLength: 4096
@@ -526,20 +526,20 @@ spec:
                       properties:
                         labels:
                           type: object
-                          description: Added to the pods.
+                          description: Labels added to the pods.
                           additionalProperties:
                             type: string
                             maxLength: 4096
                         annotations:
                           type: object
-                          description: Added to the pods.
+                          description: Annotations added to the pods.
                           additionalProperties:
                             type: string
                             maxLength: 4096
                     spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: core/v1 PodSpec, any part of it.
+                      description: A partial core/v1 PodSpec.
                   description: Merged into the generated pod template as a strategic merge patch. The container is named `concord`.
                 podDisruptionBudget:
                   type: object
@@ -547,8 +547,8 @@ spec:
                     enabled:
                       type: boolean
                       description: >-
-                        Whether a PodDisruptionBudget protects the majority while nodes are drained. Default true. A
-                        cluster of one member has none.
+                        Whether a PodDisruptionBudget protects quorum during node drains. Default true. A single-member
+                        cluster has none.
                 recovery:
                   type: object
                   properties:
@@ -558,22 +558,22 @@ spec:
                         enabled:
                           type: boolean
                           description: >-
-                            Whether lost members are replaced automatically. Default true. If false, a lost member waits
-                            for a ConcordOperation with `replaceMember`.
+                            Whether lost members are replaced automatically. Default true. If false, replace a lost
+                            member with a ConcordOperation with `replaceMember`.
                         unreachableSeconds:
                           type: integer
                           minimum: 30
                           maximum: 86400
                           description: >-
-                            How long a node may be unreachable or gone before its member is replaced. A member is
-                            replaced only while the others have a majority. Default 600.
+                            How long a node can be unreachable or deleted before its member is replaced. A member is
+                            replaced only while the others have quorum. Default 600.
                         restartThreshold:
                           type: integer
                           minimum: 3
                           maximum: 100
                           description: >-
-                            Restarts after which a member that keeps crashing is replaced, if another member runs with
-                            the same pod template. Default 5.
+                            Number of restarts after which a crash-looping member is replaced, provided that another
+                            member is running with the same pod template. Default 5.
                 updateStrategy:
                   type: object
                   properties:
@@ -584,15 +584,15 @@ spec:
                         - Supervised
                         - OnDelete
                       description: >-
-                        Rolling (default): members restart one at a time, the leader last. Supervised: the same, but the
-                        leader restarts only after a person moved the leadership or deleted its pod. OnDelete: each
-                        member restarts when a person deletes its pod.
+                        Rolling (default): members restart one at a time, the leader last. Supervised: like Rolling, but
+                        the leader restarts only after you transfer leadership or delete its pod. OnDelete: each member
+                        restarts when you delete its pod.
                     minReadySeconds:
                       type: integer
                       minimum: 0
                       maximum: 86400
                       description: How long a restarted member must be ready before the next one restarts. Default 0.
-                  description: How a changed pod template reaches running members.
+                  description: The strategy for rolling out pod template changes to running members.
                 maintenanceWindows:
                   type: array
                   items:
@@ -604,12 +604,12 @@ spec:
                       schedule:
                         type: string
                         maxLength: 128
-                        description: 'When the window opens, in the five fields of cron: `0 2 * * 6` is every Saturday at 02:00.'
+                        description: 'Start of the window in five-field cron format: `0 2 * * 6` is every Saturday at 02:00.'
                         x-kubernetes-validations:
                           - rule: self.matches(r"^\s*([^\s]+\s+){4}[^\s]+\s*$|^@(yearly|annually|monthly|weekly|daily|midnight|hourly)$")
                             message: >-
-                              expected the five fields of cron, such as '0 2 * * *', or a name like @daily; a time zone
-                              goes into timeZone
+                              expected a five-field cron expression, such as '0 2 * * *', or a macro such as @daily; set
+                              the time zone in timeZone
                       timeZone:
                         type: string
                         maxLength: 64
@@ -622,8 +622,8 @@ spec:
                   maxItems: 16
                   x-kubernetes-list-type: atomic
                   description: >-
-                    Running members restart for a changed pod template only while one of these windows is open. Default:
-                    at any time. Repairs never wait.
+                    Rolling updates run only while one of these windows is open. Default: at any time. Repairs are never
+                    delayed.
                 continuousBackup:
                   type: object
                   required:
@@ -642,7 +642,7 @@ spec:
                               maxLength: 255
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                                  message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
+                                  message: expected a bucket name, such as my-backups, without s3:// or a path
                             prefix:
                               type: string
                               maxLength: 256
@@ -656,10 +656,10 @@ spec:
                             endpoint:
                               type: string
                               maxLength: 256
-                              description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                              description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                                  message: expected the address of a service, such as https://s3.example.com:9000
+                                  message: expected an http or https URL, such as https://s3.example.com:9000
                             region:
                               type: string
                               maxLength: 64
@@ -677,7 +677,7 @@ spec:
                                   description: >-
                                     Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
                                     AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default: the
-                                    AWS identity of the pod, which is renewed automatically: the role of its
+                                    pod's AWS identity, which is refreshed automatically: the IAM role of its
                                     ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
                             serviceAccountName:
                               type: string
@@ -685,8 +685,8 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if
-                                there is no credentialsSecretRef. Default: `default`.
+                                ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                credentialsSecretRef is not set. Default: `default`.
                             caSecretRef:
                               type: object
                               required:
@@ -698,8 +698,8 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: >-
-                                    Secret in the same namespace whose key `ca.crt` holds the certificate authorities of
-                                    the endpoint. Default: the public ones.
+                                    Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                    public CAs.
                         volume:
                           type: object
                           required:
@@ -722,25 +722,25 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
-                                backups, one in each line: the first seals, all open. Default: backups are not
+                                Secret in the same namespace with the backup encryption keys in `seal.key`, one per
+                                line. The first key encrypts, and any of them can decrypt. Default: backups are not
                                 encrypted.
-                      description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                      description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
-                          message: destination needs exactly one of s3 and volume
+                          message: destination must have exactly one of s3 and volume
                     wholePeriodSeconds:
                       type: integer
                       minimum: 300
                       maximum: 2592000
-                      description: Time between two full backups. Default 6 hours.
+                      description: Interval between full backups. Default 6 hours.
                     retentionSeconds:
                       type: integer
                       minimum: 3600
-                      description: 'How far back you can restore. Default: no limit.'
+                      description: 'Length of the recovery window. Default: no limit.'
                   description: >-
-                    Continuous backup: every write reaches the destination within seconds, and you can restore any later
-                    revision or time.
+                    Continuous backup for point-in-time recovery: every write reaches the destination within seconds,
+                    and you can restore to any later revision or time.
                 bootstrap:
                   type: object
                   properties:
@@ -771,9 +771,7 @@ spec:
                                   maxLength: 255
                                   x-kubernetes-validations:
                                     - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                                      message: >-
-                                        expected the name of a bucket alone, such as my-backups, without s3:// and
-                                        folders
+                                      message: expected a bucket name, such as my-backups, without s3:// or a path
                                 prefix:
                                   type: string
                                   maxLength: 256
@@ -787,10 +785,10 @@ spec:
                                 endpoint:
                                   type: string
                                   maxLength: 256
-                                  description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                                  description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                                   x-kubernetes-validations:
                                     - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                                      message: expected the address of a service, such as https://s3.example.com:9000
+                                      message: expected an http or https URL, such as https://s3.example.com:9000
                                 region:
                                   type: string
                                   maxLength: 64
@@ -808,7 +806,7 @@ spec:
                                       description: >-
                                         Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
                                         AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default:
-                                        the AWS identity of the pod, which is renewed automatically: the role of its
+                                        the pod's AWS identity, which is refreshed automatically: the IAM role of its
                                         ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
                                 serviceAccountName:
                                   type: string
@@ -816,8 +814,8 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: >-
-                                    ServiceAccount in the same namespace whose AWS role may use the bucket. It is used
-                                    if there is no credentialsSecretRef. Default: `default`.
+                                    ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                    credentialsSecretRef is not set. Default: `default`.
                                 caSecretRef:
                                   type: object
                                   required:
@@ -829,8 +827,8 @@ spec:
                                       maxLength: 253
                                       pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                       description: >-
-                                        Secret in the same namespace whose key `ca.crt` holds the certificate
-                                        authorities of the endpoint. Default: the public ones.
+                                        Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default:
+                                        the public CAs.
                             volume:
                               type: object
                               required:
@@ -853,27 +851,25 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: >-
-                                    Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
-                                    backups, one in each line: the first seals, all open. Default: backups are not
+                                    Secret in the same namespace with the backup encryption keys in `seal.key`, one per
+                                    line. The first key encrypts, and any of them can decrypt. Default: backups are not
                                     encrypted.
-                          description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                          description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                           x-kubernetes-validations:
                             - rule: has(self.s3) != has(self.volume)
-                              message: destination needs exactly one of s3 and volume
+                              message: destination must have exactly one of s3 and volume
                         path:
                           type: string
                           maxLength: 1024
                           description: >-
-                            With `destination`: key of the object in the bucket, or path in the volume. For a continuous
-                            backup it is the folder, with a slash at its end.
+                            Object key in the bucket, or path in the volume, of `destination`. For a continuous backup,
+                            give the folder with a trailing slash.
                           x-kubernetes-validations:
                             - rule: >-
                                 self.matches(r"^([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                 -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                                 -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
-                              message: >-
-                                expected the place in the bucket or volume alone, without s3:// and the name of the
-                                bucket
+                              message: expected a path within the bucket or volume, without s3:// or the bucket name
                         sealKeySecretRef:
                           type: object
                           required:
@@ -885,21 +881,21 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `seal.key` holds the keys of a sealed backup.
-                                Default: that of the backup's destination.
+                                Secret in the same namespace with the keys of an encrypted backup in `seal.key`.
+                                Default: the Secret of the backup's destination.
                         allowUnsealed:
                           type: boolean
                           description: >-
-                            Whether files that are not sealed are read although there is a seal key: for a continuous
-                            backup that began without one. Default false.
+                            Whether to accept unencrypted files even though an encryption key is set. Use it for a
+                            continuous backup that started without a key. Default false.
                         toRevision:
                           type: integer
                           minimum: 1
-                          description: 'For a continuous backup: restore the state right after this revision.'
+                          description: 'Recovery target for a continuous backup: restore up to and including this revision.'
                         toTime:
                           type: string
                           format: date-time
-                          description: 'For a continuous backup: restore the last state up to this time.'
+                          description: 'Recovery target for a continuous backup: restore the latest state at or before this time.'
                         volumeClaimNames:
                           type: array
                           items:
@@ -912,28 +908,33 @@ spec:
                           maxItems: 9
                           x-kubernetes-list-type: set
                           description: >-
-                            Volumes that the members of a deleted cluster left. Name all that exist: acknowledged writes
-                            are on most of them, and the most complete one is used. The volumes are not changed.
+                            PVCs retained from the members of a deleted cluster. List all of them: every acknowledged
+                            write is on a majority, and the most up-to-date volume is used. The volumes are not
+                            modified.
                         keepRevisions:
                           type: boolean
                           description: >-
-                            Whether revisions and history stay as they are in the backup. Use it for data that `concord
-                            migrate` brought from etcd, if clients continue with the revisions that they know. Default
-                            false.
+                            Whether to keep the revisions and history of the backup unchanged. Use it for data that
+                            `concord migrate` imported from etcd, if clients resume from revisions that they already
+                            know. Default false.
                       description: >-
-                        Data that the new cluster starts with. The cluster gets its own id, all revisions are raised by
-                        10⁹, and clients that watched the old cluster must list again.
+                        The data to bootstrap the new cluster from. The cluster gets its own ID, all revisions are
+                        increased by 10⁹, and clients that watched the old cluster must list again.
                       x-kubernetes-validations:
                         - rule: >-
                             has(self.volumeClaimNames) ? !has(self.backupRef) && !has(self.destination) &&
                             !has(self.path) && !has(self.toRevision) && !has(self.toTime) : has(self.backupRef) ?
                             !has(self.destination) && !has(self.path) : has(self.destination) && has(self.path)
-                          message: restore needs either backupRef, or destination and path, or volumeClaimNames
+                          message: 'restore requires one of: backupRef, destination with path, or volumeClaimNames'
                         - rule: >-
                             !has(self.toRevision) && !has(self.toTime) || !has(self.backupRef) && has(self.toRevision)
                             != has(self.toTime) && (!has(self.path) || self.path.endsWith('/'))
-                          message: 'toRevision or toTime, not both, is for a continuous backup: a path that ends with a slash'
-                  description: 'Data that the cluster starts with. It is used once: you can remove it when the cluster is Ready.'
+                          message: >-
+                            set only one of toRevision and toTime, and only for a continuous backup (a path that ends
+                            with a slash)
+                  description: >-
+                    The initial data of the cluster. It is used only once, so you can remove it when the cluster is
+                    Ready.
                 fencedMembers:
                   type: array
                   items:
@@ -943,23 +944,23 @@ spec:
                   maxItems: 7
                   x-kubernetes-list-type: set
                   description: >-
-                    Members that stay stopped, and keep their volumes, until you remove them from this list. No more
-                    members are stopped than the majority can do without.
+                    Members to fence. They stay stopped, and keep their volumes, until you remove them from this list.
+                    The operator never fences so many members that quorum is lost.
                 deletionProtection:
                   type: boolean
                   description: >-
-                    If true, the API server rejects the deletion of this object. It does not prevent the deletion of the
-                    namespace, which deletes the volume claims too: after that, only backups outside of the Kubernetes
-                    cluster are left, and disks whose reclaim policy is Retain. Default false.
+                    If true, the API server rejects the deletion of this object. This does not prevent deleting the
+                    namespace, which also deletes the PVCs and leaves only external backups and volumes whose reclaim
+                    policy is Retain. Default false.
                 paused:
                   type: boolean
-                  description: If true, the operator observes the cluster but changes nothing. Default false.
+                  description: If true, the operator updates the status but makes no changes. Default false.
                 progressDeadlineSeconds:
                   type: integer
                   minimum: 30
                   maximum: 86400
-                  description: Time without progress after which the condition `Stalled` becomes True. Default 600.
-              description: Desired state of the cluster. An empty spec gives three members with TLS and a 1-GiB volume each.
+                  description: Time without progress after which the `Stalled` condition becomes True. Default 600.
+              description: Desired state of the cluster. An empty spec creates three members with TLS and a 1 GiB volume each.
               default: {}
             status:
               type: object
@@ -986,7 +987,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -1005,7 +1006,7 @@ spec:
                     - type
                 clusterID:
                   type: string
-                  description: Id of the cluster. It changes only when the cluster is restored or recovered in place.
+                  description: Cluster ID. It changes only when the cluster is restored or recovered in place.
                 founding:
                   type: object
                   required:
@@ -1018,15 +1019,15 @@ spec:
                       type: string
                     memberID:
                       type: string
-                      description: Raft id of the empty data directory. Another id means that the disk was lost.
+                      description: Raft ID of the empty data directory. A different ID means that the disk was lost.
                     volumeClaimUID:
                       type: string
                     size:
                       type: integer
                       minimum: 1
                   description: >-
-                    The one data directory that may found the cluster, and how many members must vote before the first
-                    write.
+                    The only data directory that is allowed to bootstrap the cluster, and the number of voters required
+                    before the first write.
                 renewal:
                   type: object
                   required:
@@ -1046,7 +1047,7 @@ spec:
                       description: Members with a lower serial belong to the previous cluster.
                     location:
                       type: string
-                      description: Source of the data, as `concord snapshot` accepts it.
+                      description: Source of the data, as passed to `concord snapshot`.
                     destination:
                       type: object
                       properties:
@@ -1060,7 +1061,7 @@ spec:
                               maxLength: 255
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                                  message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
+                                  message: expected a bucket name, such as my-backups, without s3:// or a path
                             prefix:
                               type: string
                               maxLength: 256
@@ -1074,10 +1075,10 @@ spec:
                             endpoint:
                               type: string
                               maxLength: 256
-                              description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                              description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                                  message: expected the address of a service, such as https://s3.example.com:9000
+                                  message: expected an http or https URL, such as https://s3.example.com:9000
                             region:
                               type: string
                               maxLength: 64
@@ -1095,7 +1096,7 @@ spec:
                                   description: >-
                                     Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
                                     AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default: the
-                                    AWS identity of the pod, which is renewed automatically: the role of its
+                                    pod's AWS identity, which is refreshed automatically: the IAM role of its
                                     ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
                             serviceAccountName:
                               type: string
@@ -1103,8 +1104,8 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if
-                                there is no credentialsSecretRef. Default: `default`.
+                                ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                credentialsSecretRef is not set. Default: `default`.
                             caSecretRef:
                               type: object
                               required:
@@ -1116,8 +1117,8 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: >-
-                                    Secret in the same namespace whose key `ca.crt` holds the certificate authorities of
-                                    the endpoint. Default: the public ones.
+                                    Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                    public CAs.
                         volume:
                           type: object
                           required:
@@ -1140,18 +1141,20 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
-                                backups, one in each line: the first seals, all open. Default: backups are not
+                                Secret in the same namespace with the backup encryption keys in `seal.key`, one per
+                                line. The first key encrypts, and any of them can decrypt. Default: backups are not
                                 encrypted.
-                      description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                      description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
-                          message: destination needs exactly one of s3 and volume
+                          message: destination must have exactly one of s3 and volume
                     allowUnsealed:
                       type: boolean
                     shippedBy:
                       type: string
-                      description: UID of the ConcordCluster that made the continuous backup, as others may share its folder.
+                      description: >-
+                        UID of the ConcordCluster that wrote the continuous backup, since other clusters may share its
+                        folder.
                     toRevision:
                       type: integer
                     toTime:
@@ -1159,7 +1162,7 @@ spec:
                     survivor:
                       type: string
                       description: Former member whose data is used.
-                  description: Last time that the cluster was restored or recovered in place.
+                  description: The most recent in-place restore or quorum recovery.
                 relocation:
                   type: object
                   required:
@@ -1167,19 +1170,19 @@ spec:
                   properties:
                     member:
                       type: string
-                      description: 'Member that is removed when another one votes in its place. Absent: no better node was found.'
+                      description: Member that is removed once its replacement is a voter. Absent if no better node was found.
                     startTime:
                       type: string
                       format: date-time
-                  description: A member is being moved to another node, or that was tried within the last hour.
+                  description: The move of a member to another node that is in progress, or was attempted within the last hour.
                 bootstrapTime:
                   type: string
                   format: date-time
-                  description: When all founding members could vote.
+                  description: Time at which all initial members had become voters.
                 nextMemberSerial:
                   type: integer
                   minimum: 1
-                  description: Number in the name of the next member. Numbers are never reused.
+                  description: Serial number for the name of the next member. Numbers are never reused.
                 replicas:
                   type: integer
                   description: Number of voting members.
@@ -1189,13 +1192,13 @@ spec:
                   type: integer
                 selector:
                   type: string
-                  description: Label selector of the pods, for the scale sub-resource.
+                  description: Label selector of the pods, for the scale subresource.
                 image:
                   type: string
                   description: Image that the members should run.
                 leader:
                   type: string
-                  description: Name of the leading member.
+                  description: Name of the current leader.
                 access:
                   type: object
                   required:
@@ -1207,10 +1210,10 @@ spec:
                         - 'Off'
                         - Observe
                         - 'On'
-                      description: Mode that is in force.
+                      description: The mode currently in effect.
                 machineVersion:
                   type: integer
-                  description: What the data may contain. Users need version 2.
+                  description: Version of the stored data format. Users require version 2.
                 quorum:
                   type: object
                   required:
@@ -1227,10 +1230,14 @@ spec:
                       type: integer
                     faultTolerance:
                       type: integer
-                      description: How many more nodes may fail. Members on the same node fail together.
+                      description: >-
+                        Number of additional node failures that the cluster tolerates. Members on the same node fail
+                        together.
                     zoneFaultTolerance:
                       type: integer
-                      description: How many more zones may fail. Absent unless the zone of every ready voter is known.
+                      description: >-
+                        Number of additional zone failures that the cluster tolerates. Absent unless the zone of every
+                        ready voter is known.
                 members:
                   type: array
                   items:
@@ -1245,7 +1252,7 @@ spec:
                         type: string
                       id:
                         type: string
-                        description: Raft id. It is set when the member joins, and then kept.
+                        description: Raft ID. It is set when the member joins and never changes.
                       role:
                         type: string
                         enum:
@@ -1253,7 +1260,7 @@ spec:
                           - Follower
                           - Learner
                           - None
-                        description: Role in Raft; None until the member has joined.
+                        description: Raft role. None until the member has joined.
                       state:
                         type: string
                         enum:
@@ -1264,12 +1271,12 @@ spec:
                           - Replacing
                           - Removing
                           - Stopped
-                        description: State of the member in one word.
+                        description: Summary of the member's state.
                       volumeClaimName:
                         type: string
                       volumeClaimUID:
                         type: string
-                        description: UID of the volume claim that the member joined with.
+                        description: UID of the PVC that the member joined with.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - name
@@ -1280,21 +1287,21 @@ spec:
                   properties:
                     path:
                       type: string
-                      description: Path at the destination of `spec.continuousBackup`, as `restore.path` accepts it.
+                      description: Path within the destination of `spec.continuousBackup`, for use in `restore.path`.
                     firstTime:
                       type: string
                       format: date-time
-                      description: You can restore every state since this time.
+                      description: The first point of recoverability.
                     firstRevision:
                       type: integer
-                      description: First revision that you can restore.
+                      description: The earliest revision that can be restored.
                     lastTime:
                       type: string
                       format: date-time
-                      description: 'Only while the backup is interrupted: you can restore every state up to this time.'
+                      description: The last point of recoverability. Set only while the backup is interrupted.
                     lastRevision:
                       type: integer
-                  description: What you can restore from the continuous backup.
+                  description: The recovery window of the continuous backup.
                 progressDeadlineTime:
                   type: string
                   format: date-time
@@ -1303,27 +1310,27 @@ spec:
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter, consist of lower-case letters, digits and "-", and be at most 40
+                the name must begin with a letter, consist of lowercase letters, digits and "-", and be at most 40
                 characters long
             - rule: >-
                 !(has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.restore)) || (has(self.spec.bootstrap) &&
                 has(self.spec.bootstrap.restore)) || (has(self.status.bootstrapTime) || has(self.status.renewal))
               message: >-
-                the cluster does not have the data of bootstrap.restore yet, and would start empty: remove bootstrap
-                when the cluster is Ready. To start without data, delete the cluster and create it again
+                bootstrap.restore has not completed, so the cluster would start empty: remove bootstrap after the
+                cluster is Ready. To start without data, delete the cluster and create it again
               fieldPath: .spec.bootstrap
             - rule: >-
                 (has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.restore)) || !(has(self.spec.bootstrap) &&
                 has(self.spec.bootstrap.restore)) || !(has(self.status.clusterID) || (has(self.status.bootstrapTime) ||
                 has(self.status.renewal)))
-              message: 'the cluster has its data: to go back to a backup, create a ConcordOperation with restore'
+              message: 'the cluster is already bootstrapped: to restore a backup, create a ConcordOperation with restore'
               fieldPath: .spec.bootstrap
             - rule: >-
                 !(has(oldSelf.spec.bootstrap) && has(oldSelf.spec.bootstrap.restore)) || !(has(self.spec.bootstrap) &&
                 has(self.spec.bootstrap.restore)) || self.spec.bootstrap.restore == oldSelf.spec.bootstrap.restore ||
                 !((has(self.status.quorum) && self.status.quorum.voters > 0) || (has(self.status.bootstrapTime) ||
                 has(self.status.renewal)))
-              message: 'the cluster has its data: to go back to a backup, create a ConcordOperation with restore'
+              message: 'the cluster is already bootstrapped: to restore a backup, create a ConcordOperation with restore'
               fieldPath: .spec.bootstrap
             - rule: >-
                 !has(self.status.clusterID) || (has(self.spec.storage) && has(self.spec.storage.size) ?
@@ -1332,7 +1339,7 @@ spec:
                 has(oldSelf.spec.storage.size) ? (isQuantity(string(oldSelf.spec.storage.size)) ?
                 quantity(string(oldSelf.spec.storage.size)) : quantity('1Gi')) : quantity('1Gi'))) >= 0
               message: >-
-                storage.size cannot shrink once volumes hold data (default 1Gi): make a backup, and create a smaller
+                storage.size cannot shrink once volumes hold data (default 1Gi): take a backup, and create a smaller
                 cluster with bootstrap.restore
               fieldPath: .spec.storage
             - rule: >-
@@ -1340,7 +1347,7 @@ spec:
                 self.spec.storage.storageClassName : '(default)') == (has(oldSelf.spec.storage) &&
                 has(oldSelf.spec.storage.storageClassName) ? oldSelf.spec.storage.storageClassName : '(default)')
               message: >-
-                storage.storageClassName cannot change once volumes hold data: make a backup, and create another cluster
+                storage.storageClassName cannot change once volumes hold data: take a backup, and create a new cluster
                 with bootstrap.restore
               fieldPath: .spec.storage
       subresources:
@@ -1441,8 +1448,8 @@ spec:
                 verify:
                   type: boolean
                   description: >-
-                    Whether a finished backup is read back and restored in memory as a test. It needs more memory and a
-                    second transfer. Default false.
+                    Whether to verify the finished backup by reading it back and restoring it in memory. This needs more
+                    memory and a second transfer. Default false.
                 clusterRef:
                   type: object
                   required:
@@ -1467,7 +1474,7 @@ spec:
                           maxLength: 255
                           x-kubernetes-validations:
                             - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                              message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
+                              message: expected a bucket name, such as my-backups, without s3:// or a path
                         prefix:
                           type: string
                           maxLength: 256
@@ -1481,10 +1488,10 @@ spec:
                         endpoint:
                           type: string
                           maxLength: 256
-                          description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                          description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                           x-kubernetes-validations:
                             - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                              message: expected the address of a service, such as https://s3.example.com:9000
+                              message: expected an http or https URL, such as https://s3.example.com:9000
                         region:
                           type: string
                           maxLength: 64
@@ -1501,8 +1508,8 @@ spec:
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
                                 Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,
-                                and AWS_SESSION_TOKEN for temporary credentials. Default: the AWS identity of the pod,
-                                which is renewed automatically: the role of its ServiceAccount (IRSA, EKS Pod Identity)
+                                and AWS_SESSION_TOKEN for temporary credentials. Default: the pod's AWS identity, which
+                                is refreshed automatically: the IAM role of its ServiceAccount (IRSA, EKS Pod Identity)
                                 or of the instance.
                         serviceAccountName:
                           type: string
@@ -1510,8 +1517,8 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: >-
-                            ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if there
-                            is no credentialsSecretRef. Default: `default`.
+                            ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                            credentialsSecretRef is not set. Default: `default`.
                         caSecretRef:
                           type: object
                           required:
@@ -1523,8 +1530,8 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `ca.crt` holds the certificate authorities of the
-                                endpoint. Default: the public ones.
+                                Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                public CAs.
                     volume:
                       type: object
                       required:
@@ -1547,17 +1554,17 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: >-
-                            Secret in the same namespace whose key `seal.key` holds the keys that encrypt the backups,
-                            one in each line: the first seals, all open. Default: backups are not encrypted.
-                  description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                            Secret in the same namespace with the backup encryption keys in `seal.key`, one per line.
+                            The first key encrypts, and any of them can decrypt. Default: backups are not encrypted.
+                  description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.volume)
-                      message: destination needs exactly one of s3 and volume
+                      message: destination must have exactly one of s3 and volume
                 timeoutSeconds:
                   type: integer
                   minimum: 30
                   maximum: 86400
-                  description: Time limit for all attempts together. Default 3600.
+                  description: Total time limit, including retries. Default 3600.
                 backoffLimit:
                   type: integer
                   minimum: 0
@@ -1569,11 +1576,11 @@ spec:
                     - Retain
                     - Delete
                   description: >-
-                    What happens to the data when this object is deleted. Default Retain. The retention of a schedule
-                    always deletes the data too.
+                    Whether the backup data is kept or deleted when this object is deleted. Default Retain. A schedule's
+                    retention policy always deletes the data.
               x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: 'a backup cannot be changed: create another one'
+                  message: 'a backup is immutable: create a new one'
             status:
               type: object
               properties:
@@ -1599,7 +1606,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -1619,17 +1626,17 @@ spec:
                 startTime:
                   type: string
                   format: date-time
-                  description: Start of the first attempt.
+                  description: Time at which the first attempt started.
                 completionTime:
                   type: string
                   format: date-time
-                  description: When the backup was complete at its destination.
+                  description: Time at which the backup completed.
                 location:
                   type: string
-                  description: Address of the backup, as `concord snapshot` accepts it.
+                  description: Location of the backup, for use with `concord snapshot`.
                 path:
                   type: string
-                  description: Path of the backup at its destination, as `restore.path` accepts it.
+                  description: Path of the backup within its destination, for use in `restore.path`.
                 sizeBytes:
                   type: integer
                   description: Size of the stored, compressed backup.
@@ -1645,8 +1652,8 @@ spec:
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 52 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
-                most 52 characters long
+                the name must begin with a letter or digit, consist of lowercase letters, digits and "-", and be at most
+                52 characters long
       subresources:
         status: {}
       additionalPrinterColumns:
@@ -1705,7 +1712,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: Scheduled backups of a Concord cluster, and which of them are kept.
+          description: Scheduled backups of a Concord cluster, with a retention policy.
           required:
             - spec
           properties:
@@ -1725,8 +1732,8 @@ spec:
                 verify:
                   type: boolean
                   description: >-
-                    Whether a finished backup is read back and restored in memory as a test. It needs more memory and a
-                    second transfer. Default false.
+                    Whether to verify the finished backup by reading it back and restoring it in memory. This needs more
+                    memory and a second transfer. Default false.
                 clusterRef:
                   type: object
                   required:
@@ -1751,7 +1758,7 @@ spec:
                           maxLength: 255
                           x-kubernetes-validations:
                             - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                              message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
+                              message: expected a bucket name, such as my-backups, without s3:// or a path
                         prefix:
                           type: string
                           maxLength: 256
@@ -1765,10 +1772,10 @@ spec:
                         endpoint:
                           type: string
                           maxLength: 256
-                          description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                          description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                           x-kubernetes-validations:
                             - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                              message: expected the address of a service, such as https://s3.example.com:9000
+                              message: expected an http or https URL, such as https://s3.example.com:9000
                         region:
                           type: string
                           maxLength: 64
@@ -1785,8 +1792,8 @@ spec:
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
                                 Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,
-                                and AWS_SESSION_TOKEN for temporary credentials. Default: the AWS identity of the pod,
-                                which is renewed automatically: the role of its ServiceAccount (IRSA, EKS Pod Identity)
+                                and AWS_SESSION_TOKEN for temporary credentials. Default: the pod's AWS identity, which
+                                is refreshed automatically: the IAM role of its ServiceAccount (IRSA, EKS Pod Identity)
                                 or of the instance.
                         serviceAccountName:
                           type: string
@@ -1794,8 +1801,8 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: >-
-                            ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if there
-                            is no credentialsSecretRef. Default: `default`.
+                            ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                            credentialsSecretRef is not set. Default: `default`.
                         caSecretRef:
                           type: object
                           required:
@@ -1807,8 +1814,8 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `ca.crt` holds the certificate authorities of the
-                                endpoint. Default: the public ones.
+                                Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                public CAs.
                     volume:
                       type: object
                       required:
@@ -1831,17 +1838,17 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: >-
-                            Secret in the same namespace whose key `seal.key` holds the keys that encrypt the backups,
-                            one in each line: the first seals, all open. Default: backups are not encrypted.
-                  description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                            Secret in the same namespace with the backup encryption keys in `seal.key`, one per line.
+                            The first key encrypts, and any of them can decrypt. Default: backups are not encrypted.
+                  description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.volume)
-                      message: destination needs exactly one of s3 and volume
+                      message: destination must have exactly one of s3 and volume
                 timeoutSeconds:
                   type: integer
                   minimum: 30
                   maximum: 86400
-                  description: Time limit for all attempts together. Default 3600.
+                  description: Total time limit, including retries. Default 3600.
                 backoffLimit:
                   type: integer
                   minimum: 0
@@ -1851,23 +1858,23 @@ spec:
                   type: string
                   maxLength: 128
                   description: >-
-                    When backups start, in the five fields of cron: `0 * * * *` is every hour. After missed runs, one
-                    backup is made.
+                    Backup schedule in five-field cron format: `0 * * * *` runs every hour. If runs were missed, a
+                    single backup is taken to catch up.
                   x-kubernetes-validations:
                     - rule: self.matches(r"^\s*([^\s]+\s+){4}[^\s]+\s*$|^@(yearly|annually|monthly|weekly|daily|midnight|hourly)$")
                       message: >-
-                        expected the five fields of cron, such as '0 2 * * *', or a name like @daily; a time zone goes
-                        into timeZone
+                        expected a five-field cron expression, such as '0 2 * * *', or a macro such as @daily; set the
+                        time zone in timeZone
                 timeZone:
                   type: string
                   maxLength: 64
                   description: IANA name of the time zone, such as Europe/Berlin. Default UTC.
                 suspend:
                   type: boolean
-                  description: If true, no further backups are started. Retention still applies. Default false.
+                  description: If true, no new backups are started. The retention policy still applies. Default false.
                 immediate:
                   type: boolean
-                  description: If true, the first backup starts at once, not at the first scheduled time. Default false.
+                  description: If true, the first backup starts immediately instead of at the first scheduled time. Default false.
                 retention:
                   type: object
                   properties:
@@ -1884,21 +1891,23 @@ spec:
                       type: integer
                       minimum: 0
                       maximum: 1000
-                      description: Number of days of which the last backup is kept too. Counted in UTC.
+                      description: Number of daily backups to keep in addition (the last of each day). Counted in UTC.
                     keepWeekly:
                       type: integer
                       minimum: 0
                       maximum: 1000
-                      description: Number of weeks of which the last backup is kept too. Weeks begin on Monday. Counted in UTC.
+                      description: >-
+                        Number of weekly backups to keep in addition (the last of each week, starting on Monday).
+                        Counted in UTC.
                     keepMonthly:
                       type: integer
                       minimum: 0
                       maximum: 1000
-                      description: Number of months of which the last backup is kept too. Counted in UTC.
+                      description: Number of monthly backups to keep in addition (the last of each month). Counted in UTC.
                   description: >-
-                    Which successful backups are kept. All others are deleted with their data, except the newest one.
-                    Backups are counted separately for each cluster id, so a new cluster does not displace the backups
-                    of an earlier one with the same name.
+                    Retention policy for successful backups. Backups outside it are deleted with their data, except the
+                    newest one. Backups are counted per cluster ID, so a new cluster does not displace the backups of an
+                    earlier one with the same name.
             status:
               type: object
               properties:
@@ -1924,7 +1933,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -1948,10 +1957,10 @@ spec:
                 lastSuccessfulTime:
                   type: string
                   format: date-time
-                  description: When the last successful backup was complete.
+                  description: Time at which the last successful backup completed.
                 lastSuccessfulBackup:
                   type: string
-                  description: Name of the last successful backup, as `restore.backupRef` accepts it.
+                  description: Name of the last successful backup, for use in `restore.backupRef`.
                 nextScheduleTime:
                   type: string
                   format: date-time
@@ -1963,14 +1972,16 @@ spec:
                   type: array
                   items:
                     type: string
-                  description: Names of the existing backups that this schedule created. Its retention deletes no others.
+                  description: >-
+                    Names of the existing backups that this schedule created. The retention policy applies only to
+                    these.
               default:
                 observedGeneration: -1
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 42 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
-                most 42 characters long
+                the name must begin with a letter or digit, consist of lowercase letters, digits and "-", and be at most
+                42 characters long
       subresources:
         status: {}
       additionalPrinterColumns:
@@ -2057,7 +2068,7 @@ spec:
                 ttlSecondsAfterFinished:
                   type: integer
                   minimum: 0
-                  description: 'Time after the end of the operation at which this object is deleted. Default: it is kept.'
+                  description: 'Time after the operation finishes at which this object is deleted. Default: it is kept.'
                 transferLeader:
                   type: object
                   properties:
@@ -2066,7 +2077,7 @@ spec:
                       minLength: 1
                       maxLength: 63
                       description: 'Member that becomes the leader. Default: any other member.'
-                  description: Moves the leadership to another member.
+                  description: Transfers leadership to another member.
                 replaceMember:
                   type: object
                   required:
@@ -2077,7 +2088,9 @@ spec:
                       minLength: 1
                       maxLength: 63
                       description: Member to replace.
-                  description: Replaces a member with a new one on a new volume. The new member gets its data from the others.
+                  description: >-
+                    Replaces a member with a new one on a new volume. The new member replicates its data from the
+                    others.
                 rollingRestart:
                   type: object
                   properties:
@@ -2101,27 +2114,25 @@ spec:
                       minimum: 0
                       maximum: 31536000
                       description: >-
-                        How long clients have to read the new `ca.crt` before members present certificates of the new
-                        authority, and then again before the old authority is no longer trusted. Default 3600. The
+                        Time that clients get to load the new `ca.crt` before members present certificates from the new
+                        CA. The same time passes again before the old CA is no longer trusted. Default 3600. The
                         operator always waits for the members.
-                  description: >-
-                    Replaces the keys of both certificate authorities that the operator created, without interrupting
-                    clients.
+                  description: Rotates the keys of both operator-managed CAs without interrupting clients.
                 compact:
                   type: object
                   properties:
                     revision:
                       type: integer
                       minimum: 1
-                      description: 'Default: the newest revision when the operation starts.'
+                      description: 'Default: the latest revision when the operation starts.'
                   description: Deletes the history before a revision.
                 disarmAlarms:
                   type: object
                   properties: {}
                   description: >-
-                    Clears the alarm NOSPACE, because of which a full cluster rejects writes. Members clear it
-                    themselves when they have room again. Use this for members that cannot: they are gone, or run an
-                    older version.
+                    Clears the NOSPACE alarm, which makes a full cluster reject writes. Members clear it automatically
+                    once they have free space. Use this for members that cannot, because they are gone or run an older
+                    version.
                 checkConsistency:
                   type: object
                   properties: {}
@@ -2130,8 +2141,8 @@ spec:
                   type: object
                   properties: {}
                   description: >-
-                    Raises the machine version to the newest that the members run. Afterwards they cannot go back to an
-                    older release.
+                    Finalizes an upgrade by raising the machine version to the latest that the members support. After
+                    this, they cannot be downgraded to an older release.
                 recoverQuorum:
                   type: object
                   required:
@@ -2140,18 +2151,18 @@ spec:
                     confirmClusterID:
                       type: string
                       maxLength: 64
-                      description: Present `status.clusterID` of the cluster. It confirms that the present data may be given up.
+                      description: The cluster's current `status.clusterID`. It confirms that the current data can be discarded.
                       x-kubernetes-validations:
                         - rule: self.matches(r"^[0-9a-f]{16}$")
-                          message: expected status.clusterID of the cluster, 16 hex digits
+                          message: expected the cluster's status.clusterID (16 hex digits)
                     survivor:
                       type: string
                       minLength: 1
                       maxLength: 63
-                      description: 'Member whose data is used. Default: of the members that answer, the one with the newest log.'
+                      description: 'Member whose data is used. Default: the reachable member with the most up-to-date log.'
                   description: >-
-                    Recovers a cluster that permanently lost most of its members, with the data of one that is left.
-                    First make sure that the lost members are off and stay off.
+                    Recovers a cluster that has permanently lost quorum, using the data of a surviving member. First
+                    make sure that the lost members are shut down and cannot come back.
                 restore:
                   type: object
                   required:
@@ -2160,10 +2171,10 @@ spec:
                     confirmClusterID:
                       type: string
                       maxLength: 64
-                      description: Present `status.clusterID` of the cluster. It confirms that the present data may be given up.
+                      description: The cluster's current `status.clusterID`. It confirms that the current data can be discarded.
                       x-kubernetes-validations:
                         - rule: self.matches(r"^[0-9a-f]{16}$")
-                          message: expected status.clusterID of the cluster, 16 hex digits
+                          message: expected the cluster's status.clusterID (16 hex digits)
                     backupRef:
                       type: object
                       required:
@@ -2188,7 +2199,7 @@ spec:
                               maxLength: 255
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                                  message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
+                                  message: expected a bucket name, such as my-backups, without s3:// or a path
                             prefix:
                               type: string
                               maxLength: 256
@@ -2202,10 +2213,10 @@ spec:
                             endpoint:
                               type: string
                               maxLength: 256
-                              description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                              description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                                  message: expected the address of a service, such as https://s3.example.com:9000
+                                  message: expected an http or https URL, such as https://s3.example.com:9000
                             region:
                               type: string
                               maxLength: 64
@@ -2223,7 +2234,7 @@ spec:
                                   description: >-
                                     Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
                                     AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default: the
-                                    AWS identity of the pod, which is renewed automatically: the role of its
+                                    pod's AWS identity, which is refreshed automatically: the IAM role of its
                                     ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
                             serviceAccountName:
                               type: string
@@ -2231,8 +2242,8 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if
-                                there is no credentialsSecretRef. Default: `default`.
+                                ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                credentialsSecretRef is not set. Default: `default`.
                             caSecretRef:
                               type: object
                               required:
@@ -2244,8 +2255,8 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: >-
-                                    Secret in the same namespace whose key `ca.crt` holds the certificate authorities of
-                                    the endpoint. Default: the public ones.
+                                    Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                    public CAs.
                         volume:
                           type: object
                           required:
@@ -2268,25 +2279,25 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
-                                backups, one in each line: the first seals, all open. Default: backups are not
+                                Secret in the same namespace with the backup encryption keys in `seal.key`, one per
+                                line. The first key encrypts, and any of them can decrypt. Default: backups are not
                                 encrypted.
-                      description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                      description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
-                          message: destination needs exactly one of s3 and volume
+                          message: destination must have exactly one of s3 and volume
                     path:
                       type: string
                       maxLength: 1024
                       description: >-
-                        With `destination`: key of the object in the bucket, or path in the volume. For a continuous
-                        backup it is the folder, with a slash at its end.
+                        Object key in the bucket, or path in the volume, of `destination`. For a continuous backup, give
+                        the folder with a trailing slash.
                       x-kubernetes-validations:
                         - rule: >-
                             self.matches(r"^([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                             -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                             -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
-                          message: expected the place in the bucket or volume alone, without s3:// and the name of the bucket
+                          message: expected a path within the bucket or volume, without s3:// or the bucket name
                     sealKeySecretRef:
                       type: object
                       required:
@@ -2298,44 +2309,46 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: >-
-                            Secret in the same namespace whose key `seal.key` holds the keys of a sealed backup.
-                            Default: that of the backup's destination.
+                            Secret in the same namespace with the keys of an encrypted backup in `seal.key`. Default:
+                            the Secret of the backup's destination.
                     allowUnsealed:
                       type: boolean
                       description: >-
-                        Whether files that are not sealed are read although there is a seal key: for a continuous backup
-                        that began without one. Default false.
+                        Whether to accept unencrypted files even though an encryption key is set. Use it for a
+                        continuous backup that started without a key. Default false.
                     toRevision:
                       type: integer
                       minimum: 1
-                      description: 'For a continuous backup: restore the state right after this revision.'
+                      description: 'Recovery target for a continuous backup: restore up to and including this revision.'
                     toTime:
                       type: string
                       format: date-time
-                      description: 'For a continuous backup: restore the last state up to this time.'
+                      description: 'Recovery target for a continuous backup: restore the latest state at or before this time.'
                   description: >-
-                    Replaces the data of the cluster with a backup. If you name none, its own continuous backup is used.
-                    The volumes of the present members are kept, but no longer used.
+                    Replaces the cluster's data with a backup, by default its own continuous backup. The volumes of the
+                    current members are kept but no longer used.
                   x-kubernetes-validations:
                     - rule: has(self.destination) == has(self.path) && !(has(self.backupRef) && has(self.path))
                       message: >-
-                        restore takes backupRef, or destination and path, or nothing: the cluster's own continuous
-                        backup
+                        restore accepts either backupRef or destination with path; omit both to use the cluster's own
+                        continuous backup
                     - rule: >-
                         !has(self.toRevision) && !has(self.toTime) || !has(self.backupRef) && has(self.toRevision) !=
                         has(self.toTime) && (!has(self.path) || self.path.endsWith('/'))
-                      message: 'toRevision or toTime, not both, is for a continuous backup: a path that ends with a slash'
+                      message: >-
+                        set only one of toRevision and toTime, and only for a continuous backup (a path that ends with a
+                        slash)
               x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: 'an operation cannot be changed: create another one'
+                  message: 'an operation is immutable: create a new one'
                 - rule: >-
                     [has(self.transferLeader), has(self.replaceMember), has(self.rollingRestart), has(self.rotateCA),
                     has(self.compact), has(self.disarmAlarms), has(self.checkConsistency),
                     has(self.raiseMachineVersion), has(self.recoverQuorum), has(self.restore)].filter(given,
                     given).size() == 1
                   message: >-
-                    an operation needs exactly one of transferLeader, replaceMember, rollingRestart, rotateCA, compact,
-                    disarmAlarms, checkConsistency, raiseMachineVersion, recoverQuorum, restore
+                    an operation must have exactly one of transferLeader, replaceMember, rollingRestart, rotateCA,
+                    compact, disarmAlarms, checkConsistency, raiseMachineVersion, recoverQuorum, restore
             status:
               type: object
               properties:
@@ -2361,7 +2374,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -2381,26 +2394,26 @@ spec:
                 startTime:
                   type: string
                   format: date-time
-                  description: When the operation started.
+                  description: Time at which the operation started.
                 completionTime:
                   type: string
                   format: date-time
-                  description: When the operation ended, successfully or not.
+                  description: Time at which the operation succeeded or failed.
                 task:
                   type: string
-                  description: Field of `spec` that names the task.
+                  description: Name of the `spec` field that defines the task.
                 leader:
                   type: string
                   description: Leader when the operation started.
                 memberID:
                   type: string
-                  description: Raft id of the member that is replaced.
+                  description: Raft ID of the member being replaced.
                 podUIDs:
                   type: array
                   items:
                     type: string
                   x-kubernetes-list-type: atomic
-                  description: Pods that have to restart.
+                  description: UIDs of the pods to restart.
                 revision:
                   type: integer
                   description: Revision to compact at, or to compare.
@@ -2409,14 +2422,14 @@ spec:
                   items:
                     type: string
                   x-kubernetes-list-type: atomic
-                  description: Fingerprints of the keys that are replaced.
+                  description: Fingerprints of the CA keys being rotated.
               default:
                 observedGeneration: -1
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
-                most 63 characters long
+                the name must begin with a letter or digit, consist of lowercase letters, digits and "-", and be at most
+                63 characters long
       subresources:
         status: {}
       additionalPrinterColumns:
@@ -2499,15 +2512,15 @@ spec:
                       type: string
                       maxLength: 63
                       pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
-                      description: Its namespace, if that is another one. This needs `tenant`.
+                      description: Namespace of the cluster, if it is a different one. Requires `tenant`.
                 tenant:
                   type: string
                   minLength: 1
                   maxLength: 253
                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                   description: >-
-                    ConcordTenant of the cluster that lists this namespace. The user is then called
-                    `<tenant>/<namespace>/<name>`, and its permissions must lie inside the tenant's prefix.
+                    A ConcordTenant of the cluster that lists this namespace. The user is then named
+                    `<tenant>/<namespace>/<name>`, and its permissions must be within the tenant's prefix.
                 permissions:
                   type: array
                   items:
@@ -2519,12 +2532,12 @@ spec:
                         type: string
                         minLength: 0
                         maxLength: 1024
-                        description: All keys that begin with this. An empty prefix means all keys.
+                        description: All keys that start with this prefix. An empty prefix matches all keys.
                       key:
                         type: string
                         minLength: 1
                         maxLength: 1024
-                        description: This one key.
+                        description: A single key.
                       range:
                         type: object
                         required:
@@ -2540,11 +2553,11 @@ spec:
                             type: string
                             minLength: 1
                             maxLength: 1024
-                            description: First key behind the range.
-                        description: All keys from `start` up to, but without, `end`.
+                            description: End of the range, exclusive.
+                        description: All keys from `start` (inclusive) to `end` (exclusive).
                         x-kubernetes-validations:
                           - rule: self.start < self.end
-                            message: start must come before end
+                            message: start must sort before end
                       access:
                         type: array
                         items:
@@ -2553,17 +2566,17 @@ spec:
                             - Read
                             - Write
                             - Delete
-                          description: A write with a lease or a time to live needs Delete too.
+                          description: A write with a lease or a TTL also requires Delete.
                         minItems: 1
                         maxItems: 3
                         x-kubernetes-list-type: set
-                        description: What the user may do with these keys.
+                        description: The operations allowed on these keys.
                     x-kubernetes-validations:
                       - rule: '[has(self.prefix), has(self.key), has(self.range)].filter(given, given).size() == 1'
-                        message: a permission needs exactly one of prefix, key, range
+                        message: a permission must have exactly one of prefix, key and range
                   maxItems: 100
                   x-kubernetes-list-type: atomic
-                  description: The keys that the user may use. Permissions add up.
+                  description: The keys that the user can access. Permissions are additive.
                 serviceAccounts:
                   type: array
                   items:
@@ -2575,39 +2588,39 @@ spec:
                   maxItems: 32
                   x-kubernetes-list-type: set
                   description: >-
-                    Their tokens for the audience `https://<cluster>.<its namespace>.svc:2379` prove this user. A
-                    ServiceAccount can belong to one user of a cluster.
+                    ServiceAccounts whose tokens for the audience `https://<cluster>.<its namespace>.svc:2379`
+                    authenticate as this user. A ServiceAccount can belong to only one user per cluster.
                 token:
                   type: object
                   properties:
                     enabled:
                       type: boolean
                       description: >-
-                        False: the Secret has no token, and the one that it had is revoked at once. For users with
+                        If false, the Secret has no token, and any existing token is revoked immediately. Use it with
                         `serviceAccounts`. Default true.
                     rotationPeriodSeconds:
                       type: integer
                       minimum: 60
                       maximum: 3153600000
-                      description: Age at which the token is replaced. Default 90 days.
+                      description: Age at which the token is rotated. Default 90 days.
                     overlapSeconds:
                       type: integer
                       minimum: 0
                       maximum: 3153600000
                       description: >-
-                        How long the previous token stays valid. Applications must read the Secret again within this
-                        time. Default: one day, or the period if that is shorter.
+                        How long the previous token stays valid. Applications must reload the Secret within this time.
+                        Default: one day, or the rotation period if that is shorter.
                   description: The token in the Secret `<name>-concord`, and its rotation.
                   x-kubernetes-validations:
                     - rule: self.?overlapSeconds.orValue(0) <= self.?rotationPeriodSeconds.orValue(7776000)
-                      message: overlapSeconds must be at most rotationPeriodSeconds (90 days if not given)
+                      message: overlapSeconds must be at most rotationPeriodSeconds (default 90 days)
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
-                  message: 'clusterRef cannot be changed: create another user'
+                  message: 'clusterRef is immutable: create a new user'
                 - rule: has(self.tenant) == has(oldSelf.tenant) && (!has(self.tenant) || self.tenant == oldSelf.tenant)
-                  message: 'tenant cannot be changed: create another user'
+                  message: 'tenant is immutable: create a new user'
                 - rule: self.?token.?enabled.orValue(true) || has(self.serviceAccounts)
-                  message: a user without a token needs serviceAccounts
+                  message: serviceAccounts is required when token.enabled is false
             status:
               type: object
               properties:
@@ -2633,7 +2646,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -2660,21 +2673,21 @@ spec:
                       minLength: 1
                       maxLength: 253
                       pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
-                      description: Secret with the address and the credentials.
+                      description: Secret with the connection details and credentials.
                 tokenID:
                   type: string
-                  description: Id of the token in the Secret. The id is no secret.
+                  description: ID of the token in the Secret. The ID is not confidential.
                 nextRotationTime:
                   type: string
                   format: date-time
-                  description: When that token will be replaced.
+                  description: Time of the next token rotation.
               default:
                 observedGeneration: -1
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
-                most 63 characters long
+                the name must begin with a letter or digit, consist of lowercase letters, digits and "-", and be at most
+                63 characters long
       subresources:
         status: {}
       additionalPrinterColumns:
@@ -2731,7 +2744,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: 'A team''s share of a Concord cluster: a prefix, its limits, and the namespaces that may use it.'
+          description: 'A tenant of a Concord cluster: a key prefix, its limits, and the namespaces that can use it.'
           required:
             - spec
           properties:
@@ -2762,9 +2775,7 @@ spec:
                   type: string
                   minLength: 1
                   maxLength: 256
-                  description: >-
-                    All keys of the tenant begin with this, such as `shop/`. It must not overlap with that of another
-                    tenant.
+                  description: Prefix of all keys of the tenant, such as `shop/`. It must not overlap with another tenant's prefix.
                 limits:
                   type: object
                   properties:
@@ -2772,20 +2783,22 @@ spec:
                       type: integer
                       minimum: 1
                       maximum: 1000000000
-                      description: Number of keys.
+                      description: Maximum number of keys.
                     bytes:
                       x-kubernetes-int-or-string: true
                       maxLength: 16
-                      description: Size of all keys and their present values, such as 100Mi.
+                      description: Maximum total size of all keys and their current values, such as 100Mi.
                       x-kubernetes-validations:
                         - rule: string(self).matches('^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi))$')
-                          message: expected a whole number of bytes, or of Ki, Mi, Gi, k, M or G, such as 100Mi
+                          message: >-
+                            expected an integer number of bytes with an optional suffix (Ki, Mi, Gi, k, M or G), such as
+                            100Mi
                     requestsPerSecond:
                       type: integer
                       minimum: 1
                       maximum: 1000000000
-                      description: Requests of all its users together, at each member.
-                  description: What is left out is not limited. A tenant that is full can still read and delete.
+                      description: Maximum request rate of all its users combined, per member.
+                  description: Quotas of the tenant. Omitted fields are unlimited. A full tenant can still read and delete.
                 namespaces:
                   type: array
                   items:
@@ -2796,13 +2809,13 @@ spec:
                   maxItems: 1000
                   x-kubernetes-list-type: set
                   description: >-
-                    Other namespaces that may have ConcordUsers of this tenant. Taking one off the list removes its
-                    users from the cluster.
+                    Other namespaces that can have ConcordUsers of this tenant. Removing a namespace from the list
+                    deletes its users from the cluster.
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
-                  message: 'clusterRef cannot be changed: create another tenant'
+                  message: 'clusterRef is immutable: create a new tenant'
                 - rule: self.prefix == oldSelf.prefix
-                  message: 'prefix cannot be changed: create another tenant'
+                  message: 'prefix is immutable: create a new tenant'
             status:
               type: object
               properties:
@@ -2828,7 +2841,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -2855,14 +2868,14 @@ spec:
                       type: integer
                     bytes:
                       type: integer
-                  description: What counts towards the limits. It is read every 30 seconds.
+                  description: Current usage of the limits, refreshed every 30 seconds.
               default:
                 observedGeneration: -1
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
-                most 63 characters long
+                the name must begin with a letter or digit, consist of lowercase letters, digits and "-", and be at most
+                63 characters long
       subresources:
         status: {}
       additionalPrinterColumns:
@@ -2974,8 +2987,8 @@ spec:
         has(variables.after[field].properties) && variables.before[field].properties.all(inner, inner in
         variables.after[field].properties)))
       message: >-
-        this older definition lacks fields, which Kubernetes now removes from your resources. Without sealKeySecretRef,
-        new backups are not encrypted. Apply your manifests again after the next upgrade
+        this older CRD has fewer fields, and Kubernetes will prune the missing ones from your resources. Without
+        sealKeySecretRef, new backups are not encrypted. Apply your manifests again after the next upgrade
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

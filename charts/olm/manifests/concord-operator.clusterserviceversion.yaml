@@ -131,13 +131,12 @@ spec:
   displayName: Concord
   version: 0.2.0
   description: >
-    Concord is a strongly consistent key-value and coordination store that etcd's clients can talk to. This operator
-    founds
+    Concord is a strongly consistent, etcd-compatible key-value and coordination store. This operator bootstraps
 
-    Concord clusters, gives them certificates, scales them both ways, replaces members that lost their data, rolls out
-    changes one
+    Concord clusters, manages their certificates, scales them up and down, replaces members that lost their data,
+    performs
 
-    member at a time, and makes backups and new clusters from them.
+    rolling updates, takes backups, and restores new clusters from them.
 
 
     A cluster of three members:
@@ -180,7 +179,7 @@ spec:
         kind: ConcordBackupSchedule
         version: v1alpha1
         displayName: Concord Backup Schedule
-        description: Scheduled backups of a Concord cluster, and which of them are kept.
+        description: Scheduled backups of a Concord cluster, with a retention policy.
       - name: concordoperations.concord.io
         kind: ConcordOperation
         version: v1alpha1
@@ -195,7 +194,7 @@ spec:
         kind: ConcordTenant
         version: v1alpha1
         displayName: Concord Tenant
-        description: 'A team''s share of a Concord cluster: a prefix, its limits, and the namespaces that may use it.'
+        description: 'A tenant of a Concord cluster: a key prefix, its limits, and the namespaces that can use it.'
   installModes:
     - type: OwnNamespace
       supported: true

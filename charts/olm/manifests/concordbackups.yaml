@@ -39,8 +39,8 @@ spec:
                 verify:
                   type: boolean
                   description: >-
-                    Whether a finished backup is read back and restored in memory as a test. It needs more memory and a
-                    second transfer. Default false.
+                    Whether to verify the finished backup by reading it back and restoring it in memory. This needs more
+                    memory and a second transfer. Default false.
                 clusterRef:
                   type: object
                   required:
@@ -65,7 +65,7 @@ spec:
                           maxLength: 255
                           x-kubernetes-validations:
                             - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                              message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
+                              message: expected a bucket name, such as my-backups, without s3:// or a path
                         prefix:
                           type: string
                           maxLength: 256
@@ -79,10 +79,10 @@ spec:
                         endpoint:
                           type: string
                           maxLength: 256
-                          description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                          description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                           x-kubernetes-validations:
                             - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                              message: expected the address of a service, such as https://s3.example.com:9000
+                              message: expected an http or https URL, such as https://s3.example.com:9000
                         region:
                           type: string
                           maxLength: 64
@@ -99,8 +99,8 @@ spec:
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
                                 Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,
-                                and AWS_SESSION_TOKEN for temporary credentials. Default: the AWS identity of the pod,
-                                which is renewed automatically: the role of its ServiceAccount (IRSA, EKS Pod Identity)
+                                and AWS_SESSION_TOKEN for temporary credentials. Default: the pod's AWS identity, which
+                                is refreshed automatically: the IAM role of its ServiceAccount (IRSA, EKS Pod Identity)
                                 or of the instance.
                         serviceAccountName:
                           type: string
@@ -108,8 +108,8 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: >-
-                            ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if there
-                            is no credentialsSecretRef. Default: `default`.
+                            ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                            credentialsSecretRef is not set. Default: `default`.
                         caSecretRef:
                           type: object
                           required:
@@ -121,8 +121,8 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `ca.crt` holds the certificate authorities of the
-                                endpoint. Default: the public ones.
+                                Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                public CAs.
                     volume:
                       type: object
                       required:
@@ -145,17 +145,17 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: >-
-                            Secret in the same namespace whose key `seal.key` holds the keys that encrypt the backups,
-                            one in each line: the first seals, all open. Default: backups are not encrypted.
-                  description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                            Secret in the same namespace with the backup encryption keys in `seal.key`, one per line.
+                            The first key encrypts, and any of them can decrypt. Default: backups are not encrypted.
+                  description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.volume)
-                      message: destination needs exactly one of s3 and volume
+                      message: destination must have exactly one of s3 and volume
                 timeoutSeconds:
                   type: integer
                   minimum: 30
                   maximum: 86400
-                  description: Time limit for all attempts together. Default 3600.
+                  description: Total time limit, including retries. Default 3600.
                 backoffLimit:
                   type: integer
                   minimum: 0
@@ -167,11 +167,11 @@ spec:
                     - Retain
                     - Delete
                   description: >-
-                    What happens to the data when this object is deleted. Default Retain. The retention of a schedule
-                    always deletes the data too.
+                    Whether the backup data is kept or deleted when this object is deleted. Default Retain. A schedule's
+                    retention policy always deletes the data.
               x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: 'a backup cannot be changed: create another one'
+                  message: 'a backup is immutable: create a new one'
             status:
               type: object
               properties:
@@ -197,7 +197,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -217,17 +217,17 @@ spec:
                 startTime:
                   type: string
                   format: date-time
-                  description: Start of the first attempt.
+                  description: Time at which the first attempt started.
                 completionTime:
                   type: string
                   format: date-time
-                  description: When the backup was complete at its destination.
+                  description: Time at which the backup completed.
                 location:
                   type: string
-                  description: Address of the backup, as `concord snapshot` accepts it.
+                  description: Location of the backup, for use with `concord snapshot`.
                 path:
                   type: string
-                  description: Path of the backup at its destination, as `restore.path` accepts it.
+                  description: Path of the backup within its destination, for use in `restore.path`.
                 sizeBytes:
                   type: integer
                   description: Size of the stored, compressed backup.
@@ -243,8 +243,8 @@ spec:
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 52 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
-                most 52 characters long
+                the name must begin with a letter or digit, consist of lowercase letters, digits and "-", and be at most
+                52 characters long
       subresources:
         status: {}
       additionalPrinterColumns:

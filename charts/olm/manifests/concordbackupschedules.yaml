@@ -20,7 +20,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: Scheduled backups of a Concord cluster, and which of them are kept.
+          description: Scheduled backups of a Concord cluster, with a retention policy.
           required:
             - spec
           properties:
@@ -40,8 +40,8 @@ spec:
                 verify:
                   type: boolean
                   description: >-
-                    Whether a finished backup is read back and restored in memory as a test. It needs more memory and a
-                    second transfer. Default false.
+                    Whether to verify the finished backup by reading it back and restoring it in memory. This needs more
+                    memory and a second transfer. Default false.
                 clusterRef:
                   type: object
                   required:
@@ -66,7 +66,7 @@ spec:
                           maxLength: 255
                           x-kubernetes-validations:
                             - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                              message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
+                              message: expected a bucket name, such as my-backups, without s3:// or a path
                         prefix:
                           type: string
                           maxLength: 256
@@ -80,10 +80,10 @@ spec:
                         endpoint:
                           type: string
                           maxLength: 256
-                          description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                          description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                           x-kubernetes-validations:
                             - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                              message: expected the address of a service, such as https://s3.example.com:9000
+                              message: expected an http or https URL, such as https://s3.example.com:9000
                         region:
                           type: string
                           maxLength: 64
@@ -100,8 +100,8 @@ spec:
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
                                 Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,
-                                and AWS_SESSION_TOKEN for temporary credentials. Default: the AWS identity of the pod,
-                                which is renewed automatically: the role of its ServiceAccount (IRSA, EKS Pod Identity)
+                                and AWS_SESSION_TOKEN for temporary credentials. Default: the pod's AWS identity, which
+                                is refreshed automatically: the IAM role of its ServiceAccount (IRSA, EKS Pod Identity)
                                 or of the instance.
                         serviceAccountName:
                           type: string
@@ -109,8 +109,8 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: >-
-                            ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if there
-                            is no credentialsSecretRef. Default: `default`.
+                            ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                            credentialsSecretRef is not set. Default: `default`.
                         caSecretRef:
                           type: object
                           required:
@@ -122,8 +122,8 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `ca.crt` holds the certificate authorities of the
-                                endpoint. Default: the public ones.
+                                Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                public CAs.
                     volume:
                       type: object
                       required:
@@ -146,17 +146,17 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: >-
-                            Secret in the same namespace whose key `seal.key` holds the keys that encrypt the backups,
-                            one in each line: the first seals, all open. Default: backups are not encrypted.
-                  description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                            Secret in the same namespace with the backup encryption keys in `seal.key`, one per line.
+                            The first key encrypts, and any of them can decrypt. Default: backups are not encrypted.
+                  description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.volume)
-                      message: destination needs exactly one of s3 and volume
+                      message: destination must have exactly one of s3 and volume
                 timeoutSeconds:
                   type: integer
                   minimum: 30
                   maximum: 86400
-                  description: Time limit for all attempts together. Default 3600.
+                  description: Total time limit, including retries. Default 3600.
                 backoffLimit:
                   type: integer
                   minimum: 0
@@ -166,23 +166,23 @@ spec:
                   type: string
                   maxLength: 128
                   description: >-
-                    When backups start, in the five fields of cron: `0 * * * *` is every hour. After missed runs, one
-                    backup is made.
+                    Backup schedule in five-field cron format: `0 * * * *` runs every hour. If runs were missed, a
+                    single backup is taken to catch up.
                   x-kubernetes-validations:
                     - rule: self.matches(r"^\s*([^\s]+\s+){4}[^\s]+\s*$|^@(yearly|annually|monthly|weekly|daily|midnight|hourly)$")
                       message: >-
-                        expected the five fields of cron, such as '0 2 * * *', or a name like @daily; a time zone goes
-                        into timeZone
+                        expected a five-field cron expression, such as '0 2 * * *', or a macro such as @daily; set the
+                        time zone in timeZone
                 timeZone:
                   type: string
                   maxLength: 64
                   description: IANA name of the time zone, such as Europe/Berlin. Default UTC.
                 suspend:
                   type: boolean
-                  description: If true, no further backups are started. Retention still applies. Default false.
+                  description: If true, no new backups are started. The retention policy still applies. Default false.
                 immediate:
                   type: boolean
-                  description: If true, the first backup starts at once, not at the first scheduled time. Default false.
+                  description: If true, the first backup starts immediately instead of at the first scheduled time. Default false.
                 retention:
                   type: object
                   properties:
@@ -199,21 +199,23 @@ spec:
                       type: integer
                       minimum: 0
                       maximum: 1000
-                      description: Number of days of which the last backup is kept too. Counted in UTC.
+                      description: Number of daily backups to keep in addition (the last of each day). Counted in UTC.
                     keepWeekly:
                       type: integer
                       minimum: 0
                       maximum: 1000
-                      description: Number of weeks of which the last backup is kept too. Weeks begin on Monday. Counted in UTC.
+                      description: >-
+                        Number of weekly backups to keep in addition (the last of each week, starting on Monday).
+                        Counted in UTC.
                     keepMonthly:
                       type: integer
                       minimum: 0
                       maximum: 1000
-                      description: Number of months of which the last backup is kept too. Counted in UTC.
+                      description: Number of monthly backups to keep in addition (the last of each month). Counted in UTC.
                   description: >-
-                    Which successful backups are kept. All others are deleted with their data, except the newest one.
-                    Backups are counted separately for each cluster id, so a new cluster does not displace the backups
-                    of an earlier one with the same name.
+                    Retention policy for successful backups. Backups outside it are deleted with their data, except the
+                    newest one. Backups are counted per cluster ID, so a new cluster does not displace the backups of an
+                    earlier one with the same name.
             status:
               type: object
               properties:
@@ -239,7 +241,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -263,10 +265,10 @@ spec:
                 lastSuccessfulTime:
                   type: string
                   format: date-time
-                  description: When the last successful backup was complete.
+                  description: Time at which the last successful backup completed.
                 lastSuccessfulBackup:
                   type: string
-                  description: Name of the last successful backup, as `restore.backupRef` accepts it.
+                  description: Name of the last successful backup, for use in `restore.backupRef`.
                 nextScheduleTime:
                   type: string
                   format: date-time
@@ -278,14 +280,16 @@ spec:
                   type: array
                   items:
                     type: string
-                  description: Names of the existing backups that this schedule created. Its retention deletes no others.
+                  description: >-
+                    Names of the existing backups that this schedule created. The retention policy applies only to
+                    these.
               default:
                 observedGeneration: -1
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 42 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
-                most 42 characters long
+                the name must begin with a letter or digit, consist of lowercase letters, digits and "-", and be at most
+                42 characters long
       subresources:
         status: {}
       additionalPrinterColumns:

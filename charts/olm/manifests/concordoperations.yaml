@@ -49,7 +49,7 @@ spec:
                 ttlSecondsAfterFinished:
                   type: integer
                   minimum: 0
-                  description: 'Time after the end of the operation at which this object is deleted. Default: it is kept.'
+                  description: 'Time after the operation finishes at which this object is deleted. Default: it is kept.'
                 transferLeader:
                   type: object
                   properties:
@@ -58,7 +58,7 @@ spec:
                       minLength: 1
                       maxLength: 63
                       description: 'Member that becomes the leader. Default: any other member.'
-                  description: Moves the leadership to another member.
+                  description: Transfers leadership to another member.
                 replaceMember:
                   type: object
                   required:
@@ -69,7 +69,9 @@ spec:
                       minLength: 1
                       maxLength: 63
                       description: Member to replace.
-                  description: Replaces a member with a new one on a new volume. The new member gets its data from the others.
+                  description: >-
+                    Replaces a member with a new one on a new volume. The new member replicates its data from the
+                    others.
                 rollingRestart:
                   type: object
                   properties:
@@ -93,27 +95,25 @@ spec:
                       minimum: 0
                       maximum: 31536000
                       description: >-
-                        How long clients have to read the new `ca.crt` before members present certificates of the new
-                        authority, and then again before the old authority is no longer trusted. Default 3600. The
+                        Time that clients get to load the new `ca.crt` before members present certificates from the new
+                        CA. The same time passes again before the old CA is no longer trusted. Default 3600. The
                         operator always waits for the members.
-                  description: >-
-                    Replaces the keys of both certificate authorities that the operator created, without interrupting
-                    clients.
+                  description: Rotates the keys of both operator-managed CAs without interrupting clients.
                 compact:
                   type: object
                   properties:
                     revision:
                       type: integer
                       minimum: 1
-                      description: 'Default: the newest revision when the operation starts.'
+                      description: 'Default: the latest revision when the operation starts.'
                   description: Deletes the history before a revision.
                 disarmAlarms:
                   type: object
                   properties: {}
                   description: >-
-                    Clears the alarm NOSPACE, because of which a full cluster rejects writes. Members clear it
-                    themselves when they have room again. Use this for members that cannot: they are gone, or run an
-                    older version.
+                    Clears the NOSPACE alarm, which makes a full cluster reject writes. Members clear it automatically
+                    once they have free space. Use this for members that cannot, because they are gone or run an older
+                    version.
                 checkConsistency:
                   type: object
                   properties: {}
@@ -122,8 +122,8 @@ spec:
                   type: object
                   properties: {}
                   description: >-
-                    Raises the machine version to the newest that the members run. Afterwards they cannot go back to an
-                    older release.
+                    Finalizes an upgrade by raising the machine version to the latest that the members support. After
+                    this, they cannot be downgraded to an older release.
                 recoverQuorum:
                   type: object
                   required:
@@ -132,18 +132,18 @@ spec:
                     confirmClusterID:
                       type: string
                       maxLength: 64
-                      description: Present `status.clusterID` of the cluster. It confirms that the present data may be given up.
+                      description: The cluster's current `status.clusterID`. It confirms that the current data can be discarded.
                       x-kubernetes-validations:
                         - rule: self.matches(r"^[0-9a-f]{16}$")
-                          message: expected status.clusterID of the cluster, 16 hex digits
+                          message: expected the cluster's status.clusterID (16 hex digits)
                     survivor:
                       type: string
                       minLength: 1
                       maxLength: 63
-                      description: 'Member whose data is used. Default: of the members that answer, the one with the newest log.'
+                      description: 'Member whose data is used. Default: the reachable member with the most up-to-date log.'
                   description: >-
-                    Recovers a cluster that permanently lost most of its members, with the data of one that is left.
-                    First make sure that the lost members are off and stay off.
+                    Recovers a cluster that has permanently lost quorum, using the data of a surviving member. First
+                    make sure that the lost members are shut down and cannot come back.
                 restore:
                   type: object
                   required:
@@ -152,10 +152,10 @@ spec:
                     confirmClusterID:
                       type: string
                       maxLength: 64
-                      description: Present `status.clusterID` of the cluster. It confirms that the present data may be given up.
+                      description: The cluster's current `status.clusterID`. It confirms that the current data can be discarded.
                       x-kubernetes-validations:
                         - rule: self.matches(r"^[0-9a-f]{16}$")
-                          message: expected status.clusterID of the cluster, 16 hex digits
+                          message: expected the cluster's status.clusterID (16 hex digits)
                     backupRef:
                       type: object
                       required:
@@ -180,7 +180,7 @@ spec:
                               maxLength: 255
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^[A-Za-z0-9][A-Za-z0-9._-]{1,253}[A-Za-z0-9]$")
-                                  message: expected the name of a bucket alone, such as my-backups, without s3:// and folders
+                                  message: expected a bucket name, such as my-backups, without s3:// or a path
                             prefix:
                               type: string
                               maxLength: 256
@@ -194,10 +194,10 @@ spec:
                             endpoint:
                               type: string
                               maxLength: 256
-                              description: 'URL of a service with the S3 protocol. Default: Amazon S3 in the region.'
+                              description: 'URL of an S3-compatible service. Default: the Amazon S3 endpoint of the region.'
                               x-kubernetes-validations:
                                 - rule: self.matches(r"^https?://[^/\s?#@]+(/[^\s?#]*)?$")
-                                  message: expected the address of a service, such as https://s3.example.com:9000
+                                  message: expected an http or https URL, such as https://s3.example.com:9000
                             region:
                               type: string
                               maxLength: 64
@@ -215,7 +215,7 @@ spec:
                                   description: >-
                                     Secret in the same namespace with the keys AWS_ACCESS_KEY_ID and
                                     AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN for temporary credentials. Default: the
-                                    AWS identity of the pod, which is renewed automatically: the role of its
+                                    pod's AWS identity, which is refreshed automatically: the IAM role of its
                                     ServiceAccount (IRSA, EKS Pod Identity) or of the instance.
                             serviceAccountName:
                               type: string
@@ -223,8 +223,8 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                ServiceAccount in the same namespace whose AWS role may use the bucket. It is used if
-                                there is no credentialsSecretRef. Default: `default`.
+                                ServiceAccount in the same namespace whose IAM role can access the bucket. Used if
+                                credentialsSecretRef is not set. Default: `default`.
                             caSecretRef:
                               type: object
                               required:
@@ -236,8 +236,8 @@ spec:
                                   maxLength: 253
                                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                                   description: >-
-                                    Secret in the same namespace whose key `ca.crt` holds the certificate authorities of
-                                    the endpoint. Default: the public ones.
+                                    Secret in the same namespace with the endpoint's CA bundle in `ca.crt`. Default: the
+                                    public CAs.
                         volume:
                           type: object
                           required:
@@ -260,25 +260,25 @@ spec:
                               maxLength: 253
                               pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                               description: >-
-                                Secret in the same namespace whose key `seal.key` holds the keys that encrypt the
-                                backups, one in each line: the first seals, all open. Default: backups are not
+                                Secret in the same namespace with the backup encryption keys in `seal.key`, one per
+                                line. The first key encrypts, and any of them can decrypt. Default: backups are not
                                 encrypted.
-                      description: 'Where backups are stored: exactly one of `s3` and `volume`.'
+                      description: The location where backups are stored. Set exactly one of `s3` and `volume`.
                       x-kubernetes-validations:
                         - rule: has(self.s3) != has(self.volume)
-                          message: destination needs exactly one of s3 and volume
+                          message: destination must have exactly one of s3 and volume
                     path:
                       type: string
                       maxLength: 1024
                       description: >-
-                        With `destination`: key of the object in the bucket, or path in the volume. For a continuous
-                        backup it is the folder, with a slash at its end.
+                        Object key in the bucket, or path in the volume, of `destination`. For a continuous backup, give
+                        the folder with a trailing slash.
                       x-kubernetes-validations:
                         - rule: >-
                             self.matches(r"^([.]/)?[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                             -][A-Za-z0-9!_.*'()=@:+, -]*(/[A-Za-z0-9!_.*'()=@:+, -]*[A-Za-z0-9!_*'()=@:+,
                             -][A-Za-z0-9!_.*'()=@:+, -]*)*/?$")
-                          message: expected the place in the bucket or volume alone, without s3:// and the name of the bucket
+                          message: expected a path within the bucket or volume, without s3:// or the bucket name
                     sealKeySecretRef:
                       type: object
                       required:
@@ -290,44 +290,46 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                           description: >-
-                            Secret in the same namespace whose key `seal.key` holds the keys of a sealed backup.
-                            Default: that of the backup's destination.
+                            Secret in the same namespace with the keys of an encrypted backup in `seal.key`. Default:
+                            the Secret of the backup's destination.
                     allowUnsealed:
                       type: boolean
                       description: >-
-                        Whether files that are not sealed are read although there is a seal key: for a continuous backup
-                        that began without one. Default false.
+                        Whether to accept unencrypted files even though an encryption key is set. Use it for a
+                        continuous backup that started without a key. Default false.
                     toRevision:
                       type: integer
                       minimum: 1
-                      description: 'For a continuous backup: restore the state right after this revision.'
+                      description: 'Recovery target for a continuous backup: restore up to and including this revision.'
                     toTime:
                       type: string
                       format: date-time
-                      description: 'For a continuous backup: restore the last state up to this time.'
+                      description: 'Recovery target for a continuous backup: restore the latest state at or before this time.'
                   description: >-
-                    Replaces the data of the cluster with a backup. If you name none, its own continuous backup is used.
-                    The volumes of the present members are kept, but no longer used.
+                    Replaces the cluster's data with a backup, by default its own continuous backup. The volumes of the
+                    current members are kept but no longer used.
                   x-kubernetes-validations:
                     - rule: has(self.destination) == has(self.path) && !(has(self.backupRef) && has(self.path))
                       message: >-
-                        restore takes backupRef, or destination and path, or nothing: the cluster's own continuous
-                        backup
+                        restore accepts either backupRef or destination with path; omit both to use the cluster's own
+                        continuous backup
                     - rule: >-
                         !has(self.toRevision) && !has(self.toTime) || !has(self.backupRef) && has(self.toRevision) !=
                         has(self.toTime) && (!has(self.path) || self.path.endsWith('/'))
-                      message: 'toRevision or toTime, not both, is for a continuous backup: a path that ends with a slash'
+                      message: >-
+                        set only one of toRevision and toTime, and only for a continuous backup (a path that ends with a
+                        slash)
               x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: 'an operation cannot be changed: create another one'
+                  message: 'an operation is immutable: create a new one'
                 - rule: >-
                     [has(self.transferLeader), has(self.replaceMember), has(self.rollingRestart), has(self.rotateCA),
                     has(self.compact), has(self.disarmAlarms), has(self.checkConsistency),
                     has(self.raiseMachineVersion), has(self.recoverQuorum), has(self.restore)].filter(given,
                     given).size() == 1
                   message: >-
-                    an operation needs exactly one of transferLeader, replaceMember, rollingRestart, rotateCA, compact,
-                    disarmAlarms, checkConsistency, raiseMachineVersion, recoverQuorum, restore
+                    an operation must have exactly one of transferLeader, replaceMember, rollingRestart, rotateCA,
+                    compact, disarmAlarms, checkConsistency, raiseMachineVersion, recoverQuorum, restore
             status:
               type: object
               properties:
@@ -353,7 +355,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -373,26 +375,26 @@ spec:
                 startTime:
                   type: string
                   format: date-time
-                  description: When the operation started.
+                  description: Time at which the operation started.
                 completionTime:
                   type: string
                   format: date-time
-                  description: When the operation ended, successfully or not.
+                  description: Time at which the operation succeeded or failed.
                 task:
                   type: string
-                  description: Field of `spec` that names the task.
+                  description: Name of the `spec` field that defines the task.
                 leader:
                   type: string
                   description: Leader when the operation started.
                 memberID:
                   type: string
-                  description: Raft id of the member that is replaced.
+                  description: Raft ID of the member being replaced.
                 podUIDs:
                   type: array
                   items:
                     type: string
                   x-kubernetes-list-type: atomic
-                  description: Pods that have to restart.
+                  description: UIDs of the pods to restart.
                 revision:
                   type: integer
                   description: Revision to compact at, or to compare.
@@ -401,14 +403,14 @@ spec:
                   items:
                     type: string
                   x-kubernetes-list-type: atomic
-                  description: Fingerprints of the keys that are replaced.
+                  description: Fingerprints of the CA keys being rotated.
               default:
                 observedGeneration: -1
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
-                most 63 characters long
+                the name must begin with a letter or digit, consist of lowercase letters, digits and "-", and be at most
+                63 characters long
       subresources:
         status: {}
       additionalPrinterColumns:

@@ -51,15 +51,15 @@ spec:
                       type: string
                       maxLength: 63
                       pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
-                      description: Its namespace, if that is another one. This needs `tenant`.
+                      description: Namespace of the cluster, if it is a different one. Requires `tenant`.
                 tenant:
                   type: string
                   minLength: 1
                   maxLength: 253
                   pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                   description: >-
-                    ConcordTenant of the cluster that lists this namespace. The user is then called
-                    `<tenant>/<namespace>/<name>`, and its permissions must lie inside the tenant's prefix.
+                    A ConcordTenant of the cluster that lists this namespace. The user is then named
+                    `<tenant>/<namespace>/<name>`, and its permissions must be within the tenant's prefix.
                 permissions:
                   type: array
                   items:
@@ -71,12 +71,12 @@ spec:
                         type: string
                         minLength: 0
                         maxLength: 1024
-                        description: All keys that begin with this. An empty prefix means all keys.
+                        description: All keys that start with this prefix. An empty prefix matches all keys.
                       key:
                         type: string
                         minLength: 1
                         maxLength: 1024
-                        description: This one key.
+                        description: A single key.
                       range:
                         type: object
                         required:
@@ -92,11 +92,11 @@ spec:
                             type: string
                             minLength: 1
                             maxLength: 1024
-                            description: First key behind the range.
-                        description: All keys from `start` up to, but without, `end`.
+                            description: End of the range, exclusive.
+                        description: All keys from `start` (inclusive) to `end` (exclusive).
                         x-kubernetes-validations:
                           - rule: self.start < self.end
-                            message: start must come before end
+                            message: start must sort before end
                       access:
                         type: array
                         items:
@@ -105,17 +105,17 @@ spec:
                             - Read
                             - Write
                             - Delete
-                          description: A write with a lease or a time to live needs Delete too.
+                          description: A write with a lease or a TTL also requires Delete.
                         minItems: 1
                         maxItems: 3
                         x-kubernetes-list-type: set
-                        description: What the user may do with these keys.
+                        description: The operations allowed on these keys.
                     x-kubernetes-validations:
                       - rule: '[has(self.prefix), has(self.key), has(self.range)].filter(given, given).size() == 1'
-                        message: a permission needs exactly one of prefix, key, range
+                        message: a permission must have exactly one of prefix, key and range
                   maxItems: 100
                   x-kubernetes-list-type: atomic
-                  description: The keys that the user may use. Permissions add up.
+                  description: The keys that the user can access. Permissions are additive.
                 serviceAccounts:
                   type: array
                   items:
@@ -127,39 +127,39 @@ spec:
                   maxItems: 32
                   x-kubernetes-list-type: set
                   description: >-
-                    Their tokens for the audience `https://<cluster>.<its namespace>.svc:2379` prove this user. A
-                    ServiceAccount can belong to one user of a cluster.
+                    ServiceAccounts whose tokens for the audience `https://<cluster>.<its namespace>.svc:2379`
+                    authenticate as this user. A ServiceAccount can belong to only one user per cluster.
                 token:
                   type: object
                   properties:
                     enabled:
                       type: boolean
                       description: >-
-                        False: the Secret has no token, and the one that it had is revoked at once. For users with
+                        If false, the Secret has no token, and any existing token is revoked immediately. Use it with
                         `serviceAccounts`. Default true.
                     rotationPeriodSeconds:
                       type: integer
                       minimum: 60
                       maximum: 3153600000
-                      description: Age at which the token is replaced. Default 90 days.
+                      description: Age at which the token is rotated. Default 90 days.
                     overlapSeconds:
                       type: integer
                       minimum: 0
                       maximum: 3153600000
                       description: >-
-                        How long the previous token stays valid. Applications must read the Secret again within this
-                        time. Default: one day, or the period if that is shorter.
+                        How long the previous token stays valid. Applications must reload the Secret within this time.
+                        Default: one day, or the rotation period if that is shorter.
                   description: The token in the Secret `<name>-concord`, and its rotation.
                   x-kubernetes-validations:
                     - rule: self.?overlapSeconds.orValue(0) <= self.?rotationPeriodSeconds.orValue(7776000)
-                      message: overlapSeconds must be at most rotationPeriodSeconds (90 days if not given)
+                      message: overlapSeconds must be at most rotationPeriodSeconds (default 90 days)
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
-                  message: 'clusterRef cannot be changed: create another user'
+                  message: 'clusterRef is immutable: create a new user'
                 - rule: has(self.tenant) == has(oldSelf.tenant) && (!has(self.tenant) || self.tenant == oldSelf.tenant)
-                  message: 'tenant cannot be changed: create another user'
+                  message: 'tenant is immutable: create a new user'
                 - rule: self.?token.?enabled.orValue(true) || has(self.serviceAccounts)
-                  message: a user without a token needs serviceAccounts
+                  message: serviceAccounts is required when token.enabled is false
             status:
               type: object
               properties:
@@ -185,7 +185,7 @@ spec:
                           - 'True'
                           - 'False'
                           - Unknown
-                        description: Whether the condition holds.
+                        description: Status of the condition.
                       observedGeneration:
                         type: integer
                         minimum: 0
@@ -212,21 +212,21 @@ spec:
                       minLength: 1
                       maxLength: 253
                       pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
-                      description: Secret with the address and the credentials.
+                      description: Secret with the connection details and credentials.
                 tokenID:
                   type: string
-                  description: Id of the token in the Secret. The id is no secret.
+                  description: ID of the token in the Secret. The ID is not confidential.
                 nextRotationTime:
                   type: string
                   format: date-time
-                  description: When that token will be replaced.
+                  description: Time of the next token rotation.
               default:
                 observedGeneration: -1
           x-kubernetes-validations:
             - rule: size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               message: >-
-                the name must begin with a letter or digit, consist of lower-case letters, digits and "-", and be at
-                most 63 characters long
+                the name must begin with a letter or digit, consist of lowercase letters, digits and "-", and be at most
+                63 characters long
       subresources:
         status: {}
       additionalPrinterColumns:

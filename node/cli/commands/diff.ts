@@ -39,7 +39,7 @@ async function diff(prefix: string, from: string, options: DiffFlags, io: Comman
   const { differences, toRevision, unread } = await withStore(options, (store) =>
     store.diff(selection, fromRevision, { where, toRevision: end }),
   );
-  // Scripts may parse the whole-value format of earlier releases, so they get fields only on request.
+  // Scripts may parse the output of earlier releases, so they get fields and the newer summary only on request.
   const byField = options.fields ?? (await io.wasTyped?.()) === true;
   const items = differences.map((difference): Item => {
     const [before, after] = [difference.before, difference.after].map((row) => row && rowJson(row));
@@ -48,7 +48,7 @@ async function diff(prefix: string, from: string, options: DiffFlags, io: Comman
   });
   print(io, options.output, { items, fromRevision, toRevision, ...reportSkipped(io, options, unread) }, () => {
     const { length } = items;
-    const total = `${counted(length, "key")} ${length === 1 ? "differs" : "differ"}`;
+    const total = byField ? `${counted(length, "key")} ${length === 1 ? "differs" : "differ"}` : `${length} different`;
     return `${items.map(differenceLines).join("")}${total} between revisions ${fromRevision} and ${toRevision}\n`;
   });
 }
