@@ -50,10 +50,10 @@ export interface AccessReconcilerParts extends Pick<
   readonly issuer: ServiceAccountIssuer;
 }
 
-/** Secrets, the keys of the API server, and what a cluster stores are not watched. */
+/** Polling interval. Secrets, the API server's signing keys and the cluster's own state cannot be watched. */
 const RESTING_MS = 30_000;
 const LOOK_AGAIN_MS = 2_000;
-/** More than any repair needs. */
+/** An upper bound on actions per object, above what any repair needs. */
 const ACTIONS_MAX = 16;
 
 const CONTESTED = outcome(
@@ -83,8 +83,8 @@ const SERVICE_ACCOUNT_TAKEN = outcome(
 );
 
 /**
- * One pass for all ConcordTenants and ConcordUsers of one cluster. It removes the tenants and users whose objects are gone,
- * whenever it finds them. So neither kind needs a finalizer, and what a restore brings back goes again.
+ * Reconciles all ConcordTenants and ConcordUsers of one cluster together. Every reconcile removes the tenants and users
+ * whose objects are gone, so neither kind needs a finalizer, and any that a restore brings back are removed again.
  */
 export class AccessReconciler {
   readonly #parts: AccessReconcilerParts;
@@ -93,7 +93,7 @@ export class AccessReconciler {
     this.#parts = parts;
   }
 
-  /** @param key - of the cluster */
+  /** @param key - the cluster's key */
   async reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
     const { namespace, name } = splitKey(key);
     const { caches } = this.#parts;
@@ -111,7 +111,7 @@ export class AccessReconciler {
       return results.some(({ state }) => state === "unseen") ? nextPass(results) : {};
     }
     const isUnused = objects.users.length === 0 && (objects.tenants ?? []).length === 0;
-    // An older CRD has no room for the version. Only the members know then whether there are users to remove.
+    // An older CRD has no field for the version. In that case only the members know whether there are users to remove.
     if (isUnused && (cluster.status.machineVersion ?? ACCESS_VERSION) < ACCESS_VERSION) return {};
     const open = await this.#open(cluster, signal).catch(
       (error: unknown) => outcomeOfFailure(error) ?? this.#unexpected(error, signal),
@@ -138,12 +138,12 @@ export class AccessReconciler {
     if (admin === undefined || authorities === undefined) return unavailable;
     const { state, clusterId, machineVersion, auth } = await admin.status({ signal });
     if (state !== "running" || clusterId !== status.clusterID) return unavailable;
-    // The first user would raise the machine version. That cannot be undone, so it is left to the owner of the cluster.
+    // The first user would raise the machine version. That is irreversible, so it is left to the cluster's owner.
     if (auth === undefined || machineVersion < ACCESS_VERSION) return authNotOn(name);
     return { cluster, clusterId, auth, authorities, access: admin.access, signal };
   }
 
-  /** Access is taken away first, so that nothing that fails later can delay it. */
+  /** Revokes access first, so that no later failure can delay the revocation. */
   async #settleAll(open: OpenCluster, objects: AccessObjects): Promise<(Outcome | undefined)[]> {
     const { users, tenants } = objects;
     const failed = (error: unknown): Outcome => outcomeOfFailure(error) ?? this.#unexpected(error, open.signal);
@@ -158,7 +158,8 @@ export class AccessReconciler {
       results.push(await this.#reportTenant(tenant, result, open.signal));
     }
     const ofIssuer = await copyIssuer(open, this.#parts.issuer, staying.some(hasServiceAccounts)).catch(failed);
-    // The rights of all come before the Secret of any: a namespace can make requests about its objects fail, or hang.
+    // All permissions are settled before any Secret, because a namespace can make requests for its objects fail or
+    // hang.
     const begun = new Map<UserState, SeenUser | Outcome>();
     for (const user of users)
       begun.set(
@@ -206,7 +207,8 @@ export class AccessReconciler {
   async #settleUser(open: OpenCluster, before: SeenUser): Promise<UserOutcome> {
     const { secrets, client, failpoint } = this.#parts;
     const place = [before.user.namespace, userSecretName(before.user.name), open.signal] as const;
-    // A remembered Secret may show that all is well. Actions need the present one: they revoke what it does not hold.
+    // A cached Secret is enough to see that nothing needs doing. Actions need a fresh one, because they revoke any
+    // token that it does not contain.
     const glance = planUser(withSecret(open, before, await secrets.get(...place, RESTING_MS)), Date.now());
     if (glance.type === "outcome" && glance.state !== "stalled") return glance;
     for (let count = 0; count < ACTIONS_MAX; count += 1) {
@@ -219,7 +221,7 @@ export class AccessReconciler {
     return CONTESTED;
   }
 
-  /** @param why - the cluster cannot be worked on */
+  /** @param why - the reason why the cluster cannot be reconciled */
   async #reportAll(objects: AccessObjects, why: Outcome, signal: AbortSignal): Promise<Outcome[]> {
     const results = [why];
     for (const tenant of objects.tenants ?? []) results.push(await this.#reportTenant(tenant, why, signal));
@@ -247,7 +249,7 @@ export class AccessReconciler {
     return reported;
   }
 
-  /** @returns the result, or why it was not written */
+  /** @returns the result, or the reason why the status was not written */
   async #report(
     kind: string,
     info: UserState | TenantInfo,
@@ -268,7 +270,7 @@ export class AccessReconciler {
     return result;
   }
 
-  /** What goes wrong with one object must not hold up the others. Only the end of the pass is thrown. */
+  /** A failure for one object must not block the others. Only errors that end the whole reconcile are rethrown. */
   #unexpected(error: unknown, signal: AbortSignal): Outcome {
     if (signal.aborted || error instanceof NotLeaderError) throw error;
     this.#parts.log.warn({ err: error }, "User or tenant request failed");
@@ -285,11 +287,11 @@ const objectOf = (
   metadata: { name, namespace, uid, resourceVersion },
 });
 
-/** While tenants cannot be listed, their users neither get nor lose anything. */
+/** While tenants cannot be listed, their users neither gain nor lose access. */
 const obstacleOf = (user: UserState, { tenants }: AccessObjects): Outcome | undefined =>
   tenants === undefined && user.spec.tenant !== undefined ? TENANTS_UNLISTED : exclusion(user, tenants ?? []);
 
-/** @returns what the cluster has afterwards */
+/** @returns the cluster's tenants after the removal */
 async function removeTenants(open: OpenCluster, desired: AccessObjects["tenants"]): Promise<ObservedTenants> {
   const seen = await observeTenants(open);
   const former = desired === undefined ? [] : formerTenants(desired, seen);
@@ -297,7 +299,10 @@ async function removeTenants(open: OpenCluster, desired: AccessObjects["tenants"
   return former.length === 0 ? seen : observeTenants(open);
 }
 
-/** @param before - may show that all is well. Actions need a new look: an earlier tenant of this pass may have taken the prefix. */
+/**
+ * @param before - enough to see that nothing needs doing. Actions need a fresh observation, because an earlier tenant
+ * in this reconcile may have taken the prefix.
+ */
 async function settleTenant(open: OpenCluster, tenant: TenantInfo, before: ObservedTenants): Promise<TenantOutcome> {
   const glance = planTenant(tenant, before);
   if (glance.type === "outcome") return glance;
@@ -316,7 +321,7 @@ function nextPass(results: readonly (Outcome | undefined)[]): ReconcileResult {
   return { requeueAfterMs: Math.max(1, Math.min(RESTING_MS, ...waits)) };
 }
 
-/** Undefined for an error that is not expected. */
+/** Returns undefined for an unexpected error. */
 function outcomeOfFailure(error: unknown): Outcome | undefined {
   if ([isConflict, isAlreadyExists, isNotFound, isNamespaceTerminating].some((test) => test(error))) return CONTESTED;
   if (isRejected(error))
@@ -324,7 +329,7 @@ function outcomeOfFailure(error: unknown): Outcome | undefined {
   if (!ConcordError.is(error)) return undefined;
   if (error.code === "CONCORD_CONDITION_FAILED") return CONTESTED;
   if (error.code === "CONCORD_SUBJECT_TAKEN") return SERVICE_ACCOUNT_TAKEN;
-  // Without the message, which may differ each time: every new status brings another pass.
+  // The error's message is omitted because it may differ each time, and every new status triggers another reconcile.
   return error.retryable || error.outcome === "unknown"
     ? outcome("unseen", "WaitingForCluster", `The cluster is not available (${error.code}): see its conditions`)
     : outcome("stalled", "Refused", `The cluster rejected the change: ${error.message}`);

@@ -30,9 +30,9 @@ export interface BackupReconcilerParts {
   readonly caches: Caches;
   readonly events: EventRecorder;
   readonly metrics: OperatorMetrics;
-  /** For the Jobs of clusters that are gone. */
+  /** The image for Jobs whose cluster no longer exists. */
   readonly defaultImage: string;
-  /** The platform chooses the users of pods. */
+  /** Whether the platform assigns the user IDs of pods. */
   readonly assignsUserIds: boolean;
   /** Unix milliseconds. @default Date.now */
   readonly now?: () => number;
@@ -41,8 +41,8 @@ export interface BackupReconcilerParts {
 const LOOK_AGAIN_MS = 1_000;
 
 /**
- * Makes ConcordBackups true, and lets ConcordBackupSchedules make them. Names are deterministic and every write names the
- * version that it rests on, so a look at an old cache costs a second look and no more.
+ * Reconciles ConcordBackups and ConcordBackupSchedules. Names are deterministic and every write has a version
+ * precondition, so a stale cache only costs another reconcile.
  */
 export class BackupReconciler {
   readonly #parts: BackupReconcilerParts;
@@ -101,7 +101,7 @@ export class BackupReconciler {
     const { client } = this.#parts;
     metrics.backupDue.set({ namespace, name }, dueSince(plan.status) / 1000);
     return lookAgainIfMoved(async () => {
-      // First, as the status says that the run was made. Where its name is taken, the next look finds out by whom.
+      // Create the backup before the status records the run. If the name is taken, the next reconcile finds its owner.
       if (plan.create !== undefined) await client.create(plan.create, { signal });
       await this.#writeStatus(SCHEDULE_KIND, object, plan.status, signal);
       this.#record(object, plan.events);
@@ -149,7 +149,7 @@ export class BackupReconciler {
       await createOnce(client, action.job, signal);
     } catch (error) {
       if (!isNamespaceTerminating(error)) throw error;
-      // Nothing can be made here any more: the data stays, and the namespace goes.
+      // No Job can be created in a terminating namespace, so the data is kept and the deletion proceeds.
       await setFinalizer(client, object, false, signal);
     }
   }
@@ -160,7 +160,7 @@ export class BackupReconciler {
   }
 }
 
-/** The last run, while nothing has succeeded since; 0 otherwise. */
+/** Returns the time of the last run if no backup has succeeded since, and 0 otherwise. */
 function dueSince({ lastScheduleTime = "", lastSuccessfulTime = "" }: ConcordBackupScheduleStatus): number {
   const [run, success] = [Date.parse(lastScheduleTime) || 0, Date.parse(lastSuccessfulTime) || 0];
   return success < run ? run : 0;
@@ -182,14 +182,14 @@ async function createOnce(client: RestClient, object: KubernetesObject, signal: 
   });
 }
 
-/** It stays until its data is gone. Only from now on: an object that waits for the operator is a burden without one. */
+/** The finalizer is added only now, because it would block deletion whenever the operator is not running. */
 async function removeWithData(client: RestClient, object: Backup, signal: AbortSignal): Promise<void> {
   const { name, namespace, uid } = object.metadata;
   if (object.metadata.finalizers?.includes(FINALIZER) !== true) await setFinalizer(client, object, true, signal);
   await client.delete(RESOURCES.concordBackups, namespace, name, { uid, signal });
 }
 
-/** By a patch that fails when somebody changed the list meanwhile. */
+/** The patch fails if the object was modified concurrently. */
 async function setFinalizer(client: RestClient, object: Backup, present: boolean, signal: AbortSignal): Promise<void> {
   const { name, namespace, resourceVersion, finalizers = [] } = object.metadata;
   const others = finalizers.filter((each) => each !== FINALIZER);

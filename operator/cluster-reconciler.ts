@@ -30,18 +30,16 @@ export interface ReconcilerParts extends ExecutorParts {
   readonly now?: () => number;
 }
 
-/** After a step that found the world moved, or a member that could not answer for sure. */
+/** Requeue delay after a stale observation, or after a request to a member with an unknown outcome. */
 const LOOK_AGAIN_MS = 1000;
-/** Planned waits are spread over ± this part, so that many clusters do not wake together. */
+/** Requeue delays vary by up to this fraction, so that many clusters are not reconciled at the same moment. */
 const JITTER = 0.1;
 
-/**
- * One pass for one ConcordCluster: observe, plan, write the status, execute, wait. All memory it keeps can be lost.
- */
+/** Reconciles one ConcordCluster: observe, plan, write the status, execute, requeue. Its memory is safe to lose. */
 export class ClusterReconciler {
   readonly #parts: ReconcilerParts;
   readonly #caches: Caches;
-  /** UID of each known cluster by key, to forget what belonged to one that is gone. */
+  /** The UID of each known cluster by key, used to clean up after a deleted one. */
   readonly #known = new Map<string, string>();
 
   constructor(parts: ReconcilerParts) {
@@ -78,7 +76,7 @@ export class ClusterReconciler {
     return { requeueAfterMs: next.requeueAfterMs * (1 + JITTER * (2 * Math.random() - 1)) };
   }
 
-  /** Operations may have been made before their cluster, or stay behind it. */
+  /** Operations can be created before their cluster, or outlive it. */
   async #withoutCluster(key: string, signal: AbortSignal): Promise<ReconcileResult> {
     const { namespace, name } = splitKey(key);
     const operations = operationsOf(this.#caches.in(namespace), { namespace, name });
@@ -96,7 +94,7 @@ export class ClusterReconciler {
 
   async #carryOut(context: ActionContext, cluster: Cluster, next: Plan): Promise<void> {
     if (next.actions.filter(isDecisive).length > 1) throw new TypeError("Plan has more than one decisive action");
-    // The status comes first: founding rests on what it says, and serials must not be used before they are taken.
+    // The status is written first, because bootstrap depends on it and serials must be reserved before they are used.
     await writeStatus(context, next.status);
     await writeOperations(context, next.operations);
     const ofOperations = next.operations.flatMap(({ operation, events }) =>
@@ -168,7 +166,7 @@ export class ClusterReconciler {
   }
 }
 
-/** The decision was overtaken, or its outcome is not known: a fresh look tells what to do, and is no failure. */
+/** The plan was stale or its outcome is unknown. This is not a failure, and a new observation resolves it. */
 function maySimplyLookAgain(error: unknown): boolean {
   if (error instanceof StaleObservationError || isConflict(error)) return true;
   return ConcordError.is(error) && (error.retryable || error.outcome === "unknown");

@@ -16,12 +16,12 @@ import { createLogger, type Logger } from "./runtime/logger.ts";
 import { RestClient } from "./runtime/rest-client.ts";
 import type { Tracing } from "./runtime/tracing.ts";
 
-/** sysexits.h: the configuration is not usable; the process failed. */
+/** EX_CONFIG from sysexits.h. */
 const EXIT_CONFIGURATION = 78;
 const EXIT_FAILED = 1;
 const NAMESPACE_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
 
-/** Entry of the launcher. @param argv arguments, `operator`, `report` or `console` first */
+/** Entry point for the launcher. @param argv - the arguments, starting with `operator`, `report` or `console` */
 export async function main(argv: readonly string[], env: NodeJS.ProcessEnv): Promise<number> {
   if (argv[0] === "report") return (await import("./report/main.ts")).runReport(argv.slice(1));
   if (argv[0] === "console")
@@ -30,11 +30,11 @@ export async function main(argv: readonly string[], env: NodeJS.ProcessEnv): Pro
 }
 
 /**
- * Runs the operator until SIGTERM or SIGINT, or until it loses its leadership.
+ * Runs the operator until it receives SIGTERM or SIGINT, or loses leadership.
  *
- * @param argv flags, without the program's name
- * @returns the exit status: 0 after a signal, 1 after a failure or a lost leadership, 64 for bad flags, 78 when the
- * surroundings do not say what is needed
+ * @param argv - the flags, without the program name
+ * @returns the exit code: 0 after a signal, 1 after a failure or lost leadership, 64 for invalid flags, and 78 if a
+ * required setting cannot be determined from the environment
  */
 export async function runOperator(argv: readonly string[], env: NodeJS.ProcessEnv): Promise<number> {
   const parsed = parseFlags(argv, env);
@@ -83,7 +83,7 @@ async function start(
     clusterDomain: flags.clusterDomain,
     assignsUserIds: await assignsUserIds(client, signal),
   };
-  // The name is for people; the rest makes every process another candidate, also the next container of this pod.
+  // The pod name is for readability. The UUID makes each process a distinct candidate, even after a container restart.
   const identity = `${podName}_${randomUUID()}`;
   log.info(
     { image, assignsUserIds: settings.assignsUserIds, namespaces: flags.watchNamespaces ?? "all", identity },
@@ -109,7 +109,7 @@ async function start(
   }
 }
 
-/** The libraries are loaded by those who want traces. */
+/** Loads the tracing libraries only if tracing is enabled. */
 async function openTracing(flags: OperatorFlags, podName: string, log: Logger): Promise<Tracing | undefined> {
   const { otlpEndpoint = "" } = flags;
   if (!wantsTraces(otlpEndpoint, process.env)) return undefined;

@@ -26,37 +26,37 @@ export interface OperatorOptions {
   readonly settings: OperatorSettings;
   /** Namespaces to watch; undefined for all. */
   readonly namespaces: readonly string[] | undefined;
-  /** Undefined: no election, this process leads. */
+  /** If undefined, there is no election and this process is the leader. */
   readonly leaderElection: LeaderElectionOptions | undefined;
-  /** Where `/healthz`, `/readyz` and `/metrics` are served; undefined: nowhere. */
+  /** The address for `/healthz`, `/readyz` and `/metrics`. If undefined, they are not served. */
   readonly healthAddress: string | undefined;
-  /** Unique name of this process, for events. */
+  /** Unique name of this process, used in Events. */
   readonly instance: string;
-  /** Clusters worked on at the same time. @default 4 */
+  /** Maximum concurrent reconciles per controller. @default 4 */
   readonly concurrency?: number;
   readonly client?: Pick<RestClientOptions, "queriesPerSecond" | "burst" | "timeoutMs">;
   readonly processMetrics?: boolean;
-  /** Longest wait between two tries of a failing cluster, in milliseconds. @default 300000 */
+  /** Maximum retry delay for a failing cluster, in milliseconds. @default 300000 */
   readonly retryMsMax?: number;
   readonly doors?: MemberClientsOptions;
   readonly reflector?: CachesOptions["reflector"];
   readonly failpoint?: Failpoint;
-  /** Secrets are read by name, and again after so many milliseconds. @default 300000 */
+  /** Cache lifetime of Secrets, in milliseconds. @default 300000 */
   readonly secretAgeMsMax?: number;
-  /** The keys for the tokens of ServiceAccounts are read again after so many milliseconds. @default 10000 */
+  /** Cache lifetime of the signing keys of ServiceAccount tokens, in milliseconds. @default 10000 */
   readonly issuerAgeMsMax?: number;
-  /** In which somebody else has to change the same thing three times to be reported, in milliseconds. @default 60000 */
+  /** Three reverts of an object within this many milliseconds are reported as a conflict. @default 60000 */
   readonly conflictWindowMs?: number;
 }
 
-/** Requests of the election have a budget of their own, so that a busy operator never loses its lease to itself. */
+/** Leader election has its own rate limit, so that a busy operator cannot starve its lease renewals. */
 const ELECTION_QUERIES_PER_SECOND = 5;
 const ELECTION_BURST = 10;
 const SECRET_AGE_MS_MAX = 300_000;
 const ISSUER_AGE_MS_MAX = 10_000;
 const REPORTING_CONTROLLER = "concord.io/operator";
 
-/** The operator, put together. */
+/** Wires the caches, controllers and leader election together. */
 export class Operator {
   readonly metrics: OperatorMetrics;
   readonly health: HealthServer | undefined;

@@ -4,30 +4,30 @@ import { parseAddress } from "./runtime/health.ts";
 
 /** The settings of the process, from flags and the environment. */
 export interface OperatorFlags {
-  /** Undefined: all namespaces. */
+  /** If undefined, all namespaces are watched. */
   readonly watchNamespaces: readonly string[] | undefined;
-  /** Default image of the members; undefined: that of the operator's own pod. */
+  /** Default image for members. If undefined, it is the image of the operator's own pod. */
   readonly image: string | undefined;
   readonly leaderElection: boolean;
   readonly leaderElectionName: string;
-  /** Undefined: the namespace of the own pod, or of the kubeconfig's context. */
+  /** If undefined, it is the namespace of the operator's pod or of the kubeconfig context. */
   readonly leaderElectionNamespace: string | undefined;
   readonly metricsAddress: string;
   readonly clusterDomain: string;
-  /** Whether to make the policy behind `spec.deletionProtection`, for installations that cannot bring it. */
+  /** Whether to apply the policy for `spec.deletionProtection`, for installation methods that cannot include it. */
   readonly applyDeletionProtection: boolean;
   readonly concurrency: number;
   readonly kubeQps: number;
   readonly kubeBurst: number;
   readonly logLevel: string;
-  /** Where traces go; undefined: there are none. */
+  /** If undefined, tracing is off. */
   readonly otlpEndpoint: string | undefined;
-  /** Of a million reconciles. */
+  /** Number of reconciles to trace per million. */
   readonly distributedTracingSamplingRate: number;
   readonly distributedTracingServiceName: string;
 }
 
-/** What the process shall do: run, or end at once after printing help, its version or a refusal. */
+/** Either the flags to run with, or the exit code after printing the help, the version or an error. */
 export type ParsedFlags =
   { readonly type: "run"; readonly flags: OperatorFlags } | { readonly type: "exit"; readonly code: number };
 
@@ -37,7 +37,7 @@ const USAGE = 64;
 const DNS_LABEL = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 const DNS_NAME = /^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/;
 
-/** Reads flags, and for those not given the environment variable named in the help. */
+/** Parses the flags. Omitted flags fall back to the environment variables named in the help. */
 export function parseFlags(argv: readonly string[], env: NodeJS.ProcessEnv): ParsedFlags {
   const command = operatorCommand();
   try {
@@ -50,7 +50,7 @@ export function parseFlags(argv: readonly string[], env: NodeJS.ProcessEnv): Par
   return { type: "run", flags: command.opts<OperatorFlags>() };
 }
 
-/** The flags with their defaults and help; nothing is parsed yet. */
+/** Defines the flags with their defaults and help, without parsing anything. */
 export function operatorCommand(): Command {
   return new Command("concord operator")
     .description("Runs ConcordClusters on Kubernetes.")
@@ -130,7 +130,7 @@ export function operatorCommand(): Command {
 }
 
 const ENVIRONMENT_PREFIX = "CONCORD_OPERATOR_";
-/** Variables of OpenTelemetry that say the same as a flag. */
+/** Standard OpenTelemetry variables that are equivalent to a flag. */
 const SHARED_VARIABLES: Readonly<Record<string, string>> = {
   "otlp-endpoint": "OTEL_EXPORTER_OTLP_ENDPOINT",
   "distributed-tracing-service-name": "OTEL_SERVICE_NAME",
@@ -148,14 +148,14 @@ function option(flag: string, value: string, description: string): Option {
   );
 }
 
-/** Commander reads process.env itself; here the environment is an argument. */
+/** Applies the environment manually, because Commander can only read it from `process.env`. */
 function applyEnvironment(command: Command, env: NodeJS.ProcessEnv): void {
   for (const each of command.options) {
     const names = [environmentName(each.name()), SHARED_VARIABLES[each.name()] ?? ""];
     const name = names.find((candidate) => (env[candidate] ?? "") !== "");
     if (name === undefined) continue;
     const value = env[name] ?? "";
-    // A platform may set this variable for all its programs. Whether it can be used depends on the protocol.
+    // A platform may set this variable for all programs. Whether it is usable depends on the protocol.
     const parse =
       name === "OTEL_EXPORTER_OTLP_ENDPOINT"
         ? (text: string) => otlpEndpoint(text) ?? text

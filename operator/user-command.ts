@@ -1,9 +1,9 @@
-/** What the commands share that a person runs with their own kubeconfig: `concord report` and `concord console`. */
+/** Shared code of the commands that run with the user's kubeconfig: `concord report` and `concord console`. */
 import { CommanderError } from "commander";
 import { ConcordError, exitStatus } from "../node/contract/errors.ts";
 import { Connection, type KubeconfigChoice } from "./runtime/connection.ts";
 
-/** @returns the exit status; a failure is one line for `stderr` */
+/** Runs a command, and reports a failure as one line on `stderr`. @returns the exit code */
 export async function runUserCommand(stderr: (text: string) => unknown, run: () => Promise<void>): Promise<number> {
   try {
     await run();

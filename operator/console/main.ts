@@ -10,7 +10,7 @@ import { PodRoutes, REQUEST_TIMEOUT_MS } from "./pod-routes.ts";
 /**
  * `concord console <cluster>`: serves the console over port-forwards until the user interrupts it.
  *
- * @param argv without `console`
+ * @param argv - the arguments after `console`
  * @returns the exit status
  */
 export function runConsole(argv: readonly string[], env: CommandIo["env"], io = processIo(env)): Promise<number> {

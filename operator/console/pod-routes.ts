@@ -23,7 +23,7 @@ interface Certificate {
   readonly readAtMs: number;
 }
 
-/** The ways to the members of a ConcordCluster, with the rights of a kubeconfig. Every failure is a ConcordError. */
+/** Routes to the members of a ConcordCluster, using a kubeconfig's permissions. Every failure is a ConcordError. */
 export class PodRoutes {
   readonly #connection: Connection;
   readonly #client: RestClient;
@@ -37,7 +37,7 @@ export class PodRoutes {
     this.#certificate = certificate;
   }
 
-  /** @param secret - default: the administrator's, because the user of the clients' certificate may not monitor */
+  /** @param secret - defaults to the admin Secret, because the client certificate's user cannot monitor members */
   static async open(connection: Connection, namespace: string, name: string, secret?: string): Promise<PodRoutes> {
     const client = new RestClient(connection, { timeoutMs: REQUEST_TIMEOUT_MS });
     const object = await client.get(RESOURCES.concordClusters, namespace, name).catch(explain("get concordclusters"));
@@ -54,12 +54,12 @@ export class PodRoutes {
     return new PodRoutes(connection, client, cluster, certificate);
   }
 
-  /** Name of the Secret whose certificate is shown. */
+  /** Name of the Secret with the client certificate in use. */
   get secret(): string {
     return this.#certificate.secret;
   }
 
-  /** Of the pods that there are now, ready or not. */
+  /** Returns a route to each existing pod, whether or not it is ready. */
   async list(): Promise<readonly Route[]> {
     const { name, namespace } = this.cluster;
     const labelSelector = `${LABEL.cluster}=${name},${LABEL.component}=member`;
@@ -79,7 +79,7 @@ export class PodRoutes {
     if (performance.now() - this.#certificate.readAtMs > CERTIFICATE_AGE_MS_MAX)
       this.#certificate = await readCertificate(this.#client, namespace, this.secret);
     const socket = await portForward(this.#connection, { namespace, pod, port: CLIENT_PORT }, signal).catch(
-      // Anything else is about this pod, and another one may answer.
+      // Any other error is specific to this pod, so another pod may still respond.
       (error: unknown) =>
         isForbidden(error) ? explain("get and create pods/portforward")(error) : Promise.reject(error as Error),
     );
@@ -98,7 +98,7 @@ async function readCertificate(client: RestClient, namespace: string, secret: st
   return { secret, tls: clientMaterial({ ca, cert, key }), readAtMs: performance.now() };
 }
 
-/** For `catch`: says what the API server's failure means for the user. */
+/** Returns a `catch` handler that translates an API server error for the user. */
 function explain(right: string): (cause: unknown) => never {
   return (cause) => {
     const reported = messageOf(cause);

@@ -5,7 +5,7 @@ import { apiErrorFrom } from "../runtime/api-error.ts";
 import type { Connection } from "../runtime/connection.ts";
 import { readResponse } from "../runtime/http-exchange.ts";
 
-/** Every message begins with the number of its channel. A port has two, and each begins with the number of the port. */
+/** Each message starts with its channel number. A port has two channels, and each starts with the port number. */
 const PROTOCOL = "v4.channel.k8s.io";
 const DATA = 0;
 const ERRORS = 1;
@@ -18,10 +18,11 @@ export interface PodPort {
 }
 
 /**
- * One connection to a port of a pod, ready or not, through the API server. The PortForward of @kubernetes/client-node speaks
- * the same protocol, but it has no backpressure, does not pass on the end of the connection, and hides why it was refused.
+ * Opens one connection to a pod's port through the API server, even if the pod is not ready. PortForward from
+ * `@kubernetes/client-node` speaks the same protocol, but it has no backpressure, does not propagate the end of the
+ * connection, and hides why a request was rejected.
  *
- * @throws ApiError when the API server refuses. If nothing listens in the pod, the stream fails later.
+ * @throws ApiError if the API server rejects the request. If nothing listens in the pod, the stream fails later.
  */
 export async function portForward(connection: Connection, target: PodPort, signal: AbortSignal): Promise<Duplex> {
   const { server, headers, agent } = await connection.credentials();
@@ -36,7 +37,7 @@ export async function portForward(connection: Connection, target: PodPort, signa
       readResponse(response).then(({ status, body }) => reject(apiErrorFrom(status, body)), reject);
     });
   });
-  // Before the socket opens: the first messages may arrive together with the handshake.
+  // Create the stream before the socket opens, because the first messages may arrive with the handshake.
   const stream = streamOf(socket);
   try {
     await Promise.race([once(socket, "open", { signal }), rejected]);
@@ -51,7 +52,7 @@ function streamOf(socket: WebSocket): Duplex {
   const stream = new Duplex({
     read: () => socket.resume(),
     write: (chunk: Buffer, _encoding, done) => socket.send(Buffer.concat([Buffer.of(DATA), chunk]), done),
-    // The protocol cannot close one direction alone.
+    // The protocol has no half-close.
     final(done) {
       socket.close();
       done();
@@ -61,7 +62,7 @@ function streamOf(socket: WebSocket): Duplex {
       done(error);
     },
   });
-  // Until somebody has the stream, `portForward` reports what goes wrong.
+  // `portForward` reports errors until the caller has the stream.
   stream.on("error", () => undefined);
   const begun = new Set<number | undefined>();
   socket.on("message", (message: Buffer) => {

@@ -3,7 +3,7 @@ import type { KubernetesObject } from "../runtime/kubernetes-object.ts";
 import type { Logger } from "../runtime/logger.ts";
 import type { RestClient } from "../runtime/rest-client.ts";
 
-/** Makes the policy behind `spec.deletionProtection`. Clusters are looked after without it too, so a refusal is only told. */
+/** Applies the policy for `spec.deletionProtection`. The operator works without it, so a failure is only logged. */
 export async function applyDeletionProtection(client: RestClient, log: Logger, signal: AbortSignal): Promise<void> {
   try {
     for (const object of buildDeletionProtection()) {

@@ -12,9 +12,8 @@ import {
 import { type ActionContext, expectWrite } from "./context.ts";
 
 /**
- * Applies one object. What the decision saw must still be there; what it did not see must not be somebody else's, because
- * an apply with force would take it over. An object that is refused keeps nothing else from being done: the next look
- * reports it.
+ * Applies one object. An observed object must still exist. An unobserved one must not have another owner, because a
+ * forced apply would adopt it. A rejection does not block the other actions, and the next reconcile reports it.
  */
 export async function executeApply(context: ActionContext, action: ApplyAction): Promise<void> {
   const { client, signal } = context;
@@ -43,13 +42,13 @@ export async function executeApply(context: ActionContext, action: ApplyAction):
   expectWrite(context, type.kind, response);
 }
 
-/** An apply makes what is not there, so that a kind of others cannot be found means that they are not installed. */
+/** An apply creates missing objects, so a 404 for a third-party kind means that its CRD is not installed. */
 const whoIsMissing = ({ group, kind }: ResourceType): string | undefined =>
   group === RESOURCES.certificates.group
     ? `cert-manager is not installed: the API server has no kind ${kind} in ${group}`
     : undefined;
 
-/** The field manager of the last change by somebody else; empty when nobody is named. */
+/** Returns the field manager of the latest change by another writer, or an empty string if there is none. */
 async function lastWriter({ client, signal }: ActionContext, object: KubernetesObject): Promise<string> {
   const { namespace, name } = object.metadata;
   const live = await client.get(resourceTypeOf(object), namespace, name, { signal });
@@ -60,7 +59,7 @@ async function lastWriter({ client, signal }: ActionContext, object: KubernetesO
   return last?.manager ?? "";
 }
 
-/** Ours by its owner, or, where the owner was left out to outlive the cluster, by its label. */
+/** Checks the owner reference, or the label for objects that have no owner so that they outlive the cluster. */
 function belongsTo(context: ActionContext, object: KubernetesObject): boolean {
   const owner = controllerOf(object);
   if (owner !== undefined) return owner.uid === context.cluster.uid;

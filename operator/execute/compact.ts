@@ -7,7 +7,7 @@ export async function executeCompact(context: ActionContext, { leader, revision 
   try {
     await admin.compact(revision, { signal: context.signal });
   } catch (error) {
-    // Somebody, or this operator before it could tell, has done it.
+    // The revision is already compacted, either by another client or by an earlier attempt.
     if (!ConcordError.is(error) || error.code !== "CONCORD_COMPACTED") throw error;
   }
 }

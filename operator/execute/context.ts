@@ -13,8 +13,8 @@ import { type KubernetesObject, objectKey, type ResourceType, RESOURCES } from "
 import type { RestClient } from "../runtime/rest-client.ts";
 
 /**
- * Called at the boundaries of every action, `before:` and `after:` its name. Tests end the operator there; in production
- * it does nothing.
+ * Called around every action with `before:<name>` and `after:<name>`. Tests use it to stop the operator at those
+ * points. In production it does nothing.
  */
 export type Failpoint = (name: string) => void | Promise<void>;
 
@@ -28,12 +28,12 @@ export interface ExecutorParts {
   readonly failpoint: Failpoint;
 }
 
-/** One cluster, one decision. */
+/** The context for executing one plan for one cluster. */
 export interface ActionContext extends ExecutorParts {
   readonly cluster: ClusterName;
   /** Key of the cluster in queues and expectations. */
   readonly clusterKey: string;
-  /** The cluster as the decision saw it. */
+  /** The cluster as the plan observed it. */
   readonly facts: ClusterInfo;
   readonly signal: AbortSignal;
 }
@@ -44,9 +44,9 @@ export function contextFor(parts: ExecutorParts, facts: ClusterInfo, signal: Abo
 }
 
 /**
- * Reads the ConcordCluster past the cache before a decisive step.
+ * Reads the ConcordCluster, bypassing the cache, before a decisive action.
  *
- * @throws StaleObservationError when it is gone, another one, being deleted or edited since the decision
+ * @throws StaleObservationError if it was deleted, replaced or edited since it was observed
  */
 export async function readLiveCluster(context: ActionContext): Promise<Cluster> {
   const { client, cluster, facts, signal } = context;
@@ -62,9 +62,9 @@ export async function readLiveCluster(context: ActionContext): Promise<Cluster> 
 }
 
 /**
- * Reads an object past the cache.
+ * Reads an object, bypassing the cache.
  *
- * @throws StaleObservationError when it is gone or another one has its name
+ * @throws StaleObservationError if it was deleted or replaced
  */
 export async function readLive<T extends KubernetesObject>(
   context: ActionContext,
@@ -80,9 +80,9 @@ export async function readLive<T extends KubernetesObject>(
 }
 
 /**
- * The admin door of a member, after a look whether its pod is still the one of the decision.
+ * Returns a client for a member's admin API, after checking that its pod is still the observed one.
  *
- * @throws StaleObservationError when it is not, or cannot be reached
+ * @throws StaleObservationError if the pod has changed or has no address
  */
 export async function openTarget(
   context: ActionContext,
@@ -97,7 +97,7 @@ export async function openTarget(
   return { admin, pod };
 }
 
-/** The same for a member that must be the leader. @throws StaleObservationError when it does not lead any more */
+/** Like `openTarget`, for the leader. @throws StaleObservationError if the member is no longer the leader */
 export async function openLeader(context: ActionContext, target: MemberTarget): Promise<AdminClient> {
   const { admin } = await openTarget(context, target);
   const status = await admin.status({ signal: context.signal });
@@ -107,13 +107,13 @@ export async function openLeader(context: ActionContext, target: MemberTarget): 
   return admin;
 }
 
-/** Remembers that the caches have to show a write before the next decision. */
+/** Records that the caches must reflect a write before the next plan. */
 export function expectWrite(context: ActionContext, kind: string, written: KubernetesObject): void {
   const store = context.caches.storeOf(context.cluster.namespace, kind);
   if (store !== undefined) context.expectations.expectWrite(context.clusterKey, store, { ...written, kind });
 }
 
-/** Remembers that the caches have to show a deletion before the next decision. */
+/** Records that the caches must reflect a deletion before the next plan. */
 export function expectDelete(context: ActionContext, kind: string, deleted: KubernetesObject): void {
   const store = context.caches.storeOf(context.cluster.namespace, kind);
   if (store !== undefined) context.expectations.expectDelete(context.clusterKey, store, { ...deleted, kind });

@@ -9,8 +9,9 @@ import type { ActionContext } from "./context.ts";
 const KEYS = ["ca.crt", "tls.crt", "tls.key"];
 
 /**
- * Fills a Secret of another namespace. A merge patch never makes an object, and its resource version lets it change only the
- * Secret that was seen to agree. What others do to their Secret holds up nothing here: the next look sees it.
+ * Populates a Secret in another namespace. A merge patch never creates an object, and the resourceVersion limits it to
+ * the Secret that was seen to opt in. Concurrent changes to that Secret do not fail the plan, since the next reconcile
+ * sees them.
  */
 export async function executeCopyClientSecret(context: ActionContext, action: CopyClientSecretAction): Promise<void> {
   const { client, cluster, secrets, signal } = context;

@@ -19,11 +19,11 @@ import { executeSetAuth } from "./set-auth.ts";
 import { executeTransferLeadership } from "./transfer-leadership.ts";
 
 /**
- * Carries out one action. Safe to repeat: every action either has its effect once, or finds that the world has moved.
+ * Executes one action. It is safe to repeat: each action either takes effect once, or finds that the state has changed.
  *
- * @throws StaleObservationError when a precondition does not hold any more; nothing was done
- * @throws ConcordError when a member refuses or does not answer
- * @throws ApiError when the API server refuses
+ * @throws StaleObservationError if a precondition no longer holds, in which case nothing was done
+ * @throws ConcordError if a member rejects the request or does not respond
+ * @throws ApiError if the API server rejects the request
  */
 export async function execute(context: ActionContext, action: Action): Promise<void> {
   await context.failpoint(`before:${action.type}`);

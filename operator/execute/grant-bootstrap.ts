@@ -5,9 +5,9 @@ import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import { type ActionContext, openTarget, readLive, readLiveCluster } from "./context.ts";
 
 /**
- * Founds the cluster at one member. Founding twice is the worst an operator can do, so everything the decision rests on
- * is read again: the status that names cluster id and volume (written before), the volume, the pod that mounts it, and
- * the member, which must wait and be empty.
+ * Bootstraps the cluster on one member. Bootstrapping twice is the worst possible mistake, so every precondition is
+ * read again: the status with the cluster ID and volume, the PVC, the pod that mounts it, and the member, which must be
+ * empty and waiting.
  */
 export async function executeGrantBootstrap(context: ActionContext, action: GrantBootstrapAction): Promise<void> {
   const { target } = action;

@@ -15,7 +15,7 @@ export async function executeIssueLeaves(context: ActionContext, action: IssueLe
   for (const name of new Set(givers)) {
     if (name === undefined) continue;
     const secret = await context.secrets.read(context.cluster.namespace, name, context.signal);
-    // An authority that is wanted beside ours may be missing; a certificate may not.
+    // An additional CA bundle may be missing, but a provided certificate must exist.
     if (secret !== undefined) given.set(name, secretData(secret));
     else if (action.leaves.some(({ givenBy }) => givenBy === name)) {
       throw new StaleObservationError(`Secret ${name} not found`);

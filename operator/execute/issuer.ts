@@ -12,10 +12,11 @@ import { isForbidden, isNotFound } from "../runtime/api-error.ts";
 const FORMER_URLS_MAX = 4;
 
 /**
- * Makes the cluster trust the keys that the API server has now. If they cannot be read, it keeps those that it has.
+ * Makes the cluster trust the API server's current signing keys. If they cannot be read, it keeps the old ones.
  *
- * @param isNeeded - by a ConcordUser. A copy that none needs any more stays fresh too: other users may have come to rely on it.
- * @returns why the copy is not up to date
+ * @param isNeeded - whether a ConcordUser needs the keys. An existing copy is kept up to date regardless, because other
+ * users may rely on it.
+ * @returns the reason why the copy is not up to date, if any
  */
 export async function copyIssuer(
   { access, cluster, signal }: OpenCluster,
@@ -31,7 +32,7 @@ export async function copyIssuer(
   } catch (error) {
     return unreadable(error);
   }
-  // In the form in which members store it, so that the two can be compared.
+  // Normalize the keys to the form that members store, so that they can be compared.
   const desired = { url: signing.url, audiences, keys: keysToStore(signing.keys) };
   if (stored !== undefined && !isCopy(stored, desired)) return ISSUER_TAKEN;
   const put = async (issuer: IssuerRequest): Promise<void> => {
@@ -59,8 +60,8 @@ function formerUrls(stored: IssuerRequest | undefined, url: string): string[] {
 }
 
 /**
- * Made for this cluster, or for the one in the same Kubernetes that it was restored from. The URL does not tell: most API servers
- * have the same.
+ * Returns whether the issuer was created for this cluster, or for one in the same Kubernetes cluster that it was
+ * restored from. The URL is no evidence, because most API servers have the same one.
  */
 function isCopy({ audiences, keys }: IssuerRequest, desired: IssuerRequest): boolean {
   if (isDeepStrictEqual(audiences, desired.audiences)) return true;

@@ -8,11 +8,10 @@ import type { CaMaterial } from "../tls/leaves.ts";
 import type { ActionContext } from "./context.ts";
 
 /**
- * Writes a Secret on the condition that it is as the decision saw it: absent, or at one version. The next observation
- * uses the answer.
+ * Writes a Secret if it is unchanged since it was observed. The response is cached for the next observation.
  *
- * @param resourceVersion that of the decision; undefined: it must not exist
- * @throws StaleObservationError when the condition does not hold; the next observation then sees why
+ * @param resourceVersion - the observed version, or undefined if the Secret must not exist
+ * @throws StaleObservationError if the precondition does not hold
  */
 export async function writeSecret(
   context: ActionContext,
@@ -38,16 +37,16 @@ export async function writeSecret(
   try {
     context.secrets.put(await context.client.apply<SecretObject>(object, { signal: context.signal }));
   } catch (error) {
-    // Whatever happened, what is remembered of this Secret may be wrong now.
+    // After any failure, the cached copy of this Secret may be stale.
     context.secrets.forget(context.cluster.namespace, name);
     throw error;
   }
 }
 
 /**
- * Reads an authority past the cache.
+ * Reads a CA, bypassing the cache.
  *
- * @throws StaleObservationError when it is absent or incomplete
+ * @throws StaleObservationError if it is missing or incomplete
  */
 export async function readCa(context: ActionContext, ca: CaKind): Promise<CaMaterial> {
   const name = caSecretName(context.cluster, ca);

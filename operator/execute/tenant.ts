@@ -19,7 +19,9 @@ export function executeForTenant(
   }
 }
 
-/** Its users go with it, and its keys stay. The mark goes last, so that the next pass finds what a crash has left. */
+/**
+ * Deletes a tenant and its users, but not its keys. The marker role goes last, so a retry after a crash finds the rest.
+ */
 export async function removeTenant({ access, signal }: OpenCluster, name: string): Promise<void> {
   await ifFound(access.deleteTenant(name, { signal }));
   await access.deleteRole(tenantMarkName(name), { signal });

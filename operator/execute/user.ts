@@ -17,7 +17,7 @@ import type { ExecutorParts } from "./context.ts";
 
 type UserContext = OpenCluster & Pick<ExecutorParts, "client" | "failpoint">;
 
-/** Carries out one action for a ConcordUser. A user or a Secret that has changed since it was seen is not overwritten. */
+/** Executes one action for a ConcordUser. It never overwrites a user or Secret that changed since it was observed. */
 export async function executeForUser(context: UserContext, seen: SeenUser, action: UserAction): Promise<unknown> {
   const { access, signal } = context;
   const name = userName(seen.user);
@@ -46,7 +46,7 @@ export async function executeForUser(context: UserContext, seen: SeenUser, actio
   }
 }
 
-/** Removes the users, roles and tokens of ConcordUsers that are gone. The role goes last, as it marks what is left. */
+/** Removes the users, roles and tokens of deleted ConcordUsers. The role goes last, because it marks what remains. */
 export async function removeFormerUsers(
   { access, signal }: OpenCluster,
   isPresent: (username: string) => boolean,

@@ -6,8 +6,8 @@ import { type KubernetesObject, RESOURCES } from "../runtime/kubernetes-object.t
 import { type ActionContext, expectWrite } from "./context.ts";
 
 /**
- * Writes what has become of the operations of a cluster, where that changed, and deletes those whose time is over. Each on the
- * condition that nobody has touched it since.
+ * Writes the changed statuses of a cluster's operations, and deletes expired operations. Each request has a
+ * precondition on the observed object.
  */
 export async function writeOperations(context: ActionContext, planned: readonly PlannedOperation[]): Promise<void> {
   const { client, signal } = context;

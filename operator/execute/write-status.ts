@@ -8,18 +8,17 @@ import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import { type ActionContext, expectWrite } from "./context.ts";
 
 /**
- * Writes the status when it differs from the observed one, on the condition that nobody has touched the ConcordCluster
- * since.
+ * Writes the status if it has changed, provided that the ConcordCluster has not been modified since it was observed.
  *
- * @returns whether it was written
- * @throws ApiError with status 409 when somebody did
+ * @returns whether the status was written
+ * @throws ApiError with status 409 if the object was modified
  */
 export async function writeStatus(context: ActionContext, status: ConcordClusterStatus): Promise<boolean> {
   try {
     return await write(context, status);
   } catch (error) {
     if (!isMisspelt(error)) throw error;
-    // The operator was upgraded without its CRDs. These fields are only for people.
+    // The operator was upgraded without its CRDs. These fields are informational, so they can be omitted.
     return write(context, { ...status, access: undefined, machineVersion: undefined });
   }
 }

@@ -5,17 +5,17 @@ import { splitKey } from "../runtime/kubernetes-object.ts";
 import type { Caches } from "./caches.ts";
 import { identityOf } from "./object-info.ts";
 
-/** The ConcordUsers and ConcordTenants that name one cluster, at one moment. */
+/** A snapshot of the ConcordUsers and ConcordTenants that refer to one cluster. */
 export interface AccessObjects {
-  /** Of all namespaces, admitted or not. */
+  /** Users from all namespaces, whether or not they are admitted. */
   readonly users: readonly UserState[];
-  /** Undefined: they cannot be listed. */
+  /** Undefined if tenants cannot be listed. */
   readonly tenants: readonly TenantInfo[] | undefined;
   /** Whether a user of the cluster may belong to an object that cannot be listed. */
   readonly mayBeHidden: (username: string) => boolean;
 }
 
-/** @param key - of a cluster */
+/** @param key - the cluster's key */
 export function accessObjects(caches: Caches, key: string): AccessObjects {
   const { namespace } = splitKey(key);
   const found = caches.naming(key);

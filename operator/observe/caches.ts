@@ -26,7 +26,7 @@ export type User = ClusterObject<ConcordUserSpec, ConcordUserStatus> & { readonl
 export type Tenant = ClusterObject<ConcordTenantSpec, ConcordTenantStatus> & { readonly spec: ConcordTenantSpec };
 export type Schedule = ClusterObject<ConcordBackupScheduleSpec, ConcordBackupScheduleStatus>;
 
-/** Index of all child stores: value of the label `concord.io/cluster-uid`. */
+/** Name of the index on the `concord.io/cluster-uid` label, which all child stores have. */
 export const BY_CLUSTER_UID = "clusterUid";
 
 const indexers = {
@@ -42,7 +42,7 @@ const clusterOfTenant = ({ metadata, spec }: Tenant): string =>
 const clusterOfUser = ({ metadata, spec: { clusterRef } }: User): string =>
   objectKey(clusterRef.namespace ?? metadata.namespace ?? "", clusterRef.name);
 
-/** The caches of one namespace, or of all when the operator watches all. */
+/** The caches of one namespace, or of all namespaces if the operator watches all. */
 export interface CacheSet {
   readonly clusters: Store<Cluster>;
   readonly backups: Store<Backup>;
@@ -60,15 +60,15 @@ export interface CacheSet {
 }
 
 export interface CachesOptions {
-  /** Undefined watches all namespaces. */
+  /** If undefined, all namespaces are watched. */
   readonly namespaces: readonly string[] | undefined;
-  /** Shorter waits for tests. */
+  /** Overrides that shorten the delays in tests. */
   readonly reflector?: Partial<Omit<ReflectorOptions, "type" | "namespace" | "labelSelector">>;
 }
 
 /**
- * What the operator keeps of the Kubernetes cluster. Of everything but ConcordClusters only objects with its own label
- * are watched, so that memory does not grow with the rest of the cluster. Secrets are never listed or watched.
+ * The operator's informer caches. Built-in kinds are watched only with the operator's own label, so memory does not
+ * grow with the rest of the Kubernetes cluster. Secrets are never listed or watched.
  */
 export class Caches {
   readonly #sets = new Map<string, CacheSet>();
@@ -130,7 +130,7 @@ export class Caches {
     return set;
   }
 
-  /** The cache an object of this kind is in; undefined for kinds that are not cached. */
+  /** Returns the cache for a kind, or undefined if the kind is not cached. */
   storeOf(namespace: string, kind: string): Store<KubernetesObject> | undefined {
     const set = this.in(namespace);
     const stores: Readonly<Record<string, unknown>> = {
@@ -165,7 +165,7 @@ export class Caches {
     }
   }
 
-  /** Calls `backup` and `schedule` with the key of what a change of a backup or a schedule concerns. */
+  /** Calls `backup` or `schedule` with the key of each object that a change affects. */
   onBackupChange(backup: (key: string) => void, schedule: (key: string) => void): void {
     for (const { backups, schedules } of this.#sets.values()) {
       schedules.onChange(({ object }) => schedule(keyOf(object)));
@@ -177,20 +177,20 @@ export class Caches {
     }
   }
 
-  /** Calls `enqueue` with the key of the cluster whose users or tenants a change concerns. Its namespace may not be watched. */
+  /** Calls `enqueue` with the key of the cluster whose users or tenants changed. Its namespace may be unwatched. */
   onAccessChange(enqueue: (key: string) => void): void {
     for (const { clusters, users, tenants } of this.#sets.values()) {
       clusters.onChange(({ object }) => enqueue(keyOf(object)));
       users.onChange(({ object }) => enqueue(clusterOfUser(object)));
       tenants.onChange((change) => {
-        // Each pass finds another usage of a busy tenant. If writing it brought the next pass, they would never end.
+        // A busy tenant's usage changes on every reconcile, so reacting to status updates would loop forever.
         const isStatusOnly = change.type === "modified" && specVersion(change.previous) === specVersion(change.object);
         if (!isStatusOnly) enqueue(clusterOfTenant(change.object));
       });
     }
   }
 
-  /** The users and tenants that name a cluster. */
+  /** Returns the users and tenants that refer to a cluster. */
   naming(clusterKey: string): { readonly users: readonly User[]; readonly tenants: readonly Tenant[] } {
     const sets = [...this.#sets.values()];
     return {
@@ -202,9 +202,9 @@ export class Caches {
   }
 
   /**
-   * Without the CRD of a kind, or the right to list it, an empty cache does not mean that there are none.
+   * If a kind's CRD is missing or listing it is forbidden, an empty cache does not mean that there are no objects.
    *
-   * @returns a test for the watched namespaces in which that is so now. A list that arrives later does not change it.
+   * @returns a predicate for the watched namespaces in which that is the case now. Later lists do not affect it.
    */
   unlisted(kind: "users" | "tenants"): (namespace: string) => boolean {
     const names = [...this.#sets].filter(([, set]) => set[kind].resourceVersion === "").map(([name]) => name);

@@ -3,7 +3,7 @@ import { certificateInfo, issued, keyMatchesCertificate, splitBundle } from "../
 import { subjectKeyId } from "../../node/certificates/pki.ts";
 import type { CertificateInfo } from "../plan/observed.ts";
 
-/** The certificate of an authority and the fingerprint of its key. */
+/** A CA certificate and the fingerprint of its public key. */
 export interface CaKey {
   readonly certificate: X509Certificate;
   readonly fingerprint: string;
@@ -12,10 +12,10 @@ export interface CaKey {
 const CERTIFICATE_SUFFIX = ".crt";
 
 /**
- * Facts about the PEM certificates among the values of a Secret. A value that does not parse is left out.
+ * Describes the PEM certificates among a Secret's values. Values that do not parse are omitted.
  *
- * @param data decoded values by key
- * @param authorities keys that may have signed them
+ * @param data - the decoded values, by key
+ * @param authorities - the CAs that may have signed them
  */
 export function certificateInfoOf(
   data: ReadonlyMap<string, string>,
@@ -31,7 +31,7 @@ export function certificateInfoOf(
   return info;
 }
 
-/** The key of the first certificate in a PEM text, or undefined. */
+/** Returns the first certificate in a PEM text with its key fingerprint, or undefined. */
 export function caKeyOf(pem: string | undefined): CaKey | undefined {
   const certificate = parse(pem ?? "")?.[0];
   if (certificate === undefined) return undefined;
@@ -58,7 +58,8 @@ function infoOf(
     publicKeyFingerprint: publicKeyFingerprint(certificate),
     keyMatches: privateKey !== undefined && keyMatchesCertificate(certificate.toString(), privateKey),
     fingerprints: chain.map((each) => sha256(each.raw)),
-    // Not the signature alone: a leaf with a wrong id of its issuer's key is accepted by nobody, and has to be renewed.
+    // The signature is not enough: clients reject a leaf with the wrong authority key identifier, so it must be
+    // renewed.
     issuerPublicKeyFingerprint: authorities.find((ca) => issued(ca.certificate, certificate))?.fingerprint,
     subjectKeyId: certificate.ca ? subjectKeyId(certificate) : undefined,
   };

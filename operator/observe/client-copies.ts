@@ -5,10 +5,10 @@ import { secretInfo } from "./object-info.ts";
 import type { NamedCache } from "./named-cache.ts";
 import type { SecretObject } from "./shapes.ts";
 
-/** An application may be reinstalled at any time, and its pods wait until the Secret is filled again. */
+/** This is short because an application can be reinstalled at any time, and its pods wait for the Secret's data. */
 const AGE_MS_MAX = 4_000;
 
-/** Reads the Secrets of other namespaces that are to get the client's certificate. */
+/** Reads the Secrets in other namespaces that should receive the client certificate. */
 export const observeClientCopies = (
   secrets: NamedCache<SecretObject>,
   cluster: ClusterInfo,

@@ -1,19 +1,21 @@
 import { Cron } from "croner";
 
-/** A schedule that can be read, or one sentence about why it cannot. */
+/** A parsed schedule, or the reason why it is invalid. */
 type Reading = { readonly cron: Cron } | { readonly fault: string };
 
-/** Schedules are read again at every look, and to find out that a day never comes takes half a second. */
+/**
+ * Results are cached because every reconcile parses schedules, and detecting an impossible date takes half a second.
+ */
 const READINGS_MAX = 1000;
 const readings = new Map<string, Reading>();
 
 /**
- * Reads the five fields of cron, or a name such as `@daily`.
+ * Parses a five-field cron expression, or a macro such as `@daily`.
  *
- * @param timeZone - IANA name; UTC without one
+ * @param timeZone - an IANA name; UTC if omitted
  */
 export function readCron(schedule: string, timeZone: string | undefined): Reading {
-  // Templates write an empty name where a person gave none.
+  // Templates render an unset time zone as an empty string.
   const zone = timeZone === undefined || timeZone === "" ? "UTC" : timeZone;
   const key = `${zone} ${schedule}`;
   const known = readings.get(key);
@@ -29,7 +31,7 @@ function read(schedule: string, timeZone: string): Reading {
     return { fault: `"${timeZone}" is not a valid time zone. Use an IANA name such as Europe/Berlin` };
   }
   try {
-    // As Kubernetes reads them for a CronJob: `5/15` is every 15 minutes from the fifth on.
+    // Match the syntax of a Kubernetes CronJob, in which `5/15` means every 15 minutes starting at minute 5.
     const cron = new Cron(schedule, { timezone: timeZone, mode: "5-part", sloppyRanges: true });
     return cron.nextRun() === null ? { fault: `"${schedule}" never runs: no date matches it` } : { cron };
   } catch (error) {

@@ -6,18 +6,18 @@ interface Conflict {
   readonly name: string;
   readonly hash: string;
   readonly by: string;
-  /** Of each time that the operator set the object back, Unix milliseconds. */
+  /** The times at which the operator reverted the object, in Unix milliseconds. */
   readonly setBackAt: readonly number[];
 }
 
-/** Three times within this time are no accident: an autoscaler looks every 15 seconds. */
+/** Three reverts within this window indicate a conflict. An autoscaler, for example, syncs every 15 seconds. */
 const WINDOW_MS = 60_000;
 const TIMES = 3;
 
 /**
- * Objects that somebody else changes again and again while the operator sets them back. Neither gives in, so it is
- * reported until one of them is told to stop; and the operator takes its time, because the other one may answer each write
- * with the next.
+ * Tracks objects that another controller keeps changing and the operator keeps reverting. Neither side yields, so the
+ * conflict is reported until a user stops one of them. The operator also slows down, because the other controller may
+ * react to every write.
  */
 export class FieldConflicts {
   readonly #windowMs: number;
@@ -27,14 +27,14 @@ export class FieldConflicts {
     this.#windowMs = windowMs;
   }
 
-  /** @param by - who changed it, if that was looked up */
+  /** @param by - the field manager that changed the object, if it was looked up */
   setBack(key: string, { by, ...conflict }: Omit<Conflict, "setBackAt">): void {
     const before = this.#conflicts.get(key);
     const setBackAt = [...(before === undefined ? [] : this.#recent(before)), Date.now()];
     this.#conflicts.set(key, { ...conflict, by: by === "" ? (before?.by ?? "") : by, setBackAt });
   }
 
-  /** It was set back before, so it is worth a request to know who changes it. */
+  /** Returns whether the object was reverted recently, which justifies a request to find out who is changing it. */
   isSuspected(key: string): boolean {
     const conflict = this.#conflicts.get(key);
     return conflict !== undefined && this.#recent(conflict).length > 0;

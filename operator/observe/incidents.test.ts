@@ -6,7 +6,7 @@ import { Incidents } from "./incidents.ts";
 
 const POD = { apiVersion: "v1", kind: "Pod", metadata: { name: "p", namespace: "default", uid: "u" } };
 
-// Each Event is its second, type and reason.
+// Each Event is given as its time in seconds, its type and its reason.
 test.each([
   [["1 Normal Scheduled"], ""],
   [["1 Warning FailedScheduling", "2 Warning FailedMount", "3 Normal Scheduled"], "FailedMount"],

@@ -4,7 +4,7 @@ import { type KubernetesObject, RESOURCES } from "../runtime/kubernetes-object.t
 import type { RestClient } from "../runtime/rest-client.ts";
 import type { EventObject, PodObject, StatefulSetObject, VolumeClaimObject } from "./shapes.ts";
 
-/** Long enough for what simply takes its time. */
+/** Objects younger than this are not considered stuck. */
 const GRACE_PERIOD_MS = 2_000;
 const AGE_MS_MAX = 10_000;
 
@@ -14,12 +14,12 @@ interface Entry {
 }
 
 /**
- * Why an object does not get further, where Kubernetes tells it in Events alone: a pod that a quota forbids, a claim for which
- * there is no storage class, a volume that cannot be mounted, a registry that does not answer.
+ * Finds out why an object is stuck when Kubernetes reports the cause only in Events: a pod that exceeds a quota, a PVC
+ * without a StorageClass, a volume that cannot be mounted, or an unreachable registry.
  */
 export class Incidents {
   readonly #client: RestClient;
-  /** By UID of the object. */
+  /** Keyed by the object's UID. */
   readonly #known = new Map<string, Entry>();
 
   constructor(client: RestClient) {
@@ -32,7 +32,7 @@ export class Incidents {
     return found.filter((incident) => incident !== undefined);
   }
 
-  /** Of the first of them that has any, as a sentence; empty: none has. */
+  /** Returns the first incident among the objects as text, or an empty string if there is none. */
   async textOf(objects: readonly KubernetesObject[], signal: AbortSignal): Promise<string> {
     const [incident] = await this.of(objects, signal);
     return incident === undefined ? "" : textOf(incident);
@@ -61,15 +61,17 @@ export class Incidents {
   }
 }
 
-/** The newest warning, or a pull that has not ended: a kubelet waits a minute for a silent registry before it warns. */
+/**
+ * Returns the latest warning or an unfinished pull, since a kubelet waits a minute before it warns about a registry.
+ */
 function causeAmong(events: readonly EventObject[]): EventObject | undefined {
   const newestFirst = events.toSorted((a, b) => timeOf(b) - timeOf(a));
-  // That a claim finds neither a volume nor a default storage class is a normal Event to Kubernetes.
+  // Kubernetes emits a Normal Event when a PVC finds neither a volume nor a default StorageClass.
   const warning = newestFirst.find(({ type, reason }) => type === "Warning" || reason === "FailedBinding");
   const pulling = newestFirst.find(({ reason }) => reason === "Pulling");
   const pulled = newestFirst.find(({ reason }) => reason === "Pulled");
   if (pulling === undefined) return warning;
-  // Events count whole seconds, so a quick pull ends at the time at which it began.
+  // Event times have second precision, so a quick pull can start and finish at the same time.
   const hasEnded = [warning, pulled].some((end) => end !== undefined && timeOf(end) >= timeOf(pulling));
   return hasEnded ? warning : pulling;
 }
@@ -79,7 +81,7 @@ const timeOf = ({ series, lastTimestamp, eventTime, metadata }: EventObject): nu
 
 export const textOf = ({ reason, message }: Problem): string => (message === "" ? reason : `${reason}: ${message}`);
 
-/** Objects that should have come further by now, and do not say themselves why they have not. */
+/** Returns the objects that should have progressed by now, and whose own status does not explain why they have not. */
 export function stuckObjects(
   objects: {
     readonly statefulSets?: readonly StatefulSetObject[];

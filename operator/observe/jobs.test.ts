@@ -27,7 +27,7 @@ const create = (resource: string, kind: string, name: string, metadata: object, 
   api.storage.patch(place, { status } as never, { status: true });
 };
 
-/** @param conditions - of the Job */
+/** @param conditions - the Job's conditions */
 function observe(terminated: object, conditions: readonly object[]) {
   const owner = { apiVersion: "v1", kind: "Owner", name: "o", uid: "u", controller: true };
   create("batch/jobs", "Job", "j", { ownerReferences: [owner] }, { conditions });

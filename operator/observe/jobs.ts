@@ -19,9 +19,10 @@ export interface JobSources {
 const MESSAGE_CHARACTERS_MAX = 1000;
 
 /**
- * Looks at a Job and its pods past the caches: there are few, and none for long. One of somebody else counts as failed.
+ * Reads a Job and its pods directly. They are not cached, because Jobs are few and short-lived. A Job with another
+ * owner counts as failed.
  *
- * @returns undefined when there is none
+ * @returns undefined if the Job does not exist
  */
 export async function observeJob(
   { client, incidents }: JobSources,
@@ -42,7 +43,7 @@ export async function observeJob(
   const failure = holds("Failed");
   const state = holds("Complete") !== undefined ? "succeeded" : failure === undefined ? "running" : "failed";
   const reported = pods.map((pod) => messageOf(pod, state === "succeeded")).find((message) => message !== "");
-  // What keeps a pod from being made, or its volumes from being mounted, is told in Events alone.
+  // Only Events explain why a pod cannot be created or its volumes cannot be mounted.
   const stuck = reported === undefined && state === "running" ? stuckObjects({ jobs: [job], pods }, Date.now()) : [];
   const message = reported ?? failure?.message ?? (await incidents.textOf(stuck, signal));
   return {
@@ -54,7 +55,7 @@ export async function observeJob(
 
 const createdAt = ({ metadata }: PodObject): number => Date.parse(metadata.creationTimestamp ?? "") || 0;
 
-/** What its container said at its end, or why it does not begin. */
+/** Returns the container's termination message, or the reason why it cannot start. */
 function messageOf({ status }: PodObject, succeeded: boolean): string {
   const container: ContainerStatus | undefined = status?.containerStatuses?.[0];
   const { terminated, waiting } = container?.state ?? {};

@@ -19,13 +19,13 @@ interface Rejected {
   readonly at: number;
 }
 
-/** What made the API server refuse may be changed behind the operator's back: a quota, a storage class, a policy. */
+/** Rejections are retried because their cause, such as a quota, StorageClass or policy, can change unobserved. */
 const RETRY_MS = 60_000;
 
 /**
- * What this process applied last, so that an object is applied again only when it should be different or was touched by
- * somebody else, and what the API server refused, so that it is reported and not sent every two seconds. Lost on a restart,
- * which costs one apply per object that changes nothing.
+ * Remembers this process's last applies, so that an object is applied again only if its desired state changes or
+ * another writer modifies it. It also remembers rejections, so that they are reported instead of being retried every
+ * two seconds. A restart loses this memory, which costs one no-op apply per object.
  */
 export class LastAppliedMemory {
   readonly #entries = new Map<string, Remembered>();
@@ -38,8 +38,10 @@ export class LastAppliedMemory {
   }
 
   /**
-   * @param response - what the API server made of the manifest
-   * @param by - who had changed the object, if that is known
+   * Records a successful apply.
+   *
+   * @param response - the object that the API server returned
+   * @param by - the field manager that had changed the object, if known
    */
   remember(clusterKey: string, { object, hash, seenVersion }: ApplyAction, response: KubernetesObject, by = ""): void {
     const { kind } = object;
@@ -48,13 +50,13 @@ export class LastAppliedMemory {
     this.#rejected.delete(key);
     if (uid === undefined || resourceVersion === undefined) return;
     const before = this.#entries.get(key);
-    // The same was wanted and true, was not true any more, and is again.
+    // The same manifest changed the object again, so this apply reverted another writer's change.
     if (before?.uid === uid && before.applied.hash === hash && contentVersionOf(response) !== seenVersion)
       this.#conflicts.setBack(key, { clusterKey, kind, name, hash, by });
     this.#entries.set(key, { clusterKey, uid, applied: { hash, resourceVersion } });
   }
 
-  /** Somebody may be changing it again and again. */
+  /** Returns whether another controller may be changing the object repeatedly. */
   isContested(kind: string, object: KubernetesObject): boolean {
     return this.#conflicts.isSuspected(keyFor(kind, object));
   }
@@ -64,20 +66,20 @@ export class LastAppliedMemory {
     return entry?.uid === object.metadata.uid ? entry?.applied : undefined;
   }
 
-  /** The API server did not take an object as it is. */
+  /** Records that the API server rejected an object. */
   refuse(clusterKey: string, { object, hash }: Pick<ApplyAction, "object" | "hash">, message: string): void {
     const { kind, metadata } = object;
     const refusal = { reason: "ObjectRefused", kind, name: metadata.name, hash, message } as const;
     this.#rejected.set(keyFor(kind, object), { clusterKey, refusal, at: Date.now() });
   }
 
-  /** The members did not take these settings. */
+  /** Records that the members rejected these auth settings. */
   rejectAuth(clusterKey: string, auth: AuthSettings, message: string): void {
     const refusal = { reason: "AuthRefused", kind: KIND, name: clusterKey, hash: contentHash(auth), message } as const;
     this.#rejected.set(`${KIND}/${clusterKey}`, { clusterKey, refusal, at: Date.now() });
   }
 
-  /** It is gone: another one may be made as it is wanted. */
+  /** Forgets a deleted object, so that it can be recreated immediately. */
   drop(kind: string, object: KubernetesObject): void {
     for (const memory of [this.#entries, this.#rejected]) memory.delete(keyFor(kind, object));
   }

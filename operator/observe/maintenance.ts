@@ -3,9 +3,9 @@ import type { Maintenance } from "../plan/observed.ts";
 import { readCron } from "./cron.ts";
 
 /**
- * Whether one of the windows is open. One that overlaps itself stays open.
+ * Returns whether any window is open. A window that overlaps its next occurrence stays open.
  *
- * @param now Unix milliseconds
+ * @param now - Unix milliseconds
  */
 export function maintenanceAt(windows: readonly MaintenanceWindow[] | undefined, now: number): Maintenance {
   if (windows === undefined || windows.length === 0) return { open: true, changesAt: undefined, fault: undefined };
@@ -19,7 +19,7 @@ export function maintenanceAt(windows: readonly MaintenanceWindow[] | undefined,
       continue;
     }
     const lengthMs = durationSeconds * 1000;
-    // The first start that is not over yet: it may be in the past.
+    // Find the first occurrence that has not ended yet. It may have started in the past.
     const start = reading.cron.nextRun(new Date(now - lengthMs))?.getTime();
     if (start === undefined) continue;
     if (start <= now) ends.push(start + lengthMs);

@@ -9,13 +9,13 @@ import type { NamedCache } from "./named-cache.ts";
 import type { PodObject, SecretObject } from "./shapes.ts";
 
 export interface MemberClientsOptions {
-  /** Port of the admin door. @default CLIENT_PORT */
+  /** Port of the admin API. @default CLIENT_PORT */
   readonly port?: number;
-  /** Milliseconds one status call may take. @default 2000 */
+  /** Timeout of one status request, in milliseconds. @default 2000 */
   readonly probeMs?: number;
-  /** Status calls at the same time, over all clusters. @default 16 */
+  /** Maximum concurrent status requests across all clusters. @default 16 */
   readonly concurrency?: number;
-  /** An answer younger than this is not asked for again. @default 1000 */
+  /** A response is reused for this many milliseconds. @default 1000 */
   readonly freshMs?: number;
 }
 
@@ -27,24 +27,24 @@ interface Identity {
 
 interface MemberClient {
   readonly client: AdminClient;
-  /** Pod IP and version of the certificate it was opened with. */
+  /** The pod IP and certificate version that the client was created with. */
   readonly reach: string;
   report: { readonly value: Omit<MemberReport, "ageMs">; readonly atMs: number } | undefined;
-  /** It costs a walk over all data, so it is asked for once. */
+  /** Cached, because computing a hash scans all of the member's data. */
   hash: { readonly revision: number; readonly report: HashReport } | undefined;
 }
 
 /**
- * The admin doors of the members. A member is reached at its pod's IP address, while its certificate is checked for its
- * DNS name: so neither the cluster's DNS nor a stale address can lead to another member, and an operator that runs
- * outside the cluster reaches members too.
+ * Clients for the members' admin APIs. Each connects to the pod's IP address, but verifies the certificate against the
+ * member's DNS name. Neither DNS nor a stale address can therefore lead to the wrong member, and the operator can also
+ * run outside the Kubernetes cluster.
  */
 export class MemberClients {
   readonly #secrets: NamedCache<SecretObject>;
   readonly #log: Logger;
   readonly #options: MemberClientsOptions;
   readonly #slots: Semaphore;
-  /** By pod UID. */
+  /** Keyed by pod UID. */
   readonly #server = new Map<string, MemberClient>();
   readonly #podsOf = new Map<string, ReadonlySet<string>>();
 
@@ -55,7 +55,7 @@ export class MemberClients {
     this.#slots = new Semaphore(options.concurrency ?? 16);
   }
 
-  /** Asks every pod for its status. Pods that do not answer are absent. */
+  /** Requests the status of every pod. Pods that do not respond are omitted. */
   async probe(cluster: ClusterName, pods: readonly PodObject[], signal: AbortSignal): Promise<readonly MemberReport[]> {
     await this.#closeOthers(cluster, pods);
     const identity = await this.#identity(cluster, signal);
@@ -64,7 +64,7 @@ export class MemberClients {
     return reports.filter((report) => report !== undefined);
   }
 
-  /** Asks every pod for the hash of its data at a revision. Those that do not have it, or do not answer, are absent. */
+  /** Requests every pod's data hash at a revision. Pods that lack the revision or do not respond are omitted. */
   async hashes(
     cluster: ClusterName,
     pods: readonly PodObject[],
@@ -93,16 +93,16 @@ export class MemberClients {
   }
 
   /**
-   * The admin door of one pod.
+   * Returns the admin API client of one pod.
    *
-   * @returns undefined while the pod has no address or the operator no certificate
+   * @returns undefined while the pod has no address or the operator has no certificate
    */
   async open(cluster: ClusterName, pod: PodObject, signal: AbortSignal): Promise<AdminClient | undefined> {
     const identity = await this.#identity(cluster, signal);
     return identity === undefined ? undefined : (await this.#api(cluster, pod, identity))?.client;
   }
 
-  /** Makes the next probe ask the members again, after an action has changed what the answers say. */
+  /** Discards the cached responses after an action, so that the next probe queries the members again. */
   expire(cluster: ClusterName): void {
     for (const uid of this.#podsOf.get(cluster.uid) ?? []) {
       const api = this.#server.get(uid);
@@ -110,7 +110,7 @@ export class MemberClients {
     }
   }
 
-  /** Closes the doors of a cluster that is gone. */
+  /** Closes the clients of a deleted cluster. */
   async forget(clusterUid: string): Promise<void> {
     const uids = this.#podsOf.get(clusterUid) ?? new Set();
     this.#podsOf.delete(clusterUid);
@@ -157,7 +157,7 @@ export class MemberClients {
           auth: status.auth,
           tls: status.tls ?? {},
           lastLog: { term: status.lastLogTerm ?? 0, index: status.lastLogIndex ?? 0 },
-          // As `noSpace at <id>`.
+          // Each alarm has the form `noSpace at <id>`.
           alarms: status.alarms.map((alarm) => alarm.slice(alarm.lastIndexOf(" ") + 1)),
           members: status.members.map(({ id, name, peerUrls, learner, active, caughtUp }) => ({
             id,

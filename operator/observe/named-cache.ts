@@ -2,12 +2,12 @@ import { type KubernetesObject, objectKey, type ResourceType } from "../runtime/
 import type { RestClient } from "../runtime/rest-client.ts";
 
 interface Entry<T> {
-  /** Undefined: there was none. */
+  /** Undefined if the object did not exist. */
   readonly object: T | undefined;
   readonly atMs: number;
 }
 
-/** Objects of one kind that may be read by name only, kept until they are too old. */
+/** A time-limited cache for a kind whose objects can only be read by name. */
 export class NamedCache<T extends KubernetesObject> {
   readonly #client: RestClient;
   readonly #type: ResourceType;
@@ -27,21 +27,21 @@ export class NamedCache<T extends KubernetesObject> {
     this.#now = options.now ?? (() => performance.now());
   }
 
-  /** @param ageMsMax - milliseconds, for one that has to be known better than others */
+  /** @param ageMsMax - a lower maximum age in milliseconds, for an object that must be fresher than the others */
   async get(namespace: string, name: string, signal?: AbortSignal, ageMsMax = this.#ageMsMax): Promise<T | undefined> {
     const entry = this.#entries.get(objectKey(namespace, name));
     if (entry !== undefined && this.#now() - entry.atMs < Math.min(ageMsMax, this.#ageMsMax)) return entry.object;
     return this.read(namespace, name, signal);
   }
 
-  /** Reads past the cache and into it. */
+  /** Reads an object from the API server, and updates the cache. */
   async read(namespace: string, name: string, signal?: AbortSignal): Promise<T | undefined> {
     const object = await this.#client.get<T>(this.#type, namespace, name, { signal });
     this.#entries.set(objectKey(namespace, name), { object, atMs: this.#now() });
     return object;
   }
 
-  /** Remembers what a write answered. */
+  /** Caches the response to a write. */
   put(object: T): void {
     const key = objectKey(object.metadata.namespace ?? "", object.metadata.name);
     this.#entries.set(key, { object, atMs: this.#now() });

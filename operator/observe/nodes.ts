@@ -4,7 +4,7 @@ import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { RestClient } from "../runtime/rest-client.ts";
 import type { NodeObject } from "./shapes.ts";
 
-/** A node is asked for again after this time; all of them after the second one. */
+/** Cache lifetimes of a single node and of the list of all nodes. */
 const AGE_MS_MAX = 10_000;
 const ALL_AGE_MS_MAX = 60_000;
 
@@ -16,12 +16,12 @@ interface Entry<T> {
 }
 
 /**
- * Nodes of Kubernetes, for all clusters together. They are read when a cluster has a question and not watched: where there are
- * thousands, they change all the time.
+ * Kubernetes nodes, shared by all clusters. They are read on demand instead of watched, because thousands of nodes
+ * would cause a constant stream of updates.
  */
 export class Nodes {
   readonly #client: RestClient;
-  /** An undefined value: it may not be read. */
+  /** An undefined value means that reading the node is forbidden. */
   readonly #named = new Map<string, Entry<Known | undefined>>();
   #all: Entry<readonly Known[]> | undefined;
 
@@ -29,7 +29,7 @@ export class Nodes {
     this.#client = client;
   }
 
-  /** Those that may not be read are absent: the rights of an operator may be older than it is. */
+  /** Omits nodes that cannot be read, because the operator's RBAC rules may be from an older release. */
   async named(names: Iterable<string>, signal: AbortSignal): Promise<readonly NodeInfo[]> {
     const found = await Promise.all([...new Set(names)].map((name) => this.#one(name, signal)));
     return found.filter((node) => node !== undefined).map(aged);
@@ -53,7 +53,7 @@ export class Nodes {
       const node = await this.#client.get<NodeObject>(RESOURCES.nodes, undefined, name, { signal });
       return node === undefined ? { name, gone: true, silentSince: 0, labels: {}, taints: [] } : nodeInfo(node);
     });
-    // Nodes come and go for ever where their number follows the load.
+    // Evict old entries, because node autoscaling creates new names indefinitely.
     for (const [key, { atMs }] of this.#named) if (performance.now() - atMs > ALL_AGE_MS_MAX) this.#named.delete(key);
     this.#named.set(name, { value, atMs: performance.now() });
     return value;

@@ -34,7 +34,7 @@ export const clusterInfo = (cluster: Cluster): ClusterInfo => ({
   status: cluster.status ?? {},
 });
 
-/** Changes with what an object says, where it has a generation, and not with its status. */
+/** Returns a version that changes with the object's content. If it has a generation, status updates do not count. */
 export const contentVersionOf = ({ metadata }: KubernetesObject): string =>
   metadata.generation === undefined ? (metadata.resourceVersion ?? "") : `generation ${metadata.generation}`;
 
@@ -66,7 +66,7 @@ export function statefulSetInfo(object: StatefulSetObject, lastApplied: LastAppl
   };
 }
 
-/** A driver that can grows the file system under a running pod, seconds after the volume. */
+/** A driver that supports online expansion resizes the file system within seconds of the volume. */
 const RESIZE_MS_MAX = 60_000;
 
 /** @param now Unix milliseconds */
@@ -85,14 +85,16 @@ export function volumeClaimInfo(object: VolumeClaimObject, lastApplied: LastAppl
   };
 }
 
-/** Values of a Secret, decoded as text. */
+/** Decodes a Secret's values as text. */
 export function secretData(object: SecretObject): ReadonlyMap<string, string> {
   return new Map(
     Object.entries(object.data ?? {}).map(([key, value]) => [key, Buffer.from(value, "base64").toString("utf8")]),
   );
 }
 
-/** Reading certificates would be half the work of a reconcile. A Secret that has changed is another object. */
+/**
+ * Parsing certificates would take half of each reconcile. A changed Secret is a new object, so it misses this cache.
+ */
 const certificatesRead = new WeakMap<
   SecretObject,
   { readonly issuers: string; readonly certificates: SecretInfo["certificates"] }
@@ -111,7 +113,7 @@ export function secretInfo(object: SecretObject, authorities: readonly CaKey[], 
   };
 }
 
-/** What a kubelet that answers needs at most, beyond the grace period, to end a pod and to say so. */
+/** The time beyond the grace period that a healthy kubelet needs to terminate a pod and report it. */
 const POD_END_MS_MAX = 30_000;
 
 /** @param now Unix milliseconds */
@@ -153,7 +155,7 @@ function lastTermination(container: ContainerStatus | undefined): PodInfo["lastT
   return { exitCode: terminated.exitCode, reason: terminated.reason ?? "", code, message };
 }
 
-/** A member writes `{"code": …, "message": …}` before it exits by its own decision. */
+/** A member writes `{"code": …, "message": …}` before it exits deliberately. */
 function terminationMessage(text: string): { readonly code: string; readonly message: string } {
   try {
     const parsed = JSON.parse(text) as { readonly code?: unknown; readonly message?: unknown } | null;

@@ -62,7 +62,7 @@ import { operationsOf } from "./operations.ts";
 import { ShipperClient } from "./shipper-client.ts";
 import type { PodObject, SecretObject } from "./shapes.ts";
 
-/** What holds a name of ours without our label is looked up again this often. */
+/** Polling interval for objects that have one of the operator's names but not its label. */
 const FOREIGN_OBJECT_AGE_MS_MAX = 60_000;
 
 export interface ObserverParts {
@@ -75,7 +75,7 @@ export interface ObserverParts {
   readonly settings: OperatorSettings;
 }
 
-/** Gathers everything `plan` may know about one cluster into one value. */
+/** Collects the input of `plan` for one cluster. */
 export class Observer {
   readonly #parts: ObserverParts;
   readonly #strangers = new Map<string, NamedCache<KubernetesObject>>();
@@ -90,11 +90,11 @@ export class Observer {
     this.#shipperClient = new ShipperClient(parts.client, this.#incidents);
   }
 
-  /** @throws ApiError when the API server does not answer the reads by name */
+  /** @throws ApiError if a read from the API server fails */
   async observe(cluster: Cluster, signal: AbortSignal): Promise<Observed> {
     const { caches, doors, expectations, lastApplied, settings } = this.#parts;
-    // Before anything else is read: caches that are read later are only newer. The other way round, an expectation could
-    // be met between the two looks, and the decision would rest on the older one.
+    // Expectations are checked first, because caches that are read later can only be newer. In the reverse order, an
+    // expectation could be met between the two reads, and the plan would use the stale cache.
     const pending = expectations.pending(objectKey(cluster.metadata.namespace ?? "", cluster.metadata.name));
     const info = clusterInfo(cluster);
     const name: ClusterName = { name: info.name, namespace: info.namespace, uid: info.uid };
@@ -160,7 +160,7 @@ export class Observer {
     };
   }
 
-  /** Drops what belonged to a cluster that is gone. */
+  /** Drops the state of a deleted cluster. */
   forget(clusterUid: string): void {
     this.#shipperClient.forget(clusterUid);
   }
@@ -174,7 +174,7 @@ export class Observer {
     claims: readonly VolumeClaimInfo[],
     signal: AbortSignal,
   ): Promise<readonly NodeInfo[]> {
-    // Nodes belong to no namespace.
+    // Nodes are cluster-scoped, so a namespaced operator cannot read them.
     if (!this.#parts.caches.watchesAll) return Promise.resolve([]);
     const taken = pods.flatMap(({ spec }) => spec?.nodeName ?? []);
     if (new Set(taken).size < taken.length) return this.#nodes.all(signal);
@@ -208,7 +208,7 @@ export class Observer {
     return observeJob(this.#jobSources, job, signal);
   }
 
-  /** They cost every member a walk over its data, so only an operation asks for them. */
+  /** Hashing scans all of a member's data, so it is requested only for an operation. */
   async #hashes(
     cluster: ClusterName,
     pods: readonly PodObject[],
@@ -277,7 +277,7 @@ export class Observer {
     return cache.get(namespace, name, signal);
   }
 
-  /** Those that are missing are looked for in every pass: somebody is about to make them. */
+  /** Missing Secrets bypass the cache on every reconcile, because they are probably about to be created. */
   async #givenSecrets(
     { namespace, ...cluster }: ClusterName,
     spec: ClusterInfo["spec"],
@@ -311,7 +311,7 @@ export class Observer {
   }
 }
 
-/** Claims that a deleted cluster of the same name has left. */
+/** Returns the PVCs left by a deleted cluster with the same name. */
 const retainedClaims = ({ volumeClaims }: CacheSet, { name, namespace, uid }: ClusterName): readonly string[] =>
   volumeClaims
     .values()

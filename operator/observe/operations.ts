@@ -2,7 +2,7 @@ import type { OperationInfo } from "../plan/observed.ts";
 import type { CacheSet } from "./caches.ts";
 import { identityOf } from "./object-info.ts";
 
-/** Of one cluster, in the order of their making. */
+/** Returns a cluster's operations in creation order. */
 export const operationsOf = (
   { operations }: Pick<CacheSet, "operations">,
   cluster: { readonly namespace: string; readonly name: string },

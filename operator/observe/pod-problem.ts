@@ -3,13 +3,13 @@ import type { Problem } from "../plan/observed.ts";
 import type { ContainerStatus, PodObject } from "./shapes.ts";
 
 const TEXT_BYTES_MAX = 500;
-/** A container that is on its way says so too. */
+/** Waiting reasons of a container that is starting normally. */
 const ON_ITS_WAY: ReadonlySet<string> = new Set(["ContainerCreating", "PodInitializing"]);
 const PULL_REASONS: ReadonlySet<string> = new Set(["ErrImagePull", "ImagePullBackOff"]);
 
 /**
- * Why a pod that is not ready does not start, or does not stay. Equal while the cause is the same: numbers and times that only
- * count further are left out, since each change would be written into a status.
+ * Returns why an unready pod fails to start or keep running. Counters and times are omitted, so the text is stable
+ * while the cause is the same and does not trigger status writes.
  */
 export function podProblem({ status }: PodObject): Problem | undefined {
   if (status === undefined) return undefined;
@@ -26,7 +26,7 @@ const problem = (reason: string, message: string): Problem => ({
   message: truncateText(message, TEXT_BYTES_MAX),
 });
 
-/** What the scheduler says of moving others away follows behind, and repeats the same. */
+/** Removes the scheduler's note on preemption, which only repeats the cause. */
 const schedulerText = (message = ""): string =>
   (message.split(/\.?\s*(?:no new claims to deallocate,\s*)?preemption:/)[0] ?? "").replace(/\.$/, "");
 
@@ -47,18 +47,18 @@ function containerProblem(container: ContainerStatus): Problem | undefined {
     : problem(reason, message);
 }
 
-/** Kubelets say in turn what went wrong, and that they wait before they try again. */
+/** Normalizes the message, because a kubelet alternates between reporting the error and the backoff. */
 function pullText(image: string, message: string): string {
   const cause = message
     .replace(/^Back-off pulling image "[^"]*"(: (ErrImagePull: )?)?/, "")
-    // The port of each try is another one.
+    // Each attempt uses a different source port.
     .replaceAll(/\S+:\d+->/g, "");
   return `cannot pull ${image}${cause === "" ? "" : `: ${cause}`}`;
 }
 
 const LAST_LINES = 3;
 
-/** A member writes why it ends as JSON; of one that could not, the end of its log is there. */
+/** Extracts the reason for an exit: the member's JSON termination message, or else the last lines of its log. */
 export function lastWords(text = ""): string {
   const lines = text.trim().split(/\s*\n\s*/);
   const line = lines.at(-1) ?? "";

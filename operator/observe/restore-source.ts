@@ -8,7 +8,7 @@ import type { CacheSet } from "./caches.ts";
 
 const missing = (fault: string) => ({ source: undefined, fault });
 
-/** Where the data lies that a cluster is to begin with. Without a source, it is its own continuous backup. */
+/** Resolves the data source of a restore. It defaults to the cluster's own continuous backup. */
 export function restoreSource(
   { backups }: Pick<CacheSet, "backups">,
   cluster: ClusterInfo,
@@ -39,7 +39,7 @@ export function restoreSource(
   if (backupRef === undefined) {
     const own = cluster.spec.continuousBackup?.destination;
     if (own === undefined) return missing(`${cluster.name} has no continuous backup: specify the backup to restore`);
-    // Clusters of the same name, in other Kubernetes clusters too, may ship to the same place.
+    // Clusters with the same name, even in other Kubernetes clusters, may write to the same location.
     const source = {
       destination: keyed(own),
       location: continuousLocation(own, cluster),

@@ -1,7 +1,7 @@
 import type { ObservedSchedule } from "../plan/backup-schedule.ts";
 import { readCron } from "./cron.ts";
 
-/** When a schedule ran last and runs next. @param now Unix milliseconds */
+/** Returns a schedule's last and next run times. @param now - Unix milliseconds */
 export function runsOf(schedule: string, timeZone: string | undefined, now: number): ObservedSchedule["runs"] {
   const reading = readCron(schedule, timeZone);
   if ("fault" in reading) return { last: undefined, next: undefined, fault: reading.fault };

@@ -4,21 +4,21 @@ import type { RestClient } from "../runtime/rest-client.ts";
 export type SigningKeys = Pick<IssuerRequest, "url" | "keys">;
 
 /**
- * Who signs the tokens of ServiceAccounts, and with which keys. Kubernetes lets every ServiceAccount read both. The keys come from
- * the API server itself, and never from the address that it advertises for them, which may be anywhere.
+ * Reads the issuer and signing keys of ServiceAccount tokens, which Kubernetes exposes to every ServiceAccount. The
+ * keys come from the API server itself, never from the URL that it advertises, which could point anywhere.
  */
 export class ServiceAccountIssuer {
   readonly #client: RestClient;
   readonly #ageMsMax: number;
   #known: { readonly value: SigningKeys; readonly atMs: number } | undefined;
 
-  /** @param ageMsMax - for so long all clusters share one answer */
+  /** @param ageMsMax - how long all clusters share one response */
   constructor(client: RestClient, ageMsMax: number) {
     this.#client = client;
     this.#ageMsMax = ageMsMax;
   }
 
-  /** @throws Error when the API server does not tell them */
+  /** @throws Error if the API server does not provide them */
   async get(signal: AbortSignal): Promise<SigningKeys> {
     if (this.#known !== undefined && performance.now() - this.#known.atMs < this.#ageMsMax) return this.#known.value;
     const read = async (path: string): Promise<Record<string, unknown>> =>

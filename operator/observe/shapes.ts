@@ -1,6 +1,6 @@
 import type { KubernetesObject, ObjectMeta } from "../runtime/kubernetes-object.ts";
 
-/** The parts of Kubernetes' own kinds that the observer reads. */
+/** The fields of built-in Kubernetes kinds that the observer reads. */
 export interface PodObject extends KubernetesObject {
   readonly spec?: {
     readonly nodeName?: string;
@@ -9,7 +9,7 @@ export interface PodObject extends KubernetesObject {
   readonly status?: {
     readonly phase?: string;
     readonly podIP?: string;
-    /** Why it failed as a whole, such as `Evicted`. */
+    /** The reason why the pod failed, such as `Evicted`. */
     readonly reason?: string;
     readonly message?: string;
     readonly conditions?: readonly {
@@ -78,7 +78,7 @@ export interface NodeObject extends KubernetesObject {
   };
 }
 
-/** Of `v1`, not of `events.k8s.io`: only there can they be asked for by what they are about in every version. */
+/** A core/v1 Event. Unlike `events.k8s.io`, it can be selected by its involved object in every Kubernetes version. */
 export interface EventObject extends KubernetesObject {
   readonly involvedObject?: { readonly uid?: string };
   readonly type?: "Normal" | "Warning";

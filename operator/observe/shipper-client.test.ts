@@ -44,7 +44,7 @@ function observer() {
   return () => api.observe(CLUSTER, STATEFUL_SET, new AbortController().signal);
 }
 
-/** As the API server shows it. */
+/** Sets the pod that the API server returns. */
 function setPod(state: object, owner = SET): void {
   if (api.storage.get(ADDRESS) === undefined) {
     const ownerReferences = [{ ...owner, controller: true }];
@@ -60,7 +60,7 @@ test("a shipper tells what can be restored, and what it told last is kept", asyn
   expect(await observe()).toMatchObject({
     ...{ pod: { nodeName: "node-1" }, trouble: "", report: REPORT, lastReport: REPORT },
   });
-  // An older image does not know the question.
+  // Older images do not have this endpoint.
   status = 404;
   expect(await observe()).toMatchObject({ report: undefined, lastReport: REPORT });
 });

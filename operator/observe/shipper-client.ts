@@ -12,12 +12,14 @@ import type { PodObject, StatefulSetObject } from "./shapes.ts";
 
 const RESPONSE_MS_MAX = 2_000;
 
-/** The pod of a continuous backup, and what it says of itself: it has neither keys nor data, so the way there is plain HTTP. */
+/**
+ * Observes the continuous backup's pod and its status endpoint. That exposes no keys or data, so it uses plain HTTP.
+ */
 export class ShipperClient {
   readonly #client: RestClient;
   readonly #incidents: Incidents;
   readonly #port: number;
-  /** By cluster UID. A pod whose node is lost cannot say any more how far it came. */
+  /** The last report by cluster UID, kept because a pod on a lost node can no longer report its progress. */
   readonly #last = new Map<string, ShipperReport>();
 
   constructor(client: RestClient, incidents: Incidents, port = METRICS_PORT) {
@@ -29,7 +31,7 @@ export class ShipperClient {
   async observe(cluster: ClusterName, statefulSet: StatefulSetObject, signal: AbortSignal): Promise<ShipperInfo> {
     const name = podName(statefulSet.metadata.name);
     const holder = await this.#client.get<PodObject>(RESOURCES.pods, cluster.namespace, name, { signal });
-    // Somebody else may have made one of that name.
+    // A pod with this name may have another owner.
     const pod = holder !== undefined && controllerOf(holder)?.uid === statefulSet.metadata.uid ? holder : undefined;
     const report = pod && (await this.#request(pod, signal));
     if (report?.to !== undefined) this.#last.set(cluster.uid, report);
@@ -53,11 +55,11 @@ export class ShipperClient {
     const host = isIPv6(address) ? `[${address}]` : address;
     try {
       const response = await fetch(`http://${host}:${this.#port}/status`, {
-        // Whoever controls the pod must not choose what the operator calls.
+        // A compromised pod must not be able to redirect the operator's request.
         redirect: "error",
         signal: AbortSignal.any([signal, AbortSignal.timeout(RESPONSE_MS_MAX)]),
       });
-      // One of an older image does not know the question.
+      // Older images do not have this endpoint.
       return response.ok ? ((await response.json()) as ShipperReport) : undefined;
     } catch {
       return undefined;
@@ -71,7 +73,7 @@ function podOf(pod: PodObject): ShipperPod {
   return {
     ...{ name, uid, nodeName, deleting, overdue },
     templateHash: annotations[ANNOTATION.templateHash],
-    // The kubelet always says both; without it, Kubernetes takes back only one.
+    // The kubelet sets both conditions. When it is unreachable, Kubernetes resets only Ready.
     isNodeSilent: holds("ContainersReady") && !holds("Ready"),
   };
 }

@@ -12,31 +12,31 @@ import { controllerOf } from "../runtime/kubernetes-object.ts";
 import { secretData } from "./object-info.ts";
 import type { SecretObject } from "./shapes.ts";
 
-/** Tells the operator's tokens from those that people create for the same user. */
+/** Distinguishes the operator's tokens from manually created ones. Clusters store this text, so it must not change. */
 export const TOKEN_DESCRIPTION = "In the Secret of its ConcordUser";
 export const PREVIOUS_TOKEN = "previous-token";
 
-/** A cluster that answers and can have users, for one pass. */
+/** A reachable cluster that supports users, valid for one reconcile. */
 export interface OpenCluster {
   readonly cluster: ClusterName;
   readonly clusterId: string;
   readonly auth: AuthSettings;
-  /** What its clients have to trust. */
+  /** The CA bundle that its clients must trust. */
   readonly authorities: string;
   readonly access: AccessClient;
   readonly signal: AbortSignal;
 }
 
-/** With what the plan does not need, and its actions do. */
+/** Adds the fields that the executor needs but the planner does not. */
 export interface SeenUser extends ObservedUser {
   readonly stored: UserInfo | undefined;
-  /** Of its tenant; empty without one. */
+  /** The tenant's prefix, or empty if the user has no tenant. */
   readonly prefix: string;
   readonly permissions: Permission[];
   readonly secretObject: SecretObject | undefined;
 }
 
-/** Without its Secret, which `withSecret` adds. */
+/** Observes a user without its Secret, which `withSecret` adds. */
 export async function observeUser(
   open: OpenCluster,
   { user, prefix, issuerFault }: Pick<SeenUser, "user" | "prefix" | "issuerFault">,
@@ -91,7 +91,7 @@ function secretInfo({ cluster, authorities }: OpenCluster, user: UserState, secr
   const owner = controllerOf(secret);
   const desired = { ...connectionData(cluster, userName(user), authorities), password: data.get("token") };
   return {
-    // Tools that back up Kubernetes objects bring them back without their owners.
+    // Kubernetes backup tools restore objects without their owner references.
     isForeign: owner === undefined ? labels[LABEL.user] !== user.name : owner.uid !== user.uid,
     token: tokenId(data.get("token")),
     previous: tokenId(data.get(PREVIOUS_TOKEN)),
@@ -104,7 +104,7 @@ function secretInfo({ cluster, authorities }: OpenCluster, user: UserState, secr
 function liesInside({ prefix, key = "", range }: UserPermission, outer: string): boolean {
   if (!(prefix ?? range?.start ?? key).startsWith(outer)) return false;
   if (range === undefined || outer === "") return true;
-  // An end that is not behind the start can mean "all keys from there on".
+  // An end that is not after the start can mean "all keys from the start onwards".
   const end = Buffer.from(range.end);
   return end.compare(Buffer.from(range.start)) > 0 && end.compare(prefixRange(Buffer.from(outer)).rangeEnd) <= 0;
 }
@@ -115,7 +115,7 @@ const VERBS = [
   ["Delete", "delete"],
 ] as const;
 
-/** In the form in which members show it, so that the two can be compared. */
+/** Converts a permission to the form that members return, so that the two can be compared. */
 function permissionOf({ prefix, key = "", range, access }: UserPermission): Permission {
   const keys =
     prefix === undefined

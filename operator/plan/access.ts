@@ -8,7 +8,7 @@ import type { AuthSettings, ClusterInfo, MemberReport } from "./observed.ts";
 import { act, blocked, wait, type Step } from "./step.ts";
 import type { ConfirmedLeader, View } from "./view.ts";
 
-/** The first machine version that has users. */
+/** The first machine version that supports users. */
 export const ACCESS_VERSION = 2;
 
 const OF_SPEC = { Off: "off", Observe: "observe", On: "on" } as const;
@@ -20,8 +20,8 @@ const TOO_OLD =
 export const accessStatus = ({ auth }: MemberReport): AccessStatus => ({ mode: OF_MEMBER[auth?.mode ?? "off"] });
 
 /**
- * Members of the first release close a connection whose certificate has the role `backup`. Until the machine version is
- * raised, such a member can come back at any time.
+ * Members of the first release close connections whose certificate has the `backup` role. Such a member can come back
+ * at any time until the machine version is raised.
  */
 export const knowsBackupRole = ({ status }: ClusterInfo): boolean => (status.machineVersion ?? 0) >= ACCESS_VERSION;
 
@@ -33,7 +33,7 @@ export const identitySecretNames = (cluster: ClusterInfo): readonly string[] => 
   ...new Set([clientSecretName(cluster), adminSecretName(cluster), secretForBackups(cluster)]),
 ];
 
-/** What a new cluster begins with. Undefined: auth is off, as it has to be for a founder that knows no users. */
+/** Returns a new cluster's auth settings, or undefined for off, the only mode that a release without users supports. */
 export function bootstrapAuth(cluster: ClusterInfo, founder: MemberReport): GrantBootstrapAction["auth"] {
   const { access, tls } = cluster.spec;
   const mode = OF_SPEC[access?.mode ?? (tls?.client?.clientAuthentication === "Optional" ? "Off" : "On")];
@@ -42,9 +42,9 @@ export function bootstrapAuth(cluster: ClusterInfo, founder: MemberReport): Gran
 }
 
 /**
- * Without `spec.access.mode` a cluster keeps the mode that it has, whoever set it.
+ * Plans a change of the auth mode. Without `spec.access.mode`, a cluster keeps its current mode, however it was set.
  *
- * @param isUpdating - some members run an older pod template
+ * @param isUpdating - whether some members run an older pod template
  */
 export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: boolean): Step | undefined {
   const { cluster, refusals } = view.observed;
@@ -53,19 +53,20 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
   const mode = cluster.spec.access?.mode === undefined ? from : OF_SPEC[cluster.spec.access.mode];
   const optional = isTokenEnough(cluster.spec);
   if (mode === from && (mode !== "on" || present?.certificates.optional === optional)) return undefined;
-  // Older pods may let in clients without a certificate, and only auth keeps those from the keys.
+  // Older pods may accept clients without a certificate, and only auth keeps those clients from the keys.
   if (isUpdating && from === "on" && mode !== "on") return undefined;
   if (present === undefined) return blocked(REASON, "SupportedVersion", TOO_OLD, { terminal: true });
   const obstacle = machineVersion < ACCESS_VERSION ? mayRaiseVersion(view) : undefined;
   if (obstacle !== undefined) return wait(REASON, obstacle);
-  // Certificates keep the rights that they have without auth. Only once: who deletes their user wants them to have none.
+  // Certificates keep the permissions that they had without auth. This happens only once, because deleting their user
+  // is a deliberate way to revoke them.
   const isFirstTime = from !== "on" && mode !== "off" && present.certificates.user === undefined;
   const auth: AuthSettings = {
     mode,
     certificates: { optional, ...(isFirstTime && { user: clientUserName(cluster) }) },
   };
   const rejection = refusals.find(({ reason, hash }) => reason === "AuthRefused" && hash === contentHash(auth));
-  // Between two tries other steps get their turn: a rollout may be what mends it.
+  // Other steps run between retries, because a rolling update may fix the cause.
   if (rejection?.retry === false) {
     const why = `The cluster rejected the auth change, which is retried every minute: ${rejection.message}`;
     return blocked(REASON, "AuthRefused", why, { terminal: true });
@@ -77,7 +78,7 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
   return act(REASON, message, { type: "setAuth", leader: leader.target, from, auth });
 }
 
-/** New pods would let in clients without a certificate, while the auth that is to keep those from the keys is still off. */
+/** Holds a rolling update whose new pods would accept clients without a certificate while auth is still off. */
 export function holdsRollout({ observed }: View, step: Step | undefined): boolean {
   const { access, tls } = observed.cluster.spec;
   const reliesOnAuth = access?.mode === "On" && tls?.client?.clientAuthentication === "Optional";

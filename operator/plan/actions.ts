@@ -5,16 +5,16 @@ import type { AuthSettings, Rejection } from "./observed.ts";
 export type { CaKind };
 
 /**
- * What the executor can do, as data. Every action names the state it was decided on (uid, resourceVersion, Raft id); the
- * executor passes these on as preconditions and gives up, without harm, when they do not hold any more.
+ * An action for the executor, as plain data. Each one records the state that it was planned on (UID, resourceVersion,
+ * Raft ID). The executor uses these as preconditions, and safely gives up if they no longer hold.
  */
 export type Action = SupportingAction | DecisiveAction;
 
-/** May be several in one plan: they take nothing away from a running member. */
+/** A plan can have several of these, because they cannot disrupt a running member. */
 export type SupportingAction =
   ApplyAction | IssueCaAction | IssueLeavesAction | CopyClientSecretAction | LabelPodAction;
 
-/** At most one in a plan: they change who is a member, who leads, which pods run, or which volumes and history exist. */
+/** A plan has at most one of these, because they change membership, leadership, pods, volumes or history. */
 export type DecisiveAction =
   | GrantBootstrapAction
   | AddLearnerAction
@@ -29,26 +29,26 @@ export type DecisiveAction =
   | DeletePodAction
   | DeleteObjectAction;
 
-/** Server-side apply with `force` under the field manager of the operator. */
+/** Server-side apply with `force`, using the operator's field manager. */
 export interface ApplyAction {
   readonly type: "apply";
   readonly object: KubernetesObject;
-  /** Hash of `object`; the executor remembers it together with the resourceVersion of the answer. */
+  /** Hash of `object`. The executor stores it with the resourceVersion of the response. */
   readonly hash: string;
-  /** UID of the object the decision saw; undefined: it saw none, the apply creates it. */
+  /** UID of the observed object. If undefined, there was none and the apply creates it. */
   readonly uid: string | undefined;
   /** `contentVersion` of that object. */
   readonly seenVersion: string | undefined;
-  /** Why it is not as wanted for long. */
+  /** The last rejection of this manifest, or a persistent conflict with another controller. */
   readonly refusal: Rejection | undefined;
 }
 
-/** What happens to an authority; the last three, in this order, give it another key. */
+/** A change to a CA. The last three, in this order, rotate its key. */
 export type CaChange = "create" | "renew" | "introduce" | "promote" | "retire";
 
 /**
- * Changes a certificate authority. Its Secret holds the signing pair in `tls.crt` and `tls.key`, what its holders trust in
- * `ca.crt`, the pair that will sign next in `next.crt` and `next.key`, and the authorities above it in `issuer.crt`.
+ * Changes a CA. Its Secret has the signing pair in `tls.crt` and `tls.key`, the trust bundle in `ca.crt`, the next
+ * signing pair in `next.crt` and `next.key`, and the issuer chain in `issuer.crt`.
  */
 export interface IssueCaAction {
   readonly type: "issueAuthority";
@@ -56,16 +56,16 @@ export interface IssueCaAction {
   readonly change: CaChange;
   /** The Secret without data. */
   readonly secret: KubernetesObject;
-  /** Undefined: it does not exist, and must still not exist when it is written. */
+  /** If undefined, the Secret does not exist and must still be absent when it is written. */
   readonly resourceVersion: string | undefined;
-  /** Name of the Secret that gives the pair; undefined: the operator makes it. */
+  /** Name of the Secret that provides the key pair. If undefined, the operator generates it. */
   readonly givenBy: string | undefined;
   readonly commonName: string;
   readonly durationSeconds: number;
   readonly reason: string;
 }
 
-/** Reissues all leaves of one Secret, with fresh keys, beside the CA certificates the holder has to trust. */
+/** Reissues all leaf certificates of one Secret with new keys, and writes the CA bundles that its holder trusts. */
 export interface IssueLeavesAction {
   readonly type: "issueLeaves";
   /** The Secret without data. */
@@ -76,23 +76,23 @@ export interface IssueLeavesAction {
   readonly reason: string;
 }
 
-/** Writes what the Secret of the cluster's clients holds into one of another namespace. */
+/** Copies the cluster's client Secret into a Secret in another namespace. */
 export interface CopyClientSecretAction {
   readonly type: "copyClientSecret";
-  /** The other Secret, without data. */
+  /** The target Secret, without data. */
   readonly object: KubernetesObject;
   readonly resourceVersion: string;
-  /** Of both Secrets, to know a refusal again. */
+  /** The versions of both Secrets, used to match an earlier rejection. */
   readonly hash: string;
 }
 
-/** Certificates of an authority under a key of the Secret. */
+/** A CA bundle to store under a key of the Secret. */
 export interface TrustRequest {
   readonly key: string;
   readonly authority: CaKind;
-  /** With the authorities above it, for clients that want to see the end of a chain. */
+  /** Whether to include the issuer chain, for clients that require a root certificate. */
   readonly withRoots: boolean;
-  /** Secret whose `ca.crt` goes there too. */
+  /** A Secret whose `ca.crt` is added to the bundle. */
   readonly alsoOf: string | undefined;
 }
 
@@ -105,13 +105,13 @@ export interface LeafRequest {
   readonly ipAddresses: readonly string[];
   readonly uris: readonly string[];
   readonly usages: readonly ("serverAuth" | "clientAuth")[];
-  /** Cut to the end of the CA. */
+  /** Capped at the expiry of the CA. */
   readonly durationSeconds: number;
-  /** Secret that gives certificate and key; undefined: the authority issues them. */
+  /** The Secret that provides the certificate and key. If undefined, the CA issues them. */
   readonly givenBy: string | undefined;
 }
 
-/** Sets labels on one pod; `null` takes a label away. */
+/** Sets labels on one pod. `null` removes a label. */
 export interface LabelPodAction {
   readonly type: "labelPod";
   readonly podName: string;
@@ -119,14 +119,14 @@ export interface LabelPodAction {
   readonly labels: Readonly<Record<string, string | null>>;
 }
 
-/** Where the executor finds the admin door of a member. */
+/** Identifies the member whose admin API the executor calls. */
 export interface MemberTarget {
   readonly memberName: string;
   readonly podName: string;
   readonly podUid: string;
 }
 
-/** POST /admin/v1/grant. Only planned when `status` already holds the cluster id and the volume. */
+/** POST /admin/v1/grant. It is planned only after the status has recorded the cluster ID and the volume. */
 export interface GrantBootstrapAction {
   readonly type: "grantFounding";
   readonly target: MemberTarget;
@@ -135,13 +135,13 @@ export interface GrantBootstrapAction {
   readonly size: number;
   readonly volumeClaimName: string;
   readonly volumeClaimUid: string;
-  /** Undefined: off. A backup brings its own. */
+  /** If undefined, auth is off. A restored backup has its own settings. */
   readonly auth: (AuthSettings & { readonly certificates: { readonly user: string } }) | undefined;
-  /** Founds it with the data of a backup, in place of the call. */
+  /** A Job that bootstraps the cluster from a backup, instead of the API call. */
   readonly job: KubernetesObject | undefined;
 }
 
-/** POST /admin/v1/members at the leader. */
+/** POST /admin/v1/members on the leader. */
 export interface AddLearnerAction {
   readonly type: "addLearner";
   readonly leader: MemberTarget;
@@ -149,7 +149,7 @@ export interface AddLearnerAction {
   readonly peerUrls: readonly string[];
 }
 
-/** POST /admin/v1/members/<id>/promote at the leader. */
+/** POST /admin/v1/members/<id>/promote on the leader. */
 export interface PromoteAction {
   readonly type: "promote";
   readonly leader: MemberTarget;
@@ -157,7 +157,7 @@ export interface PromoteAction {
   readonly memberId: string;
 }
 
-/** DELETE /admin/v1/members/<id> at the leader. */
+/** DELETE /admin/v1/members/<id> on the leader. */
 export interface RemoveMemberAction {
   readonly type: "removeMember";
   readonly leader: MemberTarget;
@@ -166,7 +166,7 @@ export interface RemoveMemberAction {
   readonly reason: string;
 }
 
-/** POST /admin/v1/transfer at the leader. */
+/** POST /admin/v1/transfer on the leader. */
 export interface TransferLeadershipAction {
   readonly type: "transferLeadership";
   readonly leader: MemberTarget;
@@ -175,41 +175,41 @@ export interface TransferLeadershipAction {
   readonly reason: string;
 }
 
-/** Once: a Job of this name that is there already is left alone. */
+/** Creates a Job, unless one with this name already exists. */
 export interface CreateJobAction {
   readonly type: "createJob";
   readonly job: KubernetesObject;
 }
 
-/** POST /api/v1/compact at the leader. */
+/** POST /api/v1/compact on the leader. */
 export interface CompactAction {
   readonly type: "compact";
   readonly leader: MemberTarget;
   readonly revision: number;
 }
 
-/** Lowers all alarms, at the leader. */
+/** Clears all alarms on the leader. */
 export interface DisarmAlarmsAction {
   readonly type: "disarmAlarms";
   readonly leader: MemberTarget;
 }
 
-/** PUT /admin/v1/auth at the leader. */
+/** PUT /admin/v1/auth on the leader. */
 export interface SetAuthAction {
   readonly type: "setAuth";
   readonly leader: MemberTarget;
-  /** The mode that the decision saw. */
+  /** The observed mode. */
   readonly from: AuthSettings["mode"];
   readonly auth: AuthSettings;
 }
 
-/** POST /admin/v1/raise-version at the leader. */
+/** POST /admin/v1/raise-version on the leader. */
 export interface RaiseVersionAction {
   readonly type: "raiseVersion";
   readonly leader: MemberTarget;
 }
 
-/** Delete one pod, with its UID as precondition; its StatefulSet makes it again from the current template. */
+/** Deletes one pod, with its UID as a precondition. Its StatefulSet recreates it from the current template. */
 export interface DeletePodAction {
   readonly type: "deletePod";
   readonly podName: string;
@@ -217,7 +217,7 @@ export interface DeletePodAction {
   readonly reason: string;
 }
 
-/** Delete with UID as precondition. A StatefulSet takes its pod along (background propagation). */
+/** Deletes an object, with its UID as a precondition. A StatefulSet's pod is deleted by background propagation. */
 export interface DeleteObjectAction {
   readonly type: "deleteObject";
   readonly apiVersion: string;
@@ -225,9 +225,9 @@ export interface DeleteObjectAction {
   readonly name: string;
   readonly uid: string;
   readonly reason: string;
-  /** It stays until its pods are gone. */
+  /** Uses foreground deletion, so the object remains until its pods are gone. */
   readonly withPods?: boolean;
-  /** It goes at once, though its node does not answer. Never for what holds data. */
+  /** Deletes immediately, even if the node is unreachable. Never use it for anything that holds data. */
   readonly force?: boolean;
 }
 
@@ -239,7 +239,6 @@ const SUPPORTING: ReadonlySet<Action["type"]> = new Set([
   "labelPod",
 ]);
 
-/** Whether the action counts towards "at most one in a plan". */
 export function isDecisive(action: Action): action is DecisiveAction {
   return !SUPPORTING.has(action.type);
 }

@@ -1,4 +1,4 @@
-/** A bug in the operator. Never handled, only reported: the plan of this cluster fails and nothing is executed. */
+/** A bug in the operator. It is reported, not handled: planning fails for this cluster and nothing is executed. */
 export class InvariantError extends Error {
   constructor(message: string) {
     super(message);
@@ -6,12 +6,11 @@ export class InvariantError extends Error {
   }
 }
 
-/** Throws when `condition` does not hold. */
 export function invariant(condition: boolean, message: string): asserts condition {
   if (!condition) throw new InvariantError(message);
 }
 
-/** For the end of an exhaustive switch. */
+/** Marks the end of an exhaustive switch. */
 export function unreachable(value: never): never {
   throw new InvariantError(`Unreachable: ${JSON.stringify(value)}`);
 }

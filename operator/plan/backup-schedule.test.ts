@@ -9,7 +9,7 @@ import { formatTime } from "./time.ts";
 const HOUR = 3_600_000;
 const fields = { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } } };
 
-/** A backup of so many hours ago. */
+/** Returns a backup that was taken the given number of hours ago. */
 function backup(hours: number, outcome: "True" | "False" | "Unknown" = "True"): BackupInfo {
   const at = NOW - hours * HOUR;
   const time = formatTime(at);

@@ -22,13 +22,13 @@ export interface ScheduleInfo extends ObjectIdentity {
 
 export interface ObservedSchedule {
   readonly schedule: ScheduleInfo;
-  /** All of its namespace. */
+  /** All backups in the schedule's namespace. */
   readonly backups: readonly BackupInfo[];
-  /** By the cron expression, Unix milliseconds. */
+  /** Run times according to the cron expression, in Unix milliseconds. */
   readonly runs: {
     readonly last: number | undefined;
     readonly next: number | undefined;
-    /** Why the expression or the time zone cannot be understood. */
+    /** The reason why the expression or the time zone is invalid. */
     readonly fault: string | undefined;
   };
 }
@@ -36,7 +36,7 @@ export interface ObservedSchedule {
 export interface SchedulePlan {
   readonly status: ConcordBackupScheduleStatus;
   readonly create: KubernetesObject | undefined;
-  /** With their data. */
+  /** Backups to delete, along with their data. */
   readonly remove: readonly BackupInfo[];
   readonly requeueAfterMs: number | undefined;
   readonly events: readonly PlannedEvent[];
@@ -52,10 +52,10 @@ const LOOK_MS_MIN = 1_000;
 const LOOK_MS_MAX = 60 * MINUTE_MS;
 
 /**
- * Decides what one schedule makes and takes away now. Pure.
+ * Decides which backups a schedule creates and deletes now. This is a pure function.
  *
- * Its status says which backups are its own. The label does not: a user who may create backups and delete none could push good
- * ones out of its retention with others that only look like them.
+ * Ownership comes from the schedule's status, not from the label. Otherwise, a user who can create backups but not
+ * delete them could push real backups out of the retention policy with lookalikes.
  */
 export function planSchedule(observed: ObservedSchedule, now: number): SchedulePlan {
   const { schedule, runs } = observed;
@@ -92,7 +92,7 @@ export function planSchedule(observed: ObservedSchedule, now: number): ScheduleP
     ...(begun === undefined ? [] : lostEncryption(schedule, backups, begun)),
     ...newFault(observed),
   ];
-  // A change of a backup comes by itself. Time has to be waited for, and backups grow old meanwhile.
+  // Changes to backups trigger a reconcile, but the next run and the aging of backups need a timer.
   const requeueAfterMs = Math.min(LOOK_MS_MAX, Math.max(LOOK_MS_MIN, (next ?? Infinity) - now));
   return { status, create: present === undefined ? desired : undefined, remove, requeueAfterMs, events };
 }
@@ -116,7 +116,7 @@ function lostEncryption({ spec }: ScheduleInfo, backups: readonly BackupInfo[], 
   return [{ type: "Warning", reason: "BackupNotEncrypted", message }];
 }
 
-/** Nobody looks at a schedule that does nothing. */
+/** Emits an Event once per error, because an invalid schedule would otherwise fail unnoticed. */
 function newFault({ schedule: { status }, runs: { fault } }: ObservedSchedule): readonly PlannedEvent[] {
   const known = conditionOf(status.conditions, "Ready")?.message;
   return fault === undefined || fault === known ? [] : [{ type: "Warning", reason: "InvalidSchedule", message: fault }];
@@ -127,7 +127,7 @@ const ownBackups = ({ schedule, backups }: ObservedSchedule): readonly BackupInf
   return backups.filter(({ name }) => names.has(name));
 };
 
-/** Without those that are gone. What the last run made may not be seen yet. */
+/** Drops the names of deleted backups, but keeps that of the last run, which may not be in the cache yet. */
 function keptNames({ schedule, backups }: ObservedSchedule): readonly string[] {
   const present = new Set(backups.map(({ name }) => name));
   const last = parseTime(schedule.status.lastScheduleTime ?? "");
@@ -135,7 +135,7 @@ function keptNames({ schedule, backups }: ObservedSchedule): readonly string[] {
   return (schedule.status.backups ?? []).filter((name) => present.has(name));
 }
 
-/** One that was made before its name got into the status: an operator ended between the two. */
+/** Recognizes a backup that the operator created just before it crashed, without recording it in the status. */
 const isSameBackup = ({ spec }: BackupInfo, schedule: ScheduleInfo): boolean =>
   spec.clusterRef.name === schedule.spec.clusterRef.name &&
   canonicalJson(spec.destination) === canonicalJson(schedule.spec.destination);
@@ -146,18 +146,18 @@ function readiness({ schedule, runs }: ObservedSchedule): ConditionValue {
   return { status: "True", reason: "Scheduled", message: "" };
 }
 
-/** The run that is due, however many were missed since the last one. */
+/** Returns the run that is due. Any number of missed runs collapse into one. */
 function dueRun({ schedule, runs }: ObservedSchedule): number | undefined {
   const { suspend, immediate } = schedule.spec;
   if (suspend === true || runs.fault !== undefined) return undefined;
   const before = parseTime(schedule.status.lastScheduleTime ?? "");
   const { createdAt } = schedule;
-  // Not now: the name follows from it, and a pass a minute later has to find the same one.
+  // The backup's name is derived from this time, so the current time would give a later reconcile a different name.
   if (before === undefined && immediate === true) return Math.max(createdAt, runs.last ?? createdAt);
   return runs.last !== undefined && runs.last > (before ?? createdAt) ? runs.last : undefined;
 }
 
-/** It follows from the time of the run: a retry creates no second backup. */
+/** The name is derived from the time of the run, so a retry cannot create a second backup. */
 const backupName = ({ name }: ScheduleInfo, run: number): string => `${name}-${Math.floor(run / MINUTE_MS)}`;
 
 function backupOf(schedule: ScheduleInfo, run: number): KubernetesObject {
@@ -166,7 +166,7 @@ function backupOf(schedule: ScheduleInfo, run: number): KubernetesObject {
   return compact({
     apiVersion: API_VERSION,
     kind: BACKUP_KIND,
-    // No owner: deleting a schedule must not delete its backups.
+    // There is no owner reference, because deleting a schedule must not delete its backups.
     metadata: {
       name: backupName(schedule, run),
       namespace,
@@ -180,13 +180,17 @@ function backupOf(schedule: ScheduleInfo, run: number): KubernetesObject {
   });
 }
 
-/** The newest first. */
+/** Returns the successful backups, newest first. */
 const bySuccess = (backups: readonly BackupInfo[]): BackupInfo[] =>
   backups.filter(hasSucceeded).sort((a, b) => completedAt(b) - completedAt(a));
 
 const completedAt = ({ status, createdAt }: BackupInfo): number => parseTime(status.completionTime ?? "") ?? createdAt;
 
-/** The last backup of each of the newest days, weeks and months that have one. @param backups - the newest first */
+/**
+ * Returns the last backup of each of the most recent days, weeks and months that have one.
+ *
+ * @param backups - newest first
+ */
 function keptByCalendar(
   { keepDaily = 0, keepWeekly = 0, keepMonthly = 0 }: NonNullable<ConcordBackupScheduleSpec["retention"]>,
   backups: readonly BackupInfo[],
@@ -205,8 +209,9 @@ function keptByCalendar(
 }
 
 /**
- * What retention takes away: never the newest that succeeded, and of those that failed all but the newest few. Each cluster
- * id counts for itself: a cluster that takes the name of a lost one does not push out what is left of that.
+ * Returns the backups that the retention policy deletes. The newest successful backup and the newest few failed ones
+ * are always kept. Each cluster ID is counted separately, so a cluster that reuses the name of a lost one does not
+ * displace its backups.
  */
 function surplus({ spec }: ScheduleInfo, backups: readonly BackupInfo[], now: number): readonly BackupInfo[] {
   const { keepLast = KEEP_LAST, maxAgeSeconds = Infinity } = spec.retention ?? {};

@@ -7,7 +7,7 @@ import { conditionOf } from "./status/status.ts";
 
 const S3 = { bucket: "backups", prefix: "prod", credentialsSecretRef: { name: "s3" } };
 const SPEC: ConcordBackupSpec = { clusterRef: { name: "demo" }, destination: { s3: S3 } };
-/** Of the first version: names alone. */
+/** The first release's locations had only names, without a cluster ID or UID. */
 const FORMER_LOCATION = "s3://backups/prod/default/demo/b1.snap.zst";
 const RESULT = { file: "x", bytes: 400, sha256: "ab", clusterId: "00000000000000aa", revision: 7 };
 
@@ -148,7 +148,7 @@ describe("the data of a backup", () => {
     expect(next({ ...former, clusterID: CLUSTER_ID })).toContain(
       `{"name":"CONCORD_CLUSTER_ID","value":"${CLUSTER_ID}"}`,
     );
-    // An attempt that failed: whatever lies there is of somebody else.
+    // The attempt failed, so any data at this location belongs to another cluster.
     expect(next(former)).toContain("setFinalizer");
   });
 

@@ -17,37 +17,37 @@ export interface BackupInfo extends ObjectIdentity {
   readonly status: ConcordBackupStatus;
 }
 
-/** Everything that is known of one backup. */
+/** The observed state of one backup. */
 export interface ObservedBackup {
   readonly backup: BackupInfo;
   readonly cluster: BackedUpCluster | undefined;
-  /** The operator's own, for what a member's may be too old for. */
+  /** The operator's own image. Deletion Jobs use it because a member's image may be too old. */
   readonly defaultImage: string;
-  /** The platform chooses the users of pods. */
+  /** Whether the platform assigns the user IDs of pods. */
   readonly assignsUserIds: boolean;
   readonly saving: JobInfo | undefined;
-  /** Only looked for while the backup is being deleted. */
+  /** Observed only while the backup is being deleted. */
   readonly deletion: JobInfo | undefined;
 }
 
 export interface BackedUpCluster extends ClusterName {
   readonly image: string;
   readonly clusterId: string;
-  /** Members with data. */
+  /** The voters that are not stopped. */
   readonly members: readonly string[];
-  /** Secret with the certificate for its backups. */
+  /** The Secret with the client certificate for backups. */
   readonly tlsSecret: string;
 }
 
 export type BackupAction =
   | { readonly type: "createJob"; readonly job: KubernetesObject }
-  /** The object stays until its data is gone. */
+  /** The finalizer keeps the object until its data is deleted. */
   | { readonly type: "setFinalizer"; readonly present: boolean };
 
 export interface BackupPlan {
   readonly status: ConcordBackupStatus;
   readonly action: BackupAction | undefined;
-  /** Undefined: nothing to do until something changes. */
+  /** If undefined, there is nothing to do until something changes. */
   readonly requeueAfterMs: number | undefined;
   readonly events: readonly PlannedEvent[];
 }
@@ -56,13 +56,12 @@ export const FINALIZER = "concord.io/backup-data";
 
 const LOOK_MS = 2_000;
 const RETRY_MS = 15_000;
-/** Nobody waits longer for a bucket that does not answer any more. */
+/** Limits how long a deletion waits for an unreachable bucket. */
 const DELETION_SECONDS = 600;
 
-/** Name of the Job that takes the data away. */
 export const deletionJobName = (backup: Pick<BackupInfo, "name">): string => `${backup.name}-delete`;
 
-/** Decides the next step for one backup. Pure. */
+/** Decides the next step for one backup. This is a pure function. */
 export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
   const { backup, cluster, saving, assignsUserIds } = observed;
   if (backup.deleting) return planDeletion(observed);
@@ -75,7 +74,7 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
     status: finiteStatus(backup, { succeeded: "Unknown", reason, message }, {}, now),
     requeueAfterMs: RETRY_MS,
   });
-  // Most likely that of a ConcordBackup of the same name that was just deleted, and goes too.
+  // The Job most likely belongs to a just-deleted ConcordBackup with the same name, and is about to be collected.
   if (saving?.foreign === true) return pending("JobExists", saving.message);
   if (saving === undefined) {
     if (cluster === undefined) {
@@ -126,13 +125,13 @@ function failed(backup: BackupInfo, why: string, now: number): BackupPlan {
   };
 }
 
-/** An attempt may have left data, whatever its end: it is taken away whenever one began. */
+/** Any attempt may have left data, even a failed one, so the data is deleted whenever an attempt was started. */
 function planDeletion({ backup, deletion, defaultImage, assignsUserIds }: ObservedBackup): BackupPlan {
   const { location, clusterID } = backup.status;
   const rest: BackupPlan = { status: backup.status, action: undefined, requeueAfterMs: undefined, events: [] };
   if (!backup.finalizers.includes(FINALIZER)) return rest;
   const release: BackupPlan = { ...rest, action: { type: "setFinalizer", present: false } };
-  // What lies at a place that others may have, and is not known to be of this cluster, is not touched.
+  // A location that other backups may share is left alone unless the cluster ID can be checked.
   const isKnown = ownLocation(backup) !== undefined || clusterID !== undefined;
   if (location === undefined || !isKnown || deletion?.state === "succeeded") return release;
   if (deletion === undefined) {
@@ -164,7 +163,8 @@ function savingJob(
       REPORT_FLAG,
       ...(verify ? ["--verify"] : []),
     ],
-    // The location contains the backup's UID, so only an earlier attempt can be there. Write-only credentials cannot check that.
+    // The location contains the backup's UID, so only an earlier attempt can be there. Write-only credentials cannot
+    // check that.
     env: { CONCORD_OVERWRITE: "true" },
     tlsSecret: cluster.tlsSecret,
     timeoutSeconds,
@@ -172,7 +172,7 @@ function savingJob(
   });
 }
 
-/** Backups of clusters with the same names once went to the same place: only what is of this cluster is taken away there. */
+/** Older operators used one location for all clusters of the same name, so there the Job checks the cluster ID. */
 const deletionJob = (backup: BackupInfo, location: string, image: JobImage): KubernetesObject =>
   buildSnapshotJob({
     ...jobOf(backup, deletionJobName(backup), image),
@@ -189,6 +189,6 @@ const jobOf = ({ namespace, name, uid }: BackupInfo, jobName: string, image: Job
   owner: { apiVersion: API_VERSION, kind: BACKUP_KIND, name, uid, controller: true, blockOwnerDeletion: true },
 });
 
-/** Where it lies, when that is a place that no other backup ever has. */
+/** Returns the location if it is unique to this backup. */
 const ownLocation = ({ uid, status: { location } }: BackupInfo): string | undefined =>
   location?.includes(uid) === true ? location : undefined;

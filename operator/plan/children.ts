@@ -18,21 +18,21 @@ import { memberManifest } from "./members/member-manifest.ts";
 import { claimOf, isReplaceable } from "./members/unused-claims.ts";
 import { everJoined, majority, type MemberView, type View } from "./view.ts";
 
-/** What the plan decided about members, as far as their objects depend on it. */
+/** The plan's decisions about members that affect their objects. */
 export interface ChildrenOptions {
   /** Serials that do not exist yet. */
   readonly created: readonly number[];
-  /** Names of members whose objects are being taken away: nothing of theirs is made again. */
+  /** Names of the members whose objects are being deleted and must not be recreated. */
   readonly discarded: ReadonlySet<string>;
-  /** The member whose turn it is in a rollout. */
+  /** The member that a rolling update is currently updating. */
   readonly updateMember: string | undefined;
-  /** The member that stops now. */
+  /** The member to stop now. */
   readonly stopMember: string | undefined;
 }
 
 /**
- * The objects the cluster should consist of, as applies. An object is applied when it is missing, when what is wanted
- * changed, or when somebody else wrote to it since our last apply; otherwise nothing is sent.
+ * Plans the applies for the cluster's child objects. An object is applied only if it is missing, its desired state has
+ * changed, or another writer has modified it since the last apply.
  */
 export function planChildren(view: View, options: ChildrenOptions): readonly (ApplyAction | LabelPodAction)[] {
   const { cluster, objects, statefulSets } = view.observed;
@@ -65,7 +65,7 @@ export function planChildren(view: View, options: ChildrenOptions): readonly (Ap
   ].filter((action) => action !== undefined);
 }
 
-/** Writes the log of the cluster away, once there is one. */
+/** Returns the StatefulSet of the continuous backup, once the cluster is bootstrapped. */
 function shipperOf(view: View, members: readonly MemberView[]): KubernetesObject | undefined {
   const { cluster } = view.observed;
   const { continuousBackup } = cluster.spec;
@@ -82,8 +82,8 @@ function shipperOf(view: View, members: readonly MemberView[]): KubernetesObject
 }
 
 /**
- * How many pods must stay while nodes are drained: all but the voters that may be missing. Undefined: no budget, because
- * a single member would block every drain.
+ * Returns the number of pods that must stay up during node drains: all pods, minus the voters that quorum can spare.
+ * Returns undefined for no budget, since a budget for a single member would block every drain.
  */
 function minAvailable(view: View, pods: number): number | undefined {
   const voters = view.leader?.voters.length ?? view.observed.cluster.status.quorum?.voters ?? 0;
@@ -91,7 +91,7 @@ function minAvailable(view: View, pods: number): number | undefined {
   return pods - (voters - majority(voters));
 }
 
-/** What is not wanted any more. */
+/** Plans the deletion of one object that is no longer needed. */
 export function unwantedObject(view: View): DeleteObjectAction | undefined {
   const { cluster, statefulSets } = view.observed;
   const pod = uselessShipper(view);
@@ -131,7 +131,7 @@ function memberObjects(
 ): readonly (ApplyAction | undefined)[] {
   const { statefulSet, claim } = member;
   const stopped = member.name === stopMember || isStopped(view, member);
-  // The volume of a member that joined is never made again: an empty one in its place would hide the loss.
+  // The PVC of a member that has joined is never recreated, because an empty volume would hide the data loss.
   const makeClaim = (claim !== undefined || !everJoined(member)) && !isReplaceable(view, member);
   return [
     makeClaim ? applyIfNeeded(view, claimOf(view, member.serial), claim) : undefined,
@@ -152,14 +152,14 @@ function newMemberObjects(view: View, serial: number): readonly (ApplyAction | u
   ];
 }
 
-/** Clients may be sent to a voter of a founded cluster. Without a leader, what was so stays so. */
+/** Voters of a bootstrapped cluster serve clients. Without a leader, the last recorded role applies. */
 function isServing(view: View, member: MemberView): boolean {
   if (!view.founded) return false;
   if (member.configured !== undefined) return !member.configured.learner;
   return member.recorded?.role === "Leader" || member.recorded?.role === "Follower";
 }
 
-/** A running pod gets the label at once; later pods of the member have it from the template. */
+/** Labels a running pod directly. The member's later pods get the label from the template. */
 function labelPod(member: MemberView, serving: boolean): LabelPodAction | undefined {
   const pod = member.pod;
   if (pod === undefined || pod.deleting || (pod.labels[LABEL.serving] === "true") === serving) return undefined;

@@ -4,14 +4,14 @@ import { blocked, type BlockedStep } from "./step.ts";
 import { isHealthy, isVoter, majority, type ConfirmedLeader, type MemberView, type View } from "./view.ts";
 
 /**
- * The limits of what the operator may do to a cluster, each with a name. This file answers "may it, and if not, why not";
- * the answer goes into status and Events as it is. Nothing else in `plan` decides about safety.
+ * The named safety invariants that limit what the operator can do to a cluster. Each check returns the reason why a
+ * step is forbidden, which appears unchanged in the status and in Events. No other file in `plan` decides about safety.
  */
 
-/** How many more voters of a configuration may fail before it cannot commit: 0 is "critical". */
+/** Returns how many more voters can fail before quorum is lost. 0 is critical. */
 export const faultTolerance = (voters: number, healthy: number): number => healthy - majority(voters);
 
-/** **SupportedVersion**: an image that the members' data or the other members may not understand reaches none of them. */
+/** **SupportedVersion**: no member gets an image that may be incompatible with its data or with the other members. */
 export function supportedVersion({ refusedVersion }: View): BlockedStep | undefined {
   return refusedVersion === undefined
     ? undefined
@@ -19,8 +19,8 @@ export function supportedVersion({ refusedVersion }: View): BlockedStep | undefi
 }
 
 /**
- * **KeepQuorum** for a removal. The old configuration must be able to commit the change, and the members that remain must
- * have a healthy majority without the removed one. A learner's removal only has to be committed.
+ * **KeepQuorum** for a removal. The old configuration must be able to commit the change, and the remaining members must
+ * have a healthy majority. Removing a learner only needs to be committed.
  */
 export function mayRemove(view: View, leader: ConfirmedLeader, member: MemberView): BlockedStep | undefined {
   const healthy = healthyVoters(view, leader);
@@ -36,7 +36,7 @@ export function mayRemove(view: View, leader: ConfirmedLeader, member: MemberVie
     : keepQuorum(`without ${member.name} only ${healthyRest} of ${rest} voters would be healthy`);
 }
 
-/** **KeepQuorum** for a stop: the voters that are left must be a majority. */
+/** **KeepQuorum** for a stop: the remaining healthy voters must be a majority. */
 export function mayStop(view: View, leader: ConfirmedLeader, member: MemberView): BlockedStep | undefined {
   if (!isVoter(member)) return undefined;
   const rest = healthyVoters(view, leader).filter((voter) => voter.id !== member.configured?.id).length;
@@ -46,7 +46,7 @@ export function mayStop(view: View, leader: ConfirmedLeader, member: MemberView)
     : keepQuorum(`without ${member.name} only ${rest} of ${length} voters would be healthy`);
 }
 
-/** **KeepQuorum** for a promotion: with the new voter counted, a healthy majority must be there. */
+/** **KeepQuorum** for a promotion: there must be a healthy majority, counting the new voter. */
 export function mayPromote(view: View, leader: ConfirmedLeader, learner: MemberView): BlockedStep | undefined {
   const healthy = healthyVoters(view, leader).length + (isHealthy(view, learner) ? 1 : 0);
   const voters = leader.voters.length + 1;
@@ -55,7 +55,7 @@ export function mayPromote(view: View, leader: ConfirmedLeader, learner: MemberV
     : keepQuorum(`with ${learner.name} promoted only ${healthy} of ${voters} voters would be healthy`);
 }
 
-/** **KeepQuorum** for a new learner: the present voters must be able to commit the change. */
+/** **KeepQuorum** for a new learner: the current voters must be able to commit the change. */
 export function mayAddLearner(view: View, leader: ConfirmedLeader): BlockedStep | undefined {
   const healthy = healthyVoters(view, leader).length;
   return healthy >= majority(leader.voters.length)
@@ -64,8 +64,8 @@ export function mayAddLearner(view: View, leader: ConfirmedLeader): BlockedStep 
 }
 
 /**
- * **OneDownAtATime** for the restart of a member that takes part: all voters are healthy and ready, so it is the only one
- * missing while it restarts. A member that does not take part may restart whenever it wants.
+ * **OneDownAtATime** for the restart of an active member: all other voters must be healthy and ready. An idle member
+ * can restart at any time.
  */
 export function mayRestart(view: View, leader: ConfirmedLeader, member: MemberView): BlockedStep | undefined {
   if (isIdle(view, member)) return undefined;
@@ -84,8 +84,8 @@ export function mayRestart(view: View, leader: ConfirmedLeader, member: MemberVi
 }
 
 /**
- * A restart cannot hurt: the member is no voter, or its process does not run. What is in no configuration that a leader
- * shows counts as no voter only if nothing hints that it ever was one.
+ * Returns whether a restart is harmless, because the member is not a voter or is not running. A member outside the
+ * leader's configuration counts as a non-voter only if nothing suggests that it ever was a voter.
  */
 export function isIdle(view: View, member: MemberView): boolean {
   if (member.pod?.running === false && member.configured?.active !== true) return true;
@@ -95,8 +95,8 @@ export function isIdle(view: View, member: MemberView): boolean {
 }
 
 /**
- * **FoundOnce**. The grant goes to one data directory, recorded in status before it is sent, and to no other one for
- * ever: the Raft id was drawn when the directory was made, so an emptied or replaced disk shows another.
+ * **FoundOnce**: the bootstrap grant only ever goes to one data directory, which the status records before the grant is
+ * sent. The Raft ID is generated with the directory, so a wiped or replaced disk reports a different one.
  */
 export function mayGrant(view: View, founder: MemberView): BlockedStep | undefined {
   const bootstrap = view.observed.cluster.status.founding;
@@ -119,8 +119,8 @@ export function mayGrant(view: View, founder: MemberView): BlockedStep | undefin
 }
 
 /**
- * **OneClusterId**. A member of this cluster (by UID) that reports another cluster id, or an id under which another
- * Kubernetes object's cluster runs: everything freezes until a person has looked.
+ * **OneClusterId**: if a member reports a different cluster ID, or the UID of a different ConcordCluster, the operator
+ * makes no changes until a user intervenes.
  */
 export function foreignMember(view: View): BlockedStep | undefined {
   const uid = view.observed.cluster.uid;
@@ -139,7 +139,7 @@ export function foreignMember(view: View): BlockedStep | undefined {
   return undefined;
 }
 
-/** **OwnObjectsOnly**: an object with one of our names that somebody else made is never taken over. */
+/** **OwnObjectsOnly**: the operator never adopts an object that has one of its names but another owner. */
 export function foreignObject(view: View): BlockedStep | undefined {
   const { cluster, objects, statefulSets, secrets } = view.observed;
   const foreign = [...objects, ...statefulSets, ...secrets].find((object) => object.controllerUid !== cluster.uid);
@@ -154,8 +154,8 @@ export function foreignObject(view: View): BlockedStep | undefined {
 }
 
 /**
- * Whether so many voters lost their data that the rest is no majority. Nothing but a person (or a backup) can help then:
- * waiting does not, and founding it again would hide the loss.
+ * Detects that so many voters have lost their data that the rest are not a majority. Only a user can resolve this:
+ * waiting does not help, and bootstrapping again would hide the loss.
  */
 export function quorumLost(view: View): BlockedStep | undefined {
   const voters = view.members.filter(({ recorded }) => recorded?.role === "Leader" || recorded?.role === "Follower");
@@ -190,7 +190,7 @@ export function quorumLost(view: View): BlockedStep | undefined {
 export const healthyVoters = (view: View, leader: ConfirmedLeader): readonly ReportedMember[] =>
   leader.voters.filter((voter) => {
     const member = memberOf(view, voter);
-    // A voter that is none of ours (added by hand) is judged by the leader alone.
+    // A voter that was added manually has no pod to check, so only the leader's view of it counts.
     return member === undefined ? voter.active : isHealthy(view, member);
   });
 
@@ -201,9 +201,9 @@ const keepQuorum = (why: string): BlockedStep =>
   blocked("WaitingForMembers", "KeepQuorum", `Quorum would be at risk: ${why}`, { terminal: false });
 
 /**
- * The machine version is not raised during a change of the image, which may be the way back to an older release.
+ * The machine version is not raised while the image is changing, since that may be a rollback to an older release.
  *
- * @returns what has to be awaited; undefined when it may be raised
+ * @returns a message that says what to wait for, or undefined if the version can be raised
  */
 export function mayRaiseVersion({ members, spec }: View): string | undefined {
   const newest = Math.max(...members.map(({ report }) => report?.machineVersionMax ?? 0));

@@ -5,67 +5,67 @@ import type { ConcordOperationSpec, ConcordOperationStatus } from "../api/v1alph
 import type { CaKind } from "../resources/names.ts";
 
 /**
- * Everything `plan` may know, as one value. Times are Unix milliseconds. Nothing in here is guessed: what could not be
- * observed is absent, and an absence never counts as "gone" unless the list it belongs to was complete.
+ * The complete input of `plan`. Times are Unix milliseconds. Nothing here is guessed: anything that could not be
+ * observed is absent, and absence means "deleted" only if the list that it belongs to was complete.
  */
 export interface Observed {
   readonly cluster: ClusterInfo;
   readonly settings: OperatorSettings;
-  /** ServiceAccounts, Services and PodDisruptionBudgets under the names of `resources/names.ts`, of any owner. */
+  /** Child objects with the names from `resources/names.ts`, such as Services, regardless of their owner. */
   readonly objects: readonly ObjectInfo[];
   readonly statefulSets: readonly StatefulSetInfo[];
   readonly pods: readonly PodInfo[];
-  /** Those that hold a member; all there are while members share one. One that may not be read is absent. */
+  /** The members' nodes, or all nodes while members share one. Nodes that cannot be read are absent. */
   readonly nodes: readonly NodeInfo[];
-  /** What Kubernetes tells in Events of objects that do not get further. */
+  /** Problems that Kubernetes reports in Events about stuck objects. */
   readonly incidents: readonly Incident[];
-  /** Claims with the label `concord.io/cluster-uid` of this cluster, retained ones of removed members included. */
+  /** PVCs with this cluster's `concord.io/cluster-uid` label, including those retained from removed members. */
   readonly volumeClaims: readonly VolumeClaimInfo[];
-  /** Secrets under the names of `resources/names.ts`, read by name. */
+  /** Secrets with the names from `resources/names.ts`, read by name. */
   readonly secrets: readonly SecretInfo[];
-  /** Secrets of other people that spec refers to. */
+  /** Externally provided Secrets that the spec refers to. */
   readonly givenSecrets: readonly SecretInfo[];
-  /** Secrets of other namespaces that the spec wants to be filled for clients there. */
+  /** Secrets in other namespaces that should receive a copy of the client certificate. */
   readonly clientCopies: readonly ClientCopyInfo[];
   /**
-   * Answers of the admin door, at most one per pod; a pod that did not answer has none. All were asked for after the
-   * previous decisive action of this process had ended.
+   * Responses from the admin API, at most one per pod. All were requested after this process finished its previous
+   * decisive action.
    */
   readonly reports: readonly MemberReport[];
-  /** The Job that looks whether a backup can be restored, before anything is given up for it. */
+  /** The Job that verifies a backup before an in-place restore discards any data. */
   readonly verification: JobInfo | undefined;
-  /** Of objects of this cluster, as they were sent last. */
+  /** Rejections of the most recent writes for this cluster. */
   readonly refusals: readonly Rejection[];
-  /** Own writes that the caches do not show yet. While there are any, `plan` waits. */
+  /** The operator's writes that the caches do not reflect yet. `plan` waits while there are any. */
   readonly pending: readonly PendingExpectation[];
-  /** SHA-256 of the settings that members follow while they run, hex. */
+  /** Hex SHA-256 of the reloadable configuration. */
   readonly configurationHash: string;
   readonly maintenance: Maintenance;
-  /** Those of this cluster, in the order of their making. */
+  /** The cluster's operations, in creation order. */
   readonly operations: readonly OperationInfo[];
-  /** Of the members that were asked, as an operation wants it; undefined: none does. */
+  /** The members' data hashes. Undefined unless an operation is checking consistency. */
   readonly hashes: readonly HashReport[] | undefined;
-  /** Of the data that the cluster is to begin with, until it was founded. */
+  /** The state of a restore, until the cluster is bootstrapped. */
   readonly restoration: Restoration | undefined;
-  /** Names of the volumes that a deleted cluster of the same name has left; only looked for until there is a cluster id. */
+  /** PVCs left by a deleted cluster with the same name. They are looked up only until there is a cluster ID. */
   readonly retainedClaims: readonly string[];
-  /** What an operation wants to restore, looked up. */
+  /** The resolved data source of a restore operation. */
   readonly restoreSource: Pick<Restoration, "source" | "fault"> | undefined;
-  /** Undefined: there is no such pod, or none is wanted. */
+  /** Undefined if the continuous backup has no StatefulSet. */
   readonly shipper: ShipperInfo | undefined;
-  /** 16 hex digits from a cryptographic source, new for every observation; used only if a cluster id is needed. */
+  /** 16 cryptographically random hex digits, new for each observation. Used only if a cluster ID is needed. */
   readonly proposedClusterId: string;
 }
 
-/** The API server does not take an object as it is, or somebody else does not leave it so. */
+/** A write that the API server or the cluster rejected, or that another controller keeps reverting. */
 export interface Rejection {
   readonly reason: "ObjectRefused" | "FieldConflict" | "AuthRefused";
   readonly kind: string;
   readonly name: string;
-  /** Of the manifest, or of the settings of auth. */
+  /** Hash of the manifest or of the auth settings. */
   readonly hash: string;
   readonly message: string;
-  /** It was so long ago that another try may help. */
+  /** Whether enough time has passed to retry. */
   readonly retry: boolean;
 }
 
@@ -74,22 +74,22 @@ export interface OperationInfo extends ObjectIdentity {
   readonly status: ConcordOperationStatus;
 }
 
-/** What one member says of its data at the revision that it was asked for. */
+/** One member's hash of its data at the requested revision. */
 export type HashReport =
   | { readonly type: "hash"; readonly memberId: string; readonly hashedFrom: number; readonly hash: string }
-  /** It has dropped that revision. */
+  /** The member has compacted that revision. */
   | { readonly type: "compacted"; readonly memberId: string };
 
-/** Of `spec.maintenanceWindows`; without any it is always open. */
+/** The state of `spec.maintenanceWindows`. Without any windows, it is always open. */
 export interface Maintenance {
   readonly open: boolean;
-  /** When that changes, Unix milliseconds; undefined: never. */
+  /** Time at which `open` next changes, in Unix milliseconds, or undefined if it never does. */
   readonly changesAt: number | undefined;
-  /** Why a window cannot be understood. It never opens then. */
+  /** The reason why a window is invalid. An invalid window never opens. */
   readonly fault: string | undefined;
 }
 
-/** What every object of ours has. */
+/** The metadata that all Concord resources have. */
 export interface ObjectIdentity {
   readonly name: string;
   readonly namespace: string;
@@ -107,13 +107,13 @@ export interface ClusterInfo extends ObjectIdentity {
   readonly status: ConcordClusterStatus;
 }
 
-/** What the operator was started with. */
+/** Settings that are fixed when the operator starts. */
 export interface OperatorSettings {
-  /** Its own image, the default of new clusters, as `repository[:tag][@digest]`. */
+  /** The operator's own image, as `repository[:tag][@digest]`. New clusters use it by default. */
   readonly defaultImage: string;
   /** Usually `cluster.local`. */
   readonly clusterDomain: string;
-  /** The platform chooses the users of pods, as OpenShift does. */
+  /** Whether the platform assigns the user IDs of pods, as OpenShift does. */
   readonly assignsUserIds: boolean;
 }
 
@@ -122,14 +122,14 @@ export interface ObjectInfo {
   readonly name: string;
   readonly uid: string;
   readonly resourceVersion: string;
-  /** Another one after each change of its content; the status does not count where an object has a generation. */
+  /** Changes whenever the content does. Status updates do not count for objects that have a generation. */
   readonly contentVersion: string;
   readonly deleting: boolean;
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
   /** UID of the owner reference with `controller: true`. */
   readonly controllerUid: string | undefined;
-  /** What this process applied last, kept in memory: the hash of the manifest and the resourceVersion of the answer. */
+  /** This process's last apply, kept in memory: the manifest's hash and the response's resourceVersion. */
   readonly lastApplied: { readonly hash: string; readonly resourceVersion: string } | undefined;
 }
 
@@ -138,31 +138,31 @@ export interface StatefulSetInfo extends ObjectInfo {
   readonly templateHash: string | undefined;
   /** Image of the container `concord` in the template. */
   readonly image: string | undefined;
-  /** `status.observedGeneration` has reached `metadata.generation`: a pod made now comes from this template. */
+  /** Whether `status.observedGeneration` has caught up, so that a new pod would use this template. */
   readonly settled: boolean;
-  /** Wanted. */
+  /** The desired count. */
   readonly replicas: number;
   readonly readyReplicas: number;
 }
 
 export interface NodeInfo {
   readonly name: string;
-  /** Kubernetes knows it no more. */
+  /** Whether the Node object was deleted. */
   readonly gone: boolean;
-  /** For how long it has not been ready; 0: it is. */
+  /** Time since the node stopped being ready, or 0 if it is ready. */
   readonly silentMs: number;
   readonly labels: Readonly<Record<string, string>>;
   readonly taints: readonly { readonly key: string; readonly value?: string; readonly effect: string }[];
 }
 
-/** Why something does not start or stay: a word for machines, and the cause as Kubernetes or the member says it. */
+/** The reason why something fails to start or keep running, and the message from Kubernetes or the member. */
 export interface Problem {
   readonly reason: string;
   readonly message: string;
 }
 
 export interface Incident extends Problem {
-  /** Of the object that does not get further. */
+  /** UID of the stuck object. */
   readonly uid: string;
 }
 
@@ -173,35 +173,35 @@ export interface PodInfo {
   /** Unix milliseconds. */
   readonly createdAt: number;
   readonly deleting: boolean;
-  /** It is being deleted and should have ended a while ago: its node does not answer. It may never go by itself. */
+  /** Whether the pod is still terminating well after its grace period, as it does forever on an unreachable node. */
   readonly overdue: boolean;
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
   readonly controllerUid: string | undefined;
-  /** Condition Ready. */
+  /** The Ready condition. */
   readonly ready: boolean;
-  /** For how long; 0 when it is not. */
+  /** Time since the pod became ready, or 0 if it is not ready. */
   readonly readyMs: number;
-  /** The container `concord` is in the state running. */
+  /** Whether the `concord` container is running. */
   readonly running: boolean;
   readonly nodeName: string | undefined;
   readonly restartCount: number;
-  /** Of the container `concord`: why it ended last time. */
+  /** The last termination of the `concord` container. */
   readonly lastTermination:
     | {
         readonly exitCode: number;
         /** Kubernetes' reason, such as `OOMKilled` or `Error`. */
         readonly reason: string;
-        /** `code` of the JSON that the member wrote as termination message; empty when there was none. */
+        /** The `code` in the member's JSON termination message, or empty if there was none. */
         readonly code: string;
         readonly message: string;
       }
     | undefined;
-  /** Why it does not start or stay; undefined too while it is ready. */
+  /** The reason why the pod fails to start or keep running. Undefined while it is ready. */
   readonly trouble: Problem | undefined;
-  /** For how long no node was found for it. */
+  /** Time for which the pod has been unschedulable. */
   readonly unscheduledMs: number;
-  /** Why it is not running: reason of the waiting state or of the condition PodScheduled, such as `ImagePullBackOff`. */
+  /** The reason of the container's waiting state or of the PodScheduled condition, such as `ImagePullBackOff`. */
   readonly waitingReason: string | undefined;
 }
 
@@ -210,25 +210,25 @@ export interface VolumeClaimInfo extends ObjectInfo {
   /** `spec.resources.requests.storage`. */
   readonly requestedSize: string;
   readonly storageClassName: string | undefined;
-  /** The node that its volume was made for, where Kubernetes says so. */
+  /** The node that the volume was provisioned for, if Kubernetes records one. */
   readonly nodeName: string | undefined;
-  /** The volume has grown, and its file system will only when a pod remounts it. Unix milliseconds. */
+  /** Time since which a file system resize has been waiting for a remount, in Unix milliseconds. */
   readonly restartWantedSince: number | undefined;
 }
 
 export interface SecretInfo extends ObjectInfo {
-  /** Facts about the PEM certificates under the keys of the Secret; a key whose value does not parse is absent. */
+  /** The PEM certificates in the Secret, by key. Values that do not parse are omitted. */
   readonly certificates: Readonly<Record<string, CertificateInfo>>;
-  /** Keys that are present and not empty, certificates or not. */
+  /** All keys with a non-empty value. */
   readonly keys: readonly string[];
 }
 
 export interface ClientCopyInfo {
   readonly namespace: string;
   readonly name: string;
-  /** Undefined: there is none, or it cannot be read. */
+  /** Undefined if the Secret does not exist or cannot be read. */
   readonly secret: SecretInfo | undefined;
-  /** Why the API server does not show it. */
+  /** The API server's error, if the Secret cannot be read. */
   readonly unreadable: string | undefined;
 }
 
@@ -239,28 +239,28 @@ export interface CertificateInfo {
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
   readonly uris: readonly string[];
-  /** It may sign others. */
+  /** Whether it is a CA certificate. */
   readonly isAuthority: boolean;
   /** SHA-256 of the subject public key, hex. */
   readonly publicKeyFingerprint: string;
-  /** Whether the private key beside it (same name, `.key`) belongs to it. False for a bare CA certificate. */
+  /** Whether the private key with the same base name (`.key`) matches. False for a bare CA certificate. */
   readonly keyMatches: boolean;
   /** SHA-256 of each DER certificate in the value, in order: one for a leaf, several for a bundle. */
   readonly fingerprints: readonly string[];
-  /** SHA-256 of the public key of the one among the cluster's authorities that clients accept as its issuer; undefined: none. */
+  /** SHA-256 of the public key of the cluster CA that clients would accept as its issuer, if there is one. */
   readonly issuerPublicKeyFingerprint: string | undefined;
-  /** What an authority calls its own key; undefined for others, and where it does not say. */
+  /** The subject key identifier of a CA certificate, if it has one. */
   readonly subjectKeyId?: string | undefined;
 }
 
 export type MemberState = "waiting" | "founding" | "running" | "recovering" | "removed" | "failed";
 
-/** The part of the admin door's `MemberStatus` that decisions rest on, and how old it is. */
+/** The fields of the admin API's `MemberStatus` that planning uses, and their age. */
 export interface MemberReport {
-  /** The pod that answered. */
+  /** The pod that responded. */
   readonly podName: string;
   readonly podUid: string;
-  /** Age of the answer in milliseconds. */
+  /** Age of the response in milliseconds. */
   readonly ageMs: number;
   readonly state: MemberState;
   readonly id: string;
@@ -270,34 +270,34 @@ export interface MemberReport {
   readonly role: "follower" | "preCandidate" | "candidate" | "leader" | "learner";
   readonly leaderId: string;
   readonly term: number;
-  /** Of the data that it has applied. */
+  /** The last applied revision. */
   readonly revision: number;
   readonly compactRevision: number;
-  /** End of its Raft log, committed or not. */
+  /** The last entry in the Raft log, whether committed or not. */
   readonly lastLog: { readonly term: number; readonly index: number };
-  /** Of the settings that it follows. */
+  /** Hash of the reloadable configuration in use. */
   readonly configurationHash: string;
-  /** Fingerprints of what it shows and trusts now. */
+  /** Fingerprints of the certificates that the member currently presents and trusts. */
   readonly tls: Readonly<
     Partial<Record<CaKind, { readonly certificate: string; readonly trusted: readonly string[] }>>
   >;
-  /** Raft ids of the members for which the alarm NOSPACE is set. With one, the cluster refuses writes. */
+  /** Raft IDs of the members with a NOSPACE alarm. The cluster rejects writes if there are any. */
   readonly alarms: readonly string[];
   readonly members: readonly ReportedMember[];
   readonly machineVersion: number;
-  /** The newest that its release runs. */
+  /** The highest machine version that the member's release supports. */
   readonly machineVersionMax: number;
-  /** Undefined: its release has no users. */
+  /** Undefined if the member's release does not support users. */
   readonly auth: AuthSettings | undefined;
 }
 
-/** As the admin API has them. */
+/** Auth settings in the format of the admin API. */
 export interface AuthSettings {
   readonly mode: "off" | "observe" | "on";
   readonly certificates: {
-    /** Whom client certificates prove that have no user of their own. */
+    /** The user that a client certificate authenticates as, if it has no user of its own. */
     readonly user?: string;
-    /** While auth is on, clients need none. */
+    /** Whether clients can omit the certificate while auth is on. */
     readonly optional: boolean;
   };
 }
@@ -307,31 +307,31 @@ export interface ReportedMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly learner: boolean;
-  /** True only at the leader: it heard from this member within an election timeout. */
+  /** Whether the leader heard from this member within an election timeout. Only the leader reports true. */
   readonly active: boolean;
-  /** True only at the leader: close enough to be promoted. */
+  /** Whether the member has caught up enough to be promoted. Only the leader reports true. */
   readonly caughtUp: boolean;
 }
 
 export interface PendingExpectation {
   readonly kind: string;
   readonly name: string;
-  /** What the caches must show before the next action, in words. */
+  /** Describes what the caches must reflect before the next action. */
   readonly waitingFor: string;
 }
 
-/** What a Job has come to. */
+/** The observed state of a Job. */
 export interface JobInfo {
   readonly name: string;
   readonly uid: string;
   readonly state: "running" | "succeeded" | "failed";
-  /** It is there until its pods are gone. */
+  /** A deleted Job remains until its pods are gone. */
   readonly deleting?: boolean;
-  /** Of what `bootstrap.restore` said when it was made for that. */
+  /** Hash of the `bootstrap.restore` that the Job was created for. */
   readonly restoreHash?: string | undefined;
-  /** Somebody else made it, under a name of ours. */
+  /** Whether the Job has the expected name but another owner. */
   readonly foreign: boolean;
-  /** What its last pod said, or why that does not start; empty when nothing is known. */
+  /** The last pod's termination message, or the reason why it cannot start. Empty if neither is known. */
   readonly message: string;
 }
 
@@ -339,28 +339,28 @@ export interface JobInfo {
 export interface RestoredFrom {
   readonly destination?: BackupDestination;
   readonly allowUnsealed?: boolean;
-  /** As `concord snapshot` takes it. */
+  /** The location, as passed to `concord snapshot`. */
   readonly location: string;
-  /** Of a continuous backup; the newest state when neither is given. */
+  /** The recovery target in a continuous backup. Without this and `toTime`, the latest state is restored. */
   readonly toRevision?: number;
   readonly toTime?: string;
-  /** UID of the ConcordCluster whose continuous backup it is, where others may ship to the same place. */
+  /** UID of the ConcordCluster that wrote the continuous backup, since others may write to the same location. */
   readonly shippedBy?: string;
   readonly keepRevisions?: boolean;
 }
 
-/** The data that a cluster is to begin with. */
+/** The state of bootstrapping a cluster from existing data. */
 export interface Restoration {
-  /** Undefined: not to be had yet. */
+  /** Undefined while the source is unavailable. */
   readonly source: RestoredFrom | undefined;
-  /** Why not. */
+  /** The reason why the source is unavailable. */
   readonly fault: string;
   readonly job: JobInfo | undefined;
-  /** One of them is the source, which is found out here. */
+  /** Retained volumes, one of which is selected as the source. */
   readonly volumes?: readonly RetainedVolume[] | undefined;
 }
 
-/** A volume that a member of a deleted cluster has left, and the Job that finds out how far its log goes. */
+/** A volume left by a member of a deleted cluster, and the Job that reads its last log entry. */
 export interface RetainedVolume {
   readonly claimName: string;
   readonly job: JobInfo | undefined;
@@ -368,40 +368,40 @@ export interface RetainedVolume {
 
 export interface ShipperInfo {
   readonly pod: ShipperPod | undefined;
-  /** Why there is no pod, or why it does not run; empty: nobody knows. */
+  /** The reason why the pod is missing or not running, or empty if it is unknown. */
   readonly trouble: string;
   readonly report: ShipperReport | undefined;
-  /** The last one that this process heard, of an earlier pod too. */
+  /** The last report that this process received, possibly from an earlier pod. */
   readonly lastReport: ShipperReport | undefined;
 }
 
-/** How far a backup reaches. */
+/** A point of recoverability. */
 export interface ShippedState {
   readonly revision: number;
   /** Unix milliseconds. */
   readonly timeMs: number;
 }
 
-/** What `concord snapshot ship` answers at `/status`. */
+/** The `/status` response of `concord snapshot ship`. */
 export interface ShipperReport {
   readonly clusterId?: string;
-  /** Every state between the two can be restored. */
+  /** Every state between `from` and `to` can be restored. */
   readonly from?: ShippedState;
   readonly to?: ShippedState;
-  /** What keeps it from going on; empty: nothing. */
+  /** The error that blocks the backup, or empty if there is none. */
   readonly fault: string;
 }
 
-/** The pod that ships the log of a cluster. */
+/** The pod that runs a cluster's continuous backup. */
 export interface ShipperPod {
   readonly name: string;
   readonly uid: string;
   readonly nodeName: string | undefined;
   readonly deleting: boolean;
-  /** It should have ended a while ago. */
+  /** Whether the pod is still terminating well after its grace period. */
   readonly overdue: boolean;
-  /** Of the template that it was made from. */
+  /** Hash of the template that the pod was created from. */
   readonly templateHash: string | undefined;
-  /** Kubernetes hears nothing from its node. */
+  /** Whether Kubernetes has lost contact with the pod's node. */
   readonly isNodeSilent: boolean;
 }

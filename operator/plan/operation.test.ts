@@ -34,7 +34,7 @@ const outcome = ({ operations }: Plan, at = 0) => {
 };
 const message = ({ operations }: Plan) => conditionOf(operations[0]?.status.conditions, "Succeeded")?.message;
 
-/** Plans twice: the first pass only records what the operation rests on. */
+/** Plans twice, because the first reconcile only records the operation's initial state. */
 function second(observed: Observed, task: Omit<ConcordOperationSpec, "clusterRef">): Plan {
   const first = plan(withOperations(observed, operation(task)), NOW);
   expect(decisive(first)).toBeUndefined();

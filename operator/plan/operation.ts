@@ -8,12 +8,12 @@ import { planTask, taskOf, type TaskPlan } from "./tasks.ts";
 import { formatTime, parseTime } from "./time.ts";
 import type { View } from "./view.ts";
 
-/** What becomes of one ConcordOperation in this pass. */
+/** The plan for one ConcordOperation in this reconcile. */
 export interface PlannedOperation {
   readonly operation: OperationInfo;
   readonly status: ConcordOperationStatus;
   readonly events: readonly PlannedEvent[];
-  /** Its time after its end is over: it is deleted. */
+  /** Whether `ttlSecondsAfterFinished` has passed, so the object is deleted. */
   readonly expired: boolean;
 }
 
@@ -22,20 +22,20 @@ const isRenewal = ({ spec }: OperationInfo): boolean => (spec.restore ?? spec.re
 const openOperations = (operations: readonly OperationInfo[]): readonly OperationInfo[] =>
   operations.filter((operation) => !operation.deleting && !isOver(operation));
 
-/** Keys that are being changed: that takes hours, and is in nobody's way. */
+/** A CA rotation takes hours and conflicts with nothing, so it runs alongside the other operations. */
 export const currentRotation = (operations: readonly OperationInfo[]): OperationInfo | undefined =>
   openOperations(operations).find(({ status }) => status.authorities !== undefined);
 
 /**
- * The one whose turn it is: the oldest that has not ended. A cluster that is lost comes before what others have ordered, and
- * would wait for ever.
+ * Returns the oldest unfinished operation. A restore or recovery goes first, because the other operations would wait
+ * forever for a cluster that has lost quorum.
  */
 export function currentOperation(operations: readonly OperationInfo[]): OperationInfo | undefined {
   const waiting = openOperations(operations).filter((operation) => operation !== currentRotation(operations));
   return waiting.find(isRenewal) ?? waiting[0];
 }
 
-/** What the operations that are under way ask for, by their UIDs. */
+/** Plans the running operations, and returns their tasks by UID. */
 export function currentTasks(view: View, now: number): ReadonlyMap<string, TaskPlan> {
   const { operations } = view.observed;
   const active = [currentOperation(operations), currentRotation(operations)].filter((each) => each !== undefined);
@@ -45,10 +45,10 @@ export function currentTasks(view: View, now: number): ReadonlyMap<string, TaskP
 }
 
 /**
- * What all operations of a cluster should say of themselves.
+ * Plans the status of all operations of a cluster.
  *
- * @param tasks - what those that are under way ask for
- * @param pass - the step that is taken, for an operation or for the spec; and why the cluster takes no operations now, if so
+ * @param tasks - the plans of the running operations
+ * @param pass - the step chosen for this reconcile, and the reason why the cluster cannot run operations, if any
  */
 export function planOperations(
   operations: readonly OperationInfo[],
@@ -69,7 +69,7 @@ export function planOperations(
     });
 }
 
-/** While nothing can be done. */
+/** Returns the status of an operation that cannot start yet. */
 export const pending = (operation: OperationInfo, why: string, now: number): ConcordOperationStatus =>
   finiteStatus(operation, unknown("Pending", why), { task: taskOf(operation.spec) }, now);
 
@@ -86,7 +86,7 @@ function advance(
     return { status: finiteStatus(operation, unknown("Running", ""), info, now), events: [] };
   }
   if (task.type === "step") {
-    // Something more urgent may go first; that is no failure of the operation.
+    // A more urgent step may go first, which does not fail the operation.
     const outcome =
       chosen === undefined || chosen === task.step
         ? unknown("Running", task.step.message)

@@ -1,16 +1,16 @@
-/** How the work on a ConcordUser or a ConcordTenant ends, and the conditions that follow from it. */
+/** The result of reconciling a ConcordUser or ConcordTenant, and the conditions derived from it. */
 import type { ConditionValue } from "../api/v1alpha1/conditions.ts";
 import type { Condition } from "../api/v1alpha1/parts.ts";
 import { conditionOf, dateConditions } from "./status/status.ts";
 
-/** Nothing is left to do now. */
+/** A result that needs no further action for now. */
 export interface Outcome {
   readonly type: "outcome";
-  /** `stalled`: until a person acts. `unseen`: the cluster could not be asked. */
+  /** `stalled` means that a user must intervene. `unseen` means that the cluster could not be queried. */
   readonly state: "ready" | "waiting" | "stalled" | "unseen";
   readonly reason: string;
   readonly message: string;
-  /** When there is something to do again. */
+  /** Time at which the next action is due. */
   readonly dueAt?: number;
 }
 
@@ -33,7 +33,7 @@ export interface OutcomeStatus {
   readonly conditions?: Condition[];
 }
 
-/** @param others - conditions besides Ready and Stalled */
+/** @param others - conditions in addition to Ready and Stalled */
 export function statusAfter<Status extends OutcomeStatus>(
   { generation, status }: { readonly generation: number; readonly status: Status },
   { state, reason, message }: Outcome,
@@ -42,7 +42,7 @@ export function statusAfter<Status extends OutcomeStatus>(
 ): Status {
   const wasReady =
     status.observedGeneration === generation && conditionOf(status.conditions, "Ready")?.status === "True";
-  // An election changes nothing about a user or a tenant.
+  // A brief outage, such as an election, does not make a user or tenant unready.
   if (state === "unseen" && wasReady) return status;
   const holds = (isTrue: boolean): ConditionValue => ({ status: isTrue ? "True" : "False", reason, message });
   const values = [["Ready", holds(state === "ready")], ["Stalled", holds(state === "stalled")], ...others] as const;

@@ -20,7 +20,7 @@ import { plan, type Plan } from "./plan.ts";
 import { conditionOf } from "./status/status.ts";
 
 const decisive = (result: Plan): DecisiveAction | undefined => result.actions.find(isDecisive);
-/** Members whose StatefulSets are applied with no pod. */
+/** Returns the members whose StatefulSets are applied with 0 replicas. */
 const stopped = ({ actions }: Plan): readonly string[] =>
   actions.flatMap((action) =>
     action.type === "apply" &&
@@ -42,7 +42,7 @@ const withSpec = (observed: Observed, spec: ConcordClusterSpec): Observed => ({
   cluster: { ...observed.cluster, spec, generation: observed.cluster.generation + 1 },
 });
 
-/** Three members that were just made and report empty disks. */
+/** Returns three newly created members that report empty disks. */
 function waitingCluster(): Observed {
   const first = plan(newCluster({ replicas: 3 }), NOW);
   return {
@@ -374,7 +374,7 @@ describe("replacement", () => {
       statefulSets: rest.statefulSets,
       pods: [...rest.pods, { ...pod(3, ""), deleting: true, overdue }],
     });
-    /** The plan of the pass after the one that wrote the state Removing. */
+    /** Plans the reconcile after the one that wrote the state Removing. */
     const planAgain = (observed: Observed): Plan => plan(withStatus(observed, plan(observed, NOW).status), NOW);
     const made = (result: Plan): readonly string[] =>
       result.actions.flatMap((action) =>

@@ -28,20 +28,20 @@ import { planTls } from "./certificates/renewal.ts";
 import { replaceClaimStep } from "./members/unused-claims.ts";
 import { buildView, type View } from "./view.ts";
 
-/** What to do next for one cluster. */
+/** The next actions for one cluster. */
 export interface Plan {
   /**
-   * The status the cluster should have. Written before the actions, only when it differs from the observed one, and with
-   * the observed resourceVersion as precondition; when that write fails, no action is executed.
+   * The desired status. It is written before the actions, only if it has changed, and with the observed resourceVersion
+   * as a precondition. If that write fails, no action is executed.
    */
   readonly status: ConcordClusterStatus;
-  /** In order; the executor stops at the first failure. At most one of them is decisive (`isDecisive`). */
+  /** Executed in order until the first failure. At most one of them is decisive (`isDecisive`). */
   readonly actions: readonly Action[];
-  /** Look again after this time at the latest, even if nothing changes. */
+  /** Maximum time until the next reconcile, even if nothing changes. */
   readonly requeueAfterMs: number;
   /** The invariant that forbids the next step, if one does. */
   readonly blocked: Blocked | undefined;
-  /** For the Events of the ConcordCluster. */
+  /** Events to record on the ConcordCluster. */
   readonly events: readonly PlannedEvent[];
   readonly operations: readonly PlannedOperation[];
 }
@@ -51,20 +51,18 @@ export interface Blocked {
   readonly message: string;
 }
 
-/** Raft cannot be watched through the API server, so a cluster in motion is looked at often, one at rest now and then. */
+/** Raft state cannot be watched through the API server, so it is polled, and more often while a cluster is changing. */
 const REQUEUE_MOVING_MS = 2_000;
 const REQUEUE_PENDING_MS = 500;
 const REQUEUE_RESTING_MS = 20_000;
 
 /**
- * Decides the next step for one cluster. Pure: the same observation gives the same plan.
+ * Decides the next step for one cluster. This is a pure function: the same observation gives the same plan.
  *
- * The order of the questions is the order of importance: is this still our cluster, does it exist, is it whole, does it
- * have the right size, does it run the right template. The first answer ends the pass, so there is never more than one
- * change of membership, leadership or running pods under way.
+ * Checks run in order of importance: ownership, bootstrap, lost members, size, and pod template. The first step found
+ * ends the reconcile, so at most one change of membership, leadership or running pods is in progress.
  *
- * @param observed what is known
- * @param now Unix milliseconds
+ * @param now - Unix milliseconds
  */
 export function plan(observed: Observed, now: number): Plan {
   const { cluster, pending } = observed;
@@ -89,7 +87,7 @@ export function plan(observed: Observed, now: number): Plan {
   const certificates = [...tls.actions, ...copies.actions];
   const desired = frozen ? [] : planActions(view, step, { created, discarded, certificates });
   const rejected = desired.flatMap((action) => rejectionOf(action) ?? []);
-  // Between two changes by somebody else such an object is as wanted.
+  // A conflict is reported even while the object happens to match, between two of the other controller's writes.
   const refusals = [...rejected, ...observed.refusals.filter(({ reason }) => reason === "FieldConflict")];
   const actions = desired.filter((action) => rejectionOf(action)?.retry !== false);
   const status = planStatus(
@@ -117,10 +115,10 @@ export const isPaused = ({ spec, annotations }: ClusterInfo): boolean =>
 
 const rejectionOf = (action: Action): Rejection | undefined => (action.type === "apply" ? action.refusal : undefined);
 
-/** Nothing at all is touched while one of these does not hold: it is not certain that it is ours. */
+/** While one of these invariants is violated, ownership is uncertain, so nothing is changed. */
 const FREEZING: ReadonlySet<string> = new Set(["OneClusterId", "OwnObjectsOnly"]);
 
-/** @param requested - by an operation: it goes before everything that only has to be awaited */
+/** @param requested - an operation's step; if it is an action, it takes priority over steps that only wait */
 function nextStep(view: View, requested: Step | undefined): Step | undefined {
   const unsafe = foreignObject(view) ?? foreignMember(view) ?? retireFormerStep(view);
   if (unsafe !== undefined) return unsafe;
@@ -128,7 +126,7 @@ function nextStep(view: View, requested: Step | undefined): Step | undefined {
   const urgent = urgentStep(view);
   if (requested?.type === "act" && urgent?.type !== "act") return requested;
   const rollout = view.leader && rolloutStep(view, view.leader);
-  // What new members wait for may be a rule of the old pods: one that keeps their nodes to themselves.
+  // New pods may be blocked by an anti-affinity rule of the old pods, which only a rolling update removes.
   if (urgent?.reason === "WaitingForPods" && rollout !== undefined && rollout.type !== "held") return rollout;
   const access = view.founded ? view.leader && accessStep(view, view.leader, rollout !== undefined) : undefined;
   if (access?.type === "act" && urgent?.type !== "act") return access;
@@ -136,7 +134,7 @@ function nextStep(view: View, requested: Step | undefined): Step | undefined {
   return urgent ?? requested ?? rollout ?? supportedVersion(view) ?? access ?? reloadStep(view) ?? spreadStep(view);
 }
 
-/** What keeps a cluster whole and of the right size. */
+/** Returns the next step that repairs or scales the cluster. */
 function urgentStep(view: View): Step | undefined {
   const { leader } = view;
   const withoutLeader =

@@ -1,6 +1,6 @@
 import type { DecisiveAction } from "./actions.ts";
 
-/** Why a cluster is not at rest; also the reason of the condition Progressing. */
+/** The reason why a cluster is changing. It is also the reason of the Progressing condition. */
 export type StepReason =
   | "CreatingMembers"
   | "WaitingForPods"
@@ -20,10 +20,10 @@ export type StepReason =
   | "Fencing"
   | "RunningOperation";
 
-/** Why an update waits; also the reason of the condition UpdatePending. */
+/** The reason why an update is waiting. It is also the reason of the UpdatePending condition. */
 export type HeldReason = "OnDelete" | "Supervised" | "OutsideMaintenanceWindow" | "InvalidMaintenanceWindow";
 
-/** The outcome of asking one part of the plan what should happen next. Undefined: nothing, ask the next part. */
+/** The next step that one part of the planner proposes. A part returns undefined to defer to the next one. */
 export type Step = ActStep | WaitStep | BlockedStep | HeldStep;
 
 export interface ActStep {
@@ -33,7 +33,7 @@ export interface ActStep {
   readonly action: DecisiveAction;
 }
 
-/** Something is under way that only has to be awaited. */
+/** A change is in progress, and the operator only has to wait. */
 export interface WaitStep {
   readonly type: "wait";
   readonly reason: StepReason;
@@ -42,22 +42,22 @@ export interface WaitStep {
   readonly updateMember?: string;
   /** A member whose StatefulSet is scaled to 0 now. */
   readonly stopMember?: string;
-  /** A member that makes room for another one from now on (`relocation.ts`). */
+  /** A member to start replacing with a new one (`relocation.ts`). */
   readonly relocate?: string;
-  /** The founding that goes into status, before anything is granted. */
+  /** The bootstrap member, which the status records before any grant is sent. */
   readonly found?: { readonly member: string; readonly memberId: string; readonly volumeClaimUid: string };
 }
 
-/** Members run an older template until a person or the clock allows more. The cluster counts as at rest. */
+/** An update is waiting for a user or a maintenance window. The cluster counts as steady. */
 export interface HeldStep {
   readonly type: "held";
   readonly reason: HeldReason;
   readonly message: string;
-  /** A member that has the new template from now on, so that the next pod is made from it. */
+  /** A member that gets the new template now, so that its next pod is created from it. */
   readonly updateMember?: string;
 }
 
-/** An invariant forbids the next step. Terminal ones do not end by waiting. */
+/** An invariant forbids the next step. Waiting does not resolve a terminal violation. */
 export interface BlockedStep {
   readonly type: "blocked";
   readonly reason: StepReason;

@@ -12,15 +12,15 @@ import { act, wait, type Step } from "./step.ts";
 import { parseTime } from "./time.ts";
 import { isLeader, isVoter, type ConfirmedLeader, type MemberView, type View } from "./view.ts";
 
-/** What an operation asks for in this pass. */
+/** An operation's next step in this reconcile. */
 export type TaskPlan =
-  /** Its turn has come. What it rests on goes into its status, before anything is done. */
+  /** The operation starts. Its status records the initial state before any action is taken. */
   | { readonly type: "begin"; readonly facts: Partial<ConcordOperationStatus> }
   | { readonly type: "step"; readonly step: Step }
-  /** The cluster is founded again; everything else follows from its status. */
+  /** The cluster is bootstrapped again. All further steps follow from the cluster's status. */
   | { readonly type: "renew"; readonly renewal: RenewalStatus }
   | { readonly type: "done"; readonly message: string }
-  /** It cannot be done, now or later. */
+  /** The operation has failed permanently. */
   | { readonly type: "failed"; readonly reason: string; readonly message: string };
 
 type TaskName = (typeof OPERATION_TASKS)[number];
@@ -41,13 +41,13 @@ export const done = (message: string): TaskPlan => ({ type: "done", message });
 export const failed = (reason: string, message: string): TaskPlan => ({ type: "failed", reason, message });
 const waiting = (message: string): TaskPlan => step(wait(REASON, message));
 
-/** The one field of a spec that says what to do. */
+/** Returns the name of the spec field that defines the task. */
 export const taskOf = (spec: ConcordOperationSpec): TaskName | "" =>
   OPERATION_TASKS.find((name) => spec[name] !== undefined) ?? "";
 
 /**
- * Decides on the next step of an operation that works on a cluster with a leader. Every task looks at the world for what it
- * has done so far; its status only holds what cannot be seen any more.
+ * Decides the next step of any operation other than a restore or recovery. Each task infers its progress from the
+ * observed state, and its status holds only what can no longer be observed.
  */
 export function planTask(view: View, { spec, status }: OperationInfo, now: number): TaskPlan {
   const { leader } = view;
@@ -86,11 +86,11 @@ const replaceMember: Task<"replaceMember"> = (view, leader, { name }, { memberID
   if (member?.configured?.id === memberID) {
     if (mayHandOver(view, member)) return step(handOver(member, REQUESTED));
     const next = removeStep(view, leader, member, "Replacing", REQUESTED);
-    // What forbids it now may change: the operation waits, and the cluster is not stalled for it.
+    // The obstacle may be temporary, so the operation waits without stalling the cluster.
     if (next !== undefined) return step(next.type === "blocked" ? wait("Replacing", next.message) : next);
   }
   if (leader.voters.length < view.wanted) return waiting(`Waiting for the member that replaces ${name}`);
-  // Nobody waits for a node that does not answer.
+  // Do not wait for a pod on an unreachable node.
   if (member !== undefined && member.pod?.overdue !== true)
     return waiting(`Waiting for the objects of ${name} to be deleted`);
   return done(`${name} was replaced. The members are ${names(leader.voters)}`);
@@ -135,7 +135,7 @@ const compact: Task<"compact"> = (_view, leader, desired, { revision }) => {
   return step(act(REASON, message, { type: "compact", leader: leader.target, revision }));
 };
 
-/** A member that is full sets its alarm again: it is lowered for so long, and then a person has to make room. */
+/** A full member raises its alarm again. After this much time, the operation fails and the user must free space. */
 const DISARM_MS_MAX = 20_000;
 
 const disarmAlarms: Task<"disarmAlarms"> = (view, leader, _desired, { startTime }, now) => {
@@ -150,7 +150,7 @@ const disarmAlarms: Task<"disarmAlarms"> = (view, leader, _desired, { startTime 
 
 const raiseMachineVersion: Task<"raiseMachineVersion"> = (view, leader, _desired, { startTime }) => {
   if (startTime === undefined) return begin({});
-  // An operation that waits holds up updates, and this one needs them to be finished.
+  // A waiting operation blocks rolling updates, and this one needs them to finish, so it drives the update itself.
   const update = rolloutStep(view, leader);
   if (update !== undefined) return step(update);
   const obstacle = mayRaiseVersion(view);
@@ -160,7 +160,7 @@ const raiseMachineVersion: Task<"raiseMachineVersion"> = (view, leader, _desired
   return step(act(REASON, `Raising the machine version to ${newest}`, { type: "raiseVersion", leader: leader.target }));
 };
 
-/** `ca.ts` does the work, and finishes it even if this operation is deleted in the middle. */
+/** `ca.ts` performs the rotation, and completes it even if this operation is deleted midway. */
 function rotateCA(view: View, { authorities }: ConcordOperationStatus): TaskPlan {
   const { cluster } = view.observed;
   const present = (["client", "peer"] as const).map((ca) => secretOf(view, caSecretName(cluster, ca)));
@@ -184,7 +184,7 @@ function rotateCA(view: View, { authorities }: ConcordOperationStatus): TaskPlan
 
 const checkConsistency: Task<"checkConsistency"> = (view, leader, _desired, { revision }) => {
   const { hashes } = view.observed;
-  // Compacted meanwhile: the members are asked again, for a revision that they all have.
+  // If the revision has been compacted in the meantime, start again with one that all members have.
   if (revision === undefined || hashes?.some(({ type }) => type === "compacted") === true) {
     return begin({ revision: leader.report.revision });
   }
@@ -193,7 +193,7 @@ const checkConsistency: Task<"checkConsistency"> = (view, leader, _desired, { re
   const silent = responses.filter(({ answer }) => answer === undefined);
   if (silent.length > 0) return waiting(`Waiting for ${names(silent)} to hash the data at revision ${revision}`);
   const reported = responses.flatMap(({ name, answer }) => (answer?.type === "hash" ? [{ name, ...answer }] : []));
-  // In older versions the hash covers the history too, and is only comparable where that begins at the same revision.
+  // In older versions the hash includes the history, so hashes are comparable only if it starts at the same revision.
   const begins = new Set(reported.map(({ hashedFrom }) => hashedFrom));
   if (begins.size > 1) return waiting("Waiting for all members to compact the same history");
   const different = new Set(reported.map(({ hash }) => hash));

@@ -1,4 +1,4 @@
-/** What a ConcordTenant needs next, and whom it lets in. */
+/** Plans the next action for a ConcordTenant, and decides which ConcordUsers it admits. */
 import type { ConditionValue } from "../api/v1alpha1/conditions.ts";
 import { bytesOf, type ConcordTenantSpec, type ConcordTenantStatus } from "../api/v1alpha1/tenant.ts";
 import { tenantMarkName } from "../resources/names.ts";
@@ -12,7 +12,7 @@ export interface TenantInfo extends ObjectIdentity {
 }
 
 const LIMITS = ["keys", "bytes", "requestsPerSecond"] as const;
-/** 0: no limit. */
+/** 0 means no limit. */
 type Limits = Readonly<Record<(typeof LIMITS)[number], number>>;
 
 interface StoredTenant {
@@ -23,7 +23,7 @@ interface StoredTenant {
   readonly epoch: number;
 }
 
-/** What a cluster has. */
+/** The tenants and roles that a cluster stores. */
 export interface ObservedTenants {
   readonly auth: AuthSettings;
   readonly tenants: readonly StoredTenant[];
@@ -64,7 +64,7 @@ export function planTenant(
   return { ...(auth.mode === "on" ? ready : authNotOn(spec.clusterRef.name)), stored };
 }
 
-/** Names of the operator's tenants whose object is gone. One with another prefix is another object. */
+/** Returns the operator-managed tenants whose object was deleted. A different prefix means a different object. */
 export function formerTenants(desired: readonly TenantInfo[], { tenants, roles }: ObservedTenants): string[] {
   const mark = tenantMarkName("");
   const marked = roles.filter((role) => role.startsWith(mark)).map((role) => role.slice(mark.length));
@@ -78,10 +78,10 @@ export const listsNamespace = ({ namespace, spec }: TenantInfo, other: string): 
   other === namespace || spec.namespaces?.includes(other) === true;
 
 /**
- * Why a ConcordUser gets nothing from its cluster; undefined if it may have a user. Everybody can create one in a namespace of
- * their own, so the answer does not tell which clusters and tenants exist.
+ * Returns why a ConcordUser is denied access to its cluster, or undefined if it is admitted. Anyone can create one in
+ * their own namespace, so the message does not reveal which clusters and tenants exist.
  *
- * @param tenants - those of its cluster
+ * @param tenants - the tenants of the user's cluster
  */
 export function exclusion({ namespace, spec }: UserState, tenants: readonly TenantInfo[]): Outcome | undefined {
   const { name: cluster, namespace: home = namespace } = spec.clusterRef;
@@ -102,7 +102,7 @@ export function tenantStatus(tenant: TenantInfo, result: TenantOutcome, now: num
   };
 }
 
-/** Writes are refused before the last byte is used, so the condition cannot wait for that. */
+/** Writes are rejected before the last byte is used, so the Full condition must trigger earlier. */
 const FULL_FROM = 0.95;
 
 function fullness({ stored, reason, message }: TenantOutcome): ConditionValue {

@@ -1,13 +1,13 @@
 /**
- * RFC 3339 times in UTC without the global `Date`, which a pure folder does not have: the clock is an input here, and
- * what cannot be named cannot be read by accident. Calendar arithmetic: days since 1970-01-01, in eras of 400 years.
+ * Formats and parses RFC 3339 times in UTC. The pure planner has no access to the global `Date`, so it cannot read the
+ * clock by accident. The calendar arithmetic counts days since 1970-01-01, in eras of 400 years.
  */
 const DAY_MS = 86_400_000;
 const ERA_DAYS = 146_097;
 /** From 0000-03-01, the first day of an era, to 1970-01-01. */
 const EPOCH_OFFSET_DAYS = 719_468;
 
-/** `1970-01-01T00:00:00Z` for 0; whole seconds, as metav1.Time has them. */
+/** Formats a time with second precision, like metav1.Time. 0 gives `1970-01-01T00:00:00Z`. */
 export function formatTime(unixMs: number): string {
   const days = Math.floor(unixMs / DAY_MS);
   const seconds = Math.floor((unixMs - days * DAY_MS) / 1000);
@@ -16,7 +16,7 @@ export function formatTime(unixMs: number): string {
   return `${digits(year, 4)}-${digits(month, 2)}-${digits(day, 2)}T${clock.map((part) => digits(part, 2)).join(":")}Z`;
 }
 
-/** Unix milliseconds of an RFC 3339 time in UTC; undefined for any other text. */
+/** Parses an RFC 3339 time in UTC to Unix milliseconds. Returns undefined for any other text. */
 export function parseTime(text: string): number | undefined {
   const match = /^(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.\d+)?Z$/.exec(text);
   if (match === null) return undefined;

@@ -1,4 +1,4 @@
-/** What a ConcordUser needs next. Only the ids of tokens get here. */
+/** Plans the next action for a ConcordUser. This module sees only token IDs, never the tokens. */
 import { DAY_SECONDS } from "../api/v1alpha1/parts.ts";
 import { type ConcordUserSpec, type ConcordUserStatus, ROTATION_SECONDS_DEFAULT } from "../api/v1alpha1/user.ts";
 import {
@@ -23,18 +23,18 @@ export interface ObservedUser {
   readonly user: UserState;
   readonly clusterId: string;
   readonly auth: AuthSettings;
-  /** Why the cluster may not have the present keys of the API server. */
+  /** The reason why the cluster may not have the API server's current signing keys. */
   readonly issuerFault: Outcome | undefined;
-  /** Its role exists, with the permissions of the spec and no more. */
+  /** Whether the user's role exists and has exactly the permissions of the spec. */
   readonly isRoleAsSpecified: boolean;
-  /** The first permission that the role does not get, because it reaches beyond the prefix of the tenant. */
+  /** The first permission that is not granted because it extends outside the tenant's prefix. */
   readonly outside: { readonly index: number; readonly prefix: string } | undefined;
-  /** The cluster's user of this name. */
+  /** The user with this name in the cluster. */
   readonly stored:
     { readonly roles: readonly string[]; readonly subjects: readonly string[]; readonly disabled: boolean } | undefined;
-  /** Those of its tokens in the cluster that the operator made. */
+  /** IDs of the user's tokens that the operator created. */
   readonly tokens: readonly string[];
-  /** The operator sets no expiry: a person has rotated these by hand. */
+  /** IDs of tokens with an expiry. The operator never sets one, so these were rotated manually. */
   readonly expiring: readonly string[];
   readonly secret: UserSecretInfo | undefined;
 }
@@ -43,10 +43,10 @@ export interface UserSecretInfo {
   readonly isForeign: boolean;
   readonly token: string | undefined;
   readonly previous: string | undefined;
-  /** Of the cluster in which both were valid when it was written. */
+  /** ID of the cluster in which both tokens were valid when the Secret was written. */
   readonly clusterId: string;
   readonly rotatedAt: number;
-  /** Owner, address and authorities are as they should be. */
+  /** Whether the owner, address and CA bundle are up to date. */
   readonly isCurrent: boolean;
 }
 
@@ -54,7 +54,7 @@ export type UserAction =
   | { readonly type: "putRole" | "writeSecretWithoutToken" }
   | { readonly type: "putUser"; readonly subjects: readonly string[] }
   | { readonly type: "restoreToken" | "revokeToken"; readonly id: string }
-  /** Without `token` a new one is created first. */
+  /** If `token` is undefined, a new one is created first. */
   | {
       readonly type: "writeSecret";
       readonly token: string | undefined;
@@ -69,13 +69,13 @@ export const ISSUER_TAKEN = outcome(
 );
 
 export interface UserOutcome extends Outcome {
-  /** Present if the Secret is as it should be. */
+  /** Present if the Secret is up to date. */
   readonly secret?: { readonly token?: { readonly id: string; readonly rotatesAt: number } };
 }
 
 /**
- * All that can take rights away. It does not look at the Secret, so nothing that is wrong with that can hold it up. The role comes
- * late for the same reason: a larger one may be refused.
+ * Plans every action that can revoke access. It ignores the Secret, so no problem with the Secret can delay a
+ * revocation. The role is updated late for the same reason: the cluster may reject a larger one.
  */
 export function planPermissions(observed: Omit<ObservedUser, "secret">): UserAction | Outcome | undefined {
   const { user, stored, tokens, auth } = observed;
@@ -86,7 +86,7 @@ export function planPermissions(observed: Omit<ObservedUser, "secret">): UserAct
     const message = `The cluster has a user ${name} that the operator did not create. Choose another name, or run: concord user delete ${name}`;
     return outcome("stalled", "NameTaken", message);
   }
-  // The ServiceAccounts of another Kubernetes have the same names.
+  // ServiceAccounts in another Kubernetes cluster can have the same names.
   const allowed = observed.issuerFault === ISSUER_TAKEN ? [] : subjectsOf(user);
   const subjects = (stored?.subjects ?? []).filter((subject) => allowed.includes(subject));
   if (stored !== undefined && (stored.roles.length > 1 || stored.subjects.length > subjects.length))
@@ -106,7 +106,7 @@ export function planUser(observed: ObservedUser, now: number): UserAction | User
     return outcome("stalled", "SecretTaken", message);
   }
   const next = hasToken(user) ? planTokens(observed, now) : planNoToken(observed);
-  // Last of all, as it is refused while another user has one of them.
+  // Subjects are added last, because the cluster rejects one that belongs to another user.
   const subjects = subjectsOf(user);
   const isIncomplete = issuerFault === undefined && stored?.subjects.length !== subjects.length;
   return next.type === "outcome" && isIncomplete ? { type: "putUser", subjects } : next;
@@ -117,7 +117,7 @@ const subjectsOf = ({ namespace, spec }: UserState): string[] =>
 const hasToken = ({ spec }: UserState): boolean => spec.token?.enabled !== false;
 export const hasServiceAccounts = ({ spec }: UserState): boolean => (spec.serviceAccounts ?? []).length > 0;
 
-/** The Secret still has the address and the authorities, which a pod in another namespace finds nowhere else. */
+/** The Secret still provides the address and CA bundle, which a pod in another namespace cannot get elsewhere. */
 function planNoToken(observed: ObservedUser): UserAction | UserOutcome {
   const { secret } = observed;
   if (secret?.isCurrent !== true || (secret.token ?? secret.previous) !== undefined)
@@ -126,16 +126,16 @@ function planNoToken(observed: ObservedUser): UserAction | UserOutcome {
 }
 
 /**
- * The Secret says which tokens are valid. A token is in the cluster before it gets into the Secret, and leaves the Secret
- * before it is revoked. So a crash leaves at most a token that nobody needs, and the next pass revokes it. Tokens do not
- * expire by themselves: an operator that is down locks nobody out.
+ * The Secret is the source of truth for valid tokens. A token is created before it is written to the Secret, and
+ * removed from the Secret before it is revoked. A crash therefore leaves at most an unused token, which the next
+ * reconcile revokes. Tokens do not expire, so an operator outage locks nobody out.
  */
 function planTokens(observed: ObservedUser, now: number): UserAction | UserOutcome {
   const { user, tokens, secret, clusterId } = observed;
   const { token, previous, rotatedAt = 0 } = secret ?? {};
   const stray = tokens.find((id) => id !== token && id !== previous);
   if (stray !== undefined) return { type: "revokeToken", id: stray };
-  // A token is missing because the cluster was restored or created again, or else because a person revoked it.
+  // A token is missing either because the cluster was restored or recreated, or because a user revoked it.
   const isMoved = secret?.clusterId !== clusterId;
   const missing = [token, previous].find((id) => id !== undefined && !tokens.includes(id));
   if (isMoved && missing !== undefined) return { type: "restoreToken", id: missing };

@@ -1,21 +1,22 @@
 type Version = readonly [major: number, minor: number, patch: number];
 
-/** Of an image's tag; undefined for one that is no version, such as `latest` or a commit. */
+/** Parses the version in an image's tag. Returns undefined for other tags, such as `latest` or a commit hash. */
 export function versionOf(image: string): Version | undefined {
   const match = /:v?(\d{1,6})\.(\d{1,6})\.(\d{1,6})(?:[-+][\w.-]*)?(?:@.*)?$/.exec(image);
   return match === null ? undefined : [Number(match[1]), Number(match[2]), Number(match[3])];
 }
 
 /**
- * Why members may not be given an image. Neighbouring minor versions understand each other and each other's data; nobody
- * tries more than that, and what a newer minor version wrote is not read by an older one.
+ * Returns why the members cannot be given an image. Only adjacent minor versions are tested for compatibility, and an
+ * older minor version cannot read data written by a newer one.
  *
- * The oldest member counts: as long as one runs the version before, the cluster's data is of that version, and an upgrade
- * that was begun may be taken back.
+ * The oldest member decides: while any member runs the previous version, the data is in that version's format, so an
+ * upgrade in progress can be rolled back.
  *
  * @param running - the images of all members
- * @param isUnraised - the members still write the machine version of an earlier release, so they may go one minor version back
- * @returns undefined when they may, or when the tags are no versions
+ * @param isUnraised - whether the members still use an earlier release's machine version, which allows a downgrade by
+ * one minor version
+ * @returns undefined if the image is allowed, or if the tags are not versions
  */
 export function versionRejection(running: readonly string[], desired: string, isUnraised = false): string | undefined {
   const versions = running

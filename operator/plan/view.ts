@@ -16,41 +16,41 @@ import type { MemberTarget } from "./actions.ts";
 import { versionRejection } from "./version.ts";
 import type { MemberReport, Observed, PodInfo, ReportedMember, StatefulSetInfo, VolumeClaimInfo } from "./observed.ts";
 
-/** An answer of the admin door that is older than this decides nothing. */
+/** Admin API responses older than this are ignored. */
 export const REPORT_AGE_MS_MAX = 10_000;
 
-/** The observation, put together member by member. Derived only; no decision is made here. */
+/** The observation, grouped by member. It only derives values and makes no decisions. */
 export interface View {
   readonly observed: Observed;
   readonly spec: EffectiveSpec;
-  /** Why the image that is wanted is not the one in `spec`: members keep theirs. */
+  /** The reason why the requested image was rejected. `spec` then has the members' current image. */
   readonly refusedVersion: string | undefined;
-  /** Hash that the pods should carry. */
+  /** The template hash that the pods should have. */
   readonly templateHash: string;
-  /** Known from status, from a running member, or from the peers Service; undefined only before founding. */
+  /** Taken from the status, a running member, or the peers Service. Undefined only before bootstrap. */
   readonly clusterId: string | undefined;
-  /** The leader, when a majority of the voters follows it in its term. */
+  /** The leader, if a majority of the voters recognizes it in its term. */
   readonly leader: ConfirmedLeader | undefined;
-  /** All founding members voted once. */
+  /** Whether all initial members have become voters. */
   readonly founded: boolean;
-  /** How many members were to found the cluster, once that is fixed. */
+  /** The number of initial members, once it is fixed. */
   readonly foundingSize: number | undefined;
-  /** `spec.replicas` is 0. */
+  /** Whether `spec.replicas` is 0. */
   readonly hibernating: boolean;
-  /** Name of the member that makes room for another one (`relocation.ts`). */
+  /** Name of the member that is being replaced by a new one (`relocation.ts`). */
   readonly leaving: string | undefined;
   /**
-   * How many voters there shall be: the founding size until founded, `spec.replicas` from then on, one more until somebody votes
-   * for the one that leaves, and as many as there are for a cluster that sleeps.
+   * The desired number of voters: the initial size until bootstrap completes, and `spec.replicas` afterwards, plus one
+   * until the replacement for a leaving member is a voter. A hibernating cluster keeps its current number.
    */
   readonly wanted: number;
-  /** In the order of their serials. */
+  /** Sorted by serial. */
   readonly members: readonly MemberView[];
-  /** Members from before the cluster was founded again in place, unless only their volumes are left. */
+  /** Members from before an in-place restore or recovery, unless only their volumes remain. */
   readonly former: readonly MemberView[];
-  /** Members below it are former ones. */
+  /** Members with a lower serial are former members. */
   readonly firstSerial: number;
-  /** First serial that was never used. */
+  /** The first unused serial. */
   readonly nextSerial: number;
 }
 
@@ -60,10 +60,10 @@ export interface MemberView {
   readonly statefulSet: StatefulSetInfo | undefined;
   readonly pod: PodInfo | undefined;
   readonly claim: VolumeClaimInfo | undefined;
-  /** Fresh, and of the pod that is there now. */
+  /** A recent report from the current pod. */
   readonly report: MemberReport | undefined;
   readonly recorded: MemberStatusEntry | undefined;
-  /** Its entry in the configuration of the confirmed leader. */
+  /** The member's entry in the confirmed leader's configuration. */
   readonly configured: ReportedMember | undefined;
 }
 
@@ -89,7 +89,7 @@ export function buildView(observed: Observed): View {
   const founded = status.bootstrapTime !== undefined || leader?.report.state === "running";
   const desiredSpec = effectiveSpec(cluster.spec, image);
   const isUnraised = leader !== undefined && leader.report.machineVersion < leader.report.machineVersionMax;
-  // A cluster without data may begin with any version.
+  // A cluster without data can start with any version.
   const refusedVersion = founded
     ? versionRejection(imagesOf(observed.statefulSets), desiredSpec.image, isUnraised)
     : undefined;
@@ -100,7 +100,7 @@ export function buildView(observed: Observed): View {
   const extra = leaving !== undefined && (leader?.voters.length ?? 0) <= spec.replicas ? 1 : 0;
   const viewOf = (serial: number): MemberView => memberView(observed, reports, leader, serial);
   const members = serials.members.filter((serial) => serial >= firstSerial);
-  // Nobody records them any more, so what runs of them tells who they are.
+  // The status no longer lists former members, so they are identified by their StatefulSets and pods.
   const pods = observed.pods.map(({ name }) => serialOfPod(observed, name));
   const former = unique([...serials.members, ...pods]).filter((serial) => serial > 0 && serial < firstSerial);
   return {
@@ -122,7 +122,7 @@ export function buildView(observed: Observed): View {
   };
 }
 
-/** The id a running member of this very cluster reports, or the copy on the peers Service. */
+/** Returns the cluster ID that a running member reports, or else the copy on the peers Service. */
 function clusterIdInTheField(observed: Observed, reports: readonly MemberReport[]): string | undefined {
   const uid = observed.cluster.uid;
   const member = reports.find((report) => report.clusterId !== "" && report.clusterUid === uid);
@@ -147,7 +147,7 @@ function bootstrapSizeInTheField(observed: Observed): number | undefined {
   return Number.isInteger(size) && size > 0 ? size : undefined;
 }
 
-/** The peers Service keeps a copy of what must survive the loss of status. */
+/** The peers Service keeps a copy of the values that must survive the loss of the status. */
 function peersAnnotation(observed: Observed, annotation: string): string | undefined {
   const service = observed.objects.find(
     (object) =>
@@ -164,8 +164,8 @@ function freshReports(observed: Observed): readonly MemberReport[] {
 }
 
 /**
- * A member that says it leads may have been deposed without knowing it. It counts only when a majority of the voters of
- * its own configuration, itself included, names it as leader in the same term.
+ * A member that claims to be the leader may have been deposed without knowing it. It counts only if a majority of the
+ * voters in its configuration, including itself, reports it as the leader in the same term.
  */
 function confirmedLeader(
   reports: readonly MemberReport[],
@@ -190,8 +190,8 @@ function confirmedLeader(
 }
 
 /**
- * Serials of the members there are, and of everything that ever used one. A volume claim alone makes no member: it may be
- * the retained volume of one that was removed.
+ * Returns the serials of the current members, and all serials still in use. A PVC alone does not make a member, because
+ * it may have been retained from a removed one.
  */
 function knownSerials(
   observed: Observed,
@@ -205,7 +205,7 @@ function knownSerials(
   ];
   const claims = unique(observed.volumeClaims.map((claim) => volumeClaimSerial(cluster, claim.name)));
   const named = unique(names.map((name) => memberSerial(cluster, name)));
-  // Status was lost: any volume may be one that the quorum needs. A member that was removed will say so itself.
+  // If the status was lost, quorum may depend on any of the volumes. A removed member will report that state itself.
   const members = cluster.status.members === undefined ? unique([...named, ...claims]) : named;
   return { members, seen: [...members, ...claims] };
 }
@@ -237,8 +237,8 @@ function memberView(
 const imagesOf = (sets: readonly StatefulSetInfo[]): string[] => sets.flatMap(({ image }) => image ?? []);
 
 /**
- * What the members run when the spec names no image, or a part of one: an image that works, not the wrong one that somebody
- * has just taken out of the spec again.
+ * Returns the image that supplies whatever the spec omits. It prefers an image that is known to work over a broken one
+ * that was just removed from the spec.
  */
 function presentImage({ cluster: { status }, statefulSets, pods, settings }: Observed): string {
   const proven = statefulSets
@@ -252,7 +252,7 @@ function presentImage({ cluster: { status }, statefulSets, pods, settings }: Obs
   return proven[0] ?? recorded ?? settings.defaultImage;
 }
 
-/** In the configuration, or recorded to have been. A member that never was may be dropped without asking anybody. */
+/** Returns whether the member is or was in the configuration. One that never joined can simply be deleted. */
 export const everJoined = (member: MemberView): boolean =>
   member.configured !== undefined || member.recorded?.id !== undefined;
 
@@ -261,7 +261,7 @@ export const isVoter = (member: MemberView): boolean => member.configured?.learn
 export const isLeader = (view: View, member: MemberView): boolean =>
   member.configured !== undefined && member.configured.id === view.leader?.report.id;
 
-/** Takes part in Raft as far as both the leader and the member itself can tell. */
+/** Returns whether the member participates in Raft, according to both the leader and the member itself. */
 export function isHealthy(view: View, member: MemberView): boolean {
   if (member.configured === undefined || member.pod === undefined || member.pod.deleting) return false;
   if (isLeader(view, member)) return true;
@@ -273,7 +273,7 @@ export function isHealthy(view: View, member: MemberView): boolean {
   );
 }
 
-/** The pod was made from the wanted template. */
+/** Returns whether the pod was created from the desired template. */
 export const isUpdated = (view: View, member: MemberView): boolean =>
   member.pod?.annotations[ANNOTATION.templateHash] === view.templateHash;
 

@@ -12,25 +12,25 @@ import { describeSecret, redactObject, redactText } from "./redact.ts";
 export interface ReportRequest {
   readonly namespace: string;
   readonly cluster: string;
-  /** Where the operator runs; undefined: looked for in all namespaces. */
+  /** The operator's namespace. If undefined, all namespaces are searched. */
   readonly operatorNamespace?: string | undefined;
-  /** Last lines of each log. */
+  /** Number of lines to include from the end of each log. */
   readonly logLines: number;
 }
 
 export interface ReportFile {
-  /** Relative, with slashes. */
+  /** A relative path with forward slashes. */
   readonly path: string;
   readonly text: string;
 }
 
 export interface Report {
   readonly files: readonly ReportFile[];
-  /** What did not answer, a line each. */
+  /** One line for each item that could not be collected. */
   readonly failures: readonly string[];
 }
 
-/** Owners first: what belongs to a cluster is found by its label or by its owner. */
+/** Owners come first, because a cluster's objects are found by their label or by their owner. */
 const CHILDREN: readonly ResourceType[] = [
   RESOURCES.statefulSets,
   RESOURCES.jobs,
@@ -45,11 +45,11 @@ const OPERATOR = `${LABEL.component}=operator,app.kubernetes.io/part-of=concord`
 const REQUESTS_MAX = 8;
 
 /**
- * Reads what helps to understand a cluster, with the rights of the caller. What cannot be read is named and left out;
- * credentials, values of Secrets and of environment variables never go in.
+ * Collects diagnostics for a cluster with the caller's permissions. Items that cannot be read are listed and skipped.
+ * Credentials and the values of Secrets and environment variables are never included.
  *
- * @throws ConcordError with CONCORD_UNREACHABLE when the API server does not answer at all, and with CONCORD_NOT_FOUND
- * when there is neither such a cluster nor anything that is left of one
+ * @throws ConcordError with CONCORD_UNREACHABLE if the API server does not respond, or with CONCORD_NOT_FOUND if
+ * neither the cluster nor any of its objects exist
  */
 export function collectReport(client: RestClient, request: ReportRequest): Promise<Report> {
   return new Collector(client, request).collect();
@@ -99,7 +99,7 @@ class Collector {
     return { files: this.#files.toSorted(byPath), failures: this.#failures.toSorted() };
   }
 
-  /** Every kind of ours that this API server knows. */
+  /** Returns every Concord kind that this API server serves. */
   async #ownKinds(): Promise<readonly ResourceType[]> {
     const text = await this.#read(API_VERSION, async () => [await this.#client.text(`/apis/${API_VERSION}`)]);
     const { resources = [] } = JSON.parse(text[0] ?? "{}") as { resources?: { name: string; kind: string }[] };
@@ -132,7 +132,7 @@ class Collector {
   async #events(): Promise<string> {
     const { cluster, namespace } = this.#request;
     const names = new Set(this.#objects.map(({ metadata }) => metadata.name));
-    // Objects that are gone told why.
+    // Match by name prefix too, because the Events of deleted objects explain why they are gone.
     const isOurs = (name: string) => names.has(name) || name.replace(/^data-/, "").startsWith(`${cluster}-`);
     const events = (await this.#list(RESOURCES.events, namespace)) as readonly EventObject[];
     const lines = events.filter(({ involvedObject }) => isOurs(involvedObject?.name ?? "")).map(eventLine);
@@ -165,7 +165,7 @@ class Collector {
     try {
       return await this.#client.text(path);
     } catch (error) {
-      // Of a probe that fails: the pod's own words. The API server's have a reason.
+      // This is the pod's own response to a failing probe. Errors from the API server have a reason.
       if (error instanceof ApiError && error.status === 503 && error.reason === "") return error.message;
       throw error;
     }
@@ -176,7 +176,7 @@ class Collector {
     return [...items];
   }
 
-  /** Nothing, and a line about it, when it fails. */
+  /** On failure, records the error and returns an empty list. */
   async #read<T>(what: string, read: () => Promise<T[]>): Promise<T[]> {
     try {
       return await this.#requests.run(read);
@@ -186,7 +186,7 @@ class Collector {
     }
   }
 
-  /** The only way into the archive. */
+  /** All content enters the archive through this method, which redacts it. */
   async #add(path: string, read: () => Promise<string>): Promise<void> {
     for (const text of await this.#read(path, async () => [await read()])) {
       this.#files.push({ path, text: redactText(text) });
@@ -202,10 +202,10 @@ const byPath = (a: ReportFile, b: ReportFile): number => (a.path < b.path ? -1 :
 const reasonOf = (error: unknown): string =>
   (error instanceof Error ? error.message : String(error)).replace(/\s+/g, " ");
 
-/** Secrets that objects name: in volumes, variables and references. */
+/** Returns the Secrets that objects refer to in volumes, environment variables and references. */
 function secretNames(value: unknown, key = ""): ReadonlySet<string> {
   if (typeof value === "string") return new Set(key === "secretName" ? [value] : []);
-  // Those of `copies` are in other namespaces.
+  // The Secrets in `copies` are in other namespaces.
   if (typeof value !== "object" || value === null || key === "copies") return new Set();
   const { name } = value as Partial<ObjectMeta>;
   const own = /^secret$|secret(Key)?Ref$/i.test(key) && typeof name === "string" ? [name] : [];

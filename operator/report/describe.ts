@@ -11,7 +11,7 @@ export interface EventObject extends KubernetesObject {
   readonly involvedObject?: { readonly kind?: string; readonly name?: string };
 }
 
-/** Begins with its time, so that sorted lines are in order. */
+/** The line starts with the time, so that sorting the lines orders the Events. */
 export function eventLine(event: EventObject): string {
   const { series, type = "", reason = "", message = "", involvedObject } = event;
   const time = series?.lastObservedTime ?? event.lastTimestamp ?? event.eventTime ?? "";
@@ -30,7 +30,7 @@ interface NodeObject extends KubernetesObject {
   };
 }
 
-/** A node in short: where it is, what it runs, whether it takes pods. */
+/** Summarizes a node: its zone, its versions, and whether it accepts pods. */
 export function describeNode({ metadata, spec, status }: NodeObject): object {
   const { kubeletVersion, osImage, kernelVersion, architecture, containerRuntimeVersion } = status?.nodeInfo ?? {};
   return {
@@ -57,14 +57,14 @@ export interface PodObject extends KubernetesObject {
   };
 }
 
-/** Something that the API server passes on from a pod. */
+/** A log or endpoint of a pod that the API server proxies. */
 export interface PodPart {
   readonly file: string;
-  /** In the API. */
+  /** The API path. */
   readonly path: string;
 }
 
-/** The logs of all containers, also of those before the last restart, and what is served at the port `metrics`. */
+/** Lists the current and previous logs of all containers, and the endpoints on the `metrics` port. */
 export function describePods(pods: readonly PodObject[], logLines: number): readonly PodPart[] {
   return pods.flatMap(({ metadata, spec, status }) => {
     const path = `/api/v1/namespaces/${metadata.namespace ?? ""}/pods/${metadata.name}`;

@@ -21,7 +21,7 @@ const READABLE_BY_OWNER = 0o100600;
 
 const REPORT_DESCRIPTION = "collect the objects, events, logs and metrics of a cluster on Kubernetes into an archive";
 
-/** The flags with their defaults and help; nothing is parsed yet. */
+/** Defines the flags with their defaults and help, without parsing anything. */
 export function reportCommand(): Command {
   return new Command("concord report")
     .description(REPORT_DESCRIPTION)
@@ -38,10 +38,10 @@ export function reportCommand(): Command {
 }
 
 /**
- * `concord report`: writes the archive and says where it is.
+ * `concord report`: writes the archive and prints its path.
  *
- * @param argv without `report`
- * @returns the exit status: 0 also when something did not answer, which the archive's index.txt names
+ * @param argv - the arguments after `report`
+ * @returns the exit code, which is 0 even if some items are missing; the archive's index.txt lists those
  */
 export async function runReport(argv: readonly string[]): Promise<number> {
   const command = reportCommand();
@@ -77,7 +77,7 @@ async function writeReport(cluster: string, flags: ReportFlags): Promise<string>
   }
 }
 
-/** Unpacked, its files are for their owner alone too. */
+/** Sets file modes so that the extracted files are also readable only by their owner. */
 function zip(files: readonly ReportFile[], mtime: Date): Uint8Array {
   const attributes = { mtime, os: ZIP_UNIX, attrs: READABLE_BY_OWNER * 0x10000 };
   return zipSync(Object.fromEntries(files.map(({ path, text }) => [path, [strToU8(text), attributes]])));

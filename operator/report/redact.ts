@@ -2,10 +2,10 @@ import { X509Certificate } from "node:crypto";
 import { splitBundle } from "../../node/certificates/certificate.ts";
 import type { KubernetesObject } from "../runtime/kubernetes-object.ts";
 
-/** What stands where a credential was. */
+/** The placeholder for a credential. */
 export const REDACTED = "<redacted>";
 
-/** Names whose value is a credential. `secretName` and `passwordSecretRef` are none: they only say where one is. */
+/** Names whose value is a credential. `secretName` and `passwordSecretRef` do not match, since they are references. */
 const CREDENTIAL =
   "(?:password|passwd|passphrase|secret|token|credentials?|api[-_]?key|access[-_]?key|private[-_]?key)";
 const CREDENTIAL_NAME = new RegExp(`${CREDENTIAL}$`, "i");
@@ -14,7 +14,7 @@ const PATTERNS: readonly (readonly [RegExp, string])[] = [
   [/-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/g, REDACTED],
   [/\b(Bearer )[\w.~+/=-]{8,}/gi, `$1${REDACTED}`],
   [/\b(authorization["']?\s*[:=]\s*["']?(?:Basic )?)(?!Bearer)[\w.~+/=-]+/gi, `$1${REDACTED}`],
-  // JSON web tokens, keys of AWS, and what signs an address of S3.
+  // These match JSON Web Tokens, AWS access key IDs, and the signatures of presigned S3 URLs.
   [/\beyJ[\w-]{8,}\.[\w-]{8,}(?:\.[\w-]*)?/g, REDACTED],
   [/\b(?:AKIA|ASIA)[0-9A-Z]{16}\b/g, REDACTED],
   [/\b(X-Amz-(?:Signature|Credential|Security-Token)=)[^&\s"']+/gi, `$1${REDACTED}`],
@@ -23,15 +23,17 @@ const PATTERNS: readonly (readonly [RegExp, string])[] = [
   [/(passw(?:or)?d: ?)[^\s"',;]+/gi, `$1${REDACTED}`],
 ];
 
-/** A text without what looks like a credential. */
+/** Replaces everything that looks like a credential. */
 export function redactText(text: string): string {
   return PATTERNS.reduce((redacted, [pattern, replacement]) => redacted.replace(pattern, replacement), text);
 }
 
-/** Longer annotations, and those that are JSON, are copies of the whole manifest, as kubectl and others keep them. */
+/**
+ * Longer annotations and JSON annotations may be copies of the whole manifest, as kubectl and other tools store them.
+ */
 const ANNOTATION_CHARACTERS_MAX = 256;
 
-/** An object without the values of environment variables, without what looks like a credential, and without field managers. */
+/** Removes managed fields, the values of environment variables, and everything that looks like a credential. */
 export function redactObject(object: KubernetesObject): unknown {
   const metadata = Object.entries(object.metadata)
     .filter(([name]) => name !== "managedFields")
@@ -57,7 +59,7 @@ function redactValue(value: unknown, name: string): unknown {
   if (Array.isArray(value)) {
     return value.map((item, at) => {
       const before: unknown = value[at - 1];
-      // `--password`, and what belongs to it behind.
+      // An argument that follows a flag such as `--password` is that flag's value.
       return redactValue(item, typeof before === "string" && before.startsWith("-") ? before : "");
     });
   }
@@ -80,7 +82,7 @@ export interface SecretObject extends KubernetesObject {
   readonly data?: Readonly<Record<string, string>>;
 }
 
-/** What may be told of a Secret: its name, type and keys, and of certificates what anybody sees who connects. */
+/** Describes a Secret without its values: its name, type, keys, and the public fields of its certificates. */
 export function describeSecret({ metadata, type, data = {} }: SecretObject): object {
   const certificates = Object.entries(data).flatMap(([key, value]) =>
     certificatesOf(Buffer.from(value, "base64").toString("latin1")).map((info) => ({ key, ...info })),

@@ -7,7 +7,7 @@ import { ownerReference } from "./owner.ts";
 
 type Settings = Readonly<Record<string, string>>;
 
-/** Settings that a member takes over while it runs, when the file with them changes. All others are flags. */
+/** Settings that a running member reloads from its configuration file. All others are passed as flags. */
 export const RELOADABLE: ReadonlySet<string> = new Set([
   "log-level",
   "warning-unary-request-duration",
@@ -37,10 +37,12 @@ export const RELOADABLE: ReadonlySet<string> = new Set([
 
 export const CONFIGURATION_FILE = "concord.yaml";
 
-/** Kubernetes takes a pod out of its Services only while the pod stops: connections arrive for a few seconds more. */
+/**
+ * Kubernetes removes a pod from its Services concurrently with stopping it, so connections arrive for a few seconds.
+ */
 const SHUTDOWN_DELAY = "5s";
 
-/** What `spec.config` asks for, by flag. `extra` wins. */
+/** Converts `spec.config` to flags. `extra` takes precedence. */
 function settingsOf({ config }: ConcordClusterSpec): Settings {
   const typed = {
     "heartbeat-interval": config?.heartbeatPeriodMilliseconds,
@@ -61,10 +63,10 @@ function settingsOf({ config }: ConcordClusterSpec): Settings {
 const select = (settings: Settings, reloadable: boolean): Settings =>
   Object.fromEntries(Object.entries(settings).filter(([name]) => RELOADABLE.has(name) === reloadable));
 
-/** Settings for which members have to restart. */
+/** Returns the settings that require a restart. */
 export const fixedSettings = (spec: ConcordClusterSpec): Settings => select(settingsOf(spec), false);
 
-/** The file that members follow while they run: JSON, which is YAML too. */
+/** Returns the file that running members watch. It is JSON, which is also valid YAML. */
 export const configurationText = (spec: ConcordClusterSpec): string =>
   `${canonicalJson(select(settingsOf(spec), true))}\n`;
 

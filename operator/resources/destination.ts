@@ -1,10 +1,10 @@
 import type { BackupDestination } from "../api/v1alpha1/backup.ts";
 
-/** Where a volume of backups is mounted in a Job. */
+/** Mount path of the backup volume. */
 const VOLUME_PATH = "/backups";
-/** Where the authorities of a bucket's endpoint are. */
+/** Mount path of the CA bundle for an S3 endpoint. */
 const AUTHORITIES_PATH = "/bucket-ca";
-/** Where the Secret with the seal keys is, and its key. */
+/** Mount path and key of the Secret with the encryption keys. */
 const ENCRYPTION_PATH = "/seal";
 const ENCRYPTION_FILE = "seal.key";
 
@@ -12,18 +12,19 @@ const ENCRYPTION_FILE = "seal.key";
 export const prefixOf = ({ prefix }: NonNullable<BackupDestination["s3"]>): string | undefined =>
   prefix?.replace(/^\.\/|\/$/g, "") || undefined;
 
-/** Name of a backup as `concord snapshot` takes it. @param path - key in the bucket behind the prefix, or path in the volume */
+/** Returns a backup's location for `concord snapshot`. @param path - the object key, or the path in the volume */
 export function locationOf({ s3 }: BackupDestination, path: string): string {
   return s3 === undefined ? `${VOLUME_PATH}/${path}` : `s3://${s3.bucket}/${path.replace(/^\.\//, "")}`;
 }
 
-/** The other way round: the path of a backup at its destination. */
+/** The inverse of `locationOf`. */
 export const pathOf = (destination: BackupDestination, location: string): string =>
   location.slice(locationOf(destination, "").length);
 
 /**
- * Where the data of a new backup goes. Names may come again, in this Kubernetes cluster or in another one with the same
- * bucket; the UID of a ConcordBackup does not, so nothing is ever there but what an earlier attempt at the same one left.
+ * Returns the location for a new backup. Names can be reused, in this Kubernetes cluster or in another that shares the
+ * bucket, but a ConcordBackup's UID cannot. The location can therefore only contain an earlier attempt of the same
+ * backup.
  */
 export function newLocation(
   destination: BackupDestination,
@@ -32,26 +33,28 @@ export function newLocation(
 ): string {
   const { namespace, name, clusterId } = cluster;
   const file = `${backup.name}.${backup.uid}.snap.zst`;
-  // No folders in a volume: an older image makes none.
+  // Volumes use flat names, because older images do not create directories.
   if (destination.s3 === undefined) return locationOf(destination, `${name}.${clusterId}.${file}`);
   const folders = [prefixOf(destination.s3), namespace, name, clusterId].filter((each) => each !== undefined);
   return locationOf(destination, [...folders, file].join("/"));
 }
 
-/** What a pod needs to reach the destination. */
+/** The pod configuration needed to access a destination. */
 export interface Access {
   readonly env: readonly Record<string, unknown>[];
   readonly volumes: readonly Record<string, unknown>[];
   readonly volumeMounts: readonly Record<string, unknown>[];
-  /** Undefined: that of the namespace. */
+  /** If undefined, the namespace's default ServiceAccount is used. */
   readonly serviceAccountName?: string | undefined;
 }
 
-/** A flag and no variable: an older image must fail, where it would otherwise write backups that are not sealed. */
+/**
+ * Uses a flag instead of an environment variable, so that an older image fails instead of writing unencrypted backups.
+ */
 export const encryptionFlags = (destination: BackupDestination | undefined): readonly string[] =>
   destination?.sealKeySecretRef === undefined ? [] : [`--seal-key-file=${ENCRYPTION_PATH}/${ENCRYPTION_FILE}`];
 
-/** For work that reads no backup, and must go on when the key is gone. */
+/** Drops the encryption key, for work that reads no backup and must succeed even if the key is gone. */
 export const withoutEncryption = ({ s3, volume }: BackupDestination): BackupDestination => ({
   ...(s3 && { s3 }),
   ...(volume && { volume }),
@@ -60,7 +63,7 @@ export const withoutEncryption = ({ s3, volume }: BackupDestination): BackupDest
 export function accessTo(destination: BackupDestination | undefined): Access {
   const access = storageAccess(destination);
   if (destination?.sealKeySecretRef === undefined) return access;
-  // With the item named, the kubelet says so when the Secret lacks it.
+  // Naming the item makes the kubelet report a Secret that lacks it.
   const secret = {
     secretName: destination.sealKeySecretRef.name,
     items: [{ key: ENCRYPTION_FILE, path: ENCRYPTION_FILE }],
@@ -85,9 +88,9 @@ function storageAccess(destination: BackupDestination | undefined): Access {
   const { credentialsSecretRef: credentials, caSecretRef: authorities, serviceAccountName } = s3;
   const plain = {
     AWS_REGION: s3.region,
-    // Not for all services of AWS: the one that gives a role its credentials is elsewhere.
+    // The endpoint is set only for S3, because a role's credentials come from a different AWS service.
     AWS_ENDPOINT_URL_S3: s3.endpoint?.replace(/\/$/, ""),
-    // For older images, which know no other. With keys, no other service is asked for anything.
+    // Older images support only this variable. With static keys, no other AWS service is called.
     AWS_ENDPOINT_URL: credentials === undefined ? undefined : s3.endpoint?.replace(/\/$/, ""),
     AWS_CA_BUNDLE: authorities === undefined ? undefined : `${AUTHORITIES_PATH}/ca.crt`,
   };
@@ -105,7 +108,7 @@ function storageAccess(destination: BackupDestination | undefined): Access {
 
 const KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"] as const;
 
-/** Only temporary keys have a token. */
+/** The session token is optional, because only temporary credentials have one. */
 const fromSecret = (name: string, key: (typeof KEYS)[number]): Record<string, unknown> => ({
   name: key,
   valueFrom: { secretKeyRef: { name, key, ...(key === "AWS_SESSION_TOKEN" ? { optional: true } : {}) } },

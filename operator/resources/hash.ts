@@ -13,8 +13,8 @@ const FNV_BASIS = 0x811c9dc5;
 const SECOND_BASIS = 0x9e3779b9;
 
 /**
- * 16 hex digits that tell two manifests apart: two runs of FNV-1a over the canonical JSON, from different bases. Good
- * against accidents, not against an attacker; nobody gains from a collision with their own manifest.
+ * Returns 16 hex digits that distinguish manifests: two runs of FNV-1a over the canonical JSON, with different offset
+ * bases. It is not cryptographic, since an attacker gains nothing from a collision with their own manifest.
  */
 export function contentHash(value: unknown): string {
   const text = canonicalJson(value);

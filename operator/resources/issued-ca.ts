@@ -4,7 +4,7 @@ import { issuedCaName, type CaKind, type ClusterName } from "./names.ts";
 import type { KubernetesObject } from "./object.ts";
 import { ownerReference } from "./owner.ts";
 
-/** Asks cert-manager for a certificate authority; the answer is the Secret of the same name. */
+/** Builds the cert-manager Certificate that requests a CA. The result is stored in a Secret with the same name. */
 export function buildIssuedCa(
   cluster: ClusterName,
   ca: CaKind,

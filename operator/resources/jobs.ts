@@ -10,29 +10,29 @@ const TERMINATION_MESSAGE_PATH = "/dev/termination-log";
 
 const TIMEOUT_SECONDS = 3600;
 const BACKOFF_LIMIT = 3;
-/** Its result is in the status by then; its log may help for a while. */
+/** TTL of a finished Job. Its result is in the status by then, but its log may still be useful. */
 const FINISHED_SECONDS = 86_400;
 
-/** A run of `concord snapshot` in a pod of its own, so that no member ever talks to a bucket. */
+/** A run of `concord snapshot` in its own pod, so that members never need access to a bucket. */
 export interface SnapshotJob {
   readonly name: string;
   readonly namespace: string;
   readonly owner: OwnerReference;
   readonly annotations?: Readonly<Record<string, string>>;
   readonly image: string;
-  /** The platform chooses the users of pods. */
+  /** Whether the platform assigns the user IDs of pods. */
   readonly assignsUserIds: boolean;
-  /** Undefined: it needs no access to any. */
+  /** Undefined if the Job needs no access to a destination. */
   readonly destination: BackupDestination | undefined;
-  /** Behind `concord snapshot`. */
+  /** The arguments after `concord snapshot`. */
   readonly command: readonly string[];
-  /** What an older image that does not know it may leave out of account. */
+  /** Options that an older image can safely ignore. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
-  /** Secret with its certificate, if it connects to members. */
+  /** The Secret with the client certificate, if the Job connects to members. */
   readonly tlsSecret?: string | undefined;
-  /** For all attempts together. @default 3600 */
+  /** Total time limit, including retries. @default 3600 */
   readonly timeoutSeconds?: number | undefined;
-  /** Further attempts after a failure. @default 3 */
+  /** Number of retries after a failure. @default 3 */
   readonly backoffLimit?: number | undefined;
 }
 
@@ -82,7 +82,7 @@ function podSpec({
           ...access.env,
           ...Object.entries(env).flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }])),
         ],
-        // A failure is told by the end of the log.
+        // On failure, the end of the log becomes the termination message.
         terminationMessagePath: TERMINATION_MESSAGE_PATH,
         terminationMessagePolicy: "FallbackToLogsOnError",
         resources: { requests: { cpu: "100m", memory: "128Mi" } },
@@ -98,7 +98,7 @@ function podSpec({
   };
 }
 
-/** Flags that lead a command to members, with the certificate of its pod. */
+/** Returns the flags that connect a command to the members with its pod's certificate. */
 export function connectionFlags(cluster: ClusterName, members: readonly string[]): readonly string[] {
   return [
     `--endpoints=${members.map((member) => clientUrl(cluster, member)).join(",")}`,
@@ -108,5 +108,5 @@ export function connectionFlags(cluster: ClusterName, members: readonly string[]
   ];
 }
 
-/** The result of a command goes where the kubelet picks it up. */
+/** Writes the command's result to the termination message, where the kubelet picks it up. */
 export const REPORT_FLAG = `--report=${TERMINATION_MESSAGE_PATH}`;

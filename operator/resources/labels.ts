@@ -16,49 +16,51 @@ export const LABEL = {
   member: "concord.io/member",
   /** "true" on the encrypted backups of a schedule. Unlike `sealKeySecretRef`, it survives a downgrade of the CRDs. */
   encrypted: "concord.io/encrypted",
-  /** "true" once the member's founding or join was confirmed: the client Service selects it. */
+  /** "true" once the member has bootstrapped or joined the cluster. The client Service selects on it. */
   serving: "concord.io/serving",
-  /** On a backup: the schedule that made it. */
+  /** On a backup: the schedule that created it. */
   schedule: "concord.io/schedule",
   /** On a Secret: the ConcordUser whose token it holds. */
   user: "concord.io/user",
 } as const;
 
 export const ANNOTATION = {
-  /** On the pod template: hash of what the user can change about a pod. */
+  /** On the pod template: a hash of the user-configurable parts of the pod. */
   templateHash: "concord.io/template-hash",
-  /** On the peers Service: the cluster id, a second home beside status. On a user's Secret: where its tokens are valid. */
+  /**
+   * On the peers Service: a copy of the status's cluster ID. On a user's Secret: the cluster that its tokens are for.
+   */
   clusterId: "concord.io/cluster-id",
-  /** On the peers Service: how many members found the cluster. */
+  /** On the peers Service: the number of initial members. */
   foundingSize: "concord.io/founding-size",
-  /** On the peers Service: the first serial of a cluster that was founded again in place. */
+  /** On the peers Service: the first serial after an in-place restore or recovery. */
   firstSerial: "concord.io/first-member-serial",
-  /** On the Secret of an authority whose key is being changed: when the last step of that was. On a user's: when it got its token. */
+  /** On a CA's Secret: the time of the last rotation step. On a user's Secret: the time its token was issued. */
   rotatedAt: "concord.io/rotated-at",
-  /** On a Secret of another namespace: the cluster, as `namespace/name`, whose client certificate it wants to hold. */
+  /** On a Secret in another namespace: the cluster, as `namespace/name`, whose client certificate it should receive. */
   clientOf: "concord.io/client-of",
-  /** On a Job that works for `bootstrap.restore`: hash of what that said. */
+  /** On a restore Job: a hash of the `bootstrap.restore` that it was created for. */
   restoreHash: "concord.io/restore-hash",
   /** On the ConcordCluster: "true" pauses like `spec.paused`. */
   paused: "concord.io/paused",
-  /** On the ConcordCluster: any new value restarts all members, one by one. */
+  /** On the ConcordCluster: any new value triggers a rolling restart. */
   restartedAt: "concord.io/restarted-at",
 } as const;
 
-/** On every pod with metrics: where a Prometheus that goes by these annotations finds them. */
+/** Annotations for Prometheus's annotation-based discovery, set on every pod that has metrics. */
 export const SCRAPED = {
   "prometheus.io/scrape": "true",
   "prometheus.io/port": String(METRICS_PORT),
   "prometheus.io/path": "/metrics",
 } as const;
 
-/** What selectors use: few labels, and never changed. */
+/** The labels that selectors use. They must never change. */
 export const selectorLabels = (cluster: ClusterName): Record<string, string> => ({
   [LABEL.name]: "concord",
   [LABEL.cluster]: cluster.name,
 });
 
-/** On every object of a cluster. */
+/** The labels of every object of a cluster. */
 export const clusterLabels = (cluster: ClusterName): Record<string, string> => ({
   ...selectorLabels(cluster),
   [LABEL.instance]: cluster.name,
@@ -66,7 +68,7 @@ export const clusterLabels = (cluster: ClusterName): Record<string, string> => (
   [LABEL.clusterUid]: cluster.uid,
 });
 
-/** On the objects of one member. */
+/** The labels of one member's objects. */
 export const memberLabels = (cluster: ClusterName, member: string): Record<string, string> => ({
   ...clusterLabels(cluster),
   [LABEL.component]: "member",

@@ -17,8 +17,8 @@ const isObject = (value: unknown): value is JsonObject =>
   typeof value === "object" && value !== null && !Array.isArray(value);
 
 /**
- * Lays `patch` over `base` as kubectl's strategic merge does: objects merge, lists with a merge key merge by item, other
- * lists and scalars are replaced, null takes a field away, and `$patch: delete` in an item takes that item away.
+ * Applies `patch` to `base` like kubectl's strategic merge. Objects are merged, lists with a merge key are merged by
+ * item, and other lists and scalars are replaced. null removes a field, and `$patch: delete` removes a list item.
  */
 export function strategicMerge(base: JsonObject, patch: JsonObject): JsonObject {
   const merged: JsonObject = { ...base };

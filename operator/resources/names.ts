@@ -1,6 +1,4 @@
-/**
- * Names of everything that belongs to a cluster. Deterministic, so that a second look finds what a first one made.
- */
+/** Names of everything that belongs to a cluster. They are deterministic, so that reconciles are idempotent. */
 export const CONTAINER_NAME = "concord";
 export const CLIENT_PORT = 2379;
 export const PEER_PORT = 2380;
@@ -8,7 +6,7 @@ export const METRICS_PORT = 9568;
 
 const UID_PREFIX_LENGTH = 5;
 
-/** The parts of a cluster's identity that names are made of. */
+/** The parts of a cluster's identity that names are derived from. */
 export interface ClusterName {
   readonly name: string;
   readonly namespace: string;
@@ -18,7 +16,7 @@ export interface ClusterName {
 /** Also the name of the StatefulSet. */
 export const memberName = (cluster: ClusterName, serial: number): string => `${cluster.name}-m${serial}`;
 
-/** The serial in a member's name; undefined for a name that is not of this cluster. */
+/** Returns the serial in a member's name, or undefined if the name does not belong to this cluster. */
 export function memberSerial(cluster: ClusterName, name: string): number | undefined {
   const prefix = `${cluster.name}-m`;
   if (!name.startsWith(prefix)) return undefined;
@@ -28,14 +26,14 @@ export function memberSerial(cluster: ClusterName, name: string): number | undef
 
 export const podName = (member: string): string => `${member}-0`;
 
-/** The member a pod runs; undefined for a name that no StatefulSet of one replica gives. */
+/** Returns the member that a pod runs, or undefined if the name is not that of a single-replica StatefulSet's pod. */
 export const memberOfPod = (pod: string): string | undefined => (pod.endsWith("-0") ? pod.slice(0, -2) : undefined);
 
-/** Carries a piece of the cluster's UID: a cluster that is made again under the same name gets volumes of its own. */
+/** Includes part of the cluster's UID, so that a cluster recreated with the same name gets its own volumes. */
 export const volumeClaimName = (cluster: ClusterName, serial: number): string =>
   `data-${cluster.name}-${cluster.uid.slice(0, UID_PREFIX_LENGTH)}-m${serial}`;
 
-/** The serial in a claim's name; undefined for a claim that is not of this cluster. */
+/** Returns the serial in a PVC's name, or undefined if the PVC does not belong to this cluster. */
 export function volumeClaimSerial(cluster: ClusterName, name: string): number | undefined {
   const prefix = volumeClaimName(cluster, 0).slice(0, -1);
   if (!name.startsWith(prefix)) return undefined;
@@ -56,35 +54,35 @@ export const verifyJobName = (cluster: Pick<ClusterName, "name">, operationUid: 
 export const volumeJobName = (cluster: Pick<ClusterName, "name">, at: number): string => `${cluster.name}-volume-${at}`;
 export const restoreJobName = (member: string): string => `${member}-restore`;
 
-/** The two authorities of a cluster: one for its clients, one for its members among themselves. */
+/** A cluster has two CAs: one for clients, and one for traffic between members. */
 export type CaKind = "client" | "peer";
 export const caSecretName = (cluster: ClusterName, ca: CaKind): string => `${cluster.name}-${ca}-ca`;
-/** Of the Certificate that asks cert-manager for an authority, and of the Secret that answers. */
+/** The name of both the cert-manager Certificate that requests a CA and the resulting Secret. */
 export const issuedCaName = (cluster: ClusterName, ca: CaKind): string => `${cluster.name}-${ca}-issued-ca`;
 export const adminSecretName = (cluster: ClusterName): string => `${cluster.name}-admin-tls`;
 export const backupSecretName = (cluster: ClusterName): string => `${cluster.name}-backup-tls`;
 export const clientSecretName = (cluster: ClusterName): string => `${cluster.name}-client-tls`;
-/** The name in the certificate of that Secret, and the user that it proves. */
+/** The common name of the client certificate, and the user that it authenticates as. */
 export const clientUserName = (cluster: Pick<ClusterName, "name">): string => `${cluster.name}-client`;
 export const memberSecretName = (member: string): string => `${member}-tls`;
 export const userSecretName = (user: string): string => `${user}-concord`;
 
 /**
- * The role of a ConcordUser. That a user has it is what makes the user the operator's, also after a restore. The name of a
- * tenant stays in front, so that the role takes up that tenant's room and not everybody's.
+ * The role of a ConcordUser. Having it marks a user as operator-managed, even after a restore. The tenant name stays in
+ * front, so that the role counts against that tenant's limits instead of the global ones.
  */
 export const userRoleName = (user: string): string => user.replace(/^([^/]*\/)?/, "$1concorduser:");
 
-/** The reverse; undefined for any other role. */
+/** The inverse of `userRoleName`. Returns undefined for any other role. */
 export function userOfRole(role: string): string | undefined {
   const user = role.replace("concorduser:", "");
   return user !== "" && userRoleName(user) === role ? user : undefined;
 }
 
-/** A role without rights or users. That it exists is what makes a tenant the operator's. */
+/** A role without permissions or users, whose existence marks a tenant as operator-managed. */
 export const tenantMarkName = (tenant: string): string => `concordtenant:${tenant}`;
 
-/** What the cluster calls a ConcordUser. No part can contain a slash, so no two objects get the same name. */
+/** The name of a ConcordUser in the cluster. No part can contain a slash, so names are unique. */
 export const userName = ({
   name,
   namespace,
@@ -95,7 +93,7 @@ export const userName = ({
   readonly spec: { readonly tenant?: string };
 }): string => (tenant === undefined ? name : `${tenant}/${namespace}/${name}`);
 
-/** The reverse of `userName`. A user without a tenant is in the namespace of its cluster. */
+/** The inverse of `userName`. A user without a tenant is in its cluster's namespace. */
 export function originOfUser(username: string): {
   readonly name: string;
   readonly namespace: string | undefined;
@@ -105,16 +103,16 @@ export function originOfUser(username: string): {
   return { name, namespace, tenant };
 }
 
-/** The API server, among the issuers of a cluster. */
+/** The name of the Kubernetes API server among a cluster's token issuers. */
 export const ISSUER_NAME = "kubernetes";
 export const serviceAccountSubject = (namespace: string, name: string): string =>
   `${ISSUER_NAME}:system:serviceaccount:${namespace}:${name}`;
 
 export const serviceHost = (cluster: ClusterName): string => `${clientServiceName(cluster)}.${cluster.namespace}.svc`;
-/** Where clients connect, and so the audience of their ServiceAccounts' tokens. */
+/** The URL that clients connect to, which is also the audience of their ServiceAccount tokens. */
 export const serviceUrl = (cluster: ClusterName): string => `https://${serviceHost(cluster)}:${CLIENT_PORT}`;
 
-/** DNS name of a member, the same for life; the peers Service publishes it even while the pod is not ready. */
+/** A member's permanent DNS name. The peers Service publishes it even while the pod is not ready. */
 export const memberHost = (cluster: ClusterName, member: string): string =>
   `${podName(member)}.${peersServiceName(cluster)}.${cluster.namespace}.svc`;
 

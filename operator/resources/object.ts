@@ -21,7 +21,7 @@ export interface OwnerReference {
   readonly blockOwnerDeletion: boolean;
 }
 
-/** The same object without keys whose value is undefined; deep. Arrays keep their length. */
+/** Returns a deep copy without the keys whose value is undefined. Arrays keep their length. */
 export function compact<T>(value: T): T {
   if (Array.isArray(value)) return value.map((item: unknown) => compact(item)) as T;
   if (typeof value !== "object" || value === null) return value;

@@ -4,9 +4,9 @@ import type { KubernetesObject } from "./object.ts";
 import { ownerReference } from "./owner.ts";
 
 /**
- * Keeps node drains from taking the majority.
+ * Prevents node drains from breaking quorum.
  *
- * @param minAvailable all pods of the cluster less the voters that may be missing
+ * @param minAvailable - the number of pods, minus the voters that quorum can spare
  */
 export function buildPodDisruptionBudget(cluster: ClusterName, minAvailable: number): KubernetesObject {
   return {

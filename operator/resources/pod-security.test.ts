@@ -17,7 +17,7 @@ interface PodSpec {
 const podSpecOf = (workload: object): PodSpec =>
   (workload as { readonly spec: { readonly template: { readonly spec: PodSpec } } }).spec.template.spec;
 
-/** Every pod that the operator makes. */
+/** Returns every pod that the operator creates. */
 const made = (assignsUserIds: boolean, namespace = "prod"): readonly (readonly [name: string, pod: PodSpec])[] => {
   const cluster = { name: "demo", namespace, uid: "0a1b2c3d-demo" };
   const shared = { image: "concord:1", assignsUserIds };
@@ -42,7 +42,7 @@ const made = (assignsUserIds: boolean, namespace = "prod"): readonly (readonly [
   ];
 };
 
-/** The operator itself, however it is installed; `chart.test.ts` compares the chart with the manifest. */
+/** Returns the operator's pod for each installation method. `chart.test.ts` compares the chart with the manifest. */
 const deployments = (): readonly (readonly [name: string, pod: PodSpec])[] => {
   const manifest = buildManifest().find(({ kind }) => kind === "Deployment") ?? {};
   const { spec } = buildServiceVersion() as {
@@ -54,7 +54,7 @@ const deployments = (): readonly (readonly [name: string, pod: PodSpec])[] => {
   ];
 };
 
-/** Fields that OpenShift's `restricted-v2` takes only from the range of the namespace. */
+/** Fields that OpenShift's `restricted-v2` accepts only within the namespace's range. */
 const IDS = ["runAsUser", "runAsGroup", "fsGroup", "supplementalGroups"];
 
 describe("pods", () => {

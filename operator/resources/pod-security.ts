@@ -1,5 +1,5 @@
 const USER_ID = 1000;
-/** OpenShift applies no security context constraints in these namespaces, so it assigns no ids there either. */
+/** OpenShift applies no security context constraints in these namespaces, so it assigns no IDs there either. */
 const PRIVILEGED_NAMESPACES = [
   "default",
   "kube-public",
@@ -10,10 +10,10 @@ const PRIVILEGED_NAMESPACES = [
 ];
 
 /**
- * What pods say about users, as the restricted Pod Security Standard asks for it.
+ * Returns the pod security context that the restricted Pod Security Standard requires.
  *
- * @param assignsUserIds - the platform has a range of ids for each namespace, as OpenShift does, and refuses pods that name
- * others: users and the group of the volumes are its to choose then
+ * @param assignsUserIds - whether the platform, like OpenShift, gives each namespace a range of IDs and rejects pods
+ * that use others. The platform then chooses the user and the volumes' group.
  */
 export function podSecurity(assignsUserIds: boolean, namespace: string): Readonly<Record<string, unknown>> {
   const getsIds = assignsUserIds && !PRIVILEGED_NAMESPACES.includes(namespace);
@@ -24,7 +24,7 @@ export function podSecurity(assignsUserIds: boolean, namespace: string): Readonl
   };
 }
 
-/** The same for their containers. */
+/** The container security context that the same standard requires. */
 export const CONTAINER_SECURITY = {
   allowPrivilegeEscalation: false,
   readOnlyRootFilesystem: true,

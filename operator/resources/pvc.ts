@@ -4,7 +4,7 @@ import { memberName, volumeClaimName, type ClusterName } from "./names.ts";
 import { compact, type KubernetesObject } from "./object.ts";
 import { ownerReference } from "./owner.ts";
 
-/** The volume of one member. It belongs to the ConcordCluster only when it shall go with it. */
+/** Builds a member's PVC. The ConcordCluster owns it only if it should be deleted with the cluster. */
 export function buildVolumeClaim(
   cluster: ClusterName,
   storage: EffectiveSpec["storage"],

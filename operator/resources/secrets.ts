@@ -3,7 +3,7 @@ import { memberSecretName, type ClusterName } from "./names.ts";
 import type { KubernetesObject } from "./object.ts";
 import { ownerReference } from "./owner.ts";
 
-/** A Secret of the cluster without its data, which only the executor ever sees. */
+/** Builds a TLS Secret without its data, which only the executor handles. */
 export function buildTlsSecret(
   cluster: ClusterName,
   name: string,
@@ -13,7 +13,7 @@ export function buildTlsSecret(
   return { ...rest, metadata: { ...metadata, annotations } };
 }
 
-/** Certificates of one member; Opaque, because it holds two pairs. */
+/** Builds the Secret for a member's certificates. It is Opaque because it holds two key pairs. */
 export function buildMemberSecret(cluster: ClusterName, member: string): KubernetesObject {
   return secret(cluster, memberSecretName(member), memberLabels(cluster, member), "Opaque");
 }

@@ -3,7 +3,7 @@ import { serviceAccountName, type ClusterName } from "./names.ts";
 import type { KubernetesObject } from "./object.ts";
 import { ownerReference } from "./owner.ts";
 
-/** An identity without any rights: members never talk to the API server. */
+/** Builds a ServiceAccount without permissions, since members never call the API server. */
 export function buildServiceAccount(cluster: ClusterName): KubernetesObject {
   return {
     apiVersion: "v1",

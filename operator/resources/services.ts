@@ -12,12 +12,12 @@ import {
 import { compact, type KubernetesObject } from "./object.ts";
 import { ownerReference } from "./owner.ts";
 
-// The names that etcd's SRV discovery looks for.
+// etcd's SRV discovery looks up these port names.
 const clientPort = { name: "etcd-client-ssl", port: CLIENT_PORT, targetPort: CLIENT_PORT, protocol: "TCP" };
 const peerPort = { name: "etcd-server-ssl", port: PEER_PORT, targetPort: PEER_PORT, protocol: "TCP" };
 const metricsPort = { name: "metrics", port: METRICS_PORT, targetPort: METRICS_PORT, protocol: "TCP" };
 
-/** For clients: ready members whose founding or join was confirmed. */
+/** Builds the Service for clients. It selects ready members that have bootstrapped or joined the cluster. */
 export function buildClientService(cluster: ClusterName, spec: ConcordClusterSpec): KubernetesObject {
   const custom = spec.services?.client;
   return service(cluster, clientServiceName(cluster), {
@@ -31,7 +31,7 @@ export function buildClientService(cluster: ClusterName, spec: ConcordClusterSpe
   });
 }
 
-/** DNS names of the members, also of those that are not ready: they must find each other to become ready. */
+/** Builds the headless Service. It includes unready members, because they must find each other to become ready. */
 export function buildPeersService(
   cluster: ClusterName,
   bootstrap: {
@@ -56,7 +56,7 @@ export function buildPeersService(
   });
 }
 
-/** All members, ready or not: eventual reads and diagnosis while there is no quorum. */
+/** Builds a Service for all members, ready or not, for eventual reads and diagnostics while there is no quorum. */
 export function buildAnyService(cluster: ClusterName): KubernetesObject {
   return service(cluster, anyServiceName(cluster), {
     spec: {

@@ -8,24 +8,24 @@ import { compact, type KubernetesObject } from "./object.ts";
 import { ownerReference } from "./owner.ts";
 import { CONTAINER_SECURITY, podSecurity } from "./pod-security.ts";
 
-/** Two at once do no harm, so nobody waits for a node that may come back. */
+/** Two shippers can safely run at once, so the pod is evicted quickly from an unreachable node. */
 const SILENT_NODE_SECONDS = 30;
 
 export interface ShipperOptions {
   readonly image: string;
-  /** The platform chooses the users of pods. */
+  /** Whether the platform assigns the user IDs of pods. */
   readonly assignsUserIds: boolean;
   readonly members: readonly string[];
-  /** Secret with its certificate. */
+  /** The Secret with the client certificate. */
   readonly tlsSecret: string;
   readonly destination: BackupDestination;
   readonly wholePeriodSeconds: number;
   readonly retentionSeconds: number | undefined;
-  /** The cluster sleeps. */
+  /** Whether the cluster is hibernating. */
   readonly stopped: boolean;
 }
 
-/** Where the continuous backup of a cluster lies at its destination: a folder that no other backup uses. */
+/** Returns the path of a cluster's continuous backup within its destination. No other backup uses this folder. */
 export function continuousPath(
   destination: BackupDestination,
   { namespace, name }: Pick<ClusterName, "namespace" | "name">,
@@ -34,13 +34,13 @@ export function continuousPath(
   return `${[...folders, name].filter((each) => each !== undefined).join("/")}/continuous/`;
 }
 
-/** The same as `concord snapshot` takes it. */
+/** Returns the same path as a location for `concord snapshot`. */
 export const continuousLocation = (
   destination: BackupDestination,
   cluster: Pick<ClusterName, "namespace" | "name">,
 ): string => locationOf(destination, continuousPath(destination, cluster));
 
-/** One pod that follows the log of a cluster and writes it away: `concord snapshot ship`. */
+/** Builds the StatefulSet whose single pod streams the cluster's log to the destination: `concord snapshot ship`. */
 export function buildShipper(cluster: ClusterName, options: ShipperOptions): KubernetesObject {
   const { destination, retentionSeconds } = options;
   const access = accessTo(destination);
@@ -68,7 +68,7 @@ export function buildShipper(cluster: ClusterName, options: ShipperOptions): Kub
         readinessProbe: probe("/readyz"),
         resources: { requests: { cpu: "50m", memory: "128Mi" } },
         securityContext: CONTAINER_SECURITY,
-        // What it says at its end tells the condition ContinuousBackup.
+        // The termination message appears in the ContinuousBackup condition.
         terminationMessagePolicy: "FallbackToLogsOnError",
         volumeMounts: [...access.volumeMounts, { name: "tls", mountPath: TLS_PATH, readOnly: true }],
       },
@@ -94,7 +94,7 @@ export function buildShipper(cluster: ClusterName, options: ShipperOptions): Kub
       selector: { matchLabels: selector },
       serviceName: "",
       template: {
-        // Tells a pod that was made before the template was mended.
+        // The hash identifies a pod that was created from an outdated template.
         metadata: { labels: selector, annotations: { ...SCRAPED, [ANNOTATION.templateHash]: contentHash(spec) } },
         spec,
       },

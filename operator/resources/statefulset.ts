@@ -29,28 +29,28 @@ const TLS_PATH = "/etc/concord/tls";
 const CONFIG_PATH = "/etc/concord/config";
 const TERMINATION_MESSAGE_PATH = "/dev/termination-log";
 const TERMINATION_GRACE_SECONDS = 30;
-/** A large checkpoint plus the log behind it must be loaded within this time, or the kubelet starts over. */
+/** A large checkpoint and the log after it must load within this time, or the kubelet restarts the container. */
 const STARTUP_SECONDS_MAX = 1800;
 
-/** One member of one cluster, as its StatefulSet sees it. */
+/** The per-member inputs of a StatefulSet. */
 export interface MemberPodOptions {
   readonly serial: number;
   readonly image: string;
-  /** The cluster sleeps: there shall be no pod. */
+  /** Whether the StatefulSet is scaled to 0. */
   readonly stopped: boolean;
-  /** Whether clients may be sent here: its founding or join was confirmed. */
+  /** Whether the member has bootstrapped or joined the cluster, and can serve clients. */
   readonly serving: boolean;
-  /** Name of a member that makes room for this one: they may share a node until it goes. */
+  /** The member that this one replaces. The two can share a node until the old one is removed. */
   readonly leaving?: string | undefined;
   /** Value of the annotation `concord.io/restarted-at` of the ConcordCluster. */
   readonly restartedAt: string | undefined;
-  /** The platform chooses the users of pods. */
+  /** Whether the platform assigns the user IDs of pods. */
   readonly assignsUserIds: boolean;
 }
 
 /**
- * Hash of everything a person can change about a pod, and nothing else: what another version of the operator builds
- * differently reaches a pod when it restarts anyway, and never restarts it.
+ * Hashes only the user-configurable parts of a pod. Changes from an operator upgrade therefore never trigger a restart,
+ * and reach a pod when it next restarts for another reason.
  */
 export function templateHash(spec: ConcordClusterSpec, image: string, restartedAt: string | undefined): string {
   const settings = fixedSettings(spec);
@@ -68,8 +68,8 @@ export function templateHash(spec: ConcordClusterSpec, image: string, restartedA
 }
 
 /**
- * The StatefulSet of one member. `OnDelete`: a changed template never restarts a pod by itself, the operator decides
- * when. `Parallel`: a pod that cannot become ready does not keep its StatefulSet from replacing it.
+ * Builds a member's StatefulSet. With `OnDelete`, the operator decides when a changed template restarts the pod. With
+ * `Parallel`, a pod that cannot become ready does not block its own replacement.
  */
 export function buildStatefulSet(
   cluster: ClusterName,
@@ -116,7 +116,7 @@ function buildPodTemplate(
       },
       annotations: {
         ...SCRAPED,
-        // Else the cluster autoscaler never takes away a node with a member on it.
+        // Without this, the cluster autoscaler never removes a node that runs a member.
         "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes": TEMPORARY_VOLUME,
         ...custom?.metadata?.annotations,
         [ANNOTATION.templateHash]: templateHash(spec, options.image, options.restartedAt),
@@ -151,7 +151,7 @@ function buildPodSpec(
     containers: [buildContainer(cluster, spec, member, options)],
     volumes: [
       { name: "data", persistentVolumeClaim: { claimName: volumeClaimName(cluster, options.serial) } },
-      // A whole directory, never a subPath: only so do renewed certificates reach the running process.
+      // This is mounted as a directory, because renewed certificates would not reach the process through a subPath.
       { name: "tls", secret: { secretName: memberSecretName(member), defaultMode: 0o440 } },
       { name: "config", configMap: { name: configMapName(cluster) } },
       { name: TEMPORARY_VOLUME, emptyDir: {} },

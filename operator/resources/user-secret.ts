@@ -26,7 +26,7 @@ export function buildUserSecret(
   };
 }
 
-/** What that Secret holds besides tokens, under the names of the Service Binding specification. */
+/** Returns the Secret's contents other than tokens, using the key names of the Service Binding specification. */
 export function connectionData(cluster: ClusterName, username: string, authorities: string): Record<string, string> {
   const host = serviceHost(cluster);
   const port = String(CLIENT_PORT);

@@ -1,12 +1,12 @@
 import { truncateText } from "../../node/text/truncate.ts";
 
-/** The API server answered with a failure. Branch on `status` and `reason`, never on the message. */
+/** An error response from the API server. Branch on `status` and `reason`, never on the message. */
 export class ApiError extends Error {
   /** HTTP status. */
   readonly status: number;
-  /** `reason` of the Status object, for example `AlreadyExists`; empty when the answer was no Status object. */
+  /** The `reason` of the Status object, such as `AlreadyExists`. Empty if the response was not a Status object. */
   readonly reason: string;
-  /** Wait demanded by the server in milliseconds, 0 when it named none. */
+  /** The retry delay that the server requested, in milliseconds, or 0 if there was none. */
   readonly retryAfterMs: number;
 
   constructor(status: number, reason: string, message: string, retryAfterMs = 0) {
@@ -26,7 +26,6 @@ export function isForbidden(error: unknown): boolean {
   return error instanceof ApiError && error.status === 403;
 }
 
-/** The name is taken. */
 export function isAlreadyExists(error: unknown): boolean {
   return error instanceof ApiError && error.status === 409 && error.reason === "AlreadyExists";
 }
@@ -41,17 +40,17 @@ export function isGone(error: unknown): boolean {
   return error instanceof ApiError && (error.status === 410 || error.reason === "Expired");
 }
 
-/** The object is refused as it is, by its schema, a policy or a quota; the same request is likely to fail again. */
+/** The object was rejected by its schema, a policy or a quota, so the same request is likely to fail again. */
 export function isRejected(error: unknown): error is ApiError {
   if (!(error instanceof ApiError) || isNamespaceTerminating(error)) return false;
   return [400, 403, 422].includes(error.status) || isMisspelt(error);
 }
 
-/** A server-side apply with a field that the kind does not have: the API server calls that its own failure. */
+/** The API server responds with 500 to a server-side apply that has a field which is not in the schema. */
 export const isMisspelt = (error: unknown): boolean =>
   error instanceof ApiError && error.status === 500 && error.message.includes("field not declared in schema");
 
-/** The namespace is being deleted: nothing can be created in it any more. */
+/** The namespace is being deleted, so nothing can be created in it. */
 export function isNamespaceTerminating(error: unknown): boolean {
   return error instanceof ApiError && error.status === 403 && /because it is being terminated/.test(error.message);
 }

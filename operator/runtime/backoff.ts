@@ -1,6 +1,6 @@
 import { backoffMs } from "../../node/contract/timing.ts";
 
-/** Counts failures for an exponential backoff, and spreads each delay over ±`jitter`. */
+/** Exponential backoff that varies each delay by ±`jitter`. */
 export class Backoff {
   readonly #baseMs: number;
   readonly #maxMs: number;

@@ -1,31 +1,31 @@
 import { tracingChannel, type TracingChannel } from "node:diagnostics_channel";
 
-/** A channel of Node.js that tells of a piece of work as it begins and as it ends. */
+/** A Node.js tracing channel that reports the start and end of a unit of work. */
 export type WorkChannel<Work extends object> = TracingChannel<unknown, Work>;
 
-/** A controller brings one object closer to its spec. */
+/** One reconcile of one object. */
 export interface Reconciling {
   readonly controller: string;
   readonly namespace: string;
   readonly name: string;
-  /** Of the object as the caches show it; undefined when it is gone. */
+  /** The generation of the cached object, or undefined if it was deleted. */
   readonly generation: number | undefined;
 }
 
-/** A decision about a cluster is carried out. */
+/** The execution of one action. */
 export interface Acting {
   readonly action: string;
-  /** What it is about: a member, a pod, an object. */
+  /** The subject of the action, such as a member, pod or object. */
   readonly [field: string]: string;
 }
 
-/** The work of an operator, for traces. Node.js has channels of its own for requests. */
+/** The operator's tracing channels. Node.js has its own channels for HTTP requests. */
 export const CHANNELS = {
   reconcile: tracingChannel("concord:operator:reconcile") as WorkChannel<Reconciling>,
   action: tracingChannel("concord:operator:action") as WorkChannel<Acting>,
 } as const;
 
-/** Does the work, and tells of it if anybody listens. */
+/** Runs the work, and publishes it if the channel has subscribers. */
 export function traced<Work extends object, Result>(
   channel: WorkChannel<Work>,
   describe: () => Work,

@@ -5,14 +5,14 @@ import { checkServerIdentity } from "node:tls";
 import { KubeConfig } from "@kubernetes/client-node";
 import { proxyFor } from "./proxy.ts";
 
-/** Everything a request needs to reach and satisfy the API server. */
+/** Everything that a request needs to reach the API server and authenticate. */
 export interface Credentials {
   readonly server: URL;
   readonly headers: Readonly<Record<string, string>>;
   readonly agent: http.Agent | https.Agent;
 }
 
-/** What a person may name, as for kubectl. */
+/** The kubeconfig options that a user can set, as in kubectl. */
 export interface KubeconfigChoice {
   /** Path of a file. */
   readonly kubeconfig?: string | undefined;
@@ -20,7 +20,7 @@ export interface KubeconfigChoice {
   readonly context?: string | undefined;
 }
 
-/** Credentials are asked for again this often, so that rotated tokens and certificates are picked up. */
+/** Credentials are reloaded at this interval, to pick up rotated tokens and certificates. */
 const CREDENTIALS_AGE_MS_MAX = 10_000;
 const TCP_KEEPALIVE_MS = 30_000;
 const IDLE_SOCKETS_MAX = 16;
@@ -28,8 +28,8 @@ const IDLE_SOCKETS_MAX = 16;
 const POD_CONTEXT = "inClusterContext";
 
 /**
- * The way to the API server: authentication from a KubeConfig, connections from one keep-alive agent per set of
- * certificates (the library opens a new TLS connection for every request).
+ * A connection to the API server. Authentication comes from a KubeConfig. Sockets come from one keep-alive agent per
+ * set of certificates, so that requests reuse TLS connections and rotated certificates take effect.
  */
 export class Connection {
   readonly #kubeConfig: KubeConfig;
@@ -39,7 +39,7 @@ export class Connection {
   #pending: Promise<Credentials> | undefined;
 
   /**
-   * @param proxyEnv - with it, the connection uses the proxy that kubectl would use in this environment
+   * @param proxyEnv - if set, the connection uses the proxy that kubectl would use in this environment
    * @throws TypeError for a proxy that cannot be used
    */
   constructor(kubeConfig: KubeConfig, proxyEnv?: NodeJS.ProcessEnv) {
@@ -103,7 +103,7 @@ export class Connection {
     return this.#pending;
   }
 
-  /** Forgets the credentials, after the server has refused them. */
+  /** Discards the cached credentials after the server has rejected them. */
   invalidate(): void {
     this.#credentials = undefined;
   }
@@ -145,7 +145,7 @@ export class Connection {
     for (const [name, part] of Object.entries(tls)) hash.update(`\0${name}\0${String(part)}`);
     const digest = hash.digest("hex");
     if (this.#agent?.hash === digest) return this.#agent.agent;
-    // Requests in flight keep the sockets of the old agent; only its idle ones are closed.
+    // This also closes the sockets in use, so running requests fail and watches reconnect with the new certificates.
     this.#agent?.agent.destroy();
     const proxyEnv = this.#proxy === undefined ? undefined : { HTTP_PROXY: this.#proxy, HTTPS_PROXY: this.#proxy };
     const pool = { keepAlive: true, keepAliveMsecs: TCP_KEEPALIVE_MS, maxFreeSockets: IDLE_SOCKETS_MAX, proxyEnv };

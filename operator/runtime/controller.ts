@@ -5,26 +5,26 @@ import type { Logger } from "./logger.ts";
 import type { OperatorMetrics } from "./metrics.ts";
 import { WorkQueue } from "./work-queue.ts";
 
-/** Undefined `requeueAfterMs`: nothing to do until something changes. */
+/** If `requeueAfterMs` is undefined, there is nothing to do until something changes. */
 export interface ReconcileResult {
   readonly requeueAfterMs?: number | undefined;
 }
 
 /**
- * Brings one object closer to its spec. Level-triggered: it gets the key alone and must read all state again. Throwing
- * means a retry with growing waits, except for TerminalError.
+ * Moves one object towards its spec. It is level-triggered: it receives only the key and must read all state again. Any
+ * error except TerminalError is retried with exponential backoff.
  */
 export type Reconcile = (key: string, signal: AbortSignal) => Promise<ReconcileResult>;
 
 export interface ControllerOptions {
   readonly name: string;
-  /** Of the object as the caches show it, for traces. */
+  /** Returns the generation of the cached object, for traces. */
   readonly generationOf: (key: string) => number | undefined;
-  /** Keys worked on at the same time. @default 4 */
+  /** Maximum concurrent reconciles. @default 4 */
   readonly concurrency?: number;
-  /** Milliseconds one reconcile may take before its signal fires. @default 120000 */
+  /** Timeout of one reconcile in milliseconds, after which its signal is aborted. @default 120000 */
   readonly timeoutMs?: number;
-  /** Longest wait between two tries of a failing key, in milliseconds. @default 300000 */
+  /** Maximum retry delay for a failing key, in milliseconds. @default 300000 */
   readonly retryMsMax?: number;
 }
 
@@ -50,14 +50,14 @@ export class Controller {
     metrics.watchQueue(options.name, this.queue);
   }
 
-  /** Starts the workers. Keys added before wait until now. */
+  /** Starts the workers. Keys that were added earlier wait in the queue until then. */
   start(): void {
     const count = this.#options.concurrency ?? 4;
     this.#metrics.maxConcurrentReconciles.set({ controller: this.#options.name }, count);
     this.#workers ??= Promise.all(Array.from({ length: count }, () => this.#work()));
   }
 
-  /** Ends the reconciles under way and waits for them. */
+  /** Aborts the running reconciles and waits for them. */
   async close(): Promise<void> {
     const closed = this.queue.close();
     this.#abort.abort();

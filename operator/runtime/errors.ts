@@ -1,4 +1,4 @@
-/** Trying again is useless until something else changes; the queue forgets the key until then. */
+/** Retrying is useless until something else changes, so the key is not requeued. */
 export class TerminalError extends Error {
   constructor(message: string, options: { cause?: unknown } = {}) {
     super(message, options);
@@ -6,7 +6,7 @@ export class TerminalError extends Error {
   }
 }
 
-/** The world is not what the decision was made on. Nothing was done; observe and plan again. */
+/** The state has changed since the plan was made. Nothing was done, and the cluster must be observed again. */
 export class StaleObservationError extends Error {
   constructor(message: string, options: { cause?: unknown } = {}) {
     super(message, options);
@@ -14,7 +14,7 @@ export class StaleObservationError extends Error {
   }
 }
 
-/** This process is not the leader any more and must not write. */
+/** This process is no longer the leader and must not write. */
 export class NotLeaderError extends Error {
   constructor() {
     super("The operator lost leadership");

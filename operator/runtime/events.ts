@@ -7,14 +7,14 @@ import { microTime } from "./micro-time.ts";
 import { TokenBucket } from "./rate-limiter.ts";
 import type { RestClient } from "./rest-client.ts";
 
-/** What happened to an object. */
+/** The content of an Event. */
 export interface EventNote {
   readonly type: "Normal" | "Warning";
-  /** CamelCase, for machines. */
+  /** A machine-readable reason in CamelCase. */
   readonly reason: string;
-  /** What was done or tried. */
+  /** The action that was taken or attempted. */
   readonly action: string;
-  /** For people; what is over 1 KiB is left out. */
+  /** A human-readable message, truncated to 1 KiB. */
   readonly note: string;
 }
 
@@ -24,16 +24,16 @@ interface Series {
   readonly namespace: string;
   count: number;
   lastMs: number;
-  /** Count the API server knows of. */
+  /** The count that was last sent to the API server. */
   writtenCount: number;
   writtenMs: number;
-  /** Which API holds the event. */
+  /** Whether the Event was written to core/v1, as opposed to events.k8s.io/v1. */
   isCore: boolean;
 }
 
-/** The same note again within this time joins the series of the first. */
+/** An identical Event within this time is added to the existing series. */
 const SERIES_MS = 6 * 60_000;
-/** A series that grows is written again at most this often. */
+/** Minimum interval between updates of a series. */
 const SERIES_WRITE_MS = 60_000;
 const NOTE_BYTES_MAX = 1024;
 const INSTANCE_BYTES_MAX = 128;
@@ -42,11 +42,11 @@ const SPAM_BURST = 25;
 const SPAM_PER_SECOND = 1 / 300;
 
 /**
- * Records events on objects. Repetitions are counted in the first; an object that causes too many loses the surplus.
- * Recording never fails and never delays the caller: an event that cannot be written is logged.
+ * Records Events on objects. Repeats are aggregated into a series, and each object is rate-limited. Recording never
+ * fails or blocks the caller: an Event that cannot be written is logged.
  *
- * They are written as core/v1, because events.k8s.io/v1 refuses `lastTimestamp`, by which people sort them. A role
- * that was written for 0.1.0 may only allow events.k8s.io, so that is the fallback.
+ * Events are written as core/v1, because events.k8s.io/v1 rejects `lastTimestamp`, which users sort by. A role that was
+ * written for 0.1.0 may allow only events.k8s.io, so that is the fallback.
  */
 export class EventRecorder {
   readonly #client: RestClient;
@@ -98,7 +98,7 @@ export class EventRecorder {
     this.#spawn(this.#create(series, note));
   }
 
-  /** Waits until everything recorded so far is written or given up. */
+  /** Waits until all recorded Events have been written or have failed. */
   async flush(): Promise<void> {
     await Promise.all(this.#inFlight);
   }
@@ -146,7 +146,7 @@ export class EventRecorder {
         : { series: { count, lastObservedTime: microTime(lastMs) } };
       await this.#client.patchMerge(series.isCore ? RESOURCES.events : RESOURCES.groupEvents, namespace, name, patch);
     } catch (error) {
-      // Events live for an hour; the next occurrence starts a new series.
+      // Events expire after an hour, so the next occurrence starts a new series.
       if (!isNotFound(error)) throw error;
       series.lastMs = -Infinity;
     }
@@ -183,5 +183,5 @@ export class EventRecorder {
   }
 }
 
-/** The text of a Kubernetes Time, which has no fractions. */
+/** Formats a Kubernetes Time, which has no fractional seconds. */
 const roundedToSeconds = (unixMs: number): string => new Date(unixMs).toISOString().replace(/\.\d+Z$/, "Z");

@@ -3,7 +3,7 @@ import type { Store } from "./store.ts";
 
 type AnyStore = Pick<Store<KubernetesObject>, "get" | "hasSeen">;
 
-/** What a cache must still show. */
+/** A change that a cache does not reflect yet. */
 export interface PendingExpectation {
   readonly kind: string;
   readonly name: string;
@@ -15,8 +15,8 @@ interface Pending extends PendingExpectation {
 }
 
 /**
- * What this process did and its caches may not show yet. Acting on a cache before it shows the last action is how an
- * operator deletes two members at once. In memory only: after a restart the caches are filled afresh.
+ * Tracks this process's writes until its caches reflect them. Acting on a stale cache could delete two members at once.
+ * Expectations are kept only in memory, because a restart refills the caches.
  */
 export class Expectations {
   readonly #pending = new Map<string, Pending[]>();
@@ -36,7 +36,7 @@ export class Expectations {
     });
   }
 
-  /** The object is gone, or at least marked for deletion, or its name belongs to another one. */
+  /** Expects the object to be deleted, marked for deletion, or replaced by another with the same name. */
   expectDelete(owner: string, store: AnyStore, deleted: KubernetesObject): void {
     const { uid } = deleted.metadata;
     this.#add(owner, {
@@ -50,7 +50,7 @@ export class Expectations {
     });
   }
 
-  /** What the caches do not show yet of the actions for this owner; empty when they are fresh enough to act on. */
+  /** Returns the owner's unmet expectations. If there are none, the caches are fresh enough to act on. */
   pending(owner: string): readonly PendingExpectation[] {
     const left = (this.#pending.get(owner) ?? []).filter((item) => !item.satisfied());
     if (left.length === 0) this.#pending.delete(owner);

@@ -4,17 +4,17 @@ import type { AddressInfo } from "node:net";
 import type { Express } from "express";
 
 export interface HealthOptions {
-  /** `host:port` or `:port`; port 0 takes a free one. */
+  /** `host:port` or `:port`. Port 0 selects a free port. */
   readonly address: string;
-  /** Why the process is not ready; empty when it is. */
+  /** Returns why the process is not ready, or an empty string if it is. */
   readonly unready: () => string;
-  /** Why the process is not alive; empty when it is. */
+  /** Returns why the process is unhealthy, or an empty string if it is healthy. */
   readonly unhealthy: () => string;
-  /** Text for Prometheus and its content type. */
+  /** Returns the Prometheus metrics and their content type. */
   readonly metrics: () => Promise<{ readonly contentType: string; readonly text: string }>;
 }
 
-/** `/healthz`, `/readyz` and `/metrics`. */
+/** Serves `/healthz`, `/readyz` and `/metrics`. */
 export class HealthServer {
   readonly #server = http.createServer();
   readonly #options: HealthOptions;
@@ -28,7 +28,7 @@ export class HealthServer {
   /** @throws TypeError when the address is not `host:port`, Error when it cannot be listened on */
   async open(): Promise<void> {
     const { host, port } = parseAddress(this.#options.address);
-    // Here and not above: commands that serve nothing start without it.
+    // Express is imported lazily, so that commands without a server do not load it.
     const { default: express } = await import("express");
     this.#server.on("request", routes(express(), this.#options));
     this.#server.listen(port, host);
@@ -70,7 +70,7 @@ function respondToCheck(response: http.ServerResponse, problem: string): void {
   response.end(problem === "" ? "ok\n" : `${problem}\n`);
 }
 
-/** `:8080`, `0.0.0.0:8080` or `[::]:8080`. @throws TypeError for anything else */
+/** Parses `:8080`, `0.0.0.0:8080` or `[::]:8080`. @throws TypeError for anything else */
 export function parseAddress(address: string): { readonly host: string | undefined; readonly port: number } {
   const match = /^(\[[0-9a-fA-F:.]+\]|[^:]*):(\d{1,5})$/.exec(address);
   const port = Number(match?.[2]);

@@ -18,11 +18,11 @@ export interface HttpResponse {
   readonly body: string;
 }
 
-/** A list of 500 pods is a few MiB; an answer above this is refused instead of filling the memory. */
+/** A list of 500 pods is a few MiB. A response above this limit is rejected so that it cannot exhaust memory. */
 const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;
 const TCP_KEEPALIVE_MS = 30_000;
 
-/** A connection of the pool was closed by the server just when the request was written to it: nothing was answered. */
+/** The server closed a pooled connection just as the request was written to it, so there was no response. */
 export class StaleSocketError extends Error {
   constructor(cause: unknown) {
     super("The API server closed an idle connection", { cause });
@@ -30,7 +30,7 @@ export class StaleSocketError extends Error {
   }
 }
 
-/** Sends a request and resolves with the head of the response, its body still to be read. */
+/** Sends a request, and resolves once the response headers arrive. The caller reads the body. */
 export function openExchange(credentials: Credentials, exchange: Exchange): Promise<http.IncomingMessage> {
   const { server, agent } = credentials;
   const head = new Deferred<http.IncomingMessage>();

@@ -1,4 +1,4 @@
-/** What the runtime needs of any Kubernetes object. Bodies pass through as raw JSON, so unknown fields are never lost. */
+/** The fields that the runtime needs from any object. Bodies stay raw JSON, so unknown fields are never lost. */
 export interface KubernetesObject {
   readonly apiVersion?: string | undefined;
   readonly kind?: string | undefined;
@@ -17,11 +17,11 @@ export interface ObjectMeta {
   readonly annotations?: Readonly<Record<string, string>> | undefined;
   readonly ownerReferences?: readonly OwnerReference[] | undefined;
   readonly finalizers?: readonly string[] | undefined;
-  /** Caches leave it out: it is most of an object. */
+  /** Caches omit this field, because it makes up most of an object's size. */
   readonly managedFields?: readonly ManagedFields[] | undefined;
 }
 
-/** Whose fields some of an object are. */
+/** An entry of `metadata.managedFields`. */
 export interface ManagedFields {
   readonly manager?: string | undefined;
   readonly subresource?: string | undefined;
@@ -42,11 +42,11 @@ export interface KubernetesList<T> {
     readonly resourceVersion?: string;
     readonly continue?: string;
   };
-  /** Go encodes an empty slice as null in places. */
+  /** Go sometimes encodes an empty slice as null. */
   readonly items: readonly T[] | null;
 }
 
-/** Where a kind lives in the API. */
+/** Identifies a kind's API endpoint. */
 export interface ResourceType {
   /** Empty for the core group. */
   readonly group: string;
@@ -64,7 +64,7 @@ const resource = (group: string, version: string, plural: string, kind: string):
 
 const ADMISSION = "admissionregistration.k8s.io";
 
-/** The kinds the operator touches. */
+/** The kinds that the operator reads or writes. */
 export const RESOURCES = {
   concordClusters: resource("concord.io", "v1alpha1", "concordclusters", "ConcordCluster"),
   concordBackups: resource("concord.io", "v1alpha1", "concordbackups", "ConcordBackup"),
@@ -133,10 +133,10 @@ export function controllerOf(object: KubernetesObject): OwnerReference | undefin
 }
 
 /**
- * Orders resource versions, which are decimal numbers of one counter (comparable since Kubernetes 1.35 by contract, and
- * before in fact). Zero-padded or non-decimal input compares as text.
+ * Orders resource versions, which are decimal values of one counter. Kubernetes guarantees this since 1.35, and earlier
+ * versions behave the same way. Zero-padded or non-decimal input is compared as text.
  *
- * @returns negative, zero or positive, as for Array.sort
+ * @returns a negative number, zero or a positive number, as for Array.sort
  */
 export function compareResourceVersions(a: string, b: string): number {
   if (a.length !== b.length) return a.length - b.length;

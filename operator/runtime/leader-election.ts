@@ -23,18 +23,18 @@ export interface LeaderElectionOptions {
   readonly name: string;
   /** Unique to this process, for example pod name and a UUID. */
   readonly identity: string;
-  /** Others wait this long after the last renewal they saw. @default 15000 */
+  /** Time that other candidates wait after the last renewal they observed. @default 15000 */
   readonly leaseDurationMs?: number;
-  /** The leader gives up when it could not renew for this long. Less than the lease's duration. @default 10000 */
+  /** The leader steps down if it cannot renew for this long. Must be less than the lease duration. @default 10000 */
   readonly renewDeadlineMs?: number;
-  /** Wait between two tries. @default 2000 */
+  /** Interval between attempts. @default 2000 */
   readonly retryPeriodMs?: number;
   readonly now?: () => number;
 }
 
 /**
- * One leader among the processes of the operator, by a Lease, with client-go's rules: a holder is judged by when *this*
- * process saw its record change, never by the clock of another, so clock skew cannot make two leaders.
+ * Elects one operator process with a Lease, following client-go's rules. A lease expires relative to when *this*
+ * process last saw it change, never by another process's clock, so clock skew cannot produce two leaders.
  */
 export class LeaderElector {
   readonly #client: RestClient;
@@ -48,7 +48,7 @@ export class LeaderElector {
   readonly #lost = new Deferred<undefined>();
   #observed: { readonly record: string; readonly atMs: number } | undefined;
   #lease: Lease | undefined;
-  /** Start of the last renewal that succeeded. Undefined while not leading. */
+  /** Start time of the last successful renewal. Undefined while this process is not the leader. */
   #renewedMs: number | undefined;
   #renewing: Promise<void> | undefined;
 
@@ -65,22 +65,22 @@ export class LeaderElector {
     }
   }
 
-  /** True while nobody else can have taken over. */
+  /** True while no other process can have taken over. */
   get isLeader(): boolean {
     return this.#renewedMs !== undefined && this.#now() - this.#renewedMs < this.#renewDeadlineMs;
   }
 
-  /** Resolves when the leadership is lost; never before it was won. */
+  /** Resolves when leadership is lost, which can only happen after it was acquired. */
   get lost(): Promise<unknown> {
     return this.#lost.promise;
   }
 
-  /** The fence of every write. @throws NotLeaderError */
+  /** The fencing check before every write. @throws NotLeaderError */
   readonly assertLeader = (): void => {
     if (!this.isLeader) throw new NotLeaderError();
   };
 
-  /** Waits until this process leads, then keeps renewing in the background. @throws AbortError after `close` */
+  /** Waits until this process is the leader, then keeps renewing in the background. @throws AbortError after `close` */
   async acquire(): Promise<void> {
     while (!(await this.#try())) {
       await sleep(this.#jittered(), undefined, { signal: this.#abort.signal });
@@ -89,7 +89,7 @@ export class LeaderElector {
     this.#renewing = this.#renew();
   }
 
-  /** Stops and hands the lease back, so that another process need not wait for it to run out. */
+  /** Stops renewing and releases the lease, so that another process need not wait for it to expire. */
   async close(): Promise<void> {
     this.#abort.abort();
     await this.#renewing;

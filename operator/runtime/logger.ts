@@ -1,6 +1,6 @@
 import { pino, stdTimeFunctions } from "pino";
 
-/** What the operator logs through; pino satisfies it. Messages are constants, data goes into the fields. */
+/** The operator's logging interface, which pino implements. Messages are constants, and data goes into the fields. */
 export interface Logger {
   debug(fields: object, message: string): void;
   info(fields: object, message: string): void;
@@ -9,7 +9,7 @@ export interface Logger {
   child(fields: Record<string, unknown>): Logger;
 }
 
-/** JSON lines on standard output. @param level a level of pino, for example `info` or `debug` */
+/** Creates a logger that writes JSON lines to standard output. @param level - a pino level, such as `info` */
 export function createLogger(level: string): Logger {
   return pino({
     level,
@@ -19,7 +19,7 @@ export function createLogger(level: string): Logger {
   });
 }
 
-/** Drops everything. */
+/** Discards all log lines. */
 export const silentLogger: Logger = {
   debug: () => undefined,
   info: () => undefined,

@@ -3,7 +3,7 @@ import type { HealthServer } from "./health.ts";
 import type { LeaderElector } from "./leader-election.ts";
 import type { Logger } from "./logger.ts";
 
-/** Something that fills caches. */
+/** A source that fills caches. */
 export interface Source {
   start(): void;
   readonly hasSynced: boolean;
@@ -14,7 +14,7 @@ export interface Source {
 export interface ManagerParts {
   readonly source: Source;
   readonly controllers: readonly Controller[];
-  /** Undefined: this is the only process, and it leads. */
+  /** If undefined, this is the only process and it is the leader. */
   readonly elector: LeaderElector | undefined;
   readonly health: HealthServer | undefined;
   readonly log: Logger;
@@ -22,10 +22,10 @@ export interface ManagerParts {
   readonly onLeading?: () => void;
 }
 
-/** How long the reconciles under way get to end after a stop was asked for. */
+/** Time that running reconciles get to finish during shutdown. */
 const SHUTDOWN_MS_MAX = 20_000;
 
-/** Starts the parts of an operator in order, and ends them in the reverse order. */
+/** Starts the operator's components in order, and stops them in reverse order. */
 export class Manager {
   readonly #parts: ManagerParts;
 
@@ -34,10 +34,10 @@ export class Manager {
   }
 
   /**
-   * Runs until the signal fires or the leadership is lost. A stand-by keeps its caches warm, so that it takes over at
-   * once.
+   * Runs until the signal is aborted or leadership is lost. A standby keeps its caches warm, so that it can take over
+   * immediately.
    *
-   * @returns `lost`: another process may lead now, and this one must end without doing anything more
+   * @returns `lost` if another process may now be the leader, in which case this one must exit without further writes
    */
   async run(signal: AbortSignal): Promise<"stopped" | "lost"> {
     const { source, controllers, elector, health, log } = this.#parts;
@@ -50,7 +50,7 @@ export class Manager {
     let outcome: "stopped" | "lost" = "stopped";
     try {
       const leading = Promise.all([source.waitForSync(), elector?.acquire()]).then(() => "leading" as const);
-      // After a stop, closing the parts rejects this, and nobody waits for it any more.
+      // After a stop, closing the components rejects this promise, and nothing awaits it.
       leading.catch(() => undefined);
       if ((await Promise.race([leading, stopped])) === "stopped") return outcome;
       log.info({}, "Caches synced, starting controllers");
@@ -68,7 +68,7 @@ export class Manager {
     const { source, controllers, elector, health, log } = this.#parts;
     const closing = (async () => {
       await Promise.all(controllers.map((controller) => controller.close()));
-      // Only now can nobody act on the leadership any more.
+      // The lease is released only after all controllers have stopped.
       if (outcome === "stopped") await elector?.close();
       await source.close();
       await health?.close();

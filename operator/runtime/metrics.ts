@@ -5,8 +5,8 @@ const RECONCILE_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 
 const QUEUE_BUCKETS = [0.0001, 0.001, 0.01, 0.1, 1, 10, 100, 1000];
 
 /**
- * Metrics under the names and labels of controller-runtime and client-go, so that existing dashboards and alerts work.
- * Each instance has a registry of its own.
+ * Metrics with the names and labels of controller-runtime and client-go, so that existing dashboards and alerts work.
+ * Each instance has its own registry.
  */
 export class OperatorMetrics {
   readonly registry = new Registry();
@@ -98,12 +98,12 @@ export class OperatorMetrics {
     };
   }
 
-  /** Exports the ages of the keys in work, read when scraped. */
+  /** Exports the ages of the keys being processed, computed at scrape time. */
   watchQueue(name: string, queue: WorkQueue): void {
     this.#queues.set(name, queue);
   }
 
-  /** One gauge over all queues. */
+  /** Registers one gauge with a series for each queue. */
   #ageGauge(name: string, help: string, ageOf: (queue: WorkQueue) => number): void {
     const queues = this.#queues;
     new Gauge({

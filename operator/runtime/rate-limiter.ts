@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * Token bucket. `acquire` resolves in the order of the calls; a token is taken at once, so a waiting caller has its place
- * even when it is cancelled (as golang.org/x/time/rate does with reservations).
+ * A token bucket. `acquire` resolves in call order. It reserves its token immediately, as golang.org/x/time/rate does,
+ * so the token stays spent even if the caller cancels.
  */
 export class TokenBucket {
   readonly #perSecond: number;
@@ -24,14 +24,14 @@ export class TokenBucket {
     this.#updatedMs = this.#now();
   }
 
-  /** Takes a token now, into debt if need be. @returns milliseconds to wait before acting on it */
+  /** Reserves a token, going into debt if necessary. @returns the milliseconds to wait before using it */
   reserve(): number {
     this.#refill();
     this.#tokens -= 1;
     return this.#tokens >= 0 ? 0 : (-this.#tokens / this.#perSecond) * 1000;
   }
 
-  /** Takes a token only when one is there. */
+  /** Takes a token only if one is available. */
   tryAcquire(): boolean {
     this.#refill();
     if (this.#tokens < 1) return false;

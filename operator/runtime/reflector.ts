@@ -9,31 +9,33 @@ import type { Store } from "./store.ts";
 
 export interface ReflectorOptions {
   readonly type: ResourceType;
-  /** Undefined watches all namespaces. */
+  /** If undefined, all namespaces are watched. */
   readonly namespace?: string | undefined;
   readonly labelSelector?: string | undefined;
-  /** The kind may not be installed; as long as it is not, there are no objects of it. @default false */
+  /** Whether the kind's CRD may be missing, which counts as having no objects. @default false */
   readonly optional?: boolean | undefined;
-  /** The role of an earlier release may lack the kind; nobody waits for it then. @default false */
+  /**
+   * Whether an earlier release's role may lack access to the kind, which then does not block startup. @default false
+   */
   readonly mayBeForbidden?: boolean | undefined;
-  /** Seconds after which the server ends a watch, random for each watch in [min, 2 min). @default 300 */
+  /** Minimum server-side timeout of a watch in seconds. Each watch picks up to twice this at random. @default 300 */
   readonly watchSecondsMin?: number | undefined;
-  /** Milliseconds of silence beyond the watch's own end after which it counts as dead. @default 30000 */
+  /** Milliseconds of silence beyond the watch's timeout after which it is considered dead. @default 30000 */
   readonly idleGraceMs?: number | undefined;
-  /** Milliseconds of silence after which a watch that has sent bookmarks counts as dead. @default 75000 */
+  /** Milliseconds of silence after which a watch that has sent bookmarks is considered dead. @default 75000 */
   readonly bookmarkMs?: number | undefined;
-  /** First wait after a failure, in milliseconds; doubles up to `backoffMsMax`. @default 800 */
+  /** Initial retry delay in milliseconds, which doubles up to `backoffMsMax`. @default 800 */
   readonly backoffMs?: number | undefined;
   /** @default 30000 */
   readonly backoffMsMax?: number | undefined;
 }
 
-/** The API server sends a bookmark about once a minute, once it has begun. */
+/** Once the API server starts sending bookmarks, it sends one about every minute. */
 const BOOKMARK_MS_MAX = 75_000;
 
 /**
- * Keeps a store equal to what the API server holds: list, then watch from there, for ever. Whatever fails is tried again
- * after a wait; only a lost history (410) makes it list again.
+ * Keeps a store in sync with the API server by listing and then watching indefinitely. Failures are retried with
+ * backoff, and only an expired resource version (410) causes a relist.
  */
 export class Reflector<T extends KubernetesObject> {
   readonly #client: RestClient;
@@ -52,7 +54,7 @@ export class Reflector<T extends KubernetesObject> {
     this.#options = options;
     this.#log = log.child({ resource: options.type.plural, namespace: options.namespace ?? "" });
     this.#backoff = new Backoff({ baseMs: options.backoffMs ?? 800, maxMs: options.backoffMsMax ?? 30_000 });
-    // A reflector that is closed before its first list leaves nobody waiting in vain, and no unhandled rejection.
+    // Closing before the first list rejects this promise to release waiters, which must not be an unhandled rejection.
     this.#synced.promise.catch(() => undefined);
   }
 
@@ -65,7 +67,7 @@ export class Reflector<T extends KubernetesObject> {
     this.#running ??= this.#run();
   }
 
-  /** Resolves after the first complete list. @throws Error when the reflector is closed before */
+  /** Resolves after the first complete list. @throws Error if the reflector is closed first */
   async waitForSync(): Promise<void> {
     await this.#synced.promise;
   }
@@ -109,13 +111,13 @@ export class Reflector<T extends KubernetesObject> {
     this.#log.debug({ objects: items.length, resourceVersion }, "Listed");
   }
 
-  /** Nobody has to wait for this kind any more. */
+  /** Releases everything that waits for this kind to sync. */
   #found(): void {
     this.#hasSynced = true;
     this.#synced.resolve(undefined);
   }
 
-  /** One watch until its end. @returns whether it lived long enough to start the next without a wait */
+  /** Runs one watch until it closes. @returns whether it was healthy enough to start the next one without a delay */
   async #watch(): Promise<boolean> {
     const minSeconds = this.#options.watchSecondsMin ?? 300;
     const timeoutSeconds = Math.ceil(minSeconds * (1 + Math.random()));

@@ -18,11 +18,11 @@ export interface RestClientOptions {
   readonly queriesPerSecond?: number;
   /** @default 30 */
   readonly burst?: number;
-  /** Milliseconds one request may take. @default 30000 */
+  /** Timeout of one request, in milliseconds. @default 30000 */
   readonly timeoutMs?: number;
-  /** Called before every write, after all waiting: throws when this process may not write any more. */
+  /** Called immediately before every write. It throws if this process is no longer allowed to write. */
   readonly fence?: () => void;
-  /** Told of every answer; `code` is `<error>` when there was none. */
+  /** Called after every request. `code` is `<error>` if there was no response. */
   readonly onRequest?: (method: string, code: string) => void;
 }
 
@@ -35,7 +35,7 @@ export interface ListOptions extends CallOptions {
   readonly fieldSelector?: string | undefined;
   /** Page size. @default 500 */
   readonly limit?: number | undefined;
-  /** `"0"` is answered from the API server's cache, absent means the newest. */
+  /** `"0"` is served from the API server's cache. If omitted, the latest state is returned. */
   readonly resourceVersion?: string | undefined;
 }
 
@@ -74,13 +74,13 @@ export interface JsonPatchOperation {
 }
 
 const PAGE_SIZE = 500;
-/** A server that names a wait (429 and 503) is obeyed this often before the caller hears of it. */
+/** Maximum attempts when the server sends Retry-After (429 or 5xx) or closes an idle connection. */
 const ATTEMPTS_MAX = 6;
 const RETRY_AFTER_MS_MAX = 30_000;
 
 /**
- * The Kubernetes API as JSON in and JSON out. Objects are never passed through a model, so fields that a newer API
- * server knows survive. Every method throws ApiError for an answer that is no success.
+ * A JSON client for the Kubernetes API. Objects are never mapped to a model, so fields from a newer API server survive.
+ * Every method throws ApiError for an unsuccessful response.
  */
 export class RestClient {
   readonly #connection: Connection;
@@ -110,7 +110,7 @@ export class RestClient {
     }
   }
 
-  /** One page; `continueToken` is that of the page before. An empty namespace lists all namespaces. */
+  /** Lists one page. `continueToken` comes from the previous page. An empty namespace lists all namespaces. */
   async listPage(
     type: ResourceType,
     namespace: string | undefined,
@@ -129,7 +129,7 @@ export class RestClient {
     );
   }
 
-  /** All pages. @returns the objects and the resource version to watch from */
+  /** Lists all pages. @returns the objects and the resource version to watch from */
   async list(
     type: ResourceType,
     namespace: string | undefined,
@@ -139,7 +139,7 @@ export class RestClient {
     let continueToken = "";
     for (;;) {
       const page = await this.listPage(type, namespace, options, continueToken);
-      // Items of a list carry neither field, which would make them unlike the same object from a get or a watch.
+      // List items lack these two fields, which would make them differ from the same object in a get or a watch.
       const identity = { apiVersion: apiVersionOf(type), kind: type.kind };
       for (const item of page.items ?? []) items.push({ ...identity, ...item });
       continueToken = page.metadata.continue ?? "";
@@ -148,9 +148,9 @@ export class RestClient {
   }
 
   /**
-   * What is no object: logs, versions, what a pod answers through the API server.
+   * Gets a response that is not an object, such as a log, the version, or a proxied pod endpoint.
    *
-   * @param path with its query, from the root of the API
+   * @param path - the absolute API path, including the query
    */
   async text(path: string, options: CallOptions = {}): Promise<string> {
     return (await this.#respond("GET", path, options, undefined, { accept: "*/*" })).body;
@@ -171,7 +171,7 @@ export class RestClient {
     if (options.labelSelector !== undefined) query.set("labelSelector", options.labelSelector);
     if (options.fieldSelector !== undefined) query.set("fieldSelector", options.fieldSelector);
     await this.#limiter.acquire(options.signal);
-    // The watch outlives the request's time-out, which therefore covers the head of the response alone.
+    // A watch outlives the request timeout, so the timeout covers only the response headers.
     const opening = new AbortController();
     const timer = setTimeout(() => opening.abort(new Error("Timed out opening the watch")), this.#timeoutMs);
     try {
@@ -203,7 +203,7 @@ export class RestClient {
   }
 
   /**
-   * Server-side apply with force: afterwards the object has exactly the fields given, and those of other managers. A
+   * Server-side apply with force. Afterwards, the object has exactly the given fields and those of other managers. A
    * `metadata.resourceVersion` or `metadata.uid` in the object is a precondition.
    */
   apply<T extends KubernetesObject>(object: T, options: ApplyOptions = {}): Promise<T> {
@@ -215,7 +215,7 @@ export class RestClient {
     return this.#json<T>("PATCH", path, options, object, "application/apply-patch+yaml");
   }
 
-  /** RFC 7386. */
+  /** Sends a JSON merge patch (RFC 7386). */
   patchMerge<T extends KubernetesObject>(
     type: ResourceType,
     namespace: string | undefined,
@@ -227,7 +227,7 @@ export class RestClient {
     return this.#json<T>("PATCH", path, options, patch, "application/merge-patch+json");
   }
 
-  /** RFC 6902. A failed `test` operation is an ApiError that isRefused accepts. */
+  /** Sends a JSON patch (RFC 6902). A failed `test` operation throws an ApiError that `isRejected` matches. */
   patchJson<T extends KubernetesObject>(
     type: ResourceType,
     namespace: string | undefined,
@@ -240,8 +240,10 @@ export class RestClient {
   }
 
   /**
-   * @returns false when the object was gone already
-   * @throws ApiError with status 409 when a precondition does not hold: another object, or another version of it
+   * Deletes an object.
+   *
+   * @returns false if the object did not exist
+   * @throws ApiError with status 409 if the UID or resourceVersion precondition fails
    */
   async delete(
     type: ResourceType,
@@ -281,7 +283,7 @@ export class RestClient {
     return JSON.parse((await this.#respond(method, path, options, text, headers)).body) as T;
   }
 
-  /** Only a success. @throws ApiError for every other answer */
+  /** Returns a successful response. @throws ApiError for any other response */
   async #respond(
     method: string,
     path: string,
@@ -318,7 +320,7 @@ export class RestClient {
       return response;
     } catch (error) {
       this.#options.onRequest?.(method, "<error>");
-      // A create may have happened before the connection closed; all else gives the same result twice.
+      // A create may have succeeded before the connection closed. All other requests are idempotent.
       if (error instanceof StaleSocketError && method !== "POST") return undefined;
       if (timeout.aborted && outer?.aborted !== true) {
         throw new Error(`The API server did not respond to ${method} ${path} within ${this.#timeoutMs} ms`, {

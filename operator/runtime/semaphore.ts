@@ -1,4 +1,4 @@
-/** At most `limit` tasks at the same time; the others wait in order. */
+/** Runs at most `limit` tasks concurrently. The others wait in order. */
 export class Semaphore {
   readonly #waiting: (() => void)[] = [];
   #free: number;

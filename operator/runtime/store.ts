@@ -5,15 +5,15 @@ export type StoreChange<T> =
   | { readonly type: "modified"; readonly object: T; readonly previous: T }
   | { readonly type: "deleted"; readonly object: T };
 
-/** Names under which an object is found: `byIndex(name, value)`. */
+/** Index functions by name. Each returns the values under which `byIndex(name, value)` finds an object. */
 export type Indexers<T> = Readonly<Record<string, (object: T) => readonly string[]>>;
 
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
 /**
- * The objects of one kind as far as the watch has told. Objects are frozen in meaning: nobody changes them.
+ * The cached objects of one kind. Callers must treat them as immutable.
  *
- * Invariant: every index holds exactly the keys that its function gives for the stored objects.
+ * Invariant: every index holds exactly the keys that its function returns for the stored objects.
  */
 export class Store<T extends KubernetesObject> {
   readonly #objects = new Map<string, T>();
@@ -27,7 +27,7 @@ export class Store<T extends KubernetesObject> {
     for (const name of Object.keys(indexers)) this.#indexes.set(name, new Map());
   }
 
-  /** Newest resource version the watch has shown, bookmarks included; empty before the first list. */
+  /** The latest resource version seen, including bookmarks. Empty before the first list. */
   get resourceVersion(): string {
     return this.#resourceVersion;
   }
@@ -56,18 +56,18 @@ export class Store<T extends KubernetesObject> {
     return objects;
   }
 
-  /** Whether the watch has shown everything up to this version. */
+  /** Returns whether the cache reflects all changes up to this version. */
   hasSeen(resourceVersion: string): boolean {
     return this.#resourceVersion !== "" && compareResourceVersions(this.#resourceVersion, resourceVersion) >= 0;
   }
 
-  /** Listeners run at once and must only enqueue. @returns the way to unsubscribe */
+  /** Listeners run synchronously and must only enqueue. @returns a function that unsubscribes */
   onChange(listener: (change: StoreChange<T>) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** The state of a fresh list: what it lacks was deleted while nobody watched. */
+  /** Replaces the contents with a new list. Objects missing from it were deleted while no watch was running. */
   replace(objects: readonly T[], resourceVersion: string): void {
     const listed = new Set(objects.map(keyOf));
     for (const [key, object] of [...this.#objects]) if (!listed.has(key)) this.#remove(key, object);
@@ -102,7 +102,7 @@ export class Store<T extends KubernetesObject> {
     if (previous !== undefined) {
       if (previous.metadata.resourceVersion === object.metadata.resourceVersion) return;
       if (previous.metadata.uid !== object.metadata.uid) {
-        // Deleted and created again between two looks: to its owners these are two objects.
+        // The object was deleted and recreated between two lists, so listeners must see two separate objects.
         this.#remove(key, previous);
         this.#put(raw);
         return;
@@ -148,7 +148,7 @@ export class Store<T extends KubernetesObject> {
   }
 }
 
-/** Drops what nobody here reads and what makes up half of an object's bytes. */
+/** Drops metadata that the operator never reads and that makes up half of an object's size. */
 function strip<T extends KubernetesObject>(object: T): T {
   const metadata = { ...object.metadata } as Record<string, unknown>;
   delete metadata["managedFields"];

@@ -5,17 +5,17 @@ import { SpanSender, type SpanSenderOptions } from "../../node/observability/spa
 import { CHANNELS, type WorkChannel } from "./channels.ts";
 import type { ReconcileResult } from "./controller.ts";
 
-/** How a piece of work ended. */
+/** The result of a unit of work. */
 interface Outcome {
   readonly error?: unknown;
   readonly result?: unknown;
 }
 
-/** What Node.js tells of a request. */
+/** The message that Node.js publishes for an HTTP request. */
 interface RequestEvent {
   readonly request: {
     readonly method?: string;
-    /** With its query. */
+    /** Includes the query. */
     readonly path: string;
     readonly host: string;
   };
@@ -23,16 +23,16 @@ interface RequestEvent {
   readonly error?: unknown;
 }
 
-/** Where the API of members begins; that of Kubernetes has other paths. */
+/** Path prefix of the members' admin API, which distinguishes it from the Kubernetes API. */
 const MEMBER_PATH = "/admin/";
 
 /**
- * Makes a trace of every reconcile: below its span one for each action, and below these one for each request to the API server or
- * a member, until it is answered. It knows the operators of this process by their channels alone.
+ * Creates a trace for every reconcile, with a child span for each action, and below those a span for each request to
+ * the API server or a member. It is coupled to the operator only through diagnostics channels.
  */
 export class Tracing {
   readonly #sender: SpanSender;
-  /** The span of what is being done. */
+  /** The active span. */
   readonly #current = new AsyncLocalStorage<Span>();
   readonly #requests = new WeakMap<RequestEvent["request"], Span>();
   readonly #ends: readonly (() => void)[];
@@ -52,7 +52,7 @@ export class Tracing {
     ];
   }
 
-  /** Sends what is left, for a moment. */
+  /** Flushes the remaining spans, with a short timeout. */
   async close(): Promise<void> {
     for (const end of this.#ends) end();
     await this.#sender.close();
@@ -78,7 +78,7 @@ export class Tracing {
     };
   }
 
-  /** Watches and the election belong to no reconcile, and are not traced. */
+  /** Watches and leader election are not part of a reconcile, and are not traced. */
   #requested({ request }: RequestEvent): void {
     if (this.#current.getStore() === undefined) return;
     const { method = "", path, host } = request;
@@ -108,7 +108,7 @@ export class Tracing {
     return this.#sender.tracer.startSpan(name, { kind, attributes }, context);
   }
 
-  /** Outside of what is being done: else the request that sends the span would belong to it, and be traced too. */
+  /** Ends the span outside its context. Otherwise the request that exports it would be traced too. */
   #end(span: Span): void {
     this.#current.exit(() => span.end());
   }
@@ -120,7 +120,7 @@ function hear(channel: string, listener: (event: RequestEvent) => void): () => v
   return () => unsubscribe(channel, heard);
 }
 
-/** As the metrics of reconciles have it. */
+/** Returns the same result values as the reconcile metrics. */
 function resultOf({ error, result }: Outcome): string {
   if (error !== undefined) return "error";
   return (result as ReconcileResult).requeueAfterMs === undefined ? "success" : "requeue_after";

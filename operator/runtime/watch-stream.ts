@@ -11,18 +11,18 @@ export interface WatchEvent {
 /** One event holds one object, which the API server limits to about 3 MiB. */
 const LINE_CHARACTERS_MAX = 32 * 1024 * 1024;
 
-/** How long a watch may be silent before its connection counts as dead; a half-open one never ends by itself. */
+/** Limits on how long a watch can be silent. They are needed because a half-open connection never closes by itself. */
 export interface WatchTimeouts {
-  /** Milliseconds, while the server has not shown that it sends bookmarks. */
+  /** The limit in milliseconds before the first bookmark. */
   readonly idleMs: number;
-  /** Milliseconds after the first bookmark: the API server sends one about every minute. */
+  /** The limit in milliseconds after the first bookmark, since the API server then sends one about every minute. */
   readonly bookmarkMs: number;
 }
 
 /**
- * The events of a running watch. Ends when the server ends it.
+ * Yields the events of a watch until the server closes it.
  *
- * @throws ApiError for an ERROR event, Error when the connection breaks, falls silent or carries no JSON
+ * @throws ApiError for an ERROR event, or Error if the connection breaks, times out or carries invalid JSON
  */
 export async function* readWatchEvents(
   response: IncomingMessage,

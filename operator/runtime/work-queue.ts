@@ -12,11 +12,11 @@ export interface WorkQueueMetrics {
 }
 
 export interface WorkQueueOptions {
-  /** First wait of an item that fails, in milliseconds; doubles with each failure. @default 5 */
+  /** Initial retry delay of a key in milliseconds, which doubles with each failure. @default 5 */
   readonly itemBaseMs?: number;
   /** @default 300000 */
   readonly itemMaxMs?: number;
-  /** Bucket for all failing items together. @default 10 per second, burst 100 */
+  /** Overall rate limit for retries of all keys. @default 10 per second, burst 100 */
   readonly perSecond?: number;
   readonly burst?: number;
   readonly metrics?: WorkQueueMetrics;
@@ -24,13 +24,13 @@ export interface WorkQueueOptions {
 }
 
 /**
- * Keys that need work, with the guarantees of client-go's work queue: a key waits at most once, is never worked on twice
- * at the same time, and is worked on again when it was added meanwhile.
+ * A queue of keys with the guarantees of client-go's work queue: a key is queued at most once, is never processed
+ * concurrently, and is processed again if it was added in the meantime.
  */
 export class WorkQueue {
   /** Invariant: no key is both in `#waiting` and in `#processing`. */
   readonly #waiting: string[] = [];
-  /** Keys that need work: those waiting, and those added while in work. */
+  /** Keys that need processing: those that are waiting, and those that were added while being processed. */
   readonly #dirty = new Set<string>();
   readonly #processing = new Map<string, number>();
   readonly #addedMs = new Map<string, number>();
@@ -57,7 +57,7 @@ export class WorkQueue {
     return this.#waiting.length;
   }
 
-  /** Milliseconds the oldest of the keys in work has been worked on, and the sum over all. */
+  /** Returns the longest and the total time in milliseconds that the current keys have been processing. */
   unfinished(): { readonly longestMs: number; readonly totalMs: number } {
     let longestMs = 0;
     let totalMs = 0;
@@ -77,7 +77,7 @@ export class WorkQueue {
     if (!this.#processing.has(key)) this.#enqueue(key);
   }
 
-  /** Adds the key after a wait. Of several such calls the earliest counts; an `add` meanwhile does not cancel it. */
+  /** Adds the key after a delay. The earliest of several such calls wins, and `add` does not cancel it. */
   addAfter(key: string, waitMs: number): void {
     if (this.#closed) return;
     if (waitMs <= 0) {
@@ -97,7 +97,7 @@ export class WorkQueue {
     this.#timers.set(key, { timer, atMs });
   }
 
-  /** Adds the key after a wait that grows with every call until `forget`. @returns the wait in milliseconds */
+  /** Adds the key after a delay that grows with every call until `forget`. @returns the delay in milliseconds */
   addRateLimited(key: string): number {
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
@@ -108,7 +108,7 @@ export class WorkQueue {
     return waitMs;
   }
 
-  /** The key succeeded: its next failure starts from the first wait. */
+  /** Resets the key's backoff after a success. */
   forget(key: string): void {
     this.#failures.delete(key);
   }
@@ -137,7 +137,7 @@ export class WorkQueue {
     this.#checkDrained();
   }
 
-  /** Refuses new keys and resolves when those in work are done; keys that still wait are dropped. */
+  /** Stops accepting keys, drops the waiting ones, and resolves when those being processed are done. */
   async close(): Promise<void> {
     this.#closed = true;
     for (const { timer } of this.#timers.values()) clearTimeout(timer);

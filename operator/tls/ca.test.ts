@@ -79,7 +79,7 @@ test("a leaf is accepted with every certificate of its authority, whatever id th
       "server.crt"
     ];
   const anchor = (await renewCa(given!, request)).certificate;
-  // As older operators made it: the name and the key of the authority, and an id of their own.
+  // Older operators kept the CA's name and key, but generated a different key identifier.
   const older = await withKeyId(given!, "00112233445566778899aabbccddeeff00112233");
   const [agreed = "", careful = ""] = [await issue(anchor), await issue(older)];
   for (const trusted of [certificate, anchor]) expect(isSignedBy(agreed, trusted)).toBe(true);
@@ -89,7 +89,7 @@ test("a leaf is accepted with every certificate of its authority, whatever id th
   const issuerOf = (leafOf: string) =>
     certificateInfoOf(new Map([["server.crt", leafOf]]), [key])["server.crt"]?.issuerPublicKeyFingerprint;
   expect(issuerOf(agreed)).toBe(key.fingerprint);
-  // What an older operator signed with another id counts as signed by nobody, and is renewed.
+  // A leaf that an older operator signed with another key identifier has no valid issuer, and is renewed.
   const wrong = await issueCertificate(
     { certificate: older, privateKey: given!.privateKey },
     { commonName: "m1", days: 1, usages: ["clientAuth"] },
@@ -97,7 +97,7 @@ test("a leaf is accepted with every certificate of its authority, whatever id th
   expect(issuerOf(wrong.certificate)).toBe(undefined);
 });
 
-/** The authority's own name and key in a certificate with another id. */
+/** Returns a certificate with the CA's name and key, but a different key identifier. */
 async function withKeyId({ certificate, privateKey }: KeyPair, keyId: string): Promise<string> {
   const library = x509Library();
   const { signingAlgorithm, signingKey } = await signer(privateKey);

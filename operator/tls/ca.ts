@@ -8,20 +8,20 @@ import { TerminalError } from "../runtime/errors.ts";
 const DAY_SECONDS = 86_400;
 const SERIAL_BYTES = 16;
 
-/** Values of the Secret of an authority, as `IssueCaAction` describes them. */
+/** The values of a CA's Secret, as described in `IssueCaAction`. */
 export type CaData = Readonly<Record<string, string>>;
 
-/** An authority in a Secret of somebody else, with those above it in `ca.crt`. */
+/** An externally provided CA, with its issuer chain in `ca.crt`. */
 export interface GivenPair extends CaData {
   readonly "tls.crt": string;
   readonly "tls.key": string;
 }
 
 /**
- * Carries out one change of an authority.
+ * Applies one change to a CA.
  *
- * @param present - what its Secret holds; empty for a new one
- * @param given - undefined: the pair is made here
+ * @param present - the current contents of its Secret; empty for a new CA
+ * @param given - the provided CA, or undefined to generate the key pair
  */
 export async function changeCa(
   request: CaRequest & { readonly change: CaChange },
@@ -66,8 +66,8 @@ export async function changeCa(
 }
 
 /**
- * What members trust. An authority below another one is trusted by itself, as a root with its key and name: else all that the
- * other one ever signed would be let in.
+ * Returns the trust anchor for members. An intermediate CA is trusted as a self-signed root with the same key and name.
+ * Otherwise members would accept every certificate that its parent has ever signed.
  */
 async function anchorOf(pair: KeyPair, request: CaRequest): Promise<string> {
   return isRoot(pair.certificate) ? pair.certificate : (await renewCa(pair, request)).certificate;
@@ -80,17 +80,17 @@ export function isRoot(pem: string): boolean {
   return subject === signedBy;
 }
 
-/** Each certificate once. */
+/** Concatenates certificates without duplicates. */
 export const bundle = (...certificates: readonly string[]): string => [...new Set(certificates)].join("");
 
 export interface CaRequest {
   readonly commonName: string;
   readonly durationSeconds: number;
-  /** Unix milliseconds. @default the present */
+  /** Unix milliseconds. @default now */
   readonly nowMs?: number;
 }
 
-/** A new certificate authority with a new key. */
+/** Creates a CA with a new key. */
 export function issueCa(request: CaRequest): Promise<KeyPair> {
   return createCa({
     commonName: request.commonName,
@@ -100,10 +100,10 @@ export function issueCa(request: CaRequest): Promise<KeyPair> {
 }
 
 /**
- * A self-signed certificate for the key and the name of an authority. Whatever the key has signed is valid under it, and who
- * trusts only the old certificate still trusts what is signed from now on.
+ * Creates a self-signed certificate with the key and name of an existing CA. Everything that the key has signed stays
+ * valid, and clients that trust only the old certificate still accept new leaves.
  *
- * @throws TerminalError when the pair does not belong together
+ * @throws TerminalError if the key does not match the certificate
  */
 export async function renewCa(previous: KeyPair, request: CaRequest): Promise<KeyPair> {
   if (!keyMatchesCertificate(previous.certificate, previous.privateKey)) {
@@ -121,12 +121,12 @@ export async function renewCa(previous: KeyPair, request: CaRequest): Promise<Ke
   const library = x509Library();
   const nowMs = request.nowMs ?? Date.now();
   const old = new library.X509Certificate((pair.chain[0] as X509Certificate).raw);
-  // What it signed says whose key it was: another id for the same key, and OpenSSL finds no issuer any more.
+  // Leaves refer to their issuer by key identifier, so OpenSSL would not find the issuer if it changed.
   const keyId = old.getExtension(library.SubjectKeyIdentifierExtension)?.keyId;
   const certificate = await library.X509CertificateGenerator.createSelfSigned(
     {
       serialNumber: randomSerial(),
-      // The name is part of what leaves were signed under, so it stays even when the request says otherwise.
+      // Leaves also refer to their issuer by name, so the name is kept even if the request has a different one.
       name: old.subjectName,
       notBefore: roundedToSecond(nowMs - BACKDATE_MS),
       notAfter: roundedToSecond(nowMs + request.durationSeconds * 1000),
@@ -145,7 +145,7 @@ export async function renewCa(previous: KeyPair, request: CaRequest): Promise<Ke
   return { certificate: `${certificate.toString("pem").trimEnd()}\n`, privateKey: previous.privateKey };
 }
 
-/** 126 random bits behind a bit that is set: positive and of constant length. */
+/** Returns 126 random bits after a leading 1 bit, so the serial is positive and has a constant length. */
 function randomSerial(): string {
   const bytes = randomBytes(SERIAL_BYTES);
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;

@@ -6,23 +6,23 @@ import { bundle, isRoot } from "./ca.ts";
 
 const DAY_SECONDS = 86_400;
 
-/** An authority as its Secret holds it. */
+/** A CA as stored in its Secret. */
 export interface CaMaterial {
   readonly pair: KeyPair;
-  /** Everything its holders have to trust. */
+  /** The trust bundle. */
   readonly trust: string;
-  /** Authorities above it; empty: there are none. */
+  /** The issuer chain, or empty if there is none. */
   readonly roots: string;
 }
 
-/** Values of Secrets that give certificates, by name. */
+/** The values of user-provided certificate Secrets, by Secret name. */
 export type GivenSecrets = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /**
  * Issues every leaf of one Secret with a fresh key.
  *
  * @returns the values of the Secret as text, by key
- * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a malformed name or an authority that has ended
+ * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a malformed name or an expired CA
  */
 export async function issueLeaves(
   action: Pick<IssueLeavesAction, "leaves" | "trust">,
@@ -64,8 +64,8 @@ export async function issueLeaves(
 }
 
 /**
- * Whether the certificates of one authority call its key by one id. Those that older operators made of an authority below
- * another one do not; until nobody trusts them any more, a leaf names no id, which fits all of them.
+ * Returns whether all certificates for a CA's key have the same key identifier. Those that older operators created for
+ * an intermediate CA do not. Until they are retired, leaves omit the identifier, which matches all of them.
  */
 function agreeOnKeyId(ca: string, trust: string): boolean {
   const certificates = [ca, ...splitBundle(trust)].map((pem) => new X509Certificate(pem));

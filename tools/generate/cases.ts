@@ -5,9 +5,9 @@ import { code, item, paragraph, section } from "./markdown.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 const SOURCES = ["{node,operator,test}/**/*.{test,suite}.ts", "test/model/access/properties.ts", "test/raft/*.txt"];
-/** With any letter, so that a wrong one is noticed. */
+/** Matches any letter, so that a mistyped tag is detected. */
 const TAG = /\[([A-Z]\d+)\]/g;
-/** The first argument of a call or a row of a table, the name of a property, or a heading in a transcript of Raft. */
+/** Matches a call's first argument, a table row, a property name, or a heading in a Raft transcript. */
 const TITLE = /(?:\(|^ *\[?|name: )"((?:[^"\\]|\\.)*\[[A-Z]\d+\](?:[^"\\]|\\.)*)",|^# (.*)/;
 const GROUP = /^describe\b.*?\("([^"]*)",/;
 
@@ -17,7 +17,7 @@ export interface TaggedTest {
   readonly tags: readonly string[];
 }
 
-/** Read from the sources, because some tests load only beside Kubernetes or etcd. */
+/** Parses the test sources instead of loading them, because some tests load only with Kubernetes or etcd available. */
 export function taggedTests(): readonly TaggedTest[] {
   return globSync(SOURCES, { cwd: ROOT })
     .sort()
@@ -39,7 +39,7 @@ function* testsIn(path: string): Generator<TaggedTest> {
 const byTag = (cases: Catalogue[string]): (readonly [string, Case])[] =>
   Object.entries(cases).map(([number, each]) => [`C${number}`, each]);
 
-/** Where the catalogue and the titles of the tests do not agree. */
+/** Returns the inconsistencies between the catalogue and the test titles. */
 export function mismatches(catalogue: Catalogue, tests: readonly TaggedTest[]): readonly string[] {
   const cases = new Map(Object.values(catalogue).flatMap(byTag));
   const found = tests.flatMap(({ path, tags }) =>
@@ -71,7 +71,7 @@ function entry(tag: string, attack: Case, tests: readonly TaggedTest[]): string 
   return [item([`**${tag}** ${attack.what}.`, ...remarks]), ...links].join("");
 }
 
-/** test/security/CASES.md */
+/** Renders test/security/CASES.md. */
 export function casesPage(catalogue: Catalogue, tests: readonly TaggedTest[]): string {
   const all = Object.values(catalogue).flatMap(byTag);
   const having = (field: keyof Case): string[] => all.flatMap(([tag, each]) => (field in each ? tag : []));

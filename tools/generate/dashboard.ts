@@ -14,7 +14,7 @@ export const RATE = "$__rate_interval";
 export const quantile = (metric: string, by: string, labels = CLUSTER): string =>
   `histogram_quantile(0.99, sum by (le, ${by}) (rate(${metric}_bucket{${labels}}[${RATE}])))`;
 
-/** What somebody looks at who was woken: is there a leader, is it quick, is there room. */
+/** The panels cover an on-call engineer's first checks: leadership, latency and free space. */
 const PANELS: readonly Panel[] = [
   {
     title: "Leader",

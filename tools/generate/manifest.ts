@@ -22,7 +22,7 @@ export const IMAGE = `ghcr.io/concord-kv/concord:${VERSION}`;
 const selector = { "app.kubernetes.io/name": NAME, "app.kubernetes.io/instance": NAME };
 const labels = { ...selector, "app.kubernetes.io/component": "operator", "app.kubernetes.io/part-of": "concord" };
 
-/** Everything `kubectl apply -f charts/concord-operator.yaml` installs: the same as the chart with its default values. */
+/** Builds `charts/concord-operator.yaml`, which is equivalent to the chart with its default values. */
 export function buildManifest(): readonly Json[] {
   const subjects = [{ kind: "ServiceAccount", name: NAME, namespace: NAMESPACE }];
   const role = (kind: string) => ({ apiGroup: "rbac.authorization.k8s.io", kind, name: NAME });
@@ -63,7 +63,7 @@ const roleOfPeople = (name: string, aggregatedTo: readonly string[], rules: read
   rules,
 });
 
-/** @param env further variables of the operator */
+/** @param env - additional environment variables for the operator */
 export function deploymentSpec(env: readonly Json[] = []): Json {
   return {
     replicas: 1,
@@ -72,11 +72,11 @@ export function deploymentSpec(env: readonly Json[] = []): Json {
       metadata: { labels, annotations: SCRAPED },
       spec: {
         serviceAccountName: NAME,
-        // Its user is that of the image, or the one that the platform chooses: it has no files of its own.
+        // The operator owns no files, so it can run as the image's user or as one that the platform assigns.
         securityContext: { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } },
         containers: [operatorContainer(env)],
         volumes: [{ name: "tmp", emptyDir: {} }],
-        // Nobody does its work while its node does not answer. Kubernetes' own patience is 300 s.
+        // Nothing is reconciled while the pod's node is unreachable, so it is evicted sooner than the default 300 s.
         tolerations: ["not-ready", "unreachable"].map((state) => ({
           key: `node.kubernetes.io/${state}`,
           operator: "Exists",

@@ -11,7 +11,7 @@ const ROOT = new URL("../../", import.meta.url);
 const REPOSITORY = "https://github.com/concord-kv/concord";
 const CHANNEL = "candidate";
 
-/** What the bundle is, for the Operator Lifecycle Manager; also the labels of its image. */
+/** The bundle's annotations for the Operator Lifecycle Manager (OLM). They are also the labels of its image. */
 export const ANNOTATIONS = {
   "operators.operatorframework.io.bundle.mediatype.v1": "registry+v1",
   "operators.operatorframework.io.bundle.manifests.v1": "manifests/",
@@ -39,7 +39,7 @@ A cluster of three members:
     spec: {}
 `;
 
-/** The ClusterServiceVersion: the operator as the Operator Lifecycle Manager installs it. */
+/** Builds the ClusterServiceVersion from which OLM installs the operator. */
 export function buildServiceVersion(): Json {
   return {
     apiVersion: "operators.coreos.com/v1alpha1",
@@ -76,9 +76,9 @@ export function buildServiceVersion(): Json {
       install: {
         strategy: "deployment",
         spec: {
-          // Not cluster-wide ones: the manager gives these in the namespaces that its OperatorGroup names, which may be all.
+          // These are not cluster permissions: OLM grants them in the OperatorGroup's namespaces, which may be all.
           permissions: [{ serviceAccountName: NAME, rules: [...CLUSTER_RULES, ...LEASE_RULES] }],
-          // A bundle cannot carry the policy behind spec.deletionProtection, so the operator makes it.
+          // A bundle cannot contain the policy for spec.deletionProtection, so the operator applies it.
           clusterPermissions: [{ serviceAccountName: NAME, rules: POLICY_RULES }],
           deployments: [{ name: NAME, spec: deploymentSpec([WATCHED, PROTECTING]) }],
         },
@@ -88,7 +88,7 @@ export function buildServiceVersion(): Json {
   };
 }
 
-/** Empty when the OperatorGroup is for all namespaces, which is what the operator takes it for. */
+/** Empty if the OperatorGroup covers all namespaces, which the operator interprets the same way. */
 const WATCHED = fromField("CONCORD_OPERATOR_WATCH_NAMESPACES", "metadata.annotations['olm.targetNamespaces']");
 
 const PROTECTING = { name: "CONCORD_OPERATOR_APPLY_DELETION_PROTECTION", value: "true" };
@@ -117,7 +117,7 @@ function ownedKind(crd: Json): Json {
   };
 }
 
-/** The shortest example of each kind, which consoles begin a new object with. */
+/** Returns the shortest example of each kind, which web consoles use as the template for a new object. */
 function examples(): readonly Json[] {
   const folder = new URL("operator/examples/", ROOT);
   const all = readdirSync(folder)

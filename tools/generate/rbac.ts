@@ -2,7 +2,7 @@ import { GROUP, PLURAL } from "../../operator/api/v1alpha1/cluster.ts";
 import { buildCrds } from "../../operator/api/v1alpha1/crd.ts";
 import { NAME as DELETION_PROTECTION } from "../../operator/api/v1alpha1/deletion-protection.ts";
 
-/** A rule of a Role, as rbac.authorization.k8s.io/v1 has it. */
+/** A PolicyRule of rbac.authorization.k8s.io/v1. */
 export interface PolicyRule {
   readonly apiGroups: readonly string[];
   readonly resources: readonly string[];
@@ -20,13 +20,13 @@ const rule = (group: string, resources: readonly string[], verbs: readonly strin
 const CHILD_VERBS = ["get", "list", "watch", "create", "patch"];
 
 /**
- * What the operator may do in the namespaces it watches. It never writes a ConcordCluster, only its status, and it
- * neither lists nor watches Secrets: it reads them by name.
+ * The operator's permissions in the namespaces that it watches. It never writes a ConcordCluster, only its status. It
+ * reads Secrets by name, and cannot list or watch them.
  */
 export const NAMESPACE_RULES: readonly PolicyRule[] = [
   rule("concord.io", ["concordclusters"], ["get", "list", "watch"]),
   rule("concord.io", ["concordclusters/status"], ["patch"]),
-  // The backups that a schedule makes and takes away, and the finalizer of those whose data goes with them.
+  // Schedules create and delete backups, and `patch` sets the finalizer that deletes a backup's data.
   rule("concord.io", ["concordbackups"], ["list", "watch", "create", "patch", "delete"]),
   rule("concord.io", ["concordbackupschedules"], ["list", "watch"]),
   rule("concord.io", ["concordbackups/status", "concordbackupschedules/status"], ["patch"]),
@@ -35,7 +35,7 @@ export const NAMESPACE_RULES: readonly PolicyRule[] = [
   rule("concord.io", ["concordusers", "concordtenants"], ["list", "watch"]),
   rule("concord.io", ["concordusers/status", "concordtenants/status"], ["patch"]),
   rule("batch", ["jobs"], ["get", "create", "delete"]),
-  // Owner references with blockOwnerDeletion need this where the admission plugin for them is on.
+  // Owner references with blockOwnerDeletion need this if OwnerReferencesPermissionEnforcement is enabled.
   rule("concord.io", ["concordclusters/finalizers", "concordbackups/finalizers"], ["update"]),
   rule("apps", ["statefulsets"], [...CHILD_VERBS, "delete"]),
   rule("policy", ["poddisruptionbudgets"], [...CHILD_VERBS, "delete"]),
@@ -43,28 +43,28 @@ export const NAMESPACE_RULES: readonly PolicyRule[] = [
   rule("", ["configmaps", "services", "serviceaccounts"], CHILD_VERBS),
   rule("", ["pods"], ["get", "list", "watch", "patch", "delete"]),
   rule("", ["secrets"], ["get", "create", "patch", "delete"]),
-  // Only where a cluster names an issuer of cert-manager.
+  // This is used only by clusters that name a cert-manager issuer.
   rule("cert-manager.io", ["certificates"], ["get", "create", "patch"]),
-  // What is done to a cluster, and why something does not start.
+  // The operator records its actions as Events, and lists Events to explain why something does not start.
   rule("", ["events"], ["create", "patch", "list"]),
 ];
 
 /**
- * An operator for all namespaces also reads nodes, to see which members fail together. A Role must not name them: that grants
- * nothing, and keeps the administrator of a namespace from creating the Role.
+ * A cluster-wide operator also reads nodes, to see which members fail together. A Role must not include nodes: that
+ * grants nothing, and prevents a namespace administrator from creating the Role.
  */
 export const CLUSTER_RULES: readonly PolicyRule[] = [...NAMESPACE_RULES, rule("", ["nodes"], ["get", "list"])];
 
 const plurals = buildCrds().map((crd) => (crd["spec"] as { readonly names: { readonly plural: string } }).names.plural);
 const KINDS = [...plurals, `${PLURAL}/scale`];
 
-/** Of people: what Kubernetes' own roles `view`, `edit` and `admin` say of our kinds. */
+/** The rules for users that are aggregated into the built-in `view`, `edit` and `admin` roles. */
 export const VIEW_RULES: readonly PolicyRule[] = [rule(GROUP, KINDS, ["get", "list", "watch"])];
 export const EDIT_RULES: readonly PolicyRule[] = [
   rule(GROUP, KINDS, ["create", "update", "patch", "delete", "deletecollection"]),
 ];
 
-/** Labels by which the roles of people take up others. */
+/** Returns the labels that aggregate a ClusterRole into the built-in roles. */
 export const aggregateTo = (...roles: readonly string[]): Readonly<Record<string, string>> =>
   Object.fromEntries(roles.map((role) => [`rbac.authorization.k8s.io/aggregate-to-${role}`, "true"]));
 
@@ -73,10 +73,10 @@ export const LEASE_RULES: readonly PolicyRule[] = [
   rule("coordination.k8s.io", ["leases"], ["get", "create", "update"]),
 ];
 
-/** The operator reads its own pod to learn its image. */
+/** The operator reads its own pod to determine its image. */
 export const OWN_POD_RULES: readonly PolicyRule[] = [rule("", ["pods"], ["get"])];
 
-/** Where the operator makes the policy behind `spec.deletionProtection` itself: that one, and no other. */
+/** Allows the operator to apply the policy for `spec.deletionProtection`, and no other policy. */
 export const POLICY_RULES: readonly PolicyRule[] = [
   {
     ...rule(

@@ -146,7 +146,7 @@ const Values = closed(
   "Values of the chart concord-operator",
 );
 
-/** JSON Schema for `values.schema.json`; draft 7 is the newest that every Helm 3 understands. */
+/** Builds `values.schema.json`. Draft 7 is the newest that every Helm 3 release supports. */
 export function chartSchema(title: string, values: TSchema): Record<string, unknown> {
   return { $schema: "http://json-schema.org/draft-07/schema#", title, ...json(values) };
 }

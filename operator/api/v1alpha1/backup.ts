@@ -2,20 +2,19 @@ import { Type, type Static } from "typebox";
 import { choice, conditionList as conditions, cronSchedule, objectName, reference, time, written } from "./parts.ts";
 
 /**
- * ConcordBackup and ConcordBackupSchedule, `concord.io/v1alpha1`. As in cluster.ts, the schemas are the source of types and
- * CRDs.
+ * ConcordBackup and ConcordBackupSchedule, `concord.io/v1alpha1`. The types and CRDs are derived from these schemas.
  */
 export const BACKUP_KIND = "ConcordBackup";
 export const BACKUP_PLURAL = "concordbackups";
 export const SCHEDULE_KIND = "ConcordBackupSchedule";
 export const SCHEDULE_PLURAL = "concordbackupschedules";
 
-/** Leaves room for what Jobs and their pods put behind it. */
+/** Leaves space for the suffixes of Job and pod names. */
 export const BACKUP_NAME_LENGTH_MAX = 52;
-/** Leaves room for the time that the names of its backups end with. */
+/** Leaves space for the timestamp suffix of the backups' names. */
 export const SCHEDULE_NAME_LENGTH_MAX = 42;
 
-/** Folders in a bucket or volume. Apart from a leading `./`, `.` and `..` mean different things to different storages. */
+/** Path syntax. `.` and `..` are rejected, except for a leading `./`, because storage backends disagree on them. */
 const CHARACTER = String.raw`[A-Za-z0-9!_.*'()=@:+, -]`;
 const NOT_A_DOT = String.raw`[A-Za-z0-9!_*'()=@:+, -]`;
 const FOLDERS = `([.]/)?${CHARACTER}*${NOT_A_DOT}${CHARACTER}*(/${CHARACTER}*${NOT_A_DOT}${CHARACTER}*)*/?`;
@@ -213,7 +212,7 @@ export const ContinuousBackup = Type.Object(
   },
 );
 
-/** Where data lies that a cluster begins with. */
+/** The fields that identify the data source of a restore. */
 export const restoreSourceFields = {
   backupRef: Type.Optional(reference("Successful ConcordBackup in the same namespace.")),
   destination: Type.Optional(BackupDestination),
@@ -262,7 +261,7 @@ const restoreRules = [
   targetRule,
 ];
 
-/** A cluster that is there may have a continuous backup of its own. */
+/** An in-place restore can omit the source, because an existing cluster may have its own continuous backup. */
 export const restoreInPlaceRules = [
   {
     rule: "has(self.destination) == has(self.path) && !(has(self.backupRef) && has(self.path))",

@@ -7,7 +7,7 @@ import { clusterChanges } from "./cluster-changes.ts";
 
 const MEBIBYTES: Readonly<Record<string, number>> = { "500Mi": 500, "1Gi": 1024, "2Gi": 2048 };
 
-/** What the API server says to a change. The rules are written in what its language and this one have in common. */
+/** Returns the API server's errors for a change. The rules use the common subset of CEL and JavaScript. */
 function rejections(
   oldSpec: ConcordClusterSpec,
   spec: ConcordClusterSpec,

@@ -1,4 +1,4 @@
-/** A rule of a definition, as the API server reads it. */
+/** A CEL validation rule of a CRD. */
 export interface Rule {
   readonly rule: string;
   readonly message: string;
@@ -11,18 +11,18 @@ const storage = (field: string, present: (value: string) => string, absent: stri
   const path = `${object}.spec.storage`;
   return `(has(${path}) && has(${path}.${field}) ? ${present(`${path}.${field}`)} : ${absent})`;
 };
-// What is no size is refused by the rule of its field.
+// An invalid quantity is rejected by the field's own rule.
 const sizeOf = storage(
   "size",
   (value) => `(isQuantity(string(${value})) ? quantity(string(${value})) : quantity('1Gi'))`,
   "quantity('1Gi')",
 );
-// No class has such a name, and an empty one means something else than none.
+// The placeholder is not a valid class name. An empty name would not do, because it differs from an unset one.
 const classOf = storage("storageClassName", (value) => value, "'(default)'");
 
-/** A founder was chosen: from here on, volumes may hold data. */
+/** A bootstrap member has been selected, so volumes may hold data from now on. */
 const IS_BOOTSTRAPPED = "has(self.status.clusterID)";
-/** A restore in place needs `bootstrap` no more than a cluster that goes on. */
+/** A cluster no longer needs `bootstrap` once it is bootstrapped or has been restored in place. */
 const HAS_BEGUN = "(has(self.status.bootstrapTime) || has(self.status.renewal))";
 const HAS_VOTERS = "(has(self.status.quorum) && self.status.quorum.voters > 0)";
 
@@ -30,8 +30,8 @@ const RESTORE_LATER =
   "the cluster is already bootstrapped: to restore a backup, create a ConcordOperation with restore";
 
 /**
- * What may change about a cluster depends on how far it is. The API server leaves the status as it is when the spec is
- * written, so these rules can ask it, and the operator writes none that rests on an older spec.
+ * Transition rules, which depend on the cluster's progress. They can read the status because the API server preserves
+ * it when the spec is written, and the operator never writes a status that is based on an older spec.
  */
 export const clusterChanges: readonly Rule[] = [
   {

@@ -83,7 +83,7 @@ export const RelocationStatus = Type.Object(
 );
 export type RelocationStatus = Static<typeof RelocationStatus>;
 
-/** Holds only what changes on transitions, so that a steady state writes nothing. Positions and lag are metrics. */
+/** Contains only values that change on transitions, so a steady state causes no writes. Indexes and lag are metrics. */
 export const ConcordClusterStatus = Type.Object({
   observedGeneration: Type.Optional(Type.Integer()),
   conditions: conditionList,

@@ -5,11 +5,10 @@ import { choice, cronSchedule, DAY_SECONDS, intOrString, written } from "./parts
 import { TlsSpec } from "./tls.ts";
 
 /**
- * ConcordCluster, `concord.io/v1alpha1`. This schema is the single source of the types and of
- * `crds/concordclusters.yaml`; `kubectl explain concordcluster.spec` shows its descriptions.
+ * ConcordCluster, `concord.io/v1alpha1`. The types and the CRD are derived from this schema.
  *
- * Only `replicas` has a default in the API server, because the scale sub-resource cannot read an absent field. All other
- * defaults live in `defaults.ts`: a default written into `spec` by the API server looks like drift to GitOps tools.
+ * Only `replicas` is defaulted by the API server, because the scale subresource cannot read an absent field. The other
+ * defaults are in `defaults.ts`, since GitOps tools treat a default that is written into `spec` as drift.
  */
 export const GROUP = "concord.io";
 export const VERSION = "v1alpha1";
@@ -19,7 +18,7 @@ export const PLURAL = "concordclusters";
 
 export const REPLICAS_DEFAULT = 3;
 export const REPLICAS_MAX = 7;
-/** Longest cluster name: leaves room for `-m<serial>` and the revision hash that a StatefulSet puts into a label. */
+/** Leaves space for `-m<serial>` and the revision hash that a StatefulSet puts into a label. */
 export const CLUSTER_NAME_LENGTH_MAX = 40;
 
 /** Flags that only the operator may set; `spec.config.extra` cannot name them. */
@@ -49,13 +48,13 @@ export const OPERATOR_FLAGS = [
   "termination-message-path",
 ] as const;
 
-/** Also `0.5`, which a schema of Kubernetes cannot name; the API server validates it in the pod. */
+/** Untyped, because a structural schema cannot also allow numbers such as `0.5`. The pod's validation checks it. */
 const quantity = () => Type.Unsafe<number | string>({ "x-kubernetes-preserve-unknown-fields": true });
 
-/** A name of one or more parts in lower case, where it may come from, and what people paste with it. */
+/** An optional registry, a lowercase repository, and an optional tag and digest, since users often paste those too. */
 const IMAGE_NAME = String.raw`^([A-Za-z0-9.-]+(:[0-9]+)?/|\[[0-9A-Fa-f:]+\](:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9_.-]*)?(@sha256:[0-9a-f]{64})?$`;
 
-/** A piece of the Kubernetes API that is passed on as it is; the API server validates it in the object it ends up in. */
+/** A fragment of the Kubernetes API that is passed through. The API server validates it in the target object. */
 const passThrough = (description: string) =>
   Type.Unsafe<Record<string, unknown>>({
     type: "object",

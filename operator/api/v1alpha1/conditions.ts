@@ -1,4 +1,4 @@
-/** Condition types of a ConcordCluster. All are written on the first visit. */
+/** Condition types of a ConcordCluster. The first reconcile writes all of them. */
 export const CONDITION_TYPES = [
   "Ready",
   "Available",
@@ -13,10 +13,10 @@ export const CONDITION_TYPES = [
 ] as const;
 export type ConditionType = (typeof CONDITION_TYPES)[number];
 
-/** What a condition says, before it is dated. */
+/** A condition without its type and transition time. */
 export interface ConditionValue {
   readonly status: "True" | "False" | "Unknown";
-  /** CamelCase, part of the API: people branch on it. */
+  /** CamelCase. Reasons are part of the API, because users branch on them. */
   readonly reason: string;
   readonly message: string;
 }

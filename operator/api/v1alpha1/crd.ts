@@ -41,17 +41,17 @@ interface Kind {
   readonly status: TSchema;
   readonly columns: readonly Json[];
   readonly nameLengthMax: number;
-  /** Names of Services begin with a letter, so that of a cluster does. Others may begin with a date. */
+  /** Cluster names must start with a letter, because Service names do. Other names may start with a date. */
   readonly nameBegins?: "letter";
-  /** For the whole object, beside that for its name. */
+  /** Object-level validation rules, in addition to the rule for the name. */
   readonly rules?: readonly Rule[];
-  /** Besides `status`. */
+  /** Subresources in addition to `status`. */
   readonly subresources?: Json;
-  /** An object without a spec is one with an empty one. */
+  /** The spec that an object gets if it has none. */
   readonly specDefault?: Json;
 }
 
-/** The CustomResourceDefinitions, made from the schemas. */
+/** Builds the CustomResourceDefinitions from the schemas. */
 export function buildCrds(): readonly Json[] {
   return [CLUSTER, BACKUP, SCHEDULE, OPERATION, USER, TENANT].map(buildCrd);
 }
@@ -240,7 +240,7 @@ function rootSchema({ description, spec, status, specDefault, nameLengthMax, nam
       kind: { type: "string" },
       metadata: { type: "object" },
       spec: { ...structural(spec), ...(specDefault === undefined ? {} : { default: specDefault }) },
-      // Never equal to a generation: an object the operator has not seen yet must not pass for a finished one.
+      // -1 never equals a generation, so an object that the operator has not seen yet cannot look reconciled.
       status: { ...structural(status), default: { observedGeneration: -1 } },
     },
     "x-kubernetes-validations": [
@@ -253,7 +253,7 @@ function rootSchema({ description, spec, status, specDefault, nameLengthMax, nam
   };
 }
 
-/** JSON Schema as TypeBox writes it, in the dialect the API server takes: maps are `additionalProperties`. */
+/** Converts TypeBox output to a structural schema, in which maps use `additionalProperties`. */
 function structural(schema: unknown): Json {
   return convert(JSON.parse(JSON.stringify(schema))) as Json;
 }

@@ -2,10 +2,12 @@ import { REPLICAS_DEFAULT, type ConcordClusterSpec } from "./cluster.ts";
 import { DAY_SECONDS } from "./parts.ts";
 import type { IssuerRef, TlsSpec } from "./tls.ts";
 
-/** A spec with every choice made. Never written back; what of it matters to people is in `status` or in the children. */
+/**
+ * A spec with all defaults applied. It is never written back; users see its effects in the status and child objects.
+ */
 export interface EffectiveSpec {
   readonly replicas: number;
-  /** As a container wants it. */
+  /** The full image reference. */
   readonly image: string;
   readonly storage: {
     readonly size: string;
@@ -15,7 +17,7 @@ export interface EffectiveSpec {
   };
   readonly tls: {
     readonly client: EffectiveTlsSide & {
-      /** Secret that gives the certificate that members show to clients; undefined: they get their own. */
+      /** The user-provided Secret with the server certificate. If undefined, the operator issues certificates. */
       readonly serverSecret: string | undefined;
     };
     readonly peer: EffectiveTlsSide;
@@ -32,9 +34,9 @@ export interface EffectiveSpec {
 }
 
 export interface EffectiveTlsSide {
-  /** Issuer of cert-manager that signs the authority. */
+  /** The cert-manager issuer that signs the CA. */
   readonly issuerRef: IssuerRef | undefined;
-  /** Secret that holds the authority. Without both, the operator makes it. */
+  /** The user-provided Secret with the CA. Without this and `issuerRef`, the operator generates the CA. */
   readonly caSecret: string | undefined;
   readonly durationSeconds: number;
   readonly renewBeforeSeconds: number;
@@ -44,9 +46,10 @@ export interface EffectiveTlsSide {
 export const RESOURCES_DEFAULT = { requests: { cpu: "100m", memory: "256Mi" } } as const;
 
 /**
- * @param spec as the user wrote it
- * @param image what the members should run when `spec.image` says nothing or only a part: the image they run already, or
- * the operator's own for a new cluster
+ * Applies the defaults to a spec.
+ *
+ * @param image - supplies whatever `spec.image` omits: the image that the members already run, or the operator's own
+ * for a new cluster
  */
 export function effectiveSpec(spec: ConcordClusterSpec, image: string): EffectiveSpec {
   const retention = spec.storage?.retentionPolicy;
@@ -91,8 +94,8 @@ function tlsSide(side: TlsSpec["peer"]): EffectiveTlsSide {
 }
 
 /**
- * Parts that the user did not give come from `base`. A digest belongs to one tag, so a new tag drops it. Many paste the whole
- * name of an image as its repository.
+ * Fills in omitted parts from `base`. A digest belongs to one tag, so a new tag drops it. The repository may include a
+ * tag or digest, because users often paste a full image reference.
  */
 export function effectiveImage(image: ConcordClusterSpec["image"], base: string): string {
   const given = parseImage(base);

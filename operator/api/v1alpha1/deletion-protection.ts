@@ -6,8 +6,8 @@ export const NAME = `deletion-protection.${GROUP}`;
 const API_VERSION = "admissionregistration.k8s.io/v1";
 
 /**
- * The API server's own rule that a cluster with `spec.deletionProtection` is not deleted. Deleting the namespace is not
- * held up: everything else in it would be gone by then.
+ * Builds the admission policy that rejects the deletion of a cluster with `spec.deletionProtection`. It does not block
+ * the deletion of the namespace, because everything else in the namespace would be gone by then.
  */
 export function buildDeletionProtection(): readonly Json[] {
   const policy = {
@@ -16,7 +16,7 @@ export function buildDeletionProtection(): readonly Json[] {
     metadata: { name: NAME },
     spec: {
       failurePolicy: "Fail",
-      // With all that the API server would add: comparing or applying it again finds no difference.
+      // These include the API server's defaults, so that a diff or another apply finds no drift.
       matchConstraints: {
         matchPolicy: "Equivalent",
         namespaceSelector: {},

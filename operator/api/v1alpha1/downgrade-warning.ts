@@ -14,14 +14,14 @@ const KEEPS_ALL_FIELDS =
   "has(variables.after[field].properties) && " +
   "variables.before[field].properties.all(inner, inner in variables.after[field].properties)))";
 
-/** Makes the API server warn whoever replaces a CRD of Concord with one that has fewer fields, as `helm rollback` can. */
+/** Builds the policy that warns when a Concord CRD is replaced by one with fewer fields, as `helm rollback` can do. */
 export function buildDowngradeWarning(): readonly Json[] {
   const policy = {
     apiVersion: API_VERSION,
     kind: "ValidatingAdmissionPolicy",
     metadata: { name: NAME },
     spec: {
-      // It sees the CRDs of all other projects too, and must never affect them.
+      // The policy also sees other projects' CRDs, and must never affect them.
       failurePolicy: "Ignore",
       // These include the API server's defaults, so that GitOps tools find no drift.
       matchConstraints: {

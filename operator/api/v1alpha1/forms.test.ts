@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { buildCrds } from "./crd.ts";
 
-/** What people write, and what only fails later, for every form of text that the definitions ask for. */
+/** Examples for each string format in the CRDs: values that users write, and values that would only fail later. */
 interface Examples {
   readonly taken: readonly string[];
   readonly refused: readonly string[];
@@ -22,7 +22,7 @@ const FOLDERS: Examples = {
   refused: ["/prod", "a//b", "../a", "a/./b", "a/..", "s3://bucket/a", "a?b", "a#b", "a%20b", "ä"],
 };
 
-/** By the path in a spec, the same everywhere. */
+/** Keyed by the path in a spec. A path has the same format in every kind. */
 const FORMS: Readonly<Record<string, Examples>> = {
   "image.repository": {
     taken: [
@@ -79,7 +79,7 @@ const FORMS: Readonly<Record<string, Examples>> = {
   confirmClusterID: { taken: ["3f0c9e5d1a2b4c68"], refused: ["", "3F0C9E5D1A2B4C68", "3f0c", "0x3f0c9e5d1a2b4c"] },
 };
 
-/** Of other objects. */
+/** Fields that hold the name of another object. */
 const NAME_FIELDS =
   /(^|\.)(clusterRef|backupRef|\w+SecretRef)\.name$|(^|\.)(claimName|secretName|serviceAccountName|volumeClaimNames\[\])$/;
 
@@ -95,7 +95,7 @@ interface Form {
   readonly expression: string;
 }
 
-/** Every regular expression that judges one text. */
+/** Returns every regular expression that validates a single string. */
 function formsIn(schema: Schema, path: string): readonly Form[] {
   const rules = (schema["x-kubernetes-validations"] ?? []).flatMap(
     ({ rule }) => /^(?:self|string\(self\))\.matches\((?:r"([^"]*)"|'([^']*)')\)$/.exec(rule)?.slice(1) ?? [],
@@ -138,7 +138,7 @@ describe("the form of a text in a definition", () => {
   );
 
   it("is whole, and in the language that the API server reads", () => {
-    // RE2 has neither looks around nor references back, and finds a pattern anywhere in a text.
+    // RE2 has no lookarounds or backreferences, and matches anywhere in a string unless anchored.
     expect(forms.filter(({ expression }) => !expression.startsWith("^") || !expression.endsWith("$"))).toEqual([]);
     expect(forms.filter(({ expression }) => /\(\?[=!<]|\\[1-9pP]/.test(expression))).toEqual([]);
   });

@@ -3,12 +3,11 @@ import { restoreInPlaceRules, restoreSourceFields } from "./backup.ts";
 import { conditionList, reference, time, written } from "./parts.ts";
 
 /**
- * ConcordOperation, `concord.io/v1alpha1`: something that is done to a cluster once, and said by a person. As in cluster.ts,
- * the schema is the source of types and CRD.
+ * ConcordOperation, `concord.io/v1alpha1`: a one-time action on a cluster, requested by a user. The types and the CRD
+ * are derived from this schema.
  */
 export const OPERATION_KIND = "ConcordOperation";
 export const OPERATION_PLURAL = "concordoperations";
-/** Leaves room for what is put behind it. */
 export const OPERATION_NAME_LENGTH_MAX = 63;
 
 const memberName = (description: string) => Type.String({ minLength: 1, maxLength: 63, description });
@@ -18,7 +17,7 @@ const confirmClusterID = written("^[0-9a-f]{16}$", "the cluster's status.cluster
   description: "The cluster's current `status.clusterID`. It confirms that the current data can be discarded.",
 });
 
-/** What there is to do; exactly one of them. */
+/** The available tasks. An operation has exactly one. */
 const TASKS = {
   transferLeader: Type.Object(
     { to: Type.Optional(memberName("Member that becomes the leader. Default: any other member.")) },

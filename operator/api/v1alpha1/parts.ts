@@ -2,7 +2,7 @@ import { Type, type Static } from "typebox";
 
 export const DAY_SECONDS = 86_400;
 
-/** A string that is one of `values`, in the form a structural schema wants. */
+/** A string enum, in the form that a structural schema requires. */
 export const choice = <const T extends readonly string[]>(values: T, description: string) =>
   Type.Unsafe<T[number]>({ type: "string", enum: [...values], description });
 
@@ -18,9 +18,10 @@ export const Condition = Type.Object({
 export type Condition = Static<typeof Condition>;
 
 /**
- * A string in a form that a person can get wrong: a refusal says what was expected, where a `pattern` shows a regular expression.
+ * A string with a required format. It uses a CEL rule because the error can then describe the expected format, whereas
+ * `pattern` would show a regular expression.
  *
- * @param expression - as RE2 reads it, from `^` to `$`; without double quotes
+ * @param expression - in RE2 syntax, anchored with `^` and `$`, and without double quotes
  */
 export const written = (
   expression: string,
@@ -33,11 +34,11 @@ export const written = (
     "x-kubernetes-validations": [{ rule: `self.matches(r"${expression}")`, message: `expected ${expected}` }],
   });
 
-/** What people write as a number or in quotes, as it comes. */
+/** Accepts either an integer or a string. */
 export const intOrString = (options: Readonly<Record<string, unknown>> = {}) =>
   Type.Unsafe<number | string>({ "x-kubernetes-int-or-string": true, ...options });
 
-/** The five fields of cron, or a name that stands for them. */
+/** A five-field cron expression, or a macro such as `@daily`. */
 export const cronSchedule = (description: string) =>
   written(
     String.raw`^\s*([^\s]+\s+){4}[^\s]+\s*$|^@(yearly|annually|monthly|weekly|daily|midnight|hourly)$`,

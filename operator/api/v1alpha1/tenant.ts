@@ -1,16 +1,16 @@
 import { Type, type Static } from "typebox";
 import { conditionList, intOrString, namespaceName, reference } from "./parts.ts";
 
-/** ConcordTenant, `concord.io/v1alpha1`: the share of one team in a cluster. */
+/** ConcordTenant, `concord.io/v1alpha1`: one team's key prefix and quotas in a cluster. */
 export const TENANT_KIND = "ConcordTenant";
 export const TENANT_PLURAL = "concordtenants";
 export const TENANT_NAME_LENGTH_MAX = 63;
 
 const UNITS: Readonly<Record<string, number>> = { k: 1e3, M: 1e6, G: 1e9, Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30 };
-/** With so few digits that every size is an exact number. */
+/** The number of digits is limited so that every size is a safe integer. */
 const SIZE = `^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(${Object.keys(UNITS).join("|")}))$`;
 
-/** @param size - as the schema allows it for `limits.bytes` */
+/** @param size - a value that the schema accepts for `limits.bytes` */
 export const bytesOf = (size: number | string): number =>
   typeof size === "number" ? size : Number.parseInt(size, 10) * (UNITS[size.replace(/^\d+/, "")] ?? 1);
 

@@ -1,7 +1,7 @@
 import { Type, type Static } from "typebox";
 import { choice, DAY_SECONDS, namespaceName, objectName, reference, written } from "./parts.ts";
 
-/** Also with a star for its first part, and addresses of both kinds. */
+/** A DNS name with an optional leading wildcard, an IPv4 address, or an IPv6 address. */
 const HOST_NAME = String.raw`^(\*\.)?[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*$|^[0-9A-Fa-f]*:[0-9A-Fa-f:]*:[0-9A-Fa-f:.]*$`;
 
 export const IssuerRef = Type.Object(

@@ -4,7 +4,7 @@ import { choice, conditionList, DAY_SECONDS, namespaceName, objectName, referenc
 /** ConcordUser, `concord.io/v1alpha1`: the permissions of one application, and a Secret with which it connects. */
 export const USER_KIND = "ConcordUser";
 export const USER_PLURAL = "concordusers";
-/** It is the value of a label. */
+/** The name is used as a label value. */
 export const USER_NAME_LENGTH_MAX = 63;
 export const ROTATION_SECONDS_DEFAULT = 90 * DAY_SECONDS;
 

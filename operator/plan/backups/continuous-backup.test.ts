@@ -43,7 +43,7 @@ describe("a continuous backup", () => {
     expect(status.continuousBackup).toEqual(first);
     const later = { ...REPORT, to: { revision: 91, timeMs: NOW + 99_000 } };
     expect(planned(true, { ...SHIPPER, report: later }, status).status.continuousBackup).toEqual(first);
-    // Nobody answers for a moment.
+    // The shipper briefly does not respond.
     expect(planned(true, undefined, status).status.continuousBackup).toEqual(first);
     expect(plan(newCluster(SPEC), NOW).status.continuousBackup).toBeUndefined();
   });
@@ -56,7 +56,7 @@ describe("a continuous backup", () => {
     const creeping = { ...REPORT, to: { revision: 91, timeMs: NOW + 99_000 } };
     expect(planned(false, { ...SHIPPER, report: creeping }, status).status.continuousBackup).toMatchObject(last);
     expect(planned(true, SHIPPER, status).status.continuousBackup).not.toHaveProperty("lastTime");
-    // Of the cluster that was there before a restore in place.
+    // This report is from before an in-place restore.
     const former = { ...REPORT, clusterId: "00000000000000ff" };
     expect(planned(true, { ...SHIPPER, report: former }).status.continuousBackup).toEqual({ path: PATH });
   });

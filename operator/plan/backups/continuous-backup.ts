@@ -8,10 +8,10 @@ import type { StatefulSetInfo, ShipperReport } from "../observed.ts";
 import { formatTime } from "../time.ts";
 import type { View } from "../view.ts";
 
-/** While it is not as it should be. */
+/** Polling interval while the backup is unhealthy. */
 const LOOK_MS = 10_000;
 
-/** Whether every write reaches the destination. A backup that lags makes no cluster less ready. */
+/** Reports whether every write reaches the destination. A lagging backup does not affect the Ready condition. */
 export function backupCondition(view: View): ConditionValue {
   const { cluster } = view.observed;
   if (cluster.spec.continuousBackup === undefined) return { status: "False", reason: "NotWanted", message: "" };
@@ -45,8 +45,8 @@ function lagReason(view: View): string {
 }
 
 /**
- * Where the backup lies and what can be restored from it. Only what stays as it is while all goes well: the newest state is
- * told when it stands still.
+ * Reports the path and recovery window of the backup. To keep the status stable, the last point of recoverability is
+ * reported only while the backup is interrupted.
  */
 export function continuousBackupStatus(view: View): ContinuousBackupStatus | undefined {
   const { cluster, shipper } = view.observed;
@@ -56,7 +56,7 @@ export function continuousBackupStatus(view: View): ContinuousBackupStatus | und
   const before = cluster.status.continuousBackup?.path === path ? cluster.status.continuousBackup : undefined;
   const ownOf = (report: ShipperReport | undefined) => (report?.clusterId === view.clusterId ? report : undefined);
   const { from, to } = ownOf(shipper?.report) ?? ownOf(shipper?.lastReport) ?? {};
-  // Whole seconds, in which that state is for sure.
+  // Round up to a full second, so that the reported time is certain to be recoverable.
   const first = from && { firstTime: formatTime(from.timeMs + 999), firstRevision: from.revision };
   const last = to && { lastTime: formatTime(to.timeMs), lastRevision: to.revision };
   const { firstTime, firstRevision, lastTime, lastRevision } = before ?? {};
@@ -64,14 +64,15 @@ export function continuousBackupStatus(view: View): ContinuousBackupStatus | und
   return compact({
     path,
     ...(first ?? { firstTime, firstRevision }),
-    // As it was when it stopped: it may still creep.
+    // Keep the first value after the interruption, because the reported one may still advance slowly.
     ...(isStill ? (lastTime === undefined ? last : { lastTime, lastRevision }) : {}),
   }) as ContinuousBackupStatus;
 }
 
 /**
- * A pod that has to go for another one to do its work: its node does not answer, or it does not run and was made before the
- * template was mended, which its StatefulSet waits for. It holds no data, and two of them at once do no harm.
+ * Deletes a shipper pod that blocks its replacement: either its node is unreachable, or it is not ready and predates a
+ * template fix, so its StatefulSet waits for it. This is safe because the pod holds no data and two shippers can run at
+ * once.
  */
 export function uselessShipper(view: View): DeleteObjectAction | undefined {
   const { pod } = view.observed.shipper ?? {};
@@ -87,6 +88,6 @@ export function uselessShipper(view: View): DeleteObjectAction | undefined {
   return isMended && !deleting && !isShipping(view) ? remove("its template changed", false) : undefined;
 }
 
-/** Nobody tells when a pod is overdue, or what a shipper says of itself. */
+/** Polling is needed because no event reports an overdue pod or a change in the shipper's status. */
 export const shipperDueAt = (view: View, now: number): number | undefined =>
   view.observed.shipper === undefined || isShipping(view) ? undefined : now + LOOK_MS;

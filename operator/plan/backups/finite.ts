@@ -5,7 +5,7 @@ import { compact } from "../../resources/object.ts";
 import type { DeleteObjectAction } from "../actions.ts";
 import { conditionOf, dateConditions } from "../status/status.ts";
 
-/** A Job of the same name may be made once it is gone. */
+/** Deletes a Job, so that another with the same name can be created. */
 export const deleteJob = ({ name, uid }: JobInfo, reason: string): DeleteObjectAction => ({
   type: "deleteObject",
   apiVersion: "batch/v1",
@@ -15,7 +15,7 @@ export const deleteJob = ({ name, uid }: JobInfo, reason: string): DeleteObjectA
   reason,
 });
 
-/** How something that ends once stands. */
+/** The state of a run-to-completion resource, such as a backup or an operation. */
 export interface Outcome {
   readonly succeeded: ConditionValue["status"];
   readonly reason: string;
@@ -27,14 +27,14 @@ interface FiniteStatus {
   readonly conditions?: Condition[];
 }
 
-/** Whether it ended, one way or the other. */
+/** Returns whether the resource has succeeded or failed. */
 export const isOver = ({ status }: { readonly status: FiniteStatus }): boolean =>
   (conditionOf(status.conditions, "Succeeded")?.status ?? "Unknown") !== "Unknown";
 
 export const hasSucceeded = ({ status }: { readonly status: FiniteStatus }): boolean =>
   conditionOf(status.conditions, "Succeeded")?.status === "True";
 
-/** The status of something that ends once, after a look at it. @param info - what is new besides the outcome */
+/** Builds the status of a run-to-completion resource. @param info - status fields to set in addition to the outcome */
 export function finiteStatus<Status extends FiniteStatus>(
   { status, generation }: { readonly status: Status; readonly generation: number },
   outcome: Outcome,
@@ -49,7 +49,9 @@ export function finiteStatus<Status extends FiniteStatus>(
   });
 }
 
-/** Succeeded for people, the others for kstatus: a failure is stalled, since it does not end by waiting. */
+/**
+ * Succeeded is for users, and the other conditions are for kstatus. A failure is Stalled, since waiting cannot fix it.
+ */
 function outcomeConditions(
   { succeeded, reason, message }: Outcome,
   previous: readonly Condition[] | undefined,

@@ -17,7 +17,7 @@ import { conditionOf } from "../status/status.ts";
 
 const SOURCE = { destination: { volume: { claimName: "nas" } }, location: "/backups/x.snap.zst" };
 
-/** One member that was chosen to found the cluster, and waits. */
+/** Plans for a single waiting member that was selected to bootstrap the cluster. */
 function chosen(restoration: Partial<Restoration>): Plan {
   const spec = { replicas: 1, bootstrap: { restore: { backupRef: { name: "b" } } } };
   const founding = { member: "demo-m1", memberID: raftId(1), volumeClaimUID: claim(1).uid, size: 1 };
@@ -71,7 +71,7 @@ describe("a cluster that begins with a backup", () => {
     expect(JSON.stringify(found)).toContain('"claimName":"b"');
     const first = decide({ claimName: "c", job: undefined });
     expect(first).toMatchObject({ type: "createJob", job: { metadata: { name: "demo-volume-2" } } });
-    // It may be the one that has the most.
+    // The unreadable volume may be the one with the most data.
     expect(decide({ claimName: "c", job: look("failed", "damaged") })).toMatchObject({
       type: "deleteObject",
       uid: "l",

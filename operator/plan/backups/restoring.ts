@@ -10,10 +10,10 @@ import { act, wait, type Step } from "../step.ts";
 import type { MemberView, View } from "../view.ts";
 
 /**
- * A cluster that begins with data is founded by a Job that sends the backup to the founder, under the same rules as the
- * grant: to the one data directory that status names. All others get the data as every new member does.
+ * A restored cluster is bootstrapped by a Job that sends the backup to the bootstrap member. As with a grant, it can
+ * only go to the data directory that the status records. The other members replicate the data when they join.
  *
- * @returns the Job to make now, or what there is to wait for
+ * @returns the Job to create now, or another step to take first
  */
 export function restoring(
   view: View,
@@ -30,12 +30,12 @@ export function restoring(
   if (job === undefined) return { type: "begin", job: restoreJob(view, founder, size, source) };
   if (job.foreign) return wait("Restoring", job.message);
   if (job.state !== "failed") return wait("Restoring", `Restoring ${source.location}. ${job.message}`.trim());
-  // Another Job tries again: what was wrong may have been mended.
+  // Delete the Job so that a new one retries, in case the cause has been fixed.
   const why = `Cannot restore ${source.location}: ${job.message}`;
   return act("Restoring", why, deleteJob(job, why));
 }
 
-/** Which state of a continuous backup, and from which files. */
+/** Returns the flags for the recovery target and for accepting unencrypted files. */
 export const targetFlags = ({ toRevision, toTime, allowUnsealed }: RestoredFrom): readonly string[] => [
   ...(toRevision === undefined ? [] : [`--to-revision=${toRevision}`]),
   ...(toTime === undefined ? [] : [`--to-time=${toTime}`]),

@@ -11,8 +11,9 @@ import { act, wait, type Step } from "../step.ts";
 import type { View } from "../view.ts";
 
 /**
- * Looks into all volumes that are named, and takes the one whose log would win an election: it has everything that was
- * acknowledged, if most members of the former cluster have left theirs. So none is passed over because it cannot be read.
+ * Inspects all listed volumes, and selects the one whose log would win an election. If the volumes of a majority of the
+ * former members are listed, that log has every acknowledged write. For this reason, an unreadable volume is never
+ * skipped.
  */
 export function furthestVolume(view: View, volumes: readonly RetainedVolume[]): Step | RestoredFrom {
   const read: { readonly claimName: string; readonly term: number; readonly index: number }[] = [];

@@ -11,31 +11,31 @@ import type { CertificateInfo, SecretInfo } from "../observed.ts";
 import { formatTime, parseTime } from "../time.ts";
 import type { MemberView, View } from "../view.ts";
 
-/** What is planned for one authority, and what others may rest on meanwhile. */
+/** The planned change for one CA, and its current state, which leaf certificates depend on. */
 export interface CaPlan {
   readonly action: IssueCaAction | undefined;
-  /** Unix milliseconds of the next change that time alone brings. */
+  /** Time of the next scheduled change, in Unix milliseconds. */
   readonly dueAt: number;
-  /** Undefined while there is no usable authority. */
+  /** Undefined while there is no usable CA. */
   readonly current: CurrentCa | undefined;
-  /** Why there is none, or why the one that is wanted is not taken. */
+  /** The reason why the user-provided CA cannot be used. */
   readonly fault: string | undefined;
 }
 
 export interface CurrentCa {
-  /** Fingerprint of the key that signs. */
+  /** Fingerprint of the signing key. */
   readonly publicKey: string;
-  /** Fingerprints of what holders trust: one certificate, two while a key is changed. */
+  /** Fingerprints of the trust bundle: one certificate, or two during a key rotation. */
   readonly bundle: readonly string[];
-  /** Of the authorities above it, which only those trust who verify members. */
+  /** Fingerprints of the issuer chain, which only clients that verify members trust. */
   readonly roots: readonly string[];
 }
 
-/** A change of keys that a person asked for. */
+/** A key rotation that a user requested. */
 export interface KeyRotation {
-  /** Fingerprints of the keys that are to go. */
+  /** Fingerprints of the keys to retire. */
   readonly keys: readonly string[];
-  /** For clients to read the new trust bundle, before each of the two changes that rest on it. */
+  /** Time for clients to load the new trust bundle, before each of the two steps that depend on it. */
   readonly overlapMs: number;
 }
 
@@ -48,7 +48,7 @@ export const keyRotation = (
   overlapMs: (operation?.spec.rotateCA?.overlapSeconds ?? OVERLAP_SECONDS) * 1000,
 });
 
-/** When to renew: ahead of the end, but never in the first half of a life that was cut short. */
+/** Returns the renewal time: before expiry, but never in the first half of a lifetime that was shortened. */
 export function renewalTime(certificate: CertificateInfo | undefined, renewBeforeSeconds: number): number {
   if (certificate === undefined) return 0;
   const life = certificate.notAfter - certificate.notBefore;
@@ -56,14 +56,14 @@ export function renewalTime(certificate: CertificateInfo | undefined, renewBefor
 }
 
 /**
- * An authority that only grows old is renewed with its key: all it ever signed stays valid, and no order of renewals can cut a
- * connection. A new key comes in three changes, each of which waits until everybody is ready for it:
+ * An expiring CA is renewed with the same key. Everything it signed stays valid, so no order of renewals can break a
+ * connection. A key rotation takes three steps, and each waits until all holders are ready for it:
  *
- * 1. `introduce`: everybody trusts the new key beside the old one;
- * 2. `promote`: the new key signs, and all leaves are reissued;
- * 3. `retire`: nobody trusts the old key any more.
+ * 1. `introduce`: all holders trust the new key as well as the old one;
+ * 2. `promote`: the new key signs, and all leaf certificates are reissued;
+ * 3. `retire`: the old key is no longer trusted.
  *
- * So it is with a key that a person asks for, and with one that another Secret or an issuer gives.
+ * The same steps apply whether a user requested the key, or a Secret or an issuer provided it.
  */
 export function planCa(view: View, authority: CaKind, rotation: KeyRotation, now: number): CaPlan {
   const cluster = view.observed.cluster;
@@ -111,7 +111,7 @@ interface NextChange {
 
 function firstChange(secret: SecretInfo | undefined, given: GivenCa | undefined, now: number): NextChange {
   const reason = secret === undefined ? "the CA does not exist" : "the CA is invalid";
-  // Wait for the authority that the spec names: one of our own would have to be rotated out at once.
+  // Wait for the CA that the spec names, because a generated one would have to be rotated out immediately.
   if (given !== undefined && given.certificate === undefined) return { change: undefined, dueAt: Infinity, reason };
   return { change: "create", dueAt: now, reason };
 }
@@ -149,7 +149,7 @@ function nextChange(
     const none = { change: undefined, dueAt: Infinity, reason: "" };
     if (certificate === undefined) return none;
     if (certificate.fingerprints[0] === signing.fingerprints[0]) {
-      // Older operators gave the certificate that members trust an id of their own for its key.
+      // Older operators gave the certificate that members trust a different subject key identifier.
       const isNamedAlike = [signing.subjectKeyId, undefined].includes(bundle.subjectKeyId);
       if (isNamedAlike || signing.subjectKeyId === undefined) return none;
       return {
@@ -171,19 +171,19 @@ function nextChange(
   return { change: "renew", dueAt, reason: "the CA expires soon" };
 }
 
-/** Where each authority's leaves and trust bundle are in the Secret of a member. */
+/** The keys of each CA's leaf certificate and trust bundle in a member's Secret. */
 const MEMBER_KEYS = {
   client: { leaf: "server.crt", trust: "client-ca.crt" },
   peer: { leaf: "peer.crt", trust: "peer-ca.crt" },
 } as const;
 
-/** What is left of a removed member gets no certificates any more. */
+/** Excludes discarded members, which no longer get certificates. */
 const staying = (view: View): readonly MemberView[] => {
   const discarded = discardedMembers(view);
   return view.members.filter((member) => !discarded.includes(member));
 };
 
-/** Certificates under one key, in the Secrets of all who hold something of the authority; undefined where there are none. */
+/** Returns the leaf or the trust bundle of every holder of this CA, or undefined for a holder that has none. */
 function held(view: View, ca: CaKind, what: "leaf" | "trust"): readonly (CertificateInfo | undefined)[] {
   const { cluster } = view.observed;
   const identities = ca === "client" ? identitySecretNames(cluster) : [];
@@ -193,7 +193,7 @@ function held(view: View, ca: CaKind, what: "leaf" | "trust"): readonly (Certifi
   ];
 }
 
-/** Whether all members that run have read their Secrets. One that does not run reads them when it starts. */
+/** Checks only running members, because the others load their Secrets when they start. */
 const allRunning = (view: View, test: (member: MemberView) => boolean): boolean =>
   staying(view)
     .filter(({ pod }) => pod?.running === true && !pod.deleting)
@@ -225,20 +225,20 @@ interface GivenCa {
   readonly fault: string | undefined;
 }
 
-/** Name of the Secret that gives an authority; undefined: the operator makes it. */
+/** Returns the name of the Secret that provides a CA, or undefined if the operator generates it. */
 export function givenCaName(cluster: ClusterName, { tls }: Pick<EffectiveSpec, "tls">, ca: CaKind): string | undefined {
   const { issuerRef, caSecret } = tls[ca];
   return issuerRef === undefined ? caSecret : issuedCaName(cluster, ca);
 }
 
-/** All Secrets of other people that a spec refers to for certificates. */
+/** Returns the names of all externally provided certificate Secrets that a spec refers to. */
 export function givenSecretNames(cluster: ClusterName, spec: ConcordClusterSpec): readonly string[] {
   const effective = effectiveSpec(spec, "");
   const authorities = (["client", "peer"] as const).map((ca) => givenCaName(cluster, effective, ca));
   return [...new Set([...authorities, effective.tls.client.serverSecret])].filter((name) => name !== undefined);
 }
 
-/** The authority that another Secret is to give; undefined: the operator makes its own. */
+/** Returns the externally provided CA, or undefined if the operator generates it. */
 function givenCa(view: View, ca: CaKind): GivenCa | undefined {
   const secretName = givenCaName(view.observed.cluster, view.spec, ca);
   if (secretName === undefined) return undefined;
@@ -254,7 +254,7 @@ function givenCa(view: View, ca: CaKind): GivenCa | undefined {
       };
 }
 
-/** Who was to make the Secret. */
+/** Explains a missing Secret, including the state of the request to cert-manager if there is one. */
 function absence({ spec, observed }: View, ca: CaKind, secretName: string): string {
   const fault = `Secret ${secretName} not found`;
   if (spec.tls[ca].issuerRef === undefined) return fault;

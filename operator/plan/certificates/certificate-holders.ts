@@ -17,7 +17,7 @@ import {
 import type { LeafRequest, TrustRequest } from "../actions.ts";
 import type { View } from "../view.ts";
 
-/** A Secret with leaves: what it must contain. */
+/** The desired contents of a Secret with leaf certificates. */
 export interface Holder {
   readonly secretName: string;
   readonly member: string | undefined;
@@ -25,7 +25,7 @@ export interface Holder {
   readonly trust: readonly TrustRequest[];
 }
 
-/** @param serverSecret - Secret that gives the certificate for clients */
+/** @param serverSecret - the user-provided Secret with the server certificate */
 export function memberHolder(view: View, member: string, serverSecret: string | undefined): Holder {
   const cluster = view.observed.cluster;
   const domain = view.observed.settings.clusterDomain;
@@ -84,7 +84,7 @@ export const adminHolder = (view: View): Holder =>
 export const backupHolder = (view: View): Holder =>
   identityHolder(view, backupSecretName(view.observed.cluster), "concord-backup", [backupUri(view.observed.cluster)]);
 
-/** A client certificate in the usual keys, with the CA that a client of the cluster trusts. */
+/** A client certificate under the standard keys, with the CA bundle that clients need to verify members. */
 function identityHolder(view: View, secretName: string, commonName: string, uris: readonly string[]): Holder {
   const { durationSeconds, serverSecret } = view.spec.tls.client;
   return {

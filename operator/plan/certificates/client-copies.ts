@@ -6,15 +6,15 @@ import { secretOf } from "./ca.ts";
 import type { ClientCopyInfo, SecretInfo } from "../observed.ts";
 import type { View } from "../view.ts";
 
-/** Which Secrets of other namespaces get the client's certificate, and what keeps them from it. */
+/** The copies of the client certificate to write to other namespaces, and any problems that prevent them. */
 export interface ClientCopiesPlan {
   readonly actions: readonly CopyClientSecretAction[];
   readonly faults: readonly string[];
-  /** Unix milliseconds; undefined: there is no hurry. */
+  /** Unix milliseconds, or undefined if no early requeue is needed. */
   readonly nextDueAt: number | undefined;
 }
 
-/** Pods wait for a Secret that is about to be made, so it is looked for more often than a cluster at rest. */
+/** Pods may be waiting for a Secret that is about to be created, so it is polled more often than a steady cluster. */
 const LOOK_AGAIN_MS = 5_000;
 
 /** The Secrets that `spec.tls.client.copies` names. */
@@ -28,8 +28,8 @@ export const clientCopies = (
   }));
 
 /**
- * Both sides have to agree: the cluster names the Secret, and the Secret names the cluster. Without the second, anyone who may
- * make a ConcordCluster could write into the namespaces of everybody.
+ * Both sides must opt in: the cluster names the Secret, and the Secret names the cluster. Otherwise, anyone who can
+ * create a ConcordCluster could write to any namespace.
  */
 export function planClientCopies(view: View, now: number): ClientCopiesPlan {
   const { cluster, clientCopies: copies } = view.observed;
@@ -59,7 +59,7 @@ function planCopy(
     return { fault: `Cannot read ${place}: ${unreadable}. ${next}` };
   }
   const consent = `${cluster.namespace}/${cluster.name}`;
-  // One text for both: the owner of the cluster learns nothing of Secrets that are not meant for it.
+  // A missing Secret and a missing annotation get the same message, so that it does not reveal which Secrets exist.
   if (secret?.annotations[ANNOTATION.clientOf] !== consent) {
     return {
       fault: `${place} with the annotation ${ANNOTATION.clientOf}: ${consent} not found. Create it without data`,
@@ -68,7 +68,7 @@ function planCopy(
   if (source === undefined || secret.deleting || isSame(secret, source)) return {};
   const { resourceVersion } = secret;
   const object = { apiVersion: "v1", kind: "Secret", metadata: { name, namespace } };
-  // A refusal holds for the Secret as it was and for what was to be written.
+  // A rejection applies only to these versions of the target and the source.
   const hash = `${resourceVersion} ${source.resourceVersion}`;
   const rejection = refusals.find((each) => each.kind === "Secret" && each.name === name && each.hash === hash);
   return {

@@ -45,7 +45,7 @@ const authority = (name: string): SecretInfo => {
   return secret(`demo-${name}-ca`, { "tls.crt": own, "ca.crt": own });
 };
 
-/** A cluster of one member in which every certificate is as it should be. */
+/** Returns a single-member cluster whose certificates are all up to date. */
 function complete(): Observed {
   const observed = newCluster();
   const requests = planTls(buildView(observed), ["demo-m1"], keyRotation(undefined), NOW).actions;

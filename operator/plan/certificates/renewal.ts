@@ -7,22 +7,21 @@ import { adminHolder, backupHolder, clientHolder, type Holder, memberHolder } fr
 import type { SecretInfo } from "../observed.ts";
 import type { View } from "../view.ts";
 
-/** Which certificates are due, and when to look again. */
+/** The certificates to issue now, and the time of the next check. */
 export interface TlsPlan {
   readonly actions: readonly (IssueCaAction | IssueLeavesAction)[];
-  /** Unix milliseconds at which the next certificate falls due. */
+  /** Time at which the next certificate is due, in Unix milliseconds. */
   readonly nextDueAt: number;
-  /** What keeps certificates from being as the spec wants them; empty: nothing. */
+  /** Problems that prevent the certificates from matching the spec. */
   readonly faults: readonly string[];
 }
 
 type Authorities = Readonly<Record<CaKind, CaPlan>>;
 
 /**
- * Compares the certificates there are with those there should be. Authorities come first (`ca.ts`); whatever they say,
- * every holder follows.
+ * Compares the existing certificates with the desired ones. CAs are planned first (`ca.ts`), and all holders follow.
  *
- * @param members names of the members that have, or are about to have, a pod
+ * @param members - names of the members that have, or are about to have, a pod
  */
 export function planTls(view: View, members: readonly string[], rotation: KeyRotation, now: number): TlsPlan {
   const client = planCa(view, "client", rotation, now);
@@ -35,7 +34,7 @@ export function planTls(view: View, members: readonly string[], rotation: KeyRot
     adminHolder(view),
     ...(knowsBackupRole(view.observed.cluster) ? [backupHolder(view)] : []),
   ];
-  // While the certificate that somebody else gives is missing or wrong, what there is stays as long as it can.
+  // While the user-provided certificate is missing or invalid, keep the current ones for as long as possible.
   const keep = server.fault !== undefined;
   const plans = holders.map((holder) => planHolder(view, holder, authorities, { now, keep }));
   const actions = [client.action, peer.action, ...plans.map(({ action }) => action)];
@@ -46,7 +45,7 @@ export function planTls(view: View, members: readonly string[], rotation: KeyRot
   };
 }
 
-/** The server certificate that another Secret is to give, once everybody who needs to can verify it. */
+/** The user-provided server certificate becomes usable once the operator's own client trusts its CA. */
 function givenServer(view: View): { readonly usable: string | undefined; readonly fault: string | undefined } {
   const name = view.spec.tls.client.serverSecret;
   if (name === undefined) return { usable: undefined, fault: undefined };
@@ -71,7 +70,7 @@ function planHolder(
   authorities: Authorities,
   { now, keep }: { readonly now: number; readonly keep: boolean },
 ): { readonly action: IssueLeavesAction | undefined; readonly dueAt: number } {
-  // An authority that somebody else has yet to give.
+  // Wait for an externally provided CA that does not exist yet.
   if (holder.leaves.some(({ authority }) => !isComing(authorities[authority])))
     return { action: undefined, dueAt: Infinity };
   const cluster = view.observed.cluster;
@@ -105,7 +104,7 @@ function planHolder(
 
 const isComing = ({ current, action }: CaPlan): boolean => current !== undefined || action !== undefined;
 
-/** What is wrong with the certificates of a Secret, apart from their age. */
+/** Returns why a Secret's certificates must be reissued, apart from expiry. */
 function faultOf(view: View, secret: SecretInfo, holder: Holder, authorities: Authorities): string | undefined {
   for (const { key, authority, withRoots, alsoOf } of holder.trust) {
     const trusted = secret.certificates[key]?.fingerprints ?? [];
@@ -142,11 +141,11 @@ function givenFault(view: View, secret: SecretInfo, { certificateKey, givenBy }:
 const givenInfo = (view: View, name: string | undefined): SecretInfo["certificates"] | undefined =>
   view.observed.givenSecrets.find((secret) => secret.name === name)?.certificates;
 
-/** Whether a name in a certificate is good for a host: as it is, or with `*` for its first label (RFC 6125). */
+/** Returns whether a certificate name matches a host, exactly or with a wildcard for the first label (RFC 6125). */
 const covers = (pattern: string, host: string): boolean =>
   pattern === host || (pattern.startsWith("*.") && host.slice(host.indexOf(".")) === pattern.slice(1));
 
-/** `::1` and `0:0:0:0:0:0:0:1` are one address. */
+/** Normalizes names so that `::1` and `0:0:0:0:0:0:0:1` compare equal. */
 function canonicalName(name: string): string {
   const lower = name.toLowerCase();
   if (!/^[0-9a-f:]*::?[0-9a-f:]*$/.test(lower)) return lower;

@@ -6,14 +6,14 @@ import { act, blocked, wait, type Step } from "../step.ts";
 import { targetOf, type MemberView, type View } from "../view.ts";
 
 /**
- * The first life of a cluster, in passes that each survive a crash of the operator:
+ * Bootstraps a cluster in steps that each survive a crash of the operator:
  *
- * 1. all wanted members exist and report an empty disk;
- * 2. one of them, its volume, its data directory and a fresh cluster id go into status;
- * 3. exactly this member gets the grant, as often as it takes until it reports the cluster;
- * 4. the others join it as learners and are promoted (`scale.ts`), until the founding size votes.
+ * 1. all desired members exist and report an empty disk;
+ * 2. the status records one of them, its volume, its data directory and a new cluster ID;
+ * 3. only that member gets the grant, which is retried until the member reports the cluster;
+ * 4. the others join as learners and are promoted (`scale.ts`), until the initial number of voters is reached.
  *
- * From step 2 on there is no way back to step 1, whatever is lost.
+ * After step 2, the cluster never returns to step 1, whatever is lost.
  */
 export function bootstrapStep(view: View): Step | undefined {
   if (view.leader !== undefined) return undefined;
@@ -34,7 +34,7 @@ function chooseFounder(view: View): Step | undefined {
   }
   const ready = view.members.filter((member) => isEmpty(member, uid));
   if (view.members.length !== view.wanted) return wait("CreatingMembers", "Waiting for the members to be created");
-  // A survivor takes a place on a node until its data is copied: a new member may have to wait for it.
+  // A survivor occupies a node until its data is copied, so some new members may be unschedulable until then.
   const needed = status.renewal?.survivor === undefined ? view.wanted : 1;
   if (ready.length < needed) {
     const others = view.members.filter((member) => !ready.includes(member));
@@ -48,7 +48,7 @@ function chooseFounder(view: View): Step | undefined {
   };
 }
 
-/** Runs, says so itself, and has never been a member of anything. */
+/** Returns whether the member reports that it is empty and has never belonged to a cluster. */
 const isEmpty = (member: MemberView, clusterUid: string): boolean =>
   member.report?.state === "waiting" &&
   member.report.name === member.name &&

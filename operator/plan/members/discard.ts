@@ -5,9 +5,9 @@ import { act, wait, type Step, type StepReason } from "../step.ts";
 import { everJoined, type MemberView, type View } from "../view.ts";
 
 /**
- * Members that were removed and whose pod still takes a place on a node, or may be made again. A new member waits for
- * them: the scheduler would count the old pod, and put the new one beside another member although a node becomes free.
- * A pod on a node that does not answer is not waited for: no pod is put on such a node, and it may never end.
+ * Returns removed members whose pod still occupies a node or could be recreated. A new member waits for them, because
+ * the scheduler would count the old pod and place the new one next to another member, even though a node is about to
+ * become free. A pod on an unreachable node is ignored: nothing is scheduled there, and it may never terminate.
  */
 export const placeHolders = (view: View): readonly MemberView[] =>
   view.members.filter(
@@ -15,8 +15,8 @@ export const placeHolders = (view: View): readonly MemberView[] =>
   );
 
 /**
- * Members beyond the wanted number that never joined, youngest first: they hold nothing, so they may simply go. None
- * while a founded cluster shows no leader, because then nobody knows who joined.
+ * Returns members beyond the desired count that never joined, newest first. They hold no data and can simply be
+ * deleted. Returns none while a bootstrapped cluster has no leader, because it is then unknown who has joined.
  */
 export function surplusMembers(view: View): readonly MemberView[] {
   if (view.clusterId !== undefined && view.leader === undefined) return [];
@@ -27,13 +27,12 @@ export function surplusMembers(view: View): readonly MemberView[] {
     .slice(0, surplus);
 }
 
-/** Nothing of theirs is made or renewed any more. */
+/** Returns the members whose objects are no longer created or renewed. */
 export const discardedMembers = (view: View): readonly MemberView[] => [
   ...view.members.filter((member) => isRemoved(view, member)),
   ...surplusMembers(view),
 ];
 
-/** Takes surplus members away. */
 export function surplusStep(view: View): Step | undefined {
   return firstStep(surplusMembers(view), (member) =>
     discardStep(view, member, { reason: "ScalingDown", why: "it is not needed", deleteVolume: true }),
@@ -41,7 +40,7 @@ export function surplusStep(view: View): Step | undefined {
 }
 
 /**
- * Clears up after removed members. The first pass only writes the state Removing into status; things are deleted when a
+ * Cleans up after removed members. The first reconcile only records the state Removing. Objects are deleted once a
  * later observation still shows the member outside the configuration.
  */
 export function clearRemovedStep(view: View): Step | undefined {
@@ -57,7 +56,7 @@ export function clearRemovedStep(view: View): Step | undefined {
   );
 }
 
-/** Stops a member of the cluster that was there before this one. Its volume stays. */
+/** Stops a member from before an in-place restore or recovery. Its volume is kept. */
 export const retireStep = (view: View, member: MemberView): Step | undefined =>
   discardStep(view, member, {
     reason: "Restoring",
@@ -65,7 +64,7 @@ export const retireStep = (view: View, member: MemberView): Step | undefined =>
     deleteVolume: false,
   });
 
-/** Discarded members of which nothing is left: they leave status. */
+/** Returns the discarded members that have no objects left, and can be dropped from the status. */
 export function forgottenMembers(view: View): ReadonlySet<string> {
   const surplus = new Set(surplusMembers(view));
   const forgotten = discardedMembers(view).filter((member) => {
@@ -90,8 +89,8 @@ function firstStep(members: readonly MemberView[], stepOf: (member: MemberView) 
 }
 
 /**
- * Takes away what a member that is in no configuration left behind, one thing per pass: StatefulSet (with its pod), then
- * the volume if `deleteVolume`, then its certificates. Undefined when nothing is left, or nothing can be done.
+ * Deletes the objects of a member outside the configuration, one per reconcile: the StatefulSet with its pod, the PVC
+ * if `deleteVolume` is set, and then the certificates. Returns undefined if nothing is left or nothing can be done.
  */
 function discardStep(
   view: View,
@@ -103,7 +102,7 @@ function discardStep(
     if (statefulSet.deleting) return wait(options.reason, `Waiting for StatefulSet ${member.name} to be deleted`);
     return deleteObject(options, "apps/v1", "StatefulSet", statefulSet);
   }
-  // The rest of the cluster continues without a pod that may never end; its volume stays until it has.
+  // The cluster does not wait for a pod that may never terminate. Its volume is kept until it does.
   if (pod?.overdue === true) return undefined;
   if (pod !== undefined) return wait(options.reason, `Waiting for pod ${pod.name} to terminate`);
   if (options.deleteVolume && claim !== undefined) {

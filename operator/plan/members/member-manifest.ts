@@ -4,7 +4,7 @@ import type { KubernetesObject } from "../../resources/object.ts";
 import { buildStatefulSet } from "../../resources/statefulset.ts";
 import { everJoined, type View } from "../view.ts";
 
-/** The StatefulSet that a member should have. */
+/** Builds the desired StatefulSet of a member. */
 export function memberManifest(
   view: View,
   serial: number,

@@ -3,8 +3,9 @@ import { act, wait, type Step, type StepReason } from "../step.ts";
 import { isHealthy, isLeader, type ConfirmedLeader, type MemberView, type View } from "../view.ts";
 
 /**
- * Takes a member out of the Raft configuration: leadership away first, then its pod, then the removal, each in a pass of its
- * own. Its StatefulSet and volume follow only when the leader shows a configuration without it (`discard`).
+ * Removes a member from the Raft configuration in separate reconciles: transfer leadership, stop the pod, and remove
+ * the member. Its StatefulSet and volume are deleted only after the leader reports a configuration without it
+ * (`discard.ts`).
  */
 export function removeStep(
   view: View,
@@ -32,8 +33,8 @@ export function removeStep(
 }
 
 /**
- * A member that is told to stop sends its clients to others first; what it had passed on to the leader when it was removed
- * would get no answer. Where a majority needs it until the end, it is removed as it runs.
+ * A stopping member first redirects its clients, whereas requests that it has forwarded to the leader would get no
+ * response after its removal. A member that quorum depends on is removed while it is still running.
  */
 function mustStopFirst(view: View, leader: ConfirmedLeader, member: MemberView): boolean {
   const { pod, statefulSet } = member;
@@ -41,7 +42,7 @@ function mustStopFirst(view: View, leader: ConfirmedLeader, member: MemberView):
   return statefulSet?.replicas === 0 || (isHealthy(view, member) && mayStop(view, leader, member) === undefined);
 }
 
-/** Voters that can take the lead now. */
+/** Returns the voters that can become the leader now. */
 export const heirsOf = (view: View): readonly MemberView[] =>
   view.members.filter(
     (member) =>
@@ -51,7 +52,7 @@ export const heirsOf = (view: View): readonly MemberView[] =>
       member.configured.caughtUp,
   );
 
-/** Moves leadership, or waits for an heir. */
+/** Transfers leadership, or waits until there is a candidate. */
 export function transferStep(
   leader: ConfirmedLeader,
   reason: StepReason,

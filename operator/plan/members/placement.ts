@@ -14,7 +14,7 @@ interface Toleration {
   readonly effect?: string;
 }
 
-/** The part of a pod's spec that says on which nodes it may run, whatever runs there already. */
+/** The fields of a pod spec that restrict its nodes independently of other pods. */
 interface PodSpec {
   readonly nodeSelector?: Readonly<Record<string, string>>;
   readonly tolerations?: readonly Toleration[];
@@ -31,8 +31,8 @@ interface PodSpec {
 }
 
 /**
- * Whether the scheduler would consider a node for the pods of a StatefulSet: its labels, taints and whether it answers. Free
- * memory and the reach of volumes are not looked at: these only a try can tell.
+ * Returns whether the scheduler would consider a node for a StatefulSet's pods, based on its labels, taints and
+ * readiness. Free memory and volume topology are ignored, because only a scheduling attempt reveals them.
  */
 export function mayRunOn(statefulSet: KubernetesObject, node: NodeInfo): boolean {
   const { spec = {} } = (statefulSet as { readonly spec?: { readonly template?: { readonly spec?: PodSpec } } }).spec

@@ -1,8 +1,8 @@
 import type { MemberView, View } from "../view.ts";
 
 /**
- * Was a member, and the confirmed leader shows a configuration without it. Where status was lost, the member's own word
- * counts: one that was removed says so, or ends with success over and over.
+ * Returns whether a former member is missing from the confirmed leader's configuration. If the status was lost, the
+ * member itself is the evidence: a removed member reports that state, or repeatedly exits with code 0.
  */
 export function isRemoved(view: View, member: MemberView): boolean {
   if (view.leader === undefined || member.configured !== undefined) return false;
@@ -12,6 +12,6 @@ export function isRemoved(view: View, member: MemberView): boolean {
   return pod?.running === false && pod.waitingReason === "CrashLoopBackOff" && pod.lastTermination?.exitCode === 0;
 }
 
-/** Members that count towards the size: everything but what was removed already. */
+/** Returns the members that count towards the cluster size, which excludes removed ones. */
 export const presentMembers = (view: View): readonly MemberView[] =>
   view.members.filter((member) => !isRemoved(view, member));

@@ -13,15 +13,15 @@ import { majority, type MemberView, type View } from "../view.ts";
 const HOLDING: ReadonlySet<string> = new Set(["founding", "running"]);
 
 /**
- * A cluster that is founded again in place, with the data of a backup or of a member that is left. It keeps its name, Services and
- * certificate authorities, and gets another cluster id, other members and other volumes:
+ * Bootstraps a cluster again in place, from a backup or a surviving member. The cluster keeps its name, Services and
+ * CAs, and gets a new cluster ID, new members and new volumes:
  *
- * 1. status names the renewal: members below a serial are former ones from here on, and the cluster id is open again;
- * 2. the former members stop, all but the one whose data is wanted; nobody can write to them any more;
- * 3. new members are made, and one of them is founded with the data, under the same rules as ever (`bootstrap.ts`);
- * 4. the last former member stops.
+ * 1. the status records the renewal, which clears the cluster ID and marks members below a serial as former members;
+ * 2. all former members except the survivor stop, so they can no longer accept writes;
+ * 3. new members are created, and one of them is bootstrapped with the data under the usual rules (`bootstrap.ts`);
+ * 4. the survivor stops.
  *
- * The volumes of former members stay: what was wrong about the decision can still be found there.
+ * The volumes of former members are kept, so their data is still available if the decision was a mistake.
  */
 export function planRenewal(view: View, operation: OperationInfo): TaskPlan {
   const { spec, uid } = operation;
@@ -45,13 +45,13 @@ export function planRenewal(view: View, operation: OperationInfo): TaskPlan {
     );
   const holders = holdersOf(view);
   const voters = view.members.filter(({ recorded }) => recorded?.role === "Leader" || recorded?.role === "Follower");
-  // Members that come back together find their leader by themselves, and lose nothing.
+  // If a majority is back, it will elect a leader by itself without losing data.
   if (holders.length >= majority(voters.length))
     return step(wait("RunningOperation", "A majority of members is responding and may still elect a leader"));
   const named = spec.recoverQuorum?.survivor;
   const survivor = named === undefined ? furthest(holders) : holders.find(({ name }) => name === named);
   if (survivor === undefined) {
-    // It is not waited for: who comes first later need not be who has the most.
+    // Fail instead of waiting, because the first member to come back need not have the most data.
     const silence = named === undefined ? "No member with data is responding" : `${named} is not responding`;
     return failed("NoSurvivor", `${silence}. Create the operation again when a survivor is reachable`);
   }
@@ -59,7 +59,7 @@ export function planRenewal(view: View, operation: OperationInfo): TaskPlan {
   return { type: "renew", renewal: { ...begun, survivor: survivor.name, location } };
 }
 
-/** Looks whether the backup can be restored, in a Job, while the cluster runs. @returns undefined when it can */
+/** Verifies the backup in a Job while the cluster keeps running. @returns undefined if it can be restored */
 function verify(view: View, { uid }: OperationInfo, source: RestoredFrom): TaskPlan | undefined {
   const { cluster, verification } = view.observed;
   if (verification === undefined) {
@@ -84,18 +84,18 @@ function verify(view: View, { uid }: OperationInfo, source: RestoredFrom): TaskP
   return failed("UnusableBackup", `Cannot restore ${source.location}: ${verification.message}`);
 }
 
-/** Members that answer and have the cluster's data. */
+/** Returns the members that respond and have the cluster's data. */
 const holdersOf = (view: View): readonly MemberView[] =>
   view.members.filter(({ report }) => report !== undefined && HOLDING.has(report.state));
 
-/** Whose log would win an election: it has everything that was ever acknowledged to clients, if anybody has. */
+/** Returns the member whose log would win an election. If any of them has all acknowledged writes, this one does. */
 const furthest = (holders: readonly MemberView[]): MemberView | undefined =>
   holders.toSorted((a, b) => {
     const [left, right] = [a.report?.lastLog, b.report?.lastLog];
     return (right?.term ?? 0) - (left?.term ?? 0) || (right?.index ?? 0) - (left?.index ?? 0);
   })[0];
 
-/** The status in which a cluster has nothing but its name and a source of data. */
+/** Resets the status to that of a new cluster with a data source. */
 export const renewedStatus = (view: View, renewal: RenewalStatus): ConcordClusterStatus => {
   const { observedGeneration, conditions, image, selector } = view.observed.cluster.status;
   return compact({
@@ -109,7 +109,7 @@ export const renewedStatus = (view: View, renewal: RenewalStatus): ConcordCluste
 function progress(view: View, renewal: RenewalStatus): TaskPlan {
   const { leader, clusterId = "" } = view;
   const voters = leader?.voters.length ?? 0;
-  // What runs on a node that does not answer is stopped as far as anybody can.
+  // A pod on an unreachable node counts as stopped, because nothing more can be done about it.
   const isStopping = view.former.some(({ statefulSet, pod }) => statefulSet !== undefined || pod?.overdue === false);
   if (leader === undefined || !view.founded || voters < view.wanted || isStopping) {
     return step(wait("Restoring", `Restarting the cluster with data from ${renewal.location}`));
@@ -117,19 +117,19 @@ function progress(view: View, renewal: RenewalStatus): TaskPlan {
   return done(`Cluster ${clusterId} replaced cluster ${renewal.previousClusterID}`);
 }
 
-/** Former members that must stop now: all, or all but the one whose data is not copied yet. */
+/** Returns the former members to stop now. A survivor keeps running until its data has been copied. */
 export function retiring(view: View): readonly MemberView[] {
   const { renewal } = view.observed.cluster.status;
-  // Where status was lost, nobody knows any more what the new members are to begin with.
+  // If the status was lost, the data source of the new members is unknown, so nothing is stopped.
   if (renewal === undefined && view.clusterId === undefined) return [];
   return view.former.filter(({ name }) => view.leader !== undefined || name !== renewal?.survivor);
 }
 
-/** Its node does not answer the API server, but the member answers us: it may still serve clients. */
+/** The API server cannot reach the member's node, but the operator can reach the member, and so can clients. */
 const stillServes = (view: View, { pod }: MemberView): boolean =>
   pod?.overdue === true && view.observed.reports.some(({ podUid }) => podUid === pod.uid);
 
-/** Stops former members, one thing in a pass. */
+/** Stops former members, with one action per reconcile. */
 export function retireFormerStep(view: View): Step | undefined {
   for (const member of retiring(view)) {
     const { name, pod } = member;

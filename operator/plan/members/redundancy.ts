@@ -4,11 +4,11 @@ import { mayRunOn } from "./placement.ts";
 import { majority, type MemberView, type View } from "../view.ts";
 
 /**
- * How many more failures a cluster survives. Members on one node, or in one zone, fail together. So nodes and zones
- * are counted, and those with the most members are assumed to fail first.
+ * Computes how many more failures a cluster tolerates. Members on the same node or in the same zone fail together, so
+ * this counts nodes and zones, and assumes that those with the most members fail first.
  */
 
-/** @param groups - voters that take part, by what fails at once */
+/** @param groups - the number of healthy voters in each failure domain */
 export function toleratedFailures(groups: readonly number[], voters: number): number {
   let left = groups.reduce((sum, size) => sum + size, 0);
   let failures = 0;
@@ -20,29 +20,29 @@ export function toleratedFailures(groups: readonly number[], voters: number): nu
   return failures;
 }
 
-/** Members that serve, by the node that they run on. */
+/** Groups members by the node that they run on. */
 export function byNode(members: readonly MemberView[]): ReadonlyMap<string, readonly MemberView[]> {
   const nodes = new Map<string, MemberView[]>();
   for (const member of members) {
-    // What runs nowhere shares nothing.
+    // An unscheduled member is a failure domain of its own.
     const name = member.pod?.nodeName ?? `without a node: ${member.name}`;
     nodes.set(name, [...(nodes.get(name) ?? []), member]);
   }
   return nodes;
 }
 
-/** @param voters - those that are ready */
+/** @param voters - the ready voters */
 export const nodeTolerance = (voters: readonly MemberView[], size: number): number =>
   toleratedFailures(
     [...byNode(voters).values()].map(({ length }) => length),
     size,
   );
 
-/** `1 more node may fail` */
+/** Formats a count, such as `1 more node can fail`. */
 export const mayFail = (count: number, what: "member" | "node"): string =>
   `${count} more ${what}${count === 1 ? "" : "s"} can fail`;
 
-/** What to say where nodes are shared; undefined: nothing is lost by it. */
+/** Returns the Degraded condition for members that share nodes, or undefined if sharing costs no fault tolerance. */
 export function sharedNodes(view: View, voters: readonly MemberView[]): ConditionValue | undefined {
   const size = voters.length;
   const tolerated = nodeTolerance(voters, size);
@@ -75,7 +75,7 @@ function byZone(view: View, members: readonly MemberView[]): ReadonlyMap<string,
   return zones;
 }
 
-/** Undefined unless the zone of every voter is known. @param voters - those that are ready */
+/** Returns undefined unless the zone of every voter is known. @param voters - the ready voters */
 export function zoneTolerance(view: View, voters: readonly MemberView[], size: number): number | undefined {
   const zones = [...byZone(view, voters).values()];
   if (zones.length === 0 || zones.flat().length < voters.length) return undefined;
@@ -83,7 +83,7 @@ export function zoneTolerance(view: View, voters: readonly MemberView[], size: n
   return toleratedFailures(sizes, size);
 }
 
-/** The zone without which no majority is left, where members are in several; undefined: there is none. */
+/** Returns a warning if the members span several zones and the loss of one of them would break quorum. */
 export function criticalZone(view: View, voters: readonly MemberView[]): string | undefined {
   const zones = byZone(view, voters);
   const [largest] = [...zones].toSorted(([, a], [, b]) => b.length - a.length);
@@ -92,7 +92,7 @@ export function criticalZone(view: View, voters: readonly MemberView[]): string 
   return `Writes will stop if zone ${largest[0]} fails, because ${largest[1].join(" and ")} run there`;
 }
 
-/** Where members may run; none while nobody has looked, or nobody may. */
+/** Returns the nodes that members can run on. It is empty if the nodes were not listed or cannot be read. */
 export function usableNodes(view: View): readonly string[] {
   const manifest = memberManifest(view, view.nextSerial, { serving: false, stopped: false });
   return view.observed.nodes.filter((node) => mayRunOn(manifest, node)).map(({ name }) => name);

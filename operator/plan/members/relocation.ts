@@ -5,15 +5,16 @@ import { formatTime, parseTime } from "../time.ts";
 import { isHealthy, isLeader, isVoter, type MemberView, type View } from "../view.ts";
 
 /**
- * A member that takes part makes room for another one: the new one votes before the old one goes, so that no failure more is
- * dangerous in between. Status names it; the rest follows from the size that is wanted meanwhile (`view.ts`, `scale.ts`).
+ * Replaces a healthy member. The new member becomes a voter before the old one is removed, so fault tolerance is never
+ * reduced. The status names the old member, and the rest follows from a temporarily larger desired size (`view.ts`,
+ * `scale.ts`).
  */
 
-/** For so long nothing is tried again where no better place was found. */
+/** Time before another attempt, after no better node was found. */
 const AGAIN_MS = 3_600_000;
 const UNSCHEDULED_MS_MAX = 60_000;
 
-/** Members on one node fail together. Where another node is free, one of them goes there. */
+/** Members on the same node fail together, so one of them is moved when another node is free. */
 export function spreadStep(view: View): Step | undefined {
   const { spec, status } = view.observed.cluster;
   const { affinity, antiAffinity } = spec.scheduling ?? {};
@@ -39,14 +40,13 @@ export const handOver = ({ name }: MemberView, why: string): WaitStep => ({
   relocate: name,
 });
 
-/** Whether the other one can come first. Else the old one goes first, which frees its node. */
+/** Returns whether the new member can be added first. Otherwise the old one is removed first, which frees its node. */
 export const mayHandOver = (view: View, member: MemberView): boolean => {
   const { relocation } = view.observed.cluster.status;
   const isComplete = view.members.filter((each) => isVoter(each)).every((each) => isHealthy(view, each));
   return isComplete && isVoter(member) && (relocation === undefined || relocation.member === member.name);
 };
 
-/** What status says of it from now on. */
 export function relocationStatus(view: View, step: Step | undefined, now: number): RelocationStatus | undefined {
   if (step?.type === "wait" && step.relocate !== undefined)
     return { member: step.relocate, startTime: formatTime(now) };
@@ -58,7 +58,7 @@ export function relocationStatus(view: View, step: Step | undefined, now: number
   return isFutile(view, member) ? { startTime: formatTime(now) } : before;
 }
 
-/** The new member finds no node, or would share one as well. */
+/** Returns whether the new member is unschedulable, or would also share a node. */
 function isFutile(view: View, leaving: MemberView): boolean {
   const neighbours = (node: string | undefined, self: MemberView): number =>
     view.members.filter((each) => each !== self && each !== leaving && each.pod?.nodeName === node).length;

@@ -3,15 +3,15 @@ import { removeStep } from "./membership.ts";
 import { blocked, type Step } from "../step.ts";
 import { isLeader, isVoter, type ConfirmedLeader, type MemberView, type View } from "../view.ts";
 
-/** What a member writes when it ends because its data is of no use. Wrong settings end it too, and are no reason to replace it. */
+/** Termination codes of a member whose data is unusable. A configuration error is no reason to replace a member. */
 const LOST_DATA: ReadonlySet<string> = new Set(["CONCORD_MEMBER_LOST_DATA", "CONCORD_RESTORE_UNFINISHED"]);
-/** Exit status for what another try does not mend. */
+/** Exit code for errors that a restart cannot fix. */
 const EXIT_CONFIGURATION = 78;
 
 /**
- * Replaces members that can never take part again: the old id leaves the configuration here; `discard.ts` takes the pod
- * away, which frees its node; `scale.ts` then sees one member too few and makes a new one, with a new serial and a new
- * volume. A lost member is never given its old name back.
+ * Replaces members that are permanently lost. This step removes the old ID from the configuration. `discard.ts` then
+ * deletes the pod, which frees its node, and `scale.ts` creates a new member with a new serial and a new volume. The
+ * name of a lost member is never reused.
  */
 export function replacementStep(view: View, leader: ConfirmedLeader): Step | undefined {
   const lost = view.members
@@ -36,26 +36,25 @@ export function replacementStep(view: View, leader: ConfirmedLeader): Step | und
 /** Learners first, the leader last. */
 const rank = (view: View, member: MemberView): number => (isLeader(view, member) ? 2 : isVoter(member) ? 1 : 0);
 
-/**
- * Why a member of the configuration cannot take part any more; undefined while it can, or while nobody knows.
- */
+/** Returns why a configured member is permanently lost, or undefined if it is not known to be. */
 export function lossOf(view: View, member: MemberView): string | undefined {
   const { claim, configured, recorded, report } = member;
   if (configured === undefined) return undefined;
-  // The id is drawn with the data directory. The same one still waiting is a learner that its leader is about to reach.
+  // The ID is generated with the data directory. A waiting member with the same ID is a learner that the leader has not
+  // contacted yet.
   if (report?.state === "waiting" && report.id !== configured.id) return "its data directory is empty";
   if (report?.state === "failed") return "its storage failed";
   if (claim?.deleting === true) return "its PVC is being deleted";
   const joinedWith = recorded?.id === configured.id ? recorded.volumeClaimUID : undefined;
   if (claim !== undefined && joinedWith !== undefined && claim.uid !== joinedWith) return "its volume was replaced";
-  // While the process answers, its volume is there, whatever a cache says.
+  // If the process responds, its volume exists, even if the cache says otherwise.
   if (claim === undefined && report === undefined) return "its PVC was deleted";
   return silenceOf(view, member) ?? crashOf(view, member);
 }
 
 /**
- * The node does not answer, or the volume is on one that does not: Kubernetes brings neither back by itself. As long as the
- * others hear from the member, or it answers us, it is Kubernetes that is cut off and not the member.
+ * Detects a pod or volume on an unreachable node, which Kubernetes does not recover by itself. As long as the leader or
+ * the operator can reach the member, only Kubernetes is partitioned from the node, and the member is kept.
  */
 function silenceOf(view: View, { pod, claim, configured, report }: MemberView): string | undefined {
   if (report !== undefined || configured?.active !== false || pod === undefined) return undefined;
@@ -67,7 +66,9 @@ function silenceOf(view: View, { pod, claim, configured, report }: MemberView): 
   return `node ${node.name} ${node.gone ? "was deleted" : `has been unreachable for ${limit / 1000} seconds`}`;
 }
 
-/** A crash counts against the member only if another one runs from the same template: else the template is to blame. */
+/**
+ * Crashes count against a member only if another one runs the same template. Otherwise the template may be at fault.
+ */
 function crashOf(view: View, member: MemberView): string | undefined {
   const pod = member.pod;
   const ended = pod?.lastTermination;

@@ -8,7 +8,7 @@ import { conditionOf } from "../status/status.ts";
 
 const NEW = { image: { tag: "2" } };
 
-/** Three members on an old image; those in `updated` run the wanted one. */
+/** Returns three members on an old image, except for those in `updated`. */
 function outdated(spec: ConcordClusterSpec, updated: readonly number[] = []): Observed {
   const old = runningCluster({ replicas: 3 }, [1, 2, 3]);
   const expected = { replicas: 3, ...NEW, ...spec };
@@ -23,7 +23,7 @@ function outdated(spec: ConcordClusterSpec, updated: readonly number[] = []): Ob
   };
 }
 
-/** Members that get a template, but for those that have the wanted one. */
+/** Returns the members that get a template, except for those that already have the desired one. */
 const given = ({ actions }: Plan, updated: readonly string[] = []): string[] =>
   actions
     .flatMap((action) =>
@@ -82,7 +82,7 @@ describe("a changed template", () => {
 
 describe("a volume whose file system grows only by a restart", () => {
   const SINCE = NOW - 60_000;
-  /** Three members whose volumes have grown; those in `restarted` have been started since. */
+  /** Returns three members with expanded volumes. Those in `restarted` have restarted since the expansion. */
   const grown = (restarted: readonly number[] = []): Observed => {
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3]);
     return {

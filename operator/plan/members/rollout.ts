@@ -18,7 +18,7 @@ import {
 const hasNewTemplate = (view: View, member: MemberView): boolean =>
   member.statefulSet?.templateHash === view.templateHash;
 
-/** Reasons for which a container does not start and never will without another template. */
+/** Waiting reasons that only a different pod template can fix. */
 const STUCK_REASONS: ReadonlySet<string> = new Set([
   "Unschedulable",
   "ErrImagePull",
@@ -30,9 +30,10 @@ const STUCK_REASONS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Whether the StatefulSet of a member may get the wanted template now: new ones, those that have it already, the one
- * whose turn it is, those that a restart cannot hurt, and all where a person deletes the pods. All others keep the old template, so that a pod that dies in
- * the middle of a bad rollout comes back from a template that is known to work.
+ * Returns whether a member's StatefulSet can get the desired template now. That applies to new members, members that
+ * already have it, the member being updated, members whose restart is harmless, and all members with OnDelete. The
+ * others keep the old template, so a pod that dies during a bad rollout comes back from a template that is known to
+ * work.
  */
 export function mayHaveNewTemplate(view: View, member: MemberView, turn: string | undefined): boolean {
   if (view.hibernating || view.spec.updateStrategy.type === "OnDelete") return true;
@@ -51,13 +52,13 @@ const GROWS_ONLY_THEN = "resizing its volume requires a restart";
 
 const templateOf = (member: MemberView): string | undefined => member.pod?.annotations[ANNOTATION.templateHash];
 
-/** The volume is larger, its file system will be when a pod remounts it. Where that does not help, nothing is tried again. */
+/** Returns whether a file system resize is waiting for a remount. Each resize causes at most one restart. */
 const isGrownByRestart = ({ pod, claim }: MemberView): boolean =>
   pod !== undefined && claim?.restartWantedSince !== undefined && pod.createdAt < claim.restartWantedSince;
 
 /**
- * Pods that take no part, and were made from an old template, wait for a volume to grow that may be why they do not run, or
- * hold on to one that is being deleted: a restart can only help. Works without a leader.
+ * Restarts idle pods that have an outdated template, are waiting for a volume resize that may be why they are down, or
+ * block the deletion of their PVC. A restart can only help these pods, so this needs no leader.
  */
 export function restartIdleStep(view: View): Step | undefined {
   const holder = view.members.find(
@@ -85,9 +86,9 @@ export function restartIdleStep(view: View): Step | undefined {
 }
 
 /**
- * A changed template reaches the voters one by one: followers first, the leader last and only after it handed over. The
- * next one waits until all are ready again, so a template that does not work stops at its first victim. Where a person or
- * a maintenance window has to allow the restart, the step is held. The same goes for volumes that grow by a restart.
+ * Rolls out a changed template to one voter at a time: followers first, and the leader last, after a leadership
+ * transfer. Each step waits until all members are ready again, so a broken template affects only one member. The step
+ * is held if it needs a user or a maintenance window. Volume resizes that need a restart work the same way.
  */
 export function rolloutStep(view: View, leader: ConfirmedLeader): Step | undefined {
   const outdated = view.members.filter(
@@ -128,12 +129,12 @@ export function rolloutStep(view: View, leader: ConfirmedLeader): Step | undefin
   return restart(member, why);
 }
 
-/** Members reload their settings when the kubelet has brought the file: within a minute or two. */
+/** Members reload their configuration once the kubelet has updated the file, which takes a minute or two. */
 export function reloadStep(view: View): Step | undefined {
   const behind = view.members.filter(
     ({ pod, report }) =>
       pod?.deleting === false &&
-      // One that was made by an older operator follows no file until it restarts.
+      // A pod that an older operator created does not watch the file until it restarts.
       (report?.configurationHash ?? "") !== "" &&
       report?.configurationHash !== view.observed.configurationHash,
   );

@@ -9,8 +9,8 @@ import { act, wait, type Step } from "../step.ts";
 import { isHealthy, isLeader, isVoter, type ConfirmedLeader, type MemberView, type View } from "../view.ts";
 
 /**
- * Serials to make, so that as many members exist as are wanted. None while a founded cluster shows no leader: without its
- * configuration nobody can tell whether one is missing. None while a removed member still takes a place on a node.
+ * Returns the serials of the members to create. Returns none while a bootstrapped cluster has no leader, because only
+ * its configuration shows whether a member is missing, and none while a removed member still occupies a node.
  */
 export function missingSerials(view: View): readonly number[] {
   if (view.hibernating || (view.clusterId !== undefined && view.leader === undefined)) return [];
@@ -27,8 +27,8 @@ export function awaitCreation(view: View): Step | undefined {
 }
 
 /**
- * Scaling down: learners, then voters that do not take part, then others: those that share a node first, then the youngest. The leader is never chosen, so
- * no election is needed.
+ * Removes learners first, then unhealthy voters, then members that share a node, and then the newest members. The
+ * leader is never chosen, so no election is needed.
  */
 export function scaleDownStep(view: View, leader: ConfirmedLeader): Step | undefined {
   const configured = view.members.filter((member) => member.configured !== undefined);
@@ -54,7 +54,7 @@ export function scaleDownStep(view: View, leader: ConfirmedLeader): Step | undef
 
 const rank = (view: View, member: MemberView): number => (isVoter(member) ? (isHealthy(view, member) ? 2 : 1) : 0);
 
-/** Scaling up: every newcomer becomes a learner, and the first promotion waits until all of them have caught up. */
+/** Adds every new member as a learner. The first promotion waits until all learners have caught up. */
 export function scaleUpStep(view: View, leader: ConfirmedLeader): Step | undefined {
   const reason = view.founded ? "ScalingUp" : "Founding";
   const newcomers = presentMembers(view).filter((member) => member.configured === undefined);
@@ -74,7 +74,7 @@ export function scaleUpStep(view: View, leader: ConfirmedLeader): Step | undefin
   return promoteStep(view, leader);
 }
 
-/** Empty, under its own name, and on a volume that stays. */
+/** A member can join if it is empty, reports the expected name, and has a PVC that is not being deleted. */
 function canJoin(view: View, member: MemberView): boolean {
   return (
     member.report?.state === "waiting" &&

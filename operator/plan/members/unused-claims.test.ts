@@ -17,14 +17,14 @@ import { buildView } from "../view.ts";
 
 const SPEC = { replicas: 1, storage: { storageClassName: "fast" } };
 
-/** The API server refuses the claim of a member as it is wanted now. */
+/** Makes the API server reject the desired PVC of a member. */
 function rejected(observed: Observed, serial: number): Observed {
   const hash = contentHash(claimOf(buildView(observed), serial));
   const rejection = { kind: "PersistentVolumeClaim", name: claim(serial).name, hash, message: "spec is immutable" };
   return { ...observed, refusals: [{ reason: "ObjectRefused", retry: false, ...rejection }] };
 }
 
-/** One member whose volume is as the spec wanted it before. */
+/** Returns a single member whose PVC matches an earlier spec. */
 function beginning(changed: Partial<VolumeClaimInfo>, responses: boolean): Observed {
   const { members } = plan(newCluster(SPEC), NOW).status;
   const observed = {
@@ -46,7 +46,7 @@ describe("a volume claim that does not change to what is wanted", () => {
     expect(actions.find(isDecisive)).toMatchObject({ type: "deleteObject", uid: claim(1).uid });
     expect(actions.filter((action) => action.type === "apply" && action.object.kind === claim(1).kind)).toEqual([]);
     expect(status.conditions).toContainEqual(expect.objectContaining({ type: "Stalled", status: "False" }));
-    // Then there is none, and the next look makes it.
+    // Once the PVC is gone, the next reconcile creates it.
     const { actions: next } = plan({ ...observed, volumeClaims: [], refusals: [] }, NOW);
     expect(next).toContainEqual(
       expect.objectContaining({ object: expect.objectContaining({ kind: claim(1).kind }) as unknown }),

@@ -8,8 +8,8 @@ export const claimOf = (view: View, serial: number): KubernetesObject =>
   buildVolumeClaim(view.observed.cluster, view.spec.storage, serial);
 
 /**
- * A volume claim that the API server does not change to what is wanted now, and that never held any data: it has no volume
- * yet, or one whose member says, before a founder is chosen, that it is empty. Another one takes its place.
+ * Returns whether a PVC can be recreated because the API server rejected an update and it has never held data. It is
+ * either unbound, or its member reports an empty disk before a bootstrap member is selected.
  */
 export function isReplaceable(view: View, member: MemberView): boolean {
   const { claim, report, serial } = member;
@@ -22,7 +22,7 @@ export function isReplaceable(view: View, member: MemberView): boolean {
   );
 }
 
-/** So a typo in the storage class or size costs no more than its correction. */
+/** Recreates such a PVC, so that a typo in the storage class or size can be fixed by editing the spec. */
 export function replaceClaimStep(view: View): Step | undefined {
   const claim = view.members.find((member) => isReplaceable(view, member))?.claim;
   if (claim === undefined) return undefined;

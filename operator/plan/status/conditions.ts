@@ -10,33 +10,33 @@ import { remarksOn } from "./remarks.ts";
 import { type MemberProblem, problemText } from "./problems.ts";
 import { isUpdated, isVoter, majority, type View } from "../view.ts";
 
-/** What the conditions are read off. */
+/** The input from which the conditions are derived. */
 export interface Situation {
   readonly view: View;
   readonly step: Step | undefined;
   readonly paused: boolean;
-  /** What keeps certificates from being as the spec wants them. */
+  /** Problems that prevent the certificates from matching the spec. */
   readonly faults: readonly string[];
-  /** Objects that are not, or do not stay, as the spec wants them. */
+  /** Writes that were rejected, or that another controller keeps reverting. */
   readonly refusals: readonly Rejection[];
   readonly voters: number;
   /** Voters whose pod is ready. */
   readonly healthy: number;
   readonly members: readonly MemberStatusEntry[];
-  /** What keeps members from starting or following. */
+  /** Problems that prevent members from starting or following the leader. */
   readonly troubles: readonly MemberProblem[];
   readonly deadlinePassed: boolean;
-  /** Founded, and no quorum was ever seen ready: its members start for the first time. */
+  /** Whether the members are starting for the first time, and a ready quorum has not been seen yet. */
   readonly starting: boolean;
-  /** Nor were all of its members, and there is still time. */
+  /** Whether the members have not all been ready yet, and the progress deadline has not passed. */
   readonly completing: boolean;
 }
 
 type Entry = readonly [ConditionType, ConditionValue];
 
 /**
- * All conditions, in one place. The order of reading for kstatus is Reconciling, Stalled, Ready: a stalled cluster is not
- * reconciling, a cluster at rest is neither, and Ready is there from the first write on.
+ * Plans all conditions. kstatus reads Reconciling, Stalled and Ready in that order, so a stalled cluster is not
+ * reconciling, a steady cluster is neither, and Ready is present from the first write.
  */
 export function planConditions(situation: Situation): readonly Entry[] {
   const { view } = situation;
@@ -80,11 +80,11 @@ function availableCondition({ view, voters, healthy, step, starting }: Situation
 
 const HIBERNATED = "The cluster is hibernated because replicas is 0. Its volumes are kept";
 
-/** No leader was heard in this pass, though all pods pass a linearizable read. That is no transition. */
+/** No leader was observed in this reconcile, although ready pods pass a linearizable read. This is not a transition. */
 const isUnheard = ({ step, healthy }: Situation): boolean =>
   step?.type === "wait" && step.reason === "WaitingForLeader" && healthy > 0;
 
-/** Whether members run an older template until a person or the clock allows more. */
+/** Reports whether an update is waiting for a user or a maintenance window. */
 function updatePendingCondition(situation: Situation): ConditionValue {
   const { view, step } = situation;
   if (step?.type === "held") return condition("True", step.reason, step.message);
@@ -105,7 +105,7 @@ const certificatesCondition = ({ faults }: Situation): ConditionValue =>
         `${faults.join(". ")}. The current certificates stay in use until this is fixed`,
       );
 
-/** What separates the cluster from its spec; undefined: nothing, or nothing that the operator may change now. */
+/** Returns how the cluster differs from its spec, or undefined if there is nothing that the operator can change now. */
 function incompleteness(situation: Situation, updatePending: boolean): ConditionValue | undefined {
   const { view, step, members, voters } = situation;
   if (situation.paused) return undefined;
@@ -127,7 +127,7 @@ function incompleteness(situation: Situation, updatePending: boolean): Condition
     : undefined;
 }
 
-/** Reasons that say no more than that something is awaited: what it waits for is the better one. */
+/** Reasons that only say that the operator is waiting. A member's specific problem replaces them. */
 const VAGUE: ReadonlySet<string> = new Set([
   "CreatingMembers",
   "Founding",
@@ -140,7 +140,7 @@ const VAGUE: ReadonlySet<string> = new Set([
   "WaitingForPods",
 ]);
 
-/** With why members do not start or follow. */
+/** Appends the members' problems to the message. */
 function explained(value: ConditionValue, problems: readonly MemberProblem[]): ConditionValue {
   const parts = [value.message.replace(/\.$/, ""), problemText(problems)].filter((part) => part !== "");
   return { ...value, message: parts.join(". ") };
@@ -155,7 +155,7 @@ function readyCondition(
   stalled: ConditionValue,
   incomplete: ConditionValue | undefined,
 ): ConditionValue {
-  // A cluster that sleeps is as specified once all its members have stopped.
+  // A hibernating cluster matches its spec once all its members have stopped.
   if (available.status !== "True" && available.reason !== "Hibernated") {
     return condition("False", available.reason, available.message);
   }
@@ -198,11 +198,11 @@ function degradedCondition({ view, voters, healthy, starting, completing }: Situ
 const noSpaceText = (view: View, alarms: readonly string[]): string =>
   `Writes are rejected: ${fullMembers(view, alarms)} ran out of space. ${FREE_SPACE}`;
 
-/** Was removed, and the rest of it goes when its node answers again: nobody waits for that. */
+/** A removed member on an unreachable node is cleaned up when the node returns, and nothing waits for that. */
 const isLeftBehind = (view: View, name: string): boolean =>
   view.members.some((member) => member.name === name && member.pod?.overdue === true && isRemoved(view, member));
 
-/** All members know the alarms of all: the one that has applied most tells the newest. */
+/** Alarms are replicated, so without a leader the member with the highest revision has the latest list. */
 const alarmsOf = ({ observed, leader }: View): readonly string[] =>
   (leader?.report ?? observed.reports.toSorted((a, b) => b.revision - a.revision)[0])?.alarms ?? [];
 

@@ -16,7 +16,7 @@ const warning = (reason: string, message: string): PlannedEvent => ({ type: "War
 const CHANGED_TOO_LATE =
   "bootstrap.restore was changed too late: the cluster was bootstrapped from the previous source. To restore other data, create a ConcordOperation with restore";
 
-/** The story of a cluster: what the operator is about to do, and what changed since it last looked. */
+/** Plans the Events of a cluster: the action about to be taken, and the transitions since the previous status. */
 export function planEvents(
   observed: Observed,
   next: ConcordClusterStatus,

@@ -102,7 +102,7 @@ describe("how many may fail", () => {
     expect(plan(observed, NOW).status.quorum?.faultTolerance).toBe(0);
   });
 
-  /** @param zones - of node-1, node-2 and so on; "-": the node has none */
+  /** @param zones - the zones of node-1, node-2 and so on, with "-" for a node without one */
   const inZones = (observed: Observed, zones: string): Observed => ({
     ...observed,
     nodes: zones.split(" ").map((zone, at) => ({

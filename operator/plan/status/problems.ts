@@ -3,12 +3,12 @@ import { isStopped } from "../members/fencing.ts";
 import type { Problem } from "../observed.ts";
 import type { MemberView, View } from "../view.ts";
 
-/** What keeps one member from starting or following. */
+/** A problem that prevents one member from starting or following the leader. */
 export interface MemberProblem extends Problem {
   readonly member: string;
 }
 
-/** Of all members that should run and are not ready, as far as anybody says why. */
+/** Returns the known problems of all members that should be running but are not ready. */
 export const problemsOf = (view: View): readonly MemberProblem[] =>
   view.members
     .filter((member) => !isRemoved(view, member) && !isStopped(view, member) && member.pod?.ready !== true)
@@ -20,7 +20,7 @@ export const problemsOf = (view: View): readonly MemberProblem[] =>
 const CORRECT_TEMPLATE = "Correct spec.podTemplate, or create the missing object";
 const CHECK_VOLUME = "Check the storage driver, and make sure that the volume is not still attached to another node";
 
-/** What a person can do, by the reason. Kubernetes names the cause, but knows nothing of a ConcordCluster's fields. */
+/** The next step for each reason. Kubernetes reports the cause, but does not know the fields of a ConcordCluster. */
 const NEXT_STEPS: Readonly<Record<string, string>> = {
   Unschedulable: "Add nodes, lower spec.resources.requests, or relax spec.scheduling",
   Pulling: "If this takes long, check spec.image and the node's access to the registry",
@@ -40,7 +40,7 @@ const NEXT_STEPS: Readonly<Record<string, string>> = {
   Isolated: "Check the network, and make sure that no NetworkPolicy blocks port 2380",
 };
 
-/** `prod-m4: Unschedulable: 0/3 nodes are available: 3 Insufficient memory. Add nodes, …`, with each next step once. */
+/** Formats causes, then each next step once: `prod-m4: Unschedulable: 0/3 nodes are available. Add nodes, …`. */
 export function problemText(problems: readonly MemberProblem[]): string {
   const causes = problems.map(({ member, reason, message }) =>
     [member, reason, message.replace(/\.$/, "")].filter((part) => part !== "").join(": "),
@@ -49,7 +49,7 @@ export function problemText(problems: readonly MemberProblem[]): string {
   return [...causes, ...steps].join(". ");
 }
 
-/** The cause that lies deepest: a pod on a node that is gone, or without its volume, only says that it waits. */
+/** Finds the root cause. A pod on a lost node, or without its volume, only reports that it is waiting. */
 function problemOf(view: View, member: MemberView): Problem | undefined {
   const { pod, claim, statefulSet, report, configured } = member;
   const incidentOf = (object: { readonly uid: string } | undefined): Problem | undefined => {
@@ -71,7 +71,7 @@ function problemOf(view: View, member: MemberView): Problem | undefined {
   return isAlone ? { reason: "Isolated", message: "it is running but cannot reach any other member" } : incidentOf(pod);
 }
 
-/** What becomes of a member whose node may come back or not. */
+/** Explains what will happen to a member on an unreachable node. */
 function hope({ leader, spec }: View, { configured }: MemberView): string {
   if (leader === undefined || configured === undefined) return "";
   const { enabled, unreachableMs } = spec.memberReplacement;

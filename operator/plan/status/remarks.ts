@@ -16,7 +16,7 @@ function isSmall(size: string): boolean {
   return Number(amount) * (UNIT_BYTES[unit] ?? Infinity) < VOLUME_BYTES_MIN;
 }
 
-/** What a person most likely did not mean by a spec that can be carried out. */
+/** Returns warnings about a spec that is valid but probably unintended. */
 export function remarksOn({ spec, members, observed }: View): readonly string[] {
   const names = members.map(({ name }) => name);
   const strangers = (observed.cluster.spec.fencedMembers ?? []).filter((name) => !names.includes(name));

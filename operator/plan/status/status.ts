@@ -20,23 +20,23 @@ import { formatTime, parseTime } from "../time.ts";
 import { problemsOf } from "./problems.ts";
 import { isHealthy, isLeader, isUpdated, majority, type MemberView, type View } from "../view.ts";
 
-/** A status with a longer message is refused, and with it everything else that it says. */
+/** The API server rejects the entire status if a message is longer than this. */
 const MESSAGE_BYTES_MAX = 32_768;
 
-/** What the plan decided, as far as status tells it. */
+/** The plan's decisions that appear in the status. */
 export interface StatusOptions {
   readonly step: Step | undefined;
   readonly paused: boolean;
-  /** Serials being created in this pass. */
+  /** Serials of the members being created in this reconcile. */
   readonly created: readonly number[];
-  /** Members of which nothing is left. */
+  /** Members that have no objects left. */
   readonly forgotten: ReadonlySet<string>;
-  /** Of certificates that others are to give. */
+  /** Problems with user-provided certificates and with copies of the client Secret. */
   readonly faults: readonly string[];
   readonly refusals: readonly Rejection[];
 }
 
-/** The status the cluster should have. Equal situations give equal values, so that a steady state writes nothing. */
+/** Plans the cluster's status. Equal states give equal values, so a steady state causes no writes. */
 export function planStatus(view: View, options: StatusOptions, now: number): ConcordClusterStatus {
   const previous = view.observed.cluster.status;
   const generation = view.observed.cluster.generation;
@@ -98,7 +98,7 @@ function bootstrapOf(view: View, step: Step | undefined): BootstrapStatus | unde
   };
 }
 
-/** How many nodes and zones may fail, whichever they are. */
+/** Returns how many nodes and zones can fail in the worst case. */
 function toleranceOf(
   view: View,
   members: readonly MemberStatusEntry[],
@@ -139,7 +139,7 @@ function memberEntry(view: View, member: MemberView, step: Step | undefined): Me
   }) as MemberStatusEntry;
 }
 
-/** Without a confirmed leader the last known roles stay: a pass in which the leader was not seen is no transition. */
+/** Without a confirmed leader, the last known roles are kept, since one missed observation is not a transition. */
 function roleOf(view: View, member: MemberView): MemberStatusEntry["role"] {
   if (view.leader === undefined) return member.recorded?.role ?? "None";
   if (member.configured === undefined) return "None";
@@ -162,7 +162,7 @@ function stateOf(view: View, member: MemberView, step: Step | undefined): Member
   return isHealthy(view, member) ? "CatchingUp" : "Unreachable";
 }
 
-/** Health is taken from the kubelet's probes (a linearizable read), so that it does not flicker with our own polling. */
+/** Health comes from the readiness probe (a linearizable read), so it does not flap with the operator's polling. */
 function quorumOf(view: View, members: readonly MemberStatusEntry[]): { voters: number; healthy: number } {
   const voters = members.filter((member) => member.role === "Leader" || member.role === "Follower");
   return {
@@ -173,14 +173,14 @@ function quorumOf(view: View, members: readonly MemberStatusEntry[]): { voters: 
 
 const FIRST_REASONS: ReadonlySet<string> = new Set(["Founding", "Starting", "Hibernated"]);
 
-/** A condition says of its first time what it said before: no pass has seen it otherwise yet. */
+/** Returns whether the condition has only had startup reasons since the cluster was bootstrapped or resumed. */
 const isFirstTime = (previous: ConcordClusterStatus, type: "Available" | "Degraded"): boolean =>
   FIRST_REASONS.has(conditionOf(previous.conditions, type)?.reason ?? "");
 
 export const conditionOf = (conditions: readonly Condition[] | undefined, type: string): Condition | undefined =>
   conditions?.find((condition) => condition.type === type);
 
-/** Gives each condition the time of its last change. */
+/** Sets the last transition time of each condition. */
 export function dateConditions(
   values: readonly (readonly [type: string, value: ConditionValue])[],
   previous: readonly Condition[],
@@ -195,7 +195,7 @@ export function dateConditions(
   });
 }
 
-/** Every visible step forward, and every edit of the spec, restarts the clock. */
+/** Any visible progress, and any edit of the spec, resets the deadline. */
 function deadline(view: View, previous: ConcordClusterStatus, conditions: readonly Condition[], now: number): string {
   const before = conditionOf(previous.conditions, "Progressing");
   const after = conditionOf(conditions, "Progressing");
