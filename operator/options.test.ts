@@ -12,7 +12,7 @@ function rejected(argv: string[], env: NodeJS.ProcessEnv = {}): string {
   return written.join("");
 }
 
-test("without flags it watches all namespaces and elects a leader", () => {
+test("watches all namespaces and uses leader election by default", () => {
   expect(parseFlags([], {})).toEqual({
     type: "run",
     flags: {
@@ -31,14 +31,14 @@ test("without flags it watches all namespaces and elects a leader", () => {
   });
 });
 
-test("a flag wins over its environment variable", () => {
+test("a flag takes precedence over its environment variable", () => {
   const env = { CONCORD_OPERATOR_IMAGE: "from/env:1", CONCORD_OPERATOR_WATCH_NAMESPACES: "a, b,a" };
   expect(parseFlags(["--image", "from/flag:2"], env)).toMatchObject({
     flags: { image: "from/flag:2", watchNamespaces: ["a", "b"] },
   });
 });
 
-test("traces go where OpenTelemetry's variables say, unless the operator's own say otherwise", () => {
+test("uses OpenTelemetry's variables for tracing unless the operator's own override them", () => {
   const env = { OTEL_EXPORTER_OTLP_ENDPOINT: "https://collector:4318/", OTEL_SERVICE_NAME: "kv" };
   const own = { ...env, CONCORD_OPERATOR_OTLP_ENDPOINT: "http://other:4318" };
   expect(parseFlags([], env)).toMatchObject({
@@ -49,7 +49,7 @@ test("traces go where OpenTelemetry's variables say, unless the operator's own s
   expect(parseFlags([], grpcTarget)).toMatchObject({ flags: { otlpEndpoint: "collector:4317" } });
 });
 
-test("leader election is a switch that can be turned off", () => {
+test("leader election can be turned off", () => {
   expect(parseFlags(["--leader-election"], {})).toMatchObject({ flags: { leaderElection: true } });
   expect(parseFlags(["--leader-election=false"], {})).toMatchObject({ flags: { leaderElection: false } });
 });
@@ -62,10 +62,10 @@ test.each([
   [["--otlp-endpoint", "collector:4318"], "http or https URL"],
   [["--unknown"], "--unknown"],
   [["surplus"], "too many arguments"],
-])("%j is refused in one sentence that names it", (argv, part) => {
+])("rejects %j with a message that names the problem", (argv, part) => {
   expect(rejected(argv)).toContain(part);
 });
 
-test("an environment variable is refused by its name", () => {
+test("names an invalid environment variable in the error", () => {
   expect(rejected([], { CONCORD_OPERATOR_CONCURRENCY: "0" })).toContain('CONCORD_OPERATOR_CONCURRENCY="0"');
 });

@@ -15,7 +15,7 @@ test.each([
   [["1 Normal Pulled", "2 Normal Pulling"], "Pulling"],
   [["2 Normal Pulling", "2 Normal Pulled"], ""],
   [["2 Normal Pulling", "2 Warning Failed"], "Failed"],
-])("the cause among the Events %j is %j", async (events, cause) => {
+])("finds that the cause among the Events %j is %j", async (events, cause) => {
   const api = new FakeApiServer();
   await api.open();
   const connection = Connection.insecure(api.url);

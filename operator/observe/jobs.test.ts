@@ -38,7 +38,7 @@ function observe(terminated: object, conditions: readonly object[]) {
   return observeJob({ client, incidents: new Incidents(client) }, job, new AbortController().signal);
 }
 
-test("the result of a Job is told when it has succeeded, and is no message before", async () => {
+test("returns a Job's result only after it has succeeded", async () => {
   expect(await observe({ exitCode: 0, message: RESULT }, [])).toMatchObject({ state: "running", message: "" });
   api.storage.delete({ resource: "batch/jobs", namespace: "default", name: "j" });
   api.storage.delete({ resource: "/pods", namespace: "default", name: "j-1" }, {}, false);
@@ -49,7 +49,7 @@ test("the result of a Job is told when it has succeeded, and is no message befor
   });
 });
 
-test("a Job that tries again says why the last attempt failed", async () => {
+test("reports why the last attempt failed while a Job retries", async () => {
   const job = await observe({ exitCode: 1, message: "concord: there is no such object\n" }, []);
   expect(job).toMatchObject({ state: "running", message: "concord: there is no such object" });
 });

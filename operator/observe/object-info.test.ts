@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { podInfo } from "./object-info.ts";
 import type { PodObject } from "./shapes.ts";
 
-it("a pod is overdue when its grace period, and half a minute more, is over", () => {
+it("a pod is overdue 30 seconds after its grace period", () => {
   const at = "2026-01-01T00:00:30Z";
   const pod = (deletionTimestamp?: string): PodObject => ({
     apiVersion: "v1",

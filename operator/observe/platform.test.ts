@@ -13,7 +13,7 @@ afterEach(() => fake.close());
 test.each([
   ["apps", false],
   ["security.openshift.io", true],
-])("with the API group %s, the platform chooses the users of pods: %s", async (group, expected) => {
+])("with the API group %s, the platform assigns user IDs: %s", async (group, expected) => {
   fake.server.groups.push(group);
   const connection = Connection.fromString(fake.kubeconfig);
   try {

@@ -10,8 +10,8 @@ const reported = (object: PodObject): string => {
   return problem === undefined ? "" : `${problem.reason}: ${problem.message}`;
 };
 
-describe("why a pod does not start", () => {
-  it("says what the scheduler says, without what it says twice", () => {
+describe("podProblem", () => {
+  it("reports the scheduler's message without its note on preemption", () => {
     const message =
       "0/3 nodes are available: 3 Insufficient memory. no new claims to deallocate, preemption: 0/3 nodes are available: 3 No preemption victims found.";
     const conditions = [{ type: "PodScheduled", status: "False", reason: "Unschedulable", message }];
@@ -20,7 +20,7 @@ describe("why a pod does not start", () => {
     );
   });
 
-  it("is the same while a kubelet tries to pull an image and while it waits", () => {
+  it("reports the same problem during an image pull and during its backoff", () => {
     const cause = 'failed to resolve reference "docker.io/library/concord:9.9.9"';
     const tries = container({ state: { waiting: { reason: "ErrImagePull", message: cause } } });
     const waits = container({
@@ -35,7 +35,7 @@ describe("why a pod does not start", () => {
     expect(reported(waits)).toBe(reported(tries));
   });
 
-  it("is the member's own word when it ends by itself, also while it tries once more", () => {
+  it("reports the member's termination message, even while it restarts", () => {
     const message = JSON.stringify({ code: "CONCORD_USAGE", message: 'unknown option "--max-key-size"' });
     const terminated = { exitCode: 78, reason: "Error", message };
     const waits = container({
@@ -50,20 +50,20 @@ describe("why a pod does not start", () => {
     expect(reported(runs)).toBe(reported(waits));
   });
 
-  it("is the end of the log of one that could not say anything", () => {
+  it("falls back to the end of the log without a termination message", () => {
     const message =
       'first line\n{"level":"fatal","message":"Cannot write","reason":"ENOSPC: no space left on device"}\n';
     const crashed = container({ state: { terminated: { exitCode: 1, message } }, restartCount: 4 });
     expect(reported(crashed)).toContain("Cannot write: ENOSPC: no space left on device");
   });
 
-  it("is what a program says in plain lines", () => {
+  it("reports plain-text output", () => {
     const message = 'concord: unknown option "--max-key-size"\nTry --help\n';
     const crashed = container({ state: { terminated: { exitCode: 64, message } }, restartCount: 4 });
     expect(reported(crashed)).toMatch(/code 64: concord: unknown option "--max-key-size" Try --help$/);
   });
 
-  it("names the limit that a member needs more than", () => {
+  it("names the memory limit after an OOM kill", () => {
     const terminated = { exitCode: 137, reason: "OOMKilled" };
     const state = { waiting: { reason: "CrashLoopBackOff" } };
     expect(reported(container({ state, lastState: { terminated } }))).toMatch(
@@ -71,7 +71,7 @@ describe("why a pod does not start", () => {
     );
   });
 
-  it("is looked for in what a person has put beside the member too", () => {
+  it("also checks containers that the user added", () => {
     const initContainerStatuses = [
       { name: "setup", state: { waiting: { reason: "CreateContainerConfigError", message: 'secret "x" not found' } } },
     ];
@@ -80,7 +80,7 @@ describe("why a pod does not start", () => {
     );
   });
 
-  it("is nothing while it is on its way", () => {
+  it("reports nothing while a pod is starting normally", () => {
     expect(reported(container({ state: { waiting: { reason: "ContainerCreating" } } }))).toBe("");
     expect(reported(container({ state: { running: {} } }))).toBe("");
     expect(reported({ metadata: { name: "demo-m1-0" } })).toBe("");

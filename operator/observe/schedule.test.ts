@@ -22,7 +22,7 @@ test.each([
   ["61 2 * * *", undefined, '"61 2 * * *" is not a valid schedule: Invalid value for minute: 61'],
   ["@every 1h", undefined, "is not a valid schedule"],
   ["0 2 * * *", "Europe/Berln", '"Europe/Berln" is not a valid time zone'],
-])("%j in %s is refused in one sentence", (schedule, timeZone, fault) => {
+])("rejects %j in %s with a one-line message", (schedule, timeZone, fault) => {
   const runs = runsOf(schedule, timeZone, NOW);
   expect(runs).toMatchObject({ last: undefined, next: undefined });
   expect(runs.fault).toContain(fault);

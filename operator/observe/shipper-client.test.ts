@@ -54,7 +54,7 @@ function setPod(state: object, owner = SET): void {
   api.storage.patch(ADDRESS, { status: { podIP: "127.0.0.1", ...state } }, { status: true });
 }
 
-test("a shipper tells what can be restored, and what it told last is kept", async () => {
+test("reads the shipper's recovery window, and keeps its last report", async () => {
   const observe = observer();
   setPod({ containerStatuses: [{ name: "shipper", state: { running: {} } }] });
   expect(await observe()).toMatchObject({
@@ -65,7 +65,7 @@ test("a shipper tells what can be restored, and what it told last is kept", asyn
   expect(await observe()).toMatchObject({ report: undefined, lastReport: REPORT });
 });
 
-test("a node is silent when Kubernetes, and not the kubelet, says that the pod is not ready", async () => {
+test("considers a node unreachable when Kubernetes, not the kubelet, marks the pod unready", async () => {
   const observe = observer();
   setPod({ conditions: [condition("Ready", false), condition("ContainersReady", true)] });
   expect(await observe()).toMatchObject({ pod: { isNodeSilent: true } });
@@ -73,7 +73,7 @@ test("a node is silent when Kubernetes, and not the kubelet, says that the pod i
   expect(await observe()).toMatchObject({ pod: { isNodeSilent: false } });
 });
 
-test("a pod that cannot be made is told of with the cause, and one of somebody else is none", async () => {
+test("reports why a pod cannot be created, and ignores a pod with another owner", async () => {
   const event = { resource: "/events", namespace: "default", name: "e" };
   const about = { involvedObject: { uid: SET.uid }, type: "Warning", reason: "FailedCreate", message: "no quota" };
   api.storage.create(event, { apiVersion: "v1", kind: "Event", metadata: { name: "e" }, ...about }, "test");
@@ -81,7 +81,7 @@ test("a pod that cannot be made is told of with the cause, and one of somebody e
   expect(await observer()()).toMatchObject({ pod: undefined, report: undefined, trouble: "FailedCreate: no quota" });
 });
 
-test("a pod that does not run says why", async () => {
+test("reports why a pod is not running", async () => {
   const waiting = { reason: "CreateContainerConfigError", message: 'secret "s3" not found' };
   setPod({ containerStatuses: [{ name: "shipper", state: { waiting } }] });
   expect(await observer()()).toMatchObject({ trouble: 'CreateContainerConfigError: secret "s3" not found' });

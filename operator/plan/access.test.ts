@@ -27,32 +27,32 @@ test.each([
   [OPTIONAL, UPGRADED, undefined],
   [{ ...OPTIONAL, ...ON }, UPGRADED, "on"],
   [ON, {}, undefined],
-])("a new cluster with %j and the founder %j is granted auth %s", (spec, report, mode) => {
+])("a new cluster with %j and the bootstrap member %j is granted auth %s", (spec, report, mode) => {
   expect(bootstrapAuth(newCluster(spec).cluster, { ...waitingReport(1), ...report })?.mode).toBe(mode);
 });
 
-test.each([{}, UPGRADED, withUsers("off"), withUsers("on")])("an empty spec changes nothing about %j", (report) => {
+test.each([{}, UPGRADED, withUsers("off"), withUsers("on")])("an empty spec leaves %j unchanged", (report) => {
   expect(decision(three({}, report))).toBeUndefined();
 });
 
-test("certificates get their user when auth is first turned on, and never again", () => {
+test("assigns the certificate user only when auth is first turned on", () => {
   expect(decision(three(ON, UPGRADED))).toHaveProperty("auth", withUsers("on").auth);
   expect(decision(three(ON, withUsers("off")))).toHaveProperty("auth.certificates", { optional: true });
 });
 
-test("auth waits for the upgrade of all members", () => {
+test("waits until all members are upgraded before changing auth", () => {
   expect(plan(three(ON, {}), NOW).blocked?.message).toContain("Upgrade them with spec.image");
   expect(decision(three(ON, UPGRADED, {}))).toBeUndefined();
 });
 
-test("auth stays on while older pods may let in everybody", () => {
+test("keeps auth on while older pods may accept clients without a certificate", () => {
   const before = three(OPTIONAL, withUsers("on"));
   const spec = { replicas: 3, access: { mode: "Off" } } as const;
   expect(decision({ ...before, cluster: { ...before.cluster, spec } })?.type).not.toBe("setAuth");
   expect(decision(three(spec, withUsers("on")))?.type).toBe("setAuth");
 });
 
-test("a change of auth that the cluster refuses is reported, and lets a rollout pass until the next try", () => {
+test("reports a rejected auth change, and lets a rolling update proceed until the next retry", () => {
   const rejected = (retry: boolean, change: ConcordClusterSpec = {}): Observed => {
     const { cluster, ...rest } = three(ON, UPGRADED);
     const rejection = { kind: "", name: "", hash: contentHash(withUsers("on").auth), message: "no room", retry };
@@ -74,13 +74,13 @@ test("a change of auth that the cluster refuses is reported, and lets a rollout 
 test.each([
   [1, "demo-admin-tls"],
   [2, "demo-backup-tls"],
-])("at machine version %i the shipper has %s", (machineVersion, name) => {
+])("at machine version %i, the shipper uses %s", (machineVersion, name) => {
   const { cluster, ...rest } = three({ continuousBackup: { destination: { s3: { bucket: "b" } } } }, UPGRADED);
   const { actions } = plan({ ...rest, cluster: { ...cluster, status: { ...cluster.status, machineVersion } } }, NOW);
   expect(JSON.stringify(actions)).toContain(`"secretName":"${name}"`);
 });
 
-test("an operation raises the machine version once all members can run it", () => {
+test("an operation raises the machine version once all members support it", () => {
   const ordered = (observed: Observed): Observed => {
     const spec = { clusterRef: { name: "demo" }, raiseMachineVersion: {} };
     const operation = { ...observed.cluster, uid: "raise", spec, status: {} };
@@ -94,7 +94,7 @@ test("an operation raises the machine version once all members can run it", () =
   );
 });
 
-test("members may go one minor version back until the machine version is raised", () => {
+test("allows a downgrade by one minor version until the machine version is raised", () => {
   expect(versionRejection(["c:0.3.1"], "c:0.2.0", true)).toBeUndefined();
   expect(versionRejection(["c:0.3.1"], "c:0.2.0", false)).toContain("older");
   expect(versionRejection(["c:0.3.1"], "c:0.1.0", true)).toContain("older");

@@ -46,7 +46,7 @@ function observed(parts: {
 }
 
 describe("a schedule", () => {
-  it("schedule-missed-runs-collapse: makes one backup for however many runs were missed, and its name follows from the run", () => {
+  it("schedule-missed-runs-collapse: creates one backup for any number of missed runs, named after the run", () => {
     const { create, status, requeueAfterMs } = planSchedule(observed({ before: NOW - 10 * HOUR }), NOW);
     expect(create).toMatchObject({
       metadata: { name: `hourly-${NOW / 60_000 - 1}`, labels: { "concord.io/schedule": "hourly" } },
@@ -59,7 +59,7 @@ describe("a schedule", () => {
     expect(requeueAfterMs).toBe(HOUR);
   });
 
-  it("warns when it no longer encrypts, as after a rollback of the CRDs", () => {
+  it("warns when backups are no longer encrypted, as after a rollback of the CRDs", () => {
     const spec = { destination: { ...fields.destination, sealKeySecretRef: { name: "key" } } };
     const labels = planSchedule(observed({ spec }), NOW).create?.metadata.labels ?? {};
     const reasons = (parts: Parameters<typeof observed>[0]): string[] =>
@@ -71,49 +71,49 @@ describe("a schedule", () => {
   });
 
   it.each([
-    ["the run was made", { before: NOW - 60_000 }],
-    ["the last run was before the schedule", { last: NOW - 25 * HOUR }],
-    ["another backup is being made", { backups: [backup(1, "Unknown")] }],
+    ["the run has already happened", { before: NOW - 60_000 }],
+    ["the last run predates the schedule", { last: NOW - 25 * HOUR }],
+    ["another backup is running", { backups: [backup(1, "Unknown")] }],
     ["it is suspended", { spec: { suspend: true } }],
-    ["nobody understands it", { fault: "out of range" }],
-  ])("makes none when %s", (_, parts) => {
+    ["it is invalid", { fault: "out of range" }],
+  ])("creates no backup when %s", (_, parts) => {
     expect(planSchedule(observed(parts), NOW).create).toBeUndefined();
   });
 
-  it("tells once why it never runs", () => {
+  it("emits one Event when it is invalid", () => {
     const first = observed({ fault: '"Europe/Berln" is not a valid time zone' });
     const { events, status } = planSchedule(first, NOW);
     expect(events).toMatchObject([{ type: "Warning", reason: "InvalidSchedule", message: first.runs.fault }]);
     expect(planSchedule({ ...first, schedule: { ...first.schedule, status } }, NOW).events).toEqual([]);
   });
 
-  it("begins at once when asked to, and only once", () => {
+  it("starts a single backup immediately on request", () => {
     const spec = { immediate: true };
     expect(planSchedule(observed({ spec, last: NOW - 25 * HOUR }), NOW).create).toBeDefined();
     expect(planSchedule(observed({ spec, last: NOW - 25 * HOUR, before: NOW - 1 }), NOW).create).toBeUndefined();
   });
 
   it.each([
-    ["begun at once", { spec: { immediate: true }, last: NOW - 25 * HOUR }],
-    ["begun at once after a time of the schedule", { spec: { immediate: true } }],
+    ["that starts immediately", { spec: { immediate: true }, last: NOW - 25 * HOUR }],
+    ["that starts immediately after a scheduled time", { spec: { immediate: true } }],
     ["that is due", {}],
-  ])("names a backup %s the same a minute later, when its status was not written or not seen", (_, parts) => {
+  ])("gives a backup %s the same name a minute later if the status was lost or stale", (_, parts) => {
     const [first, again] = [NOW, NOW + 60_000].map((now) => planSchedule(observed(parts), now).create?.metadata.name);
     expect(first).toBeDefined();
     expect(again).toBe(first);
   });
 
-  it("says what is wrong with it", () => {
+  it("reports why it is invalid", () => {
     const { conditions } = planSchedule(observed({ fault: '"0 25 * * *": out of range' }), NOW).status;
     expect(conditionOf(conditions, "Ready")).toMatchObject({ status: "False", reason: "InvalidSchedule" });
   });
 });
 
-describe("backups that only look like those of a schedule", () => {
+describe("backups that a schedule does not own", () => {
   const due = `hourly-${NOW / 60_000 - 1}`;
   const labelled = { labels: { "concord.io/schedule": "hourly" } };
 
-  it("push none out of its retention", () => {
+  it("do not displace its backups from the retention policy", () => {
     const backups = [backup(3), backup(4)];
     const { schedule, ...rest } = observed({ before: NOW, backups, spec: { retention: { keepLast: 2 } } });
     const foreign = [1, 2].map((hours) => ({ ...backup(hours), ...labelled }));
@@ -122,7 +122,7 @@ describe("backups that only look like those of a schedule", () => {
     expect(plan.status).toMatchObject({ backups: ["b3", "b4"], lastSuccessfulTime: formatTime(NOW - 3 * HOUR) });
   });
 
-  it("take the place of a run and no more, when they have its name", () => {
+  it("only cause one run to be skipped when they have its name", () => {
     const spec = { ...fields, destination: { volume: { claimName: "theirs" } } };
     const taken = { ...backup(1), ...labelled, name: due, spec };
     const { status, create, events } = planSchedule({ ...observed({}), backups: [taken] }, NOW);
@@ -131,7 +131,7 @@ describe("backups that only look like those of a schedule", () => {
     expect(events).toMatchObject([{ type: "Warning", reason: "BackupNameTaken" }]);
   });
 
-  it("schedule-already-exists-continues: are its own when an operator ended before it wrote their names down", () => {
+  it("schedule-already-exists-continues: are adopted if the operator crashed before recording their names", () => {
     const made = { ...backup(0, "Unknown"), name: due };
     const { status, create } = planSchedule({ ...observed({}), backups: [made] }, NOW);
     expect(create).toBeUndefined();
@@ -139,7 +139,7 @@ describe("backups that only look like those of a schedule", () => {
   });
 });
 
-it("what was just made counts before it is seen, and what is gone does not", () => {
+it("a schedule tracks a new backup before it is cached, and forgets deleted ones", () => {
   const { schedule, ...rest } = observed({ before: NOW - 60_000 });
   const made = `hourly-${NOW / 60_000 - 1}`;
   const status = { ...schedule.status, backups: ["gone", made] };
@@ -148,7 +148,7 @@ it("what was just made counts before it is seen, and what is gone does not", () 
   expect(plan.status.backups).toEqual([made]);
 });
 
-it("a schedule is looked at each hour, however far its next run is", () => {
+it("a schedule is requeued at least hourly, however distant its next run is", () => {
   const monthly = observed({ before: NOW });
   const plan = planSchedule({ ...monthly, runs: { ...monthly.runs, next: NOW + 30 * 24 * HOUR } }, NOW);
   expect(plan.requeueAfterMs).toBe(HOUR);
@@ -157,14 +157,14 @@ it("a schedule is looked at each hour, however far its next run is", () => {
 describe("retention", () => {
   const before = NOW;
 
-  it("keeps the last ones", () => {
+  it("keeps the most recent backups", () => {
     const backups = [backup(3), backup(1), backup(4), backup(2)];
     expect(
       names(planSchedule(observed({ before, backups, spec: { retention: { keepLast: 2 } } }), NOW).remove),
     ).toEqual(["b3", "b4"]);
   });
 
-  it("keeps what a former cluster of the same name left, however many the new one makes", () => {
+  it("keeps the backups of a former cluster with the same name, however many the new one takes", () => {
     const of = (clusterID: string, ...hours: number[]) =>
       hours.map((each) => ({ ...backup(each), status: { ...backup(each).status, clusterID } }));
     const backups = [...of("new", 1, 2, 3), ...of("lost", 50, 51, 52)];
@@ -174,13 +174,13 @@ describe("retention", () => {
     expect(removed).toEqual(["b3", "b52"]);
   });
 
-  it("never takes the newest that succeeded, however old", () => {
+  it("never deletes the newest successful backup, however old", () => {
     const backups = [backup(50), backup(60), backup(1, "False")];
     const spec = { retention: { maxAgeSeconds: 3600 } };
     expect(names(planSchedule(observed({ before, backups, spec }), NOW).remove)).toEqual(["b60"]);
   });
 
-  it("keeps the last one of days, weeks and months that are long gone", () => {
+  it("keeps daily, weekly and monthly backups", () => {
     // NOW is Friday, 2027-01-15, 08:00 UTC.
     const days = [0, 1, 2, 4, 5, 11, 12, 20, 60];
     const backups = days.flatMap((day) => [backup(day * 24), backup(day * 24 + 1)]);
@@ -196,7 +196,7 @@ describe("retention", () => {
     expect(stay({ keepMonthly: 3 })).toEqual(["b0", "b480", "b1440"]);
   });
 
-  it("keeps some of those that failed", () => {
+  it("keeps the most recent failed backups", () => {
     const backups = [1, 2, 3, 4, 5].map((hours) => backup(hours, "False"));
     expect(names(planSchedule(observed({ before, backups }), NOW).remove)).toEqual(["b4", "b5"]);
   });

@@ -52,7 +52,7 @@ const succeeded = (status: ConcordBackupStatus): string => {
 };
 
 describe("a backup", () => {
-  it("is taken by a Job that knows the members and the place", () => {
+  it("is taken by a Job that has the members' addresses and the location", () => {
     const { action, status } = planBackup(observed({}), NOW);
     const location = `s3://backups/prod/default/demo/${CLUSTER_ID}/b1.b-uid.snap.zst`;
     expect(status).toMatchObject({ location, startTime: "2027-01-15T08:00:00Z" });
@@ -64,20 +64,20 @@ describe("a backup", () => {
     expect(text).toContain('"secretName":"demo-backup-tls"');
   });
 
-  it("without a Secret of keys has the identity of a ServiceAccount", () => {
+  it("uses a ServiceAccount's identity if there is no credentials Secret", () => {
     const destination = { s3: { bucket: "backups", serviceAccountName: "backup-writer" } };
     const text = JSON.stringify(planBackup(observed({ spec: { destination } }), NOW).action);
     expect(text).toContain('"serviceAccountName":"backup-writer"');
     expect(text).not.toContain("AWS_ACCESS_KEY_ID");
   });
 
-  it("goes to a volume that is mounted", () => {
+  it("is written to a mounted volume", () => {
     const { action, status } = planBackup(observed({ spec: { destination: { volume: { claimName: "nas" } } } }), NOW);
     expect(status.location).toBe(`/backups/demo.${CLUSTER_ID}.b1.b-uid.snap.zst`);
     expect(JSON.stringify(action)).toContain('"persistentVolumeClaim":{"claimName":"nas"}');
   });
 
-  it("begins again at its own place, and never at one that others may have", () => {
+  it("is retried at its own location, never at one that others may share", () => {
     const again = (location: string) => planBackup(observed({ status: { location } }), NOW).status.location;
     const own = "s3://backups/prod/default/demo/00000000000000bb/b1.b-uid.snap.zst";
     expect(again(own)).toBe(own);
@@ -85,7 +85,7 @@ describe("a backup", () => {
       expect(again(others)).toBe(own.replace("00000000000000bb", CLUSTER_ID));
   });
 
-  it("waits for the Job of one that had its name and was just deleted", () => {
+  it("waits for the Job of a just-deleted backup with the same name", () => {
     const { action, status, requeueAfterMs } = planBackup(
       observed({ saving: { state: "failed", foreign: true } }),
       NOW,
@@ -101,12 +101,12 @@ describe("a backup", () => {
     expect(requeueAfterMs).toBeGreaterThan(0);
   });
 
-  it("says why its Job does not begin", () => {
+  it("reports why its Job does not start", () => {
     const { status } = planBackup(observed({ saving: { message: 'secret "s3" not found' } }), NOW);
     expect(conditionOf(status.conditions, "Succeeded")?.message).toBe('secret "s3" not found');
   });
 
-  it("tells what is in it, and is left alone from then on", () => {
+  it("records its result, and is not changed afterwards", () => {
     const done = planBackup(observed({ saving: { state: "succeeded", message: JSON.stringify(RESULT) } }), NOW);
     expect(done.status).toMatchObject({ sizeBytes: 400, sha256: "ab", clusterID: RESULT.clusterId, revision: 7 });
     expect(succeeded(done.status)).toBe("True Saved");
@@ -118,7 +118,7 @@ describe("a backup", () => {
   it.each([
     ["its Job fails", { state: "failed", message: "Failed: NoSuchBucket" }],
     ["its Job ends without a result", { state: "succeeded", message: "" }],
-  ] as const)("has failed when %s", (_, saving) => {
+  ] as const)("fails when %s", (_, saving) => {
     const { status, events } = planBackup(observed({ saving }), NOW);
     expect(succeeded(status)).toBe("False Failed");
     expect(conditionOf(status.conditions, "Stalled")?.status).toBe("True");
@@ -131,17 +131,17 @@ describe("the data of a backup", () => {
   const began = { startTime: "2027-01-15T08:00:00Z", location: "s3://backups/b1.b-uid" };
   const deleting = { deleting: true, finalizers: ["other", FINALIZER] };
 
-  it("holds the object before anything is written", () => {
+  it("is protected by a finalizer before anything is written", () => {
     expect(planBackup(observed({ spec }), NOW).action).toEqual({ type: "setFinalizer", present: true });
   });
 
-  it("is deleted by a Job, also when the cluster is gone", () => {
+  it("is deleted by a Job, even if the cluster is gone", () => {
     const { action } = planBackup(observed({ spec, status: began, backup: deleting, cluster: undefined }), NOW);
     expect(JSON.stringify(action)).toContain('"delete","s3://backups/b1.b-uid"');
     expect(JSON.stringify(action)).toContain("concord:operator");
   });
 
-  it("is deleted at a place that others may have only when it is of its cluster", () => {
+  it("is deleted from a shared location only if it belongs to the same cluster", () => {
     const former = { ...began, location: FORMER_LOCATION };
     const next = (status: ConcordBackupStatus) =>
       JSON.stringify(planBackup(observed({ spec, status, backup: deleting }), NOW).action);
@@ -154,9 +154,9 @@ describe("the data of a backup", () => {
 
   it.each([
     ["it was deleted", { status: began, deletion: { state: "succeeded" } }, 0],
-    ["it cannot be deleted, which is told", { status: began, deletion: { state: "failed", message: "403" } }, 1],
+    ["it cannot be deleted, which is reported", { status: began, deletion: { state: "failed", message: "403" } }, 1],
     ["there never was any", {}, 0],
-  ] as const)("holds it no more when %s", (_, parts, events) => {
+  ] as const)("no longer blocks deletion when %s", (_, parts, events) => {
     const plan = planBackup(observed({ spec, backup: deleting, ...parts }), NOW);
     expect(plan.action).toEqual({ type: "setFinalizer", present: false });
     expect(plan.events).toHaveLength(events);

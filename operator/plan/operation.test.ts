@@ -43,14 +43,14 @@ function second(observed: Observed, task: Omit<ConcordOperationSpec, "clusterRef
 }
 
 describe("an operation", () => {
-  it("leaves the cluster ready, and is alone at its time", () => {
+  it("leaves the cluster ready, and runs one at a time", () => {
     const first = operation({ transferLeader: {} }, {}, "a");
     const result = plan(withOperations(three, first, operation({ compact: {} }, {}, "b")), NOW);
     expect(outcome(result, 1)).toBe("Unknown Pending");
     expect(conditionOf(result.status.conditions, "Ready")?.status).toBe("True");
   });
 
-  it("waits while the cluster has something more urgent to do, or is paused", () => {
+  it("waits while the cluster has a more urgent step or is paused", () => {
     const lost = runningCluster({ replicas: 3 }, [1, 2, 3], { 3: { report: { state: "failed" } } });
     const waiting = plan(withOperations(lost, operation({ transferLeader: {} }, { leader: "demo-m1" })), NOW);
     expect(decisive(waiting)).toMatchObject({ type: "removeMember", memberName: "demo-m3" });
@@ -59,7 +59,7 @@ describe("an operation", () => {
     expect(outcome(plan(withOperations(paused, operation({ transferLeader: {} })), NOW))).toBe("Unknown Pending");
   });
 
-  it("goes by itself when its time is over", () => {
+  it("is deleted after its TTL", () => {
     const over: ConcordOperationStatus = plan(
       withOperations(three, operation({ transferLeader: { to: "demo-m9" } })),
       NOW,
@@ -77,14 +77,14 @@ describe("disarmAlarms", () => {
     reports: three.reports.map((report) => ({ ...report, alarms })),
   });
 
-  it("lowers alarms that are set, and says when there are none", () => {
+  it("clears active alarms, and reports when there are none", () => {
     expect(outcome(plan(withOperations(full([]), operation(task)), NOW))).toBe("True Done");
     const result = second(full([raftId(2)]), task);
     expect(decisive(result)).toMatchObject({ type: "disarmAlarms", leader: { memberName: "demo-m1" } });
     expect(message(result)).toContain("demo-m2");
   });
 
-  it("ends with what to do when a member has no room", () => {
+  it("fails with the next step when a member is still full", () => {
     const begun = { startTime: "2027-01-15T08:00:00Z" };
     const result = plan(
       withOperations(full([raftId(2)]), operation(task, begun)),
@@ -94,14 +94,14 @@ describe("disarmAlarms", () => {
     expect(message(result)).toContain("demo-m2 raised the alarm again. Delete keys");
   });
 
-  it("a full cluster is degraded until then", () => {
+  it("a full cluster is degraded until its alarms are cleared", () => {
     const { status } = plan(full([raftId(2)]), NOW);
     expect(conditionOf(status.conditions, "Degraded")).toMatchObject({ status: "True", reason: "NoSpace" });
   });
 });
 
 describe("transferLeader", () => {
-  it("goes to the member that is named, once", () => {
+  it("transfers leadership to the named member once", () => {
     const task = { transferLeader: { to: "demo-m3" } };
     const result = second(three, task);
     expect(decisive(result)).toMatchObject({ type: "transferLeadership", toName: "demo-m3" });
@@ -110,9 +110,9 @@ describe("transferLeader", () => {
   });
 
   it.each([
-    ["a member that is none", { to: "demo-m9" }, [1, 2, 3], "False NoSuchMember"],
-    ["a cluster of one", {}, [1], "False NoOtherVoter"],
-  ])("is refused for %s", (_, transferLeader, serials, expected) => {
+    ["an unknown member", { to: "demo-m9" }, [1, 2, 3], "False NoSuchMember"],
+    ["a single-member cluster", {}, [1], "False NoOtherVoter"],
+  ])("fails for %s", (_, transferLeader, serials, expected) => {
     const observed = runningCluster({ replicas: serials.length }, serials);
     expect(outcome(plan(withOperations(observed, operation({ transferLeader })), NOW))).toBe(expected);
   });
@@ -121,7 +121,7 @@ describe("transferLeader", () => {
 describe("replaceMember", () => {
   const task = { replaceMember: { name: "demo-m2" } };
 
-  it("removes the member, and is done when another one votes", () => {
+  it("removes the member, and succeeds when its replacement is a voter", () => {
     expect(decisive(second(withStopped(three, 2), task))).toMatchObject({ type: "removeMember", memberId: raftId(2) });
     const after = runningCluster({ replicas: 3 }, [1, 3, 4]);
     expect(outcome(plan(withOperations(after, operation(task, { memberID: raftId(2) })), NOW))).toBe("True Done");
@@ -136,7 +136,7 @@ describe("replaceMember", () => {
     expect(message(result)).toContain("Quorum would be at risk");
   });
 
-  it("does not take the only copy", () => {
+  it("does not replace the only copy of the data", () => {
     const one = runningCluster({ replicas: 1 }, [1]);
     const result = plan(withOperations(one, operation({ replaceMember: { name: "demo-m1" } })), NOW);
     expect(outcome(result)).toBe("False NoOtherVoter");
@@ -144,7 +144,7 @@ describe("replaceMember", () => {
 });
 
 describe("rollingRestart", () => {
-  it("restarts followers first, and moves the leader to one that has restarted", () => {
+  it("restarts followers first, and transfers leadership to a restarted member", () => {
     const first = second(three, { rollingRestart: {} });
     expect(decisive(first)).toMatchObject({ type: "deletePod", podName: "demo-m2-0" });
     const left = operation({ rollingRestart: {} }, { podUIDs: ["Pod-demo-m1-0"] });
@@ -153,7 +153,7 @@ describe("rollingRestart", () => {
     expect(outcome(plan(withOperations(three, none), NOW))).toBe("True Done");
   });
 
-  it("takes only those that are named", () => {
+  it("restarts only the named members", () => {
     const result = second(three, { rollingRestart: { members: ["demo-m3"] } });
     expect(result.operations[0]?.status.podUIDs).toEqual(["Pod-demo-m3-0"]);
     expect(decisive(result)).toMatchObject({ podName: "demo-m3-0" });
@@ -163,7 +163,7 @@ describe("rollingRestart", () => {
 });
 
 describe("compact", () => {
-  it("drops the history before the revision of its beginning", () => {
+  it("deletes the history before the revision at which it started", () => {
     expect(decisive(second(three, { compact: {} }))).toMatchObject({ type: "compact", revision: 100 });
     const after = runningCluster({ replicas: 3 }, [1, 2, 3], {
       1: { report: { revision: 120, compactRevision: 100 } },
@@ -183,7 +183,7 @@ describe("checkConsistency", () => {
   });
   const check = (...hashes: HashReport[]) => plan({ ...withOperations(three, task), hashes }, NOW);
 
-  it("compares what all members hold at one revision", () => {
+  it("compares the data of all members at one revision", () => {
     expect(outcome(check(respond(1), respond(2)))).toBe("Unknown Running");
     expect(outcome(check(respond(1), respond(2), respond(3)))).toBe("True Done");
     expect(outcome(check(respond(1), respond(2, "aa", 5), respond(3)))).toBe("Unknown Running");
@@ -192,14 +192,14 @@ describe("checkConsistency", () => {
     expect(message(different)).toContain("demo-m3 bb");
   });
 
-  it("begins again when the revision was compacted meanwhile", () => {
+  it("starts again if the revision was compacted in the meantime", () => {
     const observed = withOperations(three, operation({ checkConsistency: {} }, { revision: 7 }));
     const again = plan({ ...observed, hashes: [{ type: "compacted", memberId: raftId(1) }] }, NOW);
     expect(again.operations[0]?.status.revision).toBe(100);
   });
 });
 
-describe("beginning anew in place", () => {
+describe("in-place recovery", () => {
   const lost = runningCluster({ replicas: 3 }, [1, 2, 3], {
     1: { silent: true, inactive: true, pod: { ready: false, running: false } },
     2: { silent: true, inactive: true, pod: { ready: false, running: false } },
@@ -207,12 +207,12 @@ describe("beginning anew in place", () => {
   });
   const recover = (confirmClusterID: string) => operation({ recoverQuorum: { confirmClusterID } });
 
-  it("takes a confirmation of the cluster id, and a quorum that is lost", () => {
+  it("requires a confirmed cluster ID and a lost quorum", () => {
     expect(outcome(plan(withOperations(lost, recover("00000000000000bb")), NOW))).toBe("False WrongClusterID");
     expect(outcome(plan(withOperations(three, recover(CLUSTER_ID)), NOW))).toBe("False QuorumPresent");
   });
 
-  it("stops all members but the survivor, and makes new ones", () => {
+  it("stops all members except the survivor, and creates new ones", () => {
     const begun = plan(withOperations(lost, recover(CLUSTER_ID)), NOW);
     expect(begun.status.renewal).toMatchObject({
       survivor: "demo-m3",
@@ -235,7 +235,7 @@ describe("beginning anew in place", () => {
   });
 });
 
-it("a cluster that goes back takes its own continuous backup, though others of its name may lie beside it", () => {
+it("an in-place restore uses the cluster's own continuous backup, even if same-named clusters share the location", () => {
   const destination = { s3: { bucket: "backups", credentialsSecretRef: { name: "s3" } } };
   const observed = runningCluster({ replicas: 3, continuousBackup: { destination } }, [1, 2, 3]);
   const { cluster } = observed;
@@ -249,7 +249,7 @@ it("a cluster that goes back takes its own continuous backup, though others of i
   expect(status.renewal).toMatchObject({ location: "s3://backups/default/demo/continuous/", shippedBy: cluster.uid });
 });
 
-it("a sealed backup is checked with its key before the cluster goes back, and what is missing is told", () => {
+it("an in-place restore first verifies an encrypted backup with its key, and reports what is missing", () => {
   const destination = { volume: { claimName: "nas" }, sealKeySecretRef: { name: "keys" } };
   const observed = runningCluster({ replicas: 3, continuousBackup: { destination } }, [1, 2, 3]);
   const restore = { allowUnsealed: true, confirmClusterID: CLUSTER_ID };

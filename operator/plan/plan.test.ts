@@ -54,8 +54,8 @@ function waitingCluster(): Observed {
   };
 }
 
-describe("founding", () => {
-  it("makes all objects of three members in the first pass, and takes no decision", () => {
+describe("bootstrap", () => {
+  it("creates the objects of three members in the first reconcile, without a decisive action", () => {
     const result = plan(newCluster(), NOW);
     const applied = result.actions.filter((action) => action.type === "apply").map((action) => action.object);
     expect(applied.filter((object) => object.kind === "StatefulSet").map((object) => object.metadata.name)).toEqual([
@@ -69,7 +69,7 @@ describe("founding", () => {
     expect(condition(result.status, "Reconciling")).toBe("True CreatingMembers");
   });
 
-  it("writes cluster id, member and data directory into status before it grants anything", () => {
+  it("records the cluster ID, member and data directory in the status before any grant", () => {
     const chosen = plan(waitingCluster(), NOW);
     expect(decisive(chosen)).toBeUndefined();
     expect(chosen.status.clusterID).toBe(CLUSTER_ID);
@@ -83,7 +83,7 @@ describe("founding", () => {
     expect(decisive(granted)).toMatchObject({ type: "grantFounding", clusterId: CLUSTER_ID, size: 3 });
   });
 
-  it("waits until every wanted member has answered", () => {
+  it("waits until every desired member has responded", () => {
     const observed = waitingCluster();
     const result = plan({ ...observed, reports: observed.reports.slice(0, 2) }, NOW);
     expect(result.status.clusterID).toBeUndefined();
@@ -94,7 +94,7 @@ describe("founding", () => {
     ["the data directory was emptied", { reports: [{ ...waitingReport(1), id: raftId(99) }] }],
     ["the volume was replaced", { volumeClaims: [{ ...claim(1), uid: "another" }], reports: [waitingReport(1)] }],
     ["the volume is gone", { volumeClaims: [], reports: [] }],
-  ])("never founds again when %s", (_, lost) => {
+  ])("never bootstraps again when %s", (_, lost) => {
     const chosen = plan(waitingCluster(), NOW);
     const result = plan({ ...withStatus(waitingCluster(), chosen.status), ...lost }, NOW);
     expect(decisive(result)).toBeUndefined();
@@ -103,7 +103,7 @@ describe("founding", () => {
     expect(condition(result.status, "Reconciling")).toBe("False Stalled");
   });
 
-  it("does not found when status was lost but the peers Service knows a cluster id", () => {
+  it("does not bootstrap when the status was lost but the peers Service has a cluster ID", () => {
     const observed = waitingCluster();
     const peers = {
       ...statefulSet(1),
@@ -118,8 +118,8 @@ describe("founding", () => {
   });
 });
 
-describe("an image that was wrong", () => {
-  it("is forgotten when it is taken out of the spec, before and after the founding", () => {
+describe("an incorrect image", () => {
+  it("is forgotten when it is removed from the spec, before and after bootstrap", () => {
     const typo = plan(newCluster({ image: { tag: "typo" } }), NOW).status;
     expect(typo.image).toBe("concord:typo");
     expect(plan(newCluster({}, typo), NOW).status.image).toBe("concord:1");
@@ -130,10 +130,10 @@ describe("an image that was wrong", () => {
   });
 });
 
-describe("a cluster at rest", () => {
+describe("a cluster in a steady state", () => {
   const rest = plan(runningCluster({ replicas: 3 }, [1, 2, 3]), NOW).status;
 
-  it("is ready in every way of reading it", () => {
+  it("is ready according to every condition", () => {
     expect(condition(rest, "Ready")).toBe("True AsSpecified");
     expect(condition(rest, "Available")).toBe("True QuorumHealthy");
     expect(condition(rest, "Degraded")).toBe("False FullRedundancy");
@@ -144,7 +144,7 @@ describe("a cluster at rest", () => {
     expect(rest.progressDeadlineTime).toBeUndefined();
   });
 
-  it("keeps its status to the byte, an hour later and while nobody answers", () => {
+  it("keeps an identical status an hour later, and while no member responds", () => {
     const observed = withStatus(runningCluster({ replicas: 3 }, [1, 2, 3]), rest);
     expect(plan(observed, NOW + 3_600_000).status).toEqual(rest);
     expect(plan({ ...observed, reports: [] }, NOW).status).toEqual(rest);
@@ -158,7 +158,7 @@ describe("a cluster at rest", () => {
     expect(plan(deleted, NOW)).toMatchObject({ actions: [], status: rest });
   });
 
-  it("waits while the caches do not show its own writes", () => {
+  it("waits until the caches reflect the operator's writes", () => {
     const observed = withSpec(runningCluster({ replicas: 3 }, [1, 2, 3]), { replicas: 1 });
     const pending = [{ kind: "Pod", name: "demo-m1-0", waitingFor: "deletion" }];
     expect(plan({ ...observed, pending }, NOW).actions).toEqual([]);
@@ -181,7 +181,7 @@ describe("a cluster without a ready quorum", () => {
     return plan(withStatus(observed, { ...observed.cluster.status, conditions }), NOW);
   };
 
-  it("is starting as long as none was seen, and warns nobody", () => {
+  it("is reported as starting, without a warning, until quorum is first seen", () => {
     for (const result of [after("Founding"), after("Starting")]) {
       expect(condition(result.status, "Available")).toBe("False Starting");
       expect(condition(result.status, "Degraded")).toBe("False Starting");
@@ -189,7 +189,7 @@ describe("a cluster without a ready quorum", () => {
     }
   });
 
-  it("has lost it otherwise", () => {
+  it("is reported as having lost quorum otherwise", () => {
     const result = after("QuorumHealthy");
     expect(condition(result.status, "Available")).toBe("False QuorumLost");
     expect(condition(result.status, "Degraded")).toBe("True QuorumLost");
@@ -206,20 +206,20 @@ describe("safety", () => {
     expect(condition(result.status, "Available")).toBe("False ClusterIDMismatch");
   });
 
-  it("takes over nothing that somebody else made", () => {
+  it("does not adopt objects that have another owner", () => {
     const foreign = { ...statefulSet(1), kind: "Service", name: "demo", controllerUid: undefined };
     const result = plan({ ...newCluster(), objects: [foreign] }, NOW);
     expect(result.actions).toEqual([]);
     expect(result.blocked).toMatchObject({ invariant: "OwnObjectsOnly" });
   });
 
-  it("decides nothing on the word of a leader whom no majority follows", () => {
+  it("ignores a leader that no majority recognizes", () => {
     const alone = { silent: true };
     const observed = runningCluster({ replicas: 1 }, [1, 2, 3], { 2: alone, 3: alone });
     expect(decisive(plan(observed, NOW))).toBeUndefined();
   });
 
-  it("decides nothing on old answers", () => {
+  it("ignores stale responses", () => {
     const old = { report: { ageMs: 60_000 } };
     const observed = runningCluster({ replicas: 1 }, [1, 2, 3], { 1: old, 2: old, 3: old });
     expect(decisive(plan(observed, NOW))).toBeUndefined();
@@ -237,13 +237,13 @@ describe("scaling", () => {
     expect(stopped(second)).toEqual(["demo-m2"]);
   });
 
-  it("removes a member as it runs where the majority needs it until the end", () => {
+  it("removes a member without stopping it first if quorum depends on it", () => {
     const result = plan(runningCluster({ replicas: 1 }, [1, 2]), NOW);
     expect(decisive(result)).toMatchObject({ type: "removeMember", memberName: "demo-m2" });
     expect(stopped(result)).toEqual([]);
   });
 
-  it("scale-down-when-member-down: prefers a member that does not take part", () => {
+  it("scale-down-when-member-down: prefers to remove an unhealthy member", () => {
     const down = { inactive: true, silent: true, pod: { ready: false } };
     const result = plan(runningCluster({ replicas: 3 }, [1, 2, 3, 4, 5], { 2: down }), NOW);
     expect(decisive(result)).toMatchObject({ type: "removeMember", memberName: "demo-m2" });
@@ -256,7 +256,7 @@ describe("scaling", () => {
     expect(decisive(plan(runningCluster({ replicas: 1 }, [1, 2], { 2: down }), NOW))).toBeUndefined();
   });
 
-  it("promotes nobody before all learners have caught up", () => {
+  it("promotes no learner until all have caught up", () => {
     const learner = { learner: true, report: { role: "learner" as const } };
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3], { 2: learner, 3: { ...learner, behind: true } });
     expect(decisive(plan(observed, NOW))).toBeUndefined();
@@ -264,7 +264,7 @@ describe("scaling", () => {
     expect(decisive(plan(ready, NOW))).toMatchObject({ type: "promote", memberName: "demo-m2" });
   });
 
-  it("deletes StatefulSet and volume only of a member that a later pass still finds removed", () => {
+  it("deletes a member's StatefulSet and volume only if a later reconcile still finds it removed", () => {
     const observed = runningCluster({ replicas: 2 }, [1, 2]);
     const recorded = runningCluster({ replicas: 2 }, [1, 2, 3]).cluster.status;
     const left = {
@@ -290,7 +290,7 @@ describe("replacement", () => {
     ["its volume is gone", { claim: undefined, silent: true, inactive: true }],
     ["its storage failed", { report: { state: "failed" as const } }],
     [
-      "it refuses to start",
+      "it cannot start",
       {
         silent: true,
         inactive: true,
@@ -315,9 +315,9 @@ describe("replacement", () => {
   });
 
   it.each([
-    ["is another one", { claim: { uid: "another" } }],
-    ["is going", { claim: { deleting: true } }],
-  ])("stops a member that still runs when its volume %s, and then removes it", (_, overrides) => {
+    ["was replaced", { claim: { uid: "another" } }],
+    ["is being deleted", { claim: { deleting: true } }],
+  ])("stops a running member whose volume %s, and then removes it", (_, overrides) => {
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3], { 2: overrides });
     const first = plan(observed, NOW);
     expect(stopped(first)).toEqual(["demo-m2"]);
@@ -326,7 +326,7 @@ describe("replacement", () => {
     expect(decisive(second)).toMatchObject({ type: "removeMember", memberName: "demo-m2" });
   });
 
-  it("keeps a member whose settings are wrong: another one could not start with them either", () => {
+  it("keeps a misconfigured member, since a replacement would also fail to start", () => {
     const lastTermination = { exitCode: 78, reason: "Error", code: "CONCORD_CONFIGURATION_INVALID", message: "no" };
     const pod = {
       ...{ ready: false, running: false, restartCount: 9, waitingReason: "CrashLoopBackOff" },
@@ -336,7 +336,7 @@ describe("replacement", () => {
     expect(decisive(plan(observed, NOW))).toBeUndefined();
   });
 
-  it("keeps a member that is about to lose its volume while the quorum needs it", () => {
+  it("keeps a member that is about to lose its volume while quorum depends on it", () => {
     const down = { inactive: true, silent: true, pod: { ready: false } };
     const going = { claim: { deleting: true } };
     const result = plan(runningCluster({ replicas: 3 }, [1, 2, 3], { 2: going, 3: down }), NOW);
@@ -345,12 +345,12 @@ describe("replacement", () => {
     expect(result.status.quorum).toMatchObject({ healthy: 1 });
   });
 
-  it("hands leadership over before it removes the leader", () => {
+  it("transfers leadership before it removes the leader", () => {
     const result = plan(runningCluster({ replicas: 3 }, [1, 2, 3], { 1: { claim: { deleting: true } } }), NOW);
     expect(decisive(result)).toMatchObject({ type: "transferLeadership", toName: "demo-m2" });
   });
 
-  it("makes the new member with a new serial and a new volume", () => {
+  it("creates the new member with a new serial and a new volume", () => {
     const observed = runningCluster({ replicas: 3 }, [1, 3]);
     const result = plan(observed, NOW);
     const made = result.actions.filter((action) => action.type === "apply" && action.uid === undefined);
@@ -383,7 +383,7 @@ describe("replacement", () => {
           : [],
       );
 
-    it("takes its pod away before it makes the new one, which may then have its node", () => {
+    it("deletes its pod before creating the new member, which can then use its node", () => {
       const first = plan(lost({}), NOW);
       expect(first.status.members?.[2]).toMatchObject({ name: "demo-m3", state: "Removing" });
       expect([made(first), decisive(first)]).toEqual([[], undefined]);
@@ -397,7 +397,7 @@ describe("replacement", () => {
       expect(made(fourth)).toEqual(["demo-m4"]);
     });
 
-    it("does not wait for a pod on a node that is lost, and leaves its volume alone", () => {
+    it("does not wait for a pod on a lost node, and keeps its volume", () => {
       const made4 = planAgain(lost(gone(true)));
       expect([made(made4), decisive(made4)]).toEqual([["demo-m4"], undefined]);
       const waiting = {
@@ -411,7 +411,7 @@ describe("replacement", () => {
     });
   });
 
-  it("leaves a crash that every member could have to the template", () => {
+  it("does not replace a crashing member if the template may be at fault", () => {
     const crashed = {
       silent: true,
       inactive: true,
@@ -429,7 +429,7 @@ describe("replacement", () => {
     );
   });
 
-  it("says so when the quorum is lost for good, and founds nothing", () => {
+  it("reports a permanent loss of quorum, and does not bootstrap again", () => {
     const lost = { report: { state: "waiting" as const, clusterId: "", id: raftId(9), leaderId: "" } };
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3], { 1: lost, 2: lost });
     const result = plan(observed, NOW);
@@ -438,7 +438,7 @@ describe("replacement", () => {
   });
 });
 
-describe("a rollout", () => {
+describe("a rolling update", () => {
   const changed = (observed: Observed): Observed =>
     withSpec(observed, { replicas: 3, resources: { requests: { cpu: "2" } } });
 
@@ -449,7 +449,7 @@ describe("a rollout", () => {
     expect(sets.map((action) => action.type === "apply" && action.object.metadata.name)).toEqual(["demo-m2"]);
   });
 
-  it("waits with the next one until all are ready", () => {
+  it("waits until all members are ready before it updates the next", () => {
     const result = plan(changed(runningCluster({ replicas: 3 }, [1, 2, 3], { 3: { pod: { ready: false } } })), NOW);
     expect(decisive(result)).toBeUndefined();
     expect(result.actions.some((action) => action.type === "apply" && action.object.kind === "StatefulSet")).toBe(
@@ -469,7 +469,7 @@ describe("a rollout", () => {
     expect(decisive(plan(half, NOW))).toMatchObject({ type: "transferLeadership", toName: "demo-m2" });
   });
 
-  it("rolling-with-one-member-already-down: restarts at once what takes no part anyway", () => {
+  it("rolling-with-one-member-already-down: immediately restarts a member that is already down", () => {
     const stuck = {
       silent: true,
       inactive: true,
@@ -482,7 +482,7 @@ describe("a rollout", () => {
   });
 });
 
-it("learner-never-catches-up-deadline: says that it is stuck when nothing moved for the progress deadline", () => {
+it("learner-never-catches-up-deadline: reports Stalled when there is no progress within the deadline", () => {
   const first = plan(newCluster(), NOW);
   const later = plan(newCluster({}, first.status), NOW + 700_000);
   expect(condition(later.status, "Stalled")).toBe("True ProgressDeadlineExceeded");

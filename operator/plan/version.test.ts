@@ -8,7 +8,7 @@ import { versionRejection } from "./version.ts";
 describe("version-patch, version-minor, version-skip-minor-refused, downgrade-refused: from 1.4.2", () => {
   const to = (tag: string) => versionRejection(["registry:5000/concord:1.4.2"], `registry:5000/concord:${tag}`);
 
-  it.each(["1.4.1", "1.4.9", "1.5.0", "v1.5.0-rc.1", "latest", "sha-1a2b3c"])("to %s", (tag) => {
+  it.each(["1.4.1", "1.4.9", "1.5.0", "v1.5.0-rc.1", "latest", "sha-1a2b3c"])("allows a change to %s", (tag) => {
     expect(to(tag)).toBeUndefined();
   });
 
@@ -17,18 +17,18 @@ describe("version-patch, version-minor, version-skip-minor-refused, downgrade-re
     ["0.9.0", "older"],
     ["1.6.0", "upgrade to 1.5 first"],
     ["2.0.0", "the last minor version of 1"],
-  ])("not to %s", (tag, why) => {
+  ])("rejects a change to %s", (tag, why) => {
     expect(to(tag)).toContain(why);
   });
 });
 
-it("an upgrade may be taken back until every member has it", () => {
+it("an upgrade can be rolled back until every member has it", () => {
   expect(versionRejection(["c:1.5.0", "c:1.4.2"], "c:1.4.2")).toBeUndefined();
   expect(versionRejection(["c:1.5.0", "c:1.4.2"], "c:1.6.0")).toContain("upgrade to 1.5 first");
   expect(versionRejection(["c:1.5.0", "c:1.5.0"], "c:1.4.2")).toContain("older");
 });
 
-it("a version that is refused reaches no member, and everything else goes on [C119]", () => {
+it("a rejected version reaches no member, and other changes continue [C119]", () => {
   const old = runningCluster({ replicas: 3 }, [1, 2, 3]);
   const status = { ...old.cluster.status, image: "concord:1.4.2" };
   const running = runningCluster({ replicas: 3, image: { tag: "1.4.2" } }, [1, 2, 3]);

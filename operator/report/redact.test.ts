@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { redactObject, redactText } from "./redact.ts";
 
-describe("text", () => {
+describe("redactText", () => {
   it.each([
     ["-----BEGIN EC PRIVATE KEY-----\\nabc\\n-----END EC PRIVATE KEY----- rest", "<redacted> rest"],
     ["cut off -----BEGIN PRIVATE KEY-----\nabc", "cut off <redacted>"],
@@ -14,7 +14,7 @@ describe("text", () => {
     ["--s3-secret-access-key=abc --x", "--s3-secret-access-key=<redacted> --x"],
     ['{"password":"abc","user":"d"}', '{"password":"<redacted>","user":"d"}'],
     ["password: abc", "password: <redacted>"],
-  ])("%s", (text, redacted) => {
+  ])("redacts %s", (text, redacted) => {
     expect(redactText(text)).toBe(redacted);
   });
 
@@ -23,12 +23,12 @@ describe("text", () => {
     '{"secretName":"demo-m1-tls","token":5}',
     "Basic information: https://demo-m1-0.demo-peers.default.svc:2379/",
     "a monkey=1",
-  ])("%s stays", (text) => {
+  ])("keeps %s", (text) => {
     expect(redactText(text)).toBe(text);
   });
 });
 
-it("objects keep their structure, and lose values that are credentials or may be", () => {
+it("redacts values that are or may be credentials, and keeps the object's structure", () => {
   const pod = {
     apiVersion: "v1",
     kind: "Pod",

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { flagName, isReloadable, SETTING_NAMES } from "../../node/config/schema.ts";
 import { configurationText, fixedSettings, RELOADABLE } from "./configuration.ts";
 
-test("the operator and the members know the same settings as reloadable", () => {
+test("the operator and the members agree on which settings are reloadable", () => {
   expect([...RELOADABLE].sort()).toEqual(SETTING_NAMES.filter(isReloadable).map(flagName).sort());
 });
 

@@ -4,7 +4,7 @@ import { accessTo } from "./destination.ts";
 const bucket = { bucket: "backups", region: "eu-west-1" };
 
 describe("a pod that uses a bucket", () => {
-  it("has the keys of a Secret, and the token of temporary ones", () => {
+  it("gets its credentials and optional session token from a Secret", () => {
     const { env, serviceAccountName } = accessTo({ s3: { ...bucket, credentialsSecretRef: { name: "keys" } } });
     const key = (name: string, more = {}) => ({
       name,
@@ -19,7 +19,7 @@ describe("a pod that uses a bucket", () => {
     expect(serviceAccountName).toBeUndefined();
   });
 
-  it("trusts the authority of an endpoint", () => {
+  it("trusts the endpoint's CA", () => {
     const s3 = { bucket: "backups", endpoint: "https://minio.storage:9000", caSecretRef: { name: "minio-tls" } };
     expect(accessTo({ s3 })).toEqual({
       env: [

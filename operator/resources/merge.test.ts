@@ -3,8 +3,8 @@ import { strategicMerge } from "./merge.ts";
 
 it.each([
   ["objects field by field", { a: { b: 1, c: 2 } }, { a: { c: 3 } }, { a: { b: 1, c: 3 } }],
-  ["null away", { a: 1, b: 2 }, { a: null }, { b: 2 }],
-  ["other lists as a whole", { command: ["a", "b"] }, { command: ["c"] }, { command: ["c"] }],
+  ["null by removing the field", { a: 1, b: 2 }, { a: null }, { b: 2 }],
+  ["other lists by replacing them", { command: ["a", "b"] }, { command: ["c"] }, { command: ["c"] }],
   [
     "named lists by name",
     { volumes: [{ name: "a", x: 1 }, { name: "b" }] },
@@ -12,7 +12,7 @@ it.each([
     { volumes: [{ name: "a", x: 1, y: 2 }, { name: "b" }, { name: "c" }] },
   ],
   [
-    "items away by directive",
+    "a delete directive by removing the item",
     { env: [{ name: "a" }, { name: "b" }] },
     { env: [{ name: "a", $patch: "delete" }] },
     { env: [{ name: "b" }] },
@@ -22,7 +22,7 @@ it.each([
   expect(strategicMerge(base, patch)).toEqual(merged);
 });
 
-it("leaves its arguments as they are", () => {
+it("does not modify its arguments", () => {
   const base = { containers: [{ name: "concord", image: "a" }] };
   strategicMerge(base, { containers: [{ name: "concord", image: "b" }] });
   expect(base).toEqual({ containers: [{ name: "concord", image: "a" }] });

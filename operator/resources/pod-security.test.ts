@@ -59,7 +59,7 @@ const IDS = ["runAsUser", "runAsGroup", "fsGroup", "supplementalGroups"];
 
 describe("pods", () => {
   it.each([...made(false), ...made(true), ...deployments()])(
-    "of the %s fit Pod Security restricted [C122]",
+    "of the %s meet the restricted Pod Security Standard [C122]",
     (_, pod) => {
       expect(pod.securityContext).toMatchObject({ runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } });
       for (const { securityContext } of pod.containers)
@@ -71,19 +71,19 @@ describe("pods", () => {
     },
   );
 
-  it.each([...made(true), ...deployments()])("of the %s leave the user to a platform that chooses it", (_, pod) => {
+  it.each([...made(true), ...deployments()])("of the %s set no user on a platform that assigns one", (_, pod) => {
     expect(Object.keys(pod.securityContext).filter((field) => IDS.includes(field))).toEqual([]);
   });
 
-  it.each(made(false))("of the %s may write to their volumes elsewhere", (_, pod) => {
+  it.each(made(false))("of the %s can write to their volumes on other platforms", (_, pod) => {
     expect(pod.securityContext).toMatchObject({ runAsUser: 1000, fsGroup: 1000 });
   });
 
-  it.each(made(true, "default"))("of the %s get ids in a namespace where OpenShift assigns none", (_, pod) => {
+  it.each(made(true, "default"))("of the %s get IDs in a namespace where OpenShift assigns none", (_, pod) => {
     expect(pod.securityContext).toMatchObject({ runAsUser: 1000, fsGroup: 1000 });
   });
 
-  it.each(made(true))("of the %s have no rights at the API server [C122]", (_, pod) => {
+  it.each(made(true))("of the %s have no access to the API server [C122]", (_, pod) => {
     expect(pod.automountServiceAccountToken).toBe(false);
   });
 });

@@ -31,20 +31,20 @@ function template(spec: ConcordClusterSpec, serving = false): Template {
 }
 
 describe("the StatefulSet of a member", () => {
-  it("does not hold a node that the cluster autoscaler wants to take away", () => {
+  it("does not block the cluster autoscaler from removing its node", () => {
     const { metadata, spec } = template({});
     const own = spec.volumes.filter((volume) => "emptyDir" in volume).map(({ name }) => name);
     expect(metadata.annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"]).toBe(own.join(","));
   });
 
-  it("tells a Prometheus that goes by annotations where the metrics are, unless a person says otherwise", () => {
+  it("has Prometheus scrape annotations, which the user can override", () => {
     const annotations = { "prometheus.io/scrape": "false" };
     const { metadata } = template({ podTemplate: { metadata: { annotations } } });
     expect(metadata.annotations).toMatchObject({ ...annotations, "prometheus.io/port": "9568" });
     expect(template({}).metadata.annotations["prometheus.io/scrape"]).toBe("true");
   });
 
-  it("mounts a claim by name and tells the member who it is", () => {
+  it("mounts a PVC by name and passes the member's identity", () => {
     const { spec } = template({});
     expect(spec.volumes[0]).toEqual({
       name: "data",
@@ -67,14 +67,14 @@ describe("the StatefulSet of a member", () => {
     expect(flags.filter((flag) => !OPERATOR_FLAGS.some((own) => own === flag))).toEqual([]);
   });
 
-  it("passes config on", () => {
+  it("passes spec.config to the member", () => {
     const config = { electionTimeoutMilliseconds: 1000, extra: [{ name: "max-learners", value: "256" }] };
     expect(template({ config }).spec.containers[0]?.args).toEqual(
       expect.arrayContaining(["--election-timeout=1000", "--max-learners=256"]),
     );
   });
 
-  it("pod-template-override-merge: merges podTemplate, but keeps the labels it selects by", () => {
+  it("pod-template-override-merge: merges podTemplate, but keeps the selector labels", () => {
     const { metadata, spec } = template({
       podTemplate: {
         metadata: { labels: { "concord.io/cluster": "other", team: "storage" } },
@@ -91,7 +91,7 @@ describe("the StatefulSet of a member", () => {
     expect(spec.containers[0]?.env).toEqual([{ name: "X", value: "1" }]);
   });
 
-  it("spreads over nodes unless told otherwise", () => {
+  it("spreads members across nodes by default", () => {
     expect(JSON.stringify(template({}).spec.affinity)).toContain("preferredDuringScheduling");
     const required = template({ scheduling: { antiAffinity: "Required" } });
     expect(JSON.stringify(required.spec.affinity)).toContain("requiredDuringScheduling");
@@ -102,7 +102,7 @@ describe("the StatefulSet of a member", () => {
 describe("the template hash", () => {
   const hash = (spec: ConcordClusterSpec, image = "concord:1"): string => templateHash(spec, image, undefined);
 
-  it("changes with what needs a restart, and with nothing else", () => {
+  it("changes only with settings that require a restart", () => {
     const base = hash({});
     expect(hash({ replicas: 5, tls: { client: { durationSeconds: 7200 } }, storage: { size: "9Gi" } })).toBe(base);
     expect(hash({ config: { logLevel: "debug" } })).toBe(base);
@@ -115,7 +115,7 @@ describe("the template hash", () => {
     expect(hash({ resources: { requests: { cpu: 1 } } })).toBe("4dd9f0d5c1e3f977");
   });
 
-  it("does not depend on whether clients are sent to the member", () => {
+  it("does not depend on whether the member serves clients", () => {
     const annotation = "concord.io/template-hash";
     expect(template({}, true).metadata.annotations[annotation]).toBe(template({}).metadata.annotations[annotation]);
     expect(template({}, true).metadata.labels["concord.io/serving"]).toBe("true");

@@ -19,7 +19,7 @@ test("a write is pending until the cache has seen its version, or a later one", 
   expect(expectations.pending("ns/c")).toEqual([]);
 });
 
-test("an object that came and went between two looks does not stay pending", () => {
+test("an object that was created and deleted between two checks does not stay pending", () => {
   const store = new Store<KubernetesObject>();
   const expectations = new Expectations();
   expectations.expectWrite("ns/c", store, pod("7"));
@@ -27,7 +27,7 @@ test("an object that came and went between two looks does not stay pending", () 
   expect(expectations.pending("ns/c")).toEqual([]);
 });
 
-test("a deletion is pending until the object is gone, marked, or another one", () => {
+test("a deletion is pending until the object is gone, terminating or replaced", () => {
   const store = new Store<KubernetesObject>();
   const expectations = new Expectations();
   store.upsert(pod("5"));
@@ -40,7 +40,7 @@ test("a deletion is pending until the object is gone, marked, or another one", (
   expect(expectations.pending("ns/c")).toEqual([]);
 });
 
-test("what a cluster expected is forgotten with it", () => {
+test("forgetting a cluster drops its expectations", () => {
   const expectations = new Expectations();
   expectations.expectWrite("ns/c", new Store<KubernetesObject>(), pod("7"));
   expectations.forget("ns/c");

@@ -9,7 +9,7 @@ test("resource versions compare as numbers of any length", () => {
   expect(compareResourceVersions("7", "7")).toBe(0);
 });
 
-test("a kind that the operator does not handle is refused by name", () => {
+test("rejects an unsupported kind, and names it", () => {
   const metadata = { name: "a" };
   expect(resourceTypeOf({ apiVersion: "apps/v1", kind: "StatefulSet", metadata })).toBe(RESOURCES.statefulSets);
   expect(() => resourceTypeOf({ apiVersion: "apps/v1", kind: "Deployment", metadata })).toThrow('kind "Deployment"');
@@ -23,7 +23,7 @@ test("MicroTime has six digits", () => {
   expect(microTime(Date.UTC(2026, 0, 2, 3, 4, 5, 67))).toBe("2026-01-02T03:04:05.067000Z");
 });
 
-test("errors keep status, reason and the wait the server asks for", () => {
+test("errors keep the status, the reason and the server's retry delay", () => {
   const status = { kind: "Status", reason: "AlreadyExists", message: "it is there", code: 409 };
   const exists = apiErrorFrom(409, JSON.stringify(status));
   expect([isAlreadyExists(exists), isConflict(exists), exists.message]).toEqual([true, false, "it is there"]);

@@ -16,7 +16,7 @@ describe("Store", () => {
     store.onChange(({ type, object: changed }) => changes.push(`${type} ${changed.metadata.uid ?? ""}`));
   });
 
-  test("what a fresh list lacks was deleted", () => {
+  test("deletes objects that are missing from a new list", () => {
     store.replace([object("a", "1"), object("b", "2")], "5");
     store.replace([object("b", "2"), object("c", "7")], "9");
     expect(changes).toEqual(["added a", "added b", "deleted a", "added c"]);
@@ -24,19 +24,19 @@ describe("Store", () => {
     expect(store.size).toBe(2);
   });
 
-  test("an object that was made again under its name is two objects to its owners", () => {
+  test("reports a recreated object as a deletion and an addition", () => {
     store.upsert(object("a", "1"));
     store.upsert(object("a", "4", "x", "other"));
     expect(changes).toEqual(["added a", "deleted a", "added other"]);
   });
 
-  test("the same version again is no change", () => {
+  test("ignores an update with the same version", () => {
     store.upsert(object("a", "1"));
     store.upsert(object("a", "1"));
     expect(changes).toEqual(["added a"]);
   });
 
-  test("indexes follow every change", () => {
+  test("updates indexes on every change", () => {
     store.upsert(object("a", "1", "x"));
     store.upsert(object("b", "2", "x"));
     store.upsert(object("a", "3", "y"));
@@ -48,7 +48,7 @@ describe("Store", () => {
     expect(() => store.byIndex("other", "x")).toThrow(TypeError);
   });
 
-  test("knows what it has seen, by number and not by text", () => {
+  test("compares resource versions numerically", () => {
     expect(store.hasSeen("1")).toBe(false);
     store.upsert(object("a", "99"));
     expect([store.hasSeen("99"), store.hasSeen("100")]).toEqual([true, false]);
@@ -56,7 +56,7 @@ describe("Store", () => {
     expect(store.hasSeen("100")).toBe(true);
   });
 
-  test("drops what nobody reads", () => {
+  test("drops unused metadata", () => {
     const annotations = { "kubectl.kubernetes.io/last-applied-configuration": "{}", kept: "1" };
     const heavy = { metadata: { ...object("a", "1").metadata, annotations, managedFields: [{}] } };
     store.upsert(heavy);

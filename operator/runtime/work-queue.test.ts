@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from "vitest";
 import { WorkQueue } from "./work-queue.ts";
 
 describe("WorkQueue", () => {
-  test("a key that is added twice is worked on once", async () => {
+  test("processes a key that is added twice only once", async () => {
     const queue = new WorkQueue();
     queue.add("a");
     queue.add("a");
@@ -11,7 +11,7 @@ describe("WorkQueue", () => {
     expect([await queue.get(), await queue.get()]).toEqual(["a", "b"]);
   });
 
-  test("a key added while in work is worked on again, but not before it is done", async () => {
+  test("requeues a key that is added during processing, but only after it is done", async () => {
     const queue = new WorkQueue();
     queue.add("a");
     const first = await queue.get();
@@ -32,7 +32,7 @@ describe("WorkQueue", () => {
     expect(await taken).toBe("a");
   });
 
-  test("of several planned additions the earliest counts, and an addition meanwhile does not cancel it", async () => {
+  test("uses the earliest of several delayed adds, which an immediate add does not cancel", async () => {
     vi.useFakeTimers();
     try {
       const queue = new WorkQueue();
@@ -55,7 +55,7 @@ describe("WorkQueue", () => {
     }
   });
 
-  test("waits grow with each failure up to the limit, and start over after forget", async () => {
+  test("backs off with each failure up to the limit, and resets after forget", async () => {
     const queue = new WorkQueue({ itemBaseMs: 5, itemMaxMs: 100 });
     const waits = Array.from({ length: 7 }, () => queue.addRateLimited("a"));
     expect(waits).toEqual([5, 10, 20, 40, 80, 100, 100]);
@@ -65,14 +65,14 @@ describe("WorkQueue", () => {
     await queue.close();
   });
 
-  test("many failing keys share one budget", async () => {
+  test("shares one rate limit between all failing keys", async () => {
     const queue = new WorkQueue({ itemBaseMs: 1, perSecond: 10, burst: 2, now: () => 0 });
     const waits = ["a", "b", "c", "d"].map((key) => queue.addRateLimited(key));
     expect(waits).toEqual([1, 1, 100, 200]);
     await queue.close();
   });
 
-  test("close drops what waits, refuses what comes and resolves when the work under way is done", async () => {
+  test("close drops waiting keys, rejects new ones, and resolves when running work is done", async () => {
     const queue = new WorkQueue();
     queue.add("a");
     queue.add("b");
@@ -94,7 +94,7 @@ describe("WorkQueue", () => {
     expect(await queue.get()).toBeUndefined();
   });
 
-  test("tells for how long keys have been in work", async () => {
+  test("reports how long keys have been processing", async () => {
     let nowMs = 0;
     const queue = new WorkQueue({ now: () => nowMs });
     queue.add("a");

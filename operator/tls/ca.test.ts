@@ -22,7 +22,7 @@ const leaf = {
   givenBy: undefined,
 };
 
-test("a renewed authority and the old one vouch for each other's leaves", async () => {
+test("a renewed CA and the old one verify each other's leaves", async () => {
   const old = await issueCa(request);
   const renewed = await renewCa(old, { ...request, durationSeconds: 2 * 86_400 });
   expect(renewed.certificate).not.toBe(old.certificate);
@@ -39,13 +39,13 @@ test("a renewed authority and the old one vouch for each other's leaves", async 
   }
 });
 
-test("an authority whose key is not its own is not renewed", async () => {
+test("does not renew a CA whose key does not match", async () => {
   const [one, other] = await Promise.all([issueCa(request), issueCa(request)]);
   const mixed = { certificate: one.certificate, privateKey: other.privateKey };
   await expect(renewCa(mixed, request)).rejects.toThrow("does not match its certificate");
 });
 
-test("leaves carry what was asked for, and facts say what they carry", async () => {
+test("issues leaves with the requested fields, which certificate info reports", async () => {
   const pair = await issueCa(request);
   const stranger = await issueCa(request);
   const material = { pair, trust: pair.certificate, roots: "" };
@@ -70,7 +70,7 @@ test("leaves carry what was asked for, and facts say what they carry", async () 
   expect(info["server.crt"]?.notAfter).toBeLessThanOrEqual(Date.now() + 3600_000);
 });
 
-test("a leaf is accepted with every certificate of its authority, whatever id they give the key", async () => {
+test("a leaf verifies against every certificate of its CA, whatever their key identifiers", async () => {
   const [, given] = await companyAuthorities("ours");
   const certificate = given?.certificate ?? "";
   const material = (trust: string) => ({ pair: given!, trust, roots: "" });
@@ -116,7 +116,7 @@ async function withKeyId({ certificate, privateKey }: KeyPair, keyId: string): P
   return made.toString("pem");
 }
 
-test("another key comes in three changes, and a given authority brings its roots", async () => {
+test("rotates a key in three steps, and keeps the roots of a provided CA", async () => {
   const fingerprints = (pem: string | undefined) => splitBundle(pem ?? "").length;
   const created = await changeCa({ ...request, change: "create" }, {}, undefined);
   const introduced = await changeCa({ ...request, change: "introduce" }, created, undefined);

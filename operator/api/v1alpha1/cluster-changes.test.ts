@@ -41,32 +41,32 @@ const CHOSEN: ConcordClusterStatus = { clusterID: "3f0c9e5d1a2b4c68", quorum: qu
 const VOTING: ConcordClusterStatus = { ...CHOSEN, quorum: quorum(1) };
 const READY: ConcordClusterStatus = { ...VOTING, bootstrapTime: "2026-01-01T00:00:00Z" };
 
-describe("what may change about a cluster", () => {
-  it("is everything, where nothing changes", () => {
+describe("cluster transition rules", () => {
+  it("accept an unchanged spec", () => {
     for (const spec of [{}, restoring("a"), { storage: { size: "2Gi", storageClassName: "fast" } }])
       for (const status of [BEGINNING, CHOSEN, VOTING, READY]) expect(rejections(spec, spec, status)).toEqual([]);
   });
 
-  it("takes bootstrap away only once it has done its work", () => {
+  it("allow removing bootstrap only after the restore has completed", () => {
     for (const status of [BEGINNING, CHOSEN, VOTING])
       expect(rejections(restoring("a"), {}, status)).toEqual([expect.stringContaining("would start empty")]);
     expect(rejections(restoring("a"), {}, READY)).toEqual([]);
     expect(rejections(restoring("a"), { bootstrap: {} }, READY)).toEqual([]);
   });
 
-  it("corrects the backup to begin with until its data is there, and then names the next step", () => {
+  it("allow changing the restore source until its data is loaded, and then suggest a ConcordOperation", () => {
     for (const status of [BEGINNING, CHOSEN]) expect(rejections(restoring("a"), restoring("b"), status)).toEqual([]);
     for (const status of [VOTING, READY])
       expect(rejections(restoring("a"), restoring("b"), status)).toEqual([expect.stringContaining("ConcordOperation")]);
   });
 
-  it("gives a cluster a backup to begin with only before an empty member may found it", () => {
+  it("allow adding a restore source only before a bootstrap member is selected", () => {
     expect(rejections({}, restoring("a"), BEGINNING)).toEqual([]);
     for (const status of [CHOSEN, READY])
       expect(rejections({}, restoring("a"), status)).toEqual([expect.stringContaining("ConcordOperation")]);
   });
 
-  it("corrects volumes that hold nothing, and no others", () => {
+  it("allow shrinking or changing the storage class only while the volumes hold no data", () => {
     const typo = { storage: { size: "2Gi", storageClassName: "fsat" } };
     for (const spec of [{}, { storage: {} }, { storage: { size: "1Gi", storageClassName: "fast" } }]) {
       expect(rejections(typo, spec, BEGINNING)).toEqual([]);

@@ -125,9 +125,9 @@ const examplesFor = (path: string): Examples | undefined =>
     ? NAMES
     : Object.entries(FORMS).find(([suffix]) => path === suffix || path.endsWith(`.${suffix}`))?.[1];
 
-describe("the form of a text in a definition", () => {
+describe("string formats in the CRDs", () => {
   it.each(forms)(
-    "$kind $path takes what people write, and refuses what fails later [C99] [C119]",
+    "$kind $path accepts valid values and rejects those that would fail later [C99] [C119]",
     ({ path, expression }) => {
       const examples = examplesFor(path);
       expect(examples, "has no examples").toBeDefined();
@@ -137,7 +137,7 @@ describe("the form of a text in a definition", () => {
     },
   );
 
-  it("is whole, and in the language that the API server reads", () => {
+  it("are anchored and use only RE2 syntax", () => {
     // RE2 has no lookarounds or backreferences, and matches anywhere in a string unless anchored.
     expect(forms.filter(({ expression }) => !expression.startsWith("^") || !expression.endsWith("$"))).toEqual([]);
     expect(forms.filter(({ expression }) => /\(\?[=!<]|\\[1-9pP]/.test(expression))).toEqual([]);

@@ -37,7 +37,7 @@ const conditionFor = (...args: Parameters<typeof observed>) =>
   conditionOf(planned(...args).status.conditions, "ContinuousBackup");
 
 describe("a continuous backup", () => {
-  it("shows where it lies and what can be restored, and changes nothing while all goes well", () => {
+  it("reports its path and recovery window, and keeps the status stable while healthy", () => {
     const first = { path: PATH, firstTime: "2027-01-15T08:00:01Z", firstRevision: 5 };
     const { status } = planned(true, SHIPPER);
     expect(status.continuousBackup).toEqual(first);
@@ -48,7 +48,7 @@ describe("a continuous backup", () => {
     expect(plan(newCluster(SPEC), NOW).status.continuousBackup).toBeUndefined();
   });
 
-  it("shows how far it came when it stands still, also when its pod is gone", () => {
+  it("reports the last point of recoverability when interrupted, even if its pod is gone", () => {
     const last = { lastTime: "2027-01-15T08:01:01Z", lastRevision: 90 };
     const silent = { ...SHIPPER, report: undefined, lastReport: REPORT };
     const { status } = planned(false, silent);
@@ -69,13 +69,13 @@ describe("a continuous backup", () => {
     ['Pod demo-shipper-0 is not running: secret "s3" not found', { trouble: 'secret "s3" not found' }],
     ["AccessDenied (403)", { report: { ...REPORT, fault: "AccessDenied (403)" } }],
     ["first full snapshot", {}],
-  ])("that is behind says why: %s", (message, info) => {
+  ])("reports why it is behind: %s", (message, info) => {
     const condition = conditionFor(false, info && { ...SHIPPER, ...info });
     expect(condition).toMatchObject({ status: "False", reason: "Behind" });
     expect(condition?.message).toContain(message);
   });
 
-  it("tells of it when it falls behind, and not while it begins", () => {
+  it("emits an Event when it falls behind, but not while it starts", () => {
     const behind = expect.objectContaining({ type: "Warning", reason: "ContinuousBackupBehind" }) as unknown;
     const { status, events } = planned(false, SHIPPER);
     expect(events).not.toContainEqual(behind);
@@ -83,7 +83,7 @@ describe("a continuous backup", () => {
     expect(planned(false, SHIPPER, shipping).events).toContainEqual(behind);
   });
 
-  it("leaves a node that does not answer, and a template that was mended", () => {
+  it("replaces a pod on an unreachable node or with an outdated template", () => {
     const removed = (isReady: boolean, changed: Partial<ShipperPod>) =>
       planned(isReady, { ...SHIPPER, pod: { ...POD, ...changed } }).actions.find(isDecisive);
     const pod = { type: "deleteObject", kind: "Pod", uid: "p" };

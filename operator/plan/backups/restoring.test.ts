@@ -42,8 +42,8 @@ const progress = ({ status }: Plan): string => {
   return `${reason}: ${message}`;
 };
 
-describe("a cluster that begins with a backup", () => {
-  it("is founded by a Job that sends it to the one directory that was chosen", () => {
+describe("a cluster restored from a backup", () => {
+  it("is bootstrapped by a Job that sends the backup to the selected data directory", () => {
     const action = chosen({}).actions.find(isDecisive);
     expect(action).toMatchObject({ type: "grantFounding", clusterId: CLUSTER_ID, size: 1 });
     const text = JSON.stringify(action);
@@ -52,7 +52,7 @@ describe("a cluster that begins with a backup", () => {
     expect(text).toContain(`--cluster-id=${CLUSTER_ID}`);
   });
 
-  it("takes, of the volumes that a deleted cluster has left, the one whose log goes furthest", () => {
+  it("uses the retained volume with the most up-to-date log", () => {
     const look = (state: "succeeded" | "failed", message: string) => ({
       ...{ name: "look", uid: "l", foreign: false },
       ...{ state, message },
@@ -78,7 +78,7 @@ describe("a cluster that begins with a backup", () => {
     });
   });
 
-  it("begins another Job when the backup is corrected, once the former one is gone with its pods", () => {
+  it("starts a new Job for a corrected source once the old Job and its pods are gone", () => {
     const outdated = { ...job("running", "no such object"), restoreHash: "of a typo" };
     expect(chosen({ job: outdated }).actions.find(isDecisive)).toMatchObject({ uid: "j", withPods: true });
     const going = chosen({ job: { ...outdated, deleting: true } });
@@ -91,7 +91,7 @@ describe("a cluster that begins with a backup", () => {
     expect(chosen({ job: present }).actions.filter(isDecisive)).toEqual([]);
   });
 
-  it("tells of a correction that came when the data was there", () => {
+  it("warns about a correction that came after the data was restored", () => {
     const spec = { replicas: 1, bootstrap: { restore: { backupRef: { name: "right" } } } };
     const running = runningCluster(spec, [1]);
     const { clusterID, members } = running.cluster.status;
@@ -102,13 +102,13 @@ describe("a cluster that begins with a backup", () => {
     expect(events).toContainEqual(expect.objectContaining({ type: "Warning", reason: "ChangedTooLate" }));
   });
 
-  it("is not founded without it", () => {
+  it("is not bootstrapped without the backup", () => {
     const result = chosen({ source: undefined, fault: "ConcordBackup b not found" });
     expect(result.actions.filter(isDecisive)).toEqual([]);
     expect(progress(result)).toBe("Restoring: ConcordBackup b not found");
   });
 
-  it("says how the Job fares, and tries again with another one", () => {
+  it("reports the Job's progress, and retries with a new Job after a failure", () => {
     const running = chosen({ job: job("running", "no such object") });
     expect(running.actions.filter(isDecisive)).toEqual([]);
     expect(progress(running)).toContain("no such object");

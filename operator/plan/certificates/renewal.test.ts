@@ -79,7 +79,7 @@ const change = (observed: Observed, name: string, key: string, info: Partial<Cer
   ),
 });
 
-test("an authority whose key has two ids is introduced a second time, so that nobody is locked out", () => {
+test("reintroduces a CA whose key has two identifiers, so that no client is locked out", () => {
   const given = certificate({ isAuthority: true, fingerprints: ["given"], publicKeyFingerprint: "client" });
   const signing = { ...given, subjectKeyId: "sha256" };
   const planned = (trusted: Partial<CertificateInfo>) => {
@@ -105,7 +105,7 @@ test("an authority whose key has two ids is introduced a second time, so that no
 });
 
 describe("certificates", () => {
-  it("are all issued for a new cluster, authorities first", () => {
+  it("are all issued for a new cluster, CAs first", () => {
     expect(due(newCluster())).toEqual([
       "demo-client-ca",
       "demo-peer-ca",
@@ -115,14 +115,14 @@ describe("certificates", () => {
     ]);
   });
 
-  it("are left alone until a third of their life is left", () => {
+  it("are not renewed until a third of their lifetime remains", () => {
     expect(due(complete())).toEqual([]);
     expect(due(complete(), NOW + 59 * DAY_MS)).toEqual([]);
     expect(due(complete(), NOW + 60 * DAY_MS)).toEqual(["demo-m1-tls", "demo-client-tls", "demo-admin-tls"]);
     expect(planTls(buildView(complete()), ["demo-m1"], keyRotation(undefined), NOW).nextDueAt).toBe(NOW + 60 * DAY_MS);
   });
 
-  it("are never due in the first half of a life that was cut short", () => {
+  it("are never due in the first half of a shortened lifetime", () => {
     const short = change(complete(), "demo-m1-tls", "server.crt", { notAfter: NOW + 10 * DAY_MS });
     expect(due(short, NOW + 4 * DAY_MS)).toEqual([]);
     expect(due(short, NOW + 5 * DAY_MS)).toEqual(["demo-m1-tls"]);
@@ -130,10 +130,10 @@ describe("certificates", () => {
 
   it.each([
     ["a name is missing", "demo-m1-tls", "server.crt", { dnsNames: ["localhost"] }],
-    ["the key does not belong to it", "demo-m1-tls", "peer.crt", { keyMatches: false }],
+    ["the key does not match", "demo-m1-tls", "peer.crt", { keyMatches: false }],
     ["another CA signed it", "demo-client-tls", "tls.crt", { issuerPublicKeyFingerprint: "stranger" }],
     ["it trusts another CA", "demo-admin-tls", "ca.crt", { fingerprints: ["stranger"] }],
-  ])("are issued anew when %s", (_, name, key, info) => {
+  ])("are reissued when %s", (_, name, key, info) => {
     expect(due(change(complete(), name, key, info))).toEqual([name]);
   });
 
@@ -142,7 +142,7 @@ describe("certificates", () => {
     expect(due(change(complete(), "demo-m1-tls", "server.crt", { ipAddresses }))).toEqual([]);
   });
 
-  it("renew a CA with its key, so that all leaves stay valid", () => {
+  it("renew a CA with the same key, so that all leaves stay valid", () => {
     const old = change(complete(), "demo-client-ca", "tls.crt", {
       notAfter: NOW + DAY_MS,
       notBefore: NOW - 99 * DAY_MS,
@@ -151,14 +151,14 @@ describe("certificates", () => {
     expect(action).toMatchObject({ authority: "client", change: "renew", resourceVersion: "1" });
   });
 
-  it("make a new CA only when the key is gone", () => {
+  it("get a new CA only when its key is lost", () => {
     const damaged = change(complete(), "demo-peer-ca", "tls.crt", { keyMatches: false });
     const [action, ...others] = planTls(buildView(damaged), ["demo-m1"], keyRotation(undefined), NOW).actions;
     expect(action).toMatchObject({ authority: "peer", change: "create" });
     expect(others.map((other) => other.secret.metadata.name)).toEqual(["demo-m1-tls"]);
   });
 
-  it("name members and the operator by URI", () => {
+  it("identify members and the operator by URI", () => {
     const actions = planTls(buildView(newCluster()), ["demo-m1"], keyRotation(undefined), NOW).actions;
     const uris = actions.flatMap((action) =>
       action.type === "issueLeaves" ? action.leaves.flatMap((leaf) => leaf.uris) : [],

@@ -10,7 +10,7 @@ const replicasOf = ({ actions }: Plan, name: string): unknown =>
     .map(({ spec }) => (spec as { replicas: number }).replicas)[0];
 const fenced = (...fencedMembers: string[]) => ({ replicas: 3, fencedMembers });
 
-it("stops a follower that a person wants to have stopped, and the cluster is ready without it", () => {
+it("stops a fenced follower, and the cluster stays ready without it", () => {
   const result = plan(runningCluster(fenced("demo-m2"), [1, 2, 3]), NOW);
   expect(replicasOf(result, "demo-m2")).toBe(0);
   expect(replicasOf(result, "demo-m3")).toBe(1);
@@ -29,12 +29,12 @@ it("stops a follower that a person wants to have stopped, and the cluster is rea
   expect(conditionOf(stopped.status.conditions, "Degraded")?.status).toBe("True");
 });
 
-it("moves the leadership first", () => {
+it("transfers leadership before fencing the leader", () => {
   const { actions } = plan(runningCluster(fenced("demo-m1"), [1, 2, 3]), NOW);
   expect(actions.at(-1)).toMatchObject({ type: "transferLeadership" });
 });
 
-it("stops no more than the others can do without", () => {
+it("fences no more members than quorum can spare", () => {
   const down = runningCluster(fenced("demo-m2"), [1, 2, 3], {
     3: { silent: true, inactive: true, pod: { ready: false } },
   });

@@ -22,7 +22,7 @@ describe("replicas: 0", () => {
     expect(conditionOf(status.conditions, "Progressing")).toMatchObject({ status: "True", reason: "Hibernating" });
   });
 
-  it("is as specified once all pods are gone, and no alarm", () => {
+  it("matches the spec once all pods are gone, without a warning", () => {
     const { status, events } = plan(asleep, NOW);
     expect(status).toMatchObject({ replicas: 0, readyReplicas: 0, clusterID: running.cluster.status.clusterID });
     expect(status.members?.map(({ state }) => state)).toEqual(["Stopped", "Stopped", "Stopped"]);
@@ -41,7 +41,7 @@ describe("replicas: 0", () => {
     expect(events.filter(({ type }) => type === "Warning")).toEqual([]);
   });
 
-  it("wakes the same members, whatever size is wanted next", () => {
+  it("resumes the same members, whatever size is requested next", () => {
     const { status } = plan(asleep, NOW);
     const woken = { ...asleep, cluster: { ...asleep.cluster, status, spec: { replicas: 5 }, generation: 2 } };
     expect(replicasOf(woken)).toEqual([1, 1, 1]);
@@ -50,7 +50,7 @@ describe("replicas: 0", () => {
     expect(events.filter(({ type }) => type === "Warning")).toEqual([]);
   });
 
-  it("makes no member of a cluster that was never founded", () => {
+  it("creates no members for a cluster that was never bootstrapped", () => {
     const { status, actions } = plan(newCluster({ replicas: 0 }), NOW);
     expect(actions.filter((action) => action.type === "apply" && action.object.kind === "StatefulSet")).toEqual([]);
     expect(conditionOf(status.conditions, "Ready")).toMatchObject({ status: "True", reason: "Hibernated" });

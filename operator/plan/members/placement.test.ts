@@ -17,14 +17,14 @@ const required = (...terms: object[]) =>
 const on = (key: string, operator: string, ...values: string[]) => ({ matchExpressions: [{ key, operator, values }] });
 const taint = { key: "dedicated", value: "kv", effect: "NoSchedule" };
 
-describe("a node for a member", () => {
-  it("answers", () => {
+describe("a node that can run a member", () => {
+  it("is ready", () => {
     expect(mayRunOn(pods({}), node())).toBe(true);
     expect(mayRunOn(pods({}), node({ silentMs: 5 }))).toBe(false);
     expect(mayRunOn(pods({}), node({ gone: true }))).toBe(false);
   });
 
-  it("has no taint but those that the member tolerates", () => {
+  it("has only taints that the member tolerates", () => {
     const tainted = node({ taints: [taint] });
     const with_ = (...tolerations: object[]) => mayRunOn(pods({ tolerations }), tainted);
     expect(with_()).toBe(false);
@@ -35,7 +35,7 @@ describe("a node for a member", () => {
     expect(mayRunOn(pods({}), node({ taints: [{ ...taint, effect: "PreferNoSchedule" }] }))).toBe(true);
   });
 
-  it("has the labels that are asked for", () => {
+  it("has the required labels", () => {
     expect(mayRunOn(pods({ nodeSelector: { disk: "ssd" } }), node())).toBe(true);
     expect(mayRunOn(pods({ nodeSelector: { disk: "hdd" } }), node())).toBe(false);
   });
@@ -45,12 +45,12 @@ describe("a node for a member", () => {
     ["NotIn", ["ssd"], false],
     ["Exists", [], true],
     ["DoesNotExist", [], false],
-  ])("fits one of the terms of its affinity: %s", (operator, values, fits) => {
+  ])("matches one of the node affinity terms: %s", (operator, values, fits) => {
     expect(mayRunOn(required(on("disk", operator, ...values)), node())).toBe(fits);
     expect(mayRunOn(required(on("none", "Exists"), on("disk", operator, ...values)), node())).toBe(fits);
   });
 
-  it("is compared as a number, and by its name", () => {
+  it("can be matched by numeric comparison and by name", () => {
     expect(mayRunOn(required(on("size", "Gt", "4")), node())).toBe(true);
     expect(mayRunOn(required(on("size", "Lt", "4")), node())).toBe(false);
     const byName = { matchFields: [{ key: "metadata.name", operator: "In", values: ["a"] }] };

@@ -43,7 +43,7 @@ describe("a changed template", () => {
     expect([pending(result), ready(result)]).toEqual(["False NothingPending", "False"]);
   });
 
-  it("goes on once the last member has been ready for minReadySeconds", () => {
+  it("moves to the next member once the previous one has been ready for minReadySeconds", () => {
     const spec = { updateStrategy: { minReadySeconds: 30 } };
     const waiting = outdated(spec, [2]);
     const young = {
@@ -63,7 +63,7 @@ describe("a changed template", () => {
     expect(result.events).toContainEqual(expect.objectContaining({ type: "Normal", reason: "OnDelete" }));
   });
 
-  it("waits with Supervised in front of the leader, whose next pod is a new one", () => {
+  it("pauses before the leader with Supervised, and updates its template for the next pod", () => {
     const supervised: ConcordClusterSpec = { updateStrategy: { type: "Supervised" } };
     expect(given(plan(outdated(supervised), NOW))).toEqual(["demo-m2"]);
     const result = plan(outdated(supervised, [2, 3]), NOW);
@@ -72,7 +72,7 @@ describe("a changed template", () => {
     expect([pending(result), ready(result)]).toEqual(["True Supervised", "True"]);
   });
 
-  it("does not make a cluster unready when its leader is not heard for a pass", () => {
+  it("does not make a cluster unready when one reconcile misses its leader", () => {
     const observed = outdated({ updateStrategy: { type: "OnDelete" } });
     const { status } = plan(observed, NOW);
     const unheard = plan({ ...observed, cluster: { ...observed.cluster, status }, reports: [] }, NOW);
@@ -80,7 +80,7 @@ describe("a changed template", () => {
   });
 });
 
-describe("a volume whose file system grows only by a restart", () => {
+describe("a volume whose file system resize needs a restart", () => {
   const SINCE = NOW - 60_000;
   /** Returns three members with expanded volumes. Those in `restarted` have restarted since the expansion. */
   const grown = (restarted: readonly number[] = []): Observed => {
@@ -93,14 +93,14 @@ describe("a volume whose file system grows only by a restart", () => {
   };
   const decisive = (observed: Observed) => plan(observed, NOW).actions.find(isDecisive);
 
-  it("pvc-expand-needs-restart: restarts followers first, and the leader once it handed over", () => {
+  it("pvc-expand-needs-restart: restarts followers first, and the leader after a leadership transfer", () => {
     expect(decisive(grown())).toMatchObject({ type: "deletePod", podName: "demo-m2-0" });
     expect(decisive(grown([2]))).toMatchObject({ type: "deletePod", podName: "demo-m3-0" });
     expect(decisive(grown([2, 3]))).toMatchObject({ type: "transferLeadership" });
   });
 
   it.each([
-    ["a leader goes on without it", [3]],
+    ["there is a leader without them", [3]],
     ["there is no leader without them", [1, 3]],
   ])("restarts members that are down first, when %s", (_, down) => {
     const observed = grown();
@@ -119,7 +119,7 @@ describe("a volume whose file system grows only by a restart", () => {
     expect(decisive(without)).toMatchObject({ type: "deletePod", podName: `demo-m${down[0]!}-0` });
   });
 
-  it("is not helped by another restart", () => {
+  it("does not cause a second restart", () => {
     expect(decisive(grown([1, 2, 3]))).toBeUndefined();
   });
 });
@@ -130,7 +130,7 @@ describe("outside a maintenance window", () => {
     maintenance: { open: false, changesAt: NOW + 1_500, fault: undefined, ...maintenance },
   });
 
-  it("no member that runs is restarted, and the operator looks again when one opens", () => {
+  it("no running member is restarted, and the cluster is requeued for the next window", () => {
     const result = plan(closed({}), NOW);
     expect(given(result)).toEqual([]);
     expect(result.actions.filter(isDecisive)).toEqual([]);
@@ -138,11 +138,11 @@ describe("outside a maintenance window", () => {
     expect(result.requeueAfterMs).toBe(1_500);
   });
 
-  it("a rollout stops between two members", () => {
+  it("a rolling update pauses between members", () => {
     expect(given(plan(closed({}, outdated({}, [2])), NOW), ["demo-m2"])).toEqual([]);
   });
 
-  it("repairs go on", () => {
+  it("repairs continue", () => {
     const observed = outdated({});
     const broken = { ...pod(2, "old"), ready: false, running: false, waitingReason: "ImagePullBackOff" };
     const pods = observed.pods.map((each, at) => (at === 1 ? broken : each));
@@ -152,7 +152,7 @@ describe("outside a maintenance window", () => {
     expect(given(plan(closed({}, { ...observed, pods, reports }), NOW))).toEqual(["demo-m2"]);
   });
 
-  it("says that one never opens before anything waits for it", () => {
+  it("a window that never opens is reported before any update waits for it", () => {
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3]);
     const fault = '"0 0 31 2 *" never runs: no date matches it';
     const result = plan({ ...observed, maintenance: { open: true, changesAt: undefined, fault } }, NOW);
@@ -162,7 +162,7 @@ describe("outside a maintenance window", () => {
     );
   });
 
-  it("says so when none ever opens", () => {
+  it("a pending update reports that no window will ever open", () => {
     const result = plan(closed({ changesAt: undefined, fault: '"0 25 * * *" in UTC: out of range' }), NOW);
     expect(pending(result)).toBe("True InvalidMaintenanceWindow");
     expect(conditionOf(result.status.conditions, "UpdatePending")?.message).toContain("0 25 * * *");

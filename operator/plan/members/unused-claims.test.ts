@@ -39,8 +39,8 @@ function beginning(changed: Partial<VolumeClaimInfo>, responses: boolean): Obser
 
 const deletionIn = (observed: Observed) => plan(observed, NOW).actions.find(isDecisive);
 
-describe("a volume claim that does not change to what is wanted", () => {
-  it("is made anew while it has no volume", () => {
+describe("a PVC whose update is rejected", () => {
+  it("is recreated while it is unbound", () => {
     const observed = beginning({ phase: "Pending" }, false);
     const { actions, status } = plan(observed, NOW);
     expect(actions.find(isDecisive)).toMatchObject({ type: "deleteObject", uid: claim(1).uid });
@@ -53,12 +53,12 @@ describe("a volume claim that does not change to what is wanted", () => {
     );
   });
 
-  it("is made anew before the founding when its member says that it is empty", () => {
+  it("is recreated before bootstrap if its member reports an empty disk", () => {
     expect(deletionIn(beginning({}, true))).toMatchObject({ type: "deleteObject", uid: claim(1).uid });
     expect(deletionIn(beginning({}, false))).toBeUndefined();
   });
 
-  it("stays, and is reported, once its member joined", () => {
+  it("is kept and reported once its member has joined", () => {
     const observed = rejected(runningCluster(SPEC, [1]), 1);
     expect(deletionIn(observed)).toBeUndefined();
     expect(plan(observed, NOW).status.conditions).toContainEqual(

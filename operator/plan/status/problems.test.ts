@@ -12,8 +12,8 @@ const reported = (observed: Observed, type = "Ready"): string => {
 };
 const node = (name: string, silentMs = 0) => ({ name, gone: false, silentMs, labels: {}, taints: [] });
 
-describe("the status says why a member does not start", () => {
-  it("in the words of its pod", () => {
+describe("the status of a cluster with problems", () => {
+  it("includes the pod's own message", () => {
     const trouble = { reason: "ImagePullBackOff", message: "cannot pull concord:9.9.9" };
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3], {
       2: { pod: { ...unready, trouble }, silent: true, inactive: true },
@@ -24,7 +24,7 @@ describe("the status says why a member does not start", () => {
     expect(reported(observed, "Reconciling")).toContain("demo-m2: ImagePullBackOff");
   });
 
-  it("ends with the next step, once for all members that have the same trouble", () => {
+  it("ends with the next step, once for all members that have the same problem", () => {
     const trouble = { reason: "Unschedulable", message: "0/3 nodes are available." };
     const stuck = { pod: { ...unready, trouble }, silent: true, inactive: true };
     const text = reported(runningCluster({ replicas: 5 }, [1, 2, 3, 4, 5], { 4: stuck, 5: stuck }));
@@ -32,7 +32,7 @@ describe("the status says why a member does not start", () => {
     expect(text.match(/Add nodes/g)).toHaveLength(1);
   });
 
-  it("names the node that does not answer, and what follows from it", () => {
+  it("names an unreachable node and the consequence", () => {
     const observed = {
       ...runningCluster({ replicas: 3 }, [1, 2, 3], { 2: { pod: unready, silent: true, inactive: true } }),
       nodes: [node("node-1"), node("node-2", 20_000), node("node-3")],
@@ -41,7 +41,7 @@ describe("the status says why a member does not start", () => {
     expect(reported(observed)).toContain("The member will be replaced if this lasts for 600 seconds");
   });
 
-  it("tells what only Events know: of a claim first, then of the pod that is not made", () => {
+  it("reports causes from Events, first for the PVC and then for the missing pod", () => {
     const base = newCluster({ replicas: 1 });
     const incidents = [
       { uid: claim(1).uid, reason: "ProvisioningFailed", message: 'storageclass "fats" not found' },
@@ -58,12 +58,12 @@ describe("the status says why a member does not start", () => {
     expect(reported(made)).toMatch(/^False FailedCreate: .*demo-m1: FailedCreate: exceeded quota/);
   });
 
-  it("never says Ready while writes are refused", () => {
+  it("is never Ready while writes are rejected", () => {
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3], { 1: { report: { alarms: ["0000000000000002"] } } });
     expect(reported(observed)).toMatch(/^False NoSpace: Writes are rejected: demo-m2 ran out of space/);
   });
 
-  it("remarks on what was most likely not meant", () => {
+  it("warns about settings that are probably unintended", () => {
     expect(reported(runningCluster({ replicas: 2 }, [1, 2]))).toContain("2 members tolerate no more failures than 1");
     const fenced = runningCluster({ replicas: 3, fencedMembers: ["demo-m9"] }, [1, 2, 3]);
     expect(reported(fenced)).toContain("fencedMembers lists demo-m9, but the members are demo-m1, demo-m2, demo-m3");
@@ -71,7 +71,7 @@ describe("the status says why a member does not start", () => {
   });
 });
 
-describe("how many may fail", () => {
+describe("fault tolerance", () => {
   it.each([
     [[1, 1, 1], 3, 1],
     [[2, 1], 3, 0],
@@ -80,7 +80,7 @@ describe("how many may fail", () => {
     [[1, 1, 1, 1, 1], 5, 2],
     [[1, 1], 3, 0],
     [[1], 1, 0],
-  ])("counts what fails together: %j of %i voters survive %i", (groups, voters, failures) => {
+  ])("counts failure domains: %j of %i voters tolerate %i", (groups, voters, failures) => {
     expect(toleratedFailures(groups, voters)).toBe(failures);
   });
 
@@ -94,7 +94,7 @@ describe("how many may fail", () => {
     nodes: nodes.map((name) => node(name)),
   });
 
-  it("says which members share a node, and that another one is missing", () => {
+  it("reports which members share a node, and that another node is needed", () => {
     const observed = cluster([1, 2, 3], [1, 2], ["node-1", "node-3"]);
     expect(reported(observed, "Degraded")).toBe(
       "True SharedNode: demo-m1 and demo-m2 run on node-1: 0 more nodes can fail. Only 2 nodes are available: add one",
@@ -112,14 +112,14 @@ describe("how many may fail", () => {
   });
   const three = runningCluster({ replicas: 3 }, [1, 2, 3]);
 
-  it("names the zone that no majority can do without", () => {
+  it("names a zone whose loss would break quorum", () => {
     const zoned = (zones: string): string => reported(inZones(three, zones), "Degraded");
     expect(zoned("a b c")).toBe("False FullRedundancy: 1 more member can fail");
     expect(zoned("a b a")).toContain("Writes will stop if zone a fails, because demo-m1 and demo-m3 run there");
     expect(zoned("a a a")).toBe("False FullRedundancy: 1 more member can fail");
   });
 
-  it("names that zone also while members share a node", () => {
+  it("names that zone even while members share a node", () => {
     const observed = inZones(cluster([1, 2, 3, 4, 5], [1, 2], []), "a a a b b");
     expect(reported(observed, "Degraded")).toMatch(
       /demo-m1 and demo-m2 run on node-1.*Writes will stop if zone a fails/,
@@ -132,7 +132,7 @@ describe("how many may fail", () => {
     ["a a a", 0],
     ["a b -", undefined],
     ["- - -", undefined],
-  ])("counts zones: three members in %s survive the loss of %s", (zones, failures) => {
+  ])("counts zones: three members in %s tolerate the loss of %s", (zones, failures) => {
     expect(plan(inZones(three, zones), NOW).status.quorum?.zoneFaultTolerance).toBe(failures);
   });
 
@@ -141,7 +141,7 @@ describe("how many may fail", () => {
     expect(plan(inZones(observed, "a b c"), NOW).status.quorum?.zoneFaultTolerance).toBe(0);
   });
 
-  it("warns nobody where there is one node alone, or where no more is to be had", () => {
+  it("does not warn if there is only one node, or if no better placement exists", () => {
     expect(reported(cluster([1, 2, 3], [1, 2, 3], ["node-1"]), "Degraded")).toMatch(/^False OneNode/);
     const five = cluster([1, 2, 3, 4, 5], [1, 2], ["node-1", "node-3", "node-4", "node-5"]);
     expect(reported(five, "Degraded")).toMatch(/^False FullRedundancy: .*1 more node can fail/);
