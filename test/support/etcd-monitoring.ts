@@ -4,7 +4,7 @@
  */
 export const MONITORS: Readonly<Record<string, readonly string[]>> = {
   // github.com/etcd-io/etcd/tree/main/contrib/mixin, as kube-prometheus and its charts have it too.
-  "the alerts of etcd's mixin": [
+  "etcd's mixin alerts": [
     "etcd_network_peer_sent_failures_total{To}",
     "etcd_server_has_leader",
     "etcd_server_leader_changes_seen_total",
@@ -18,7 +18,7 @@ export const MONITORS: Readonly<Record<string, readonly string[]>> = {
     "etcd_mvcc_db_total_size_in_use_in_bytes",
     "etcd_server_quota_backend_bytes",
   ],
-  "the dashboard of etcd's mixin, and Grafana's 3070": [
+  "etcd's mixin dashboard and Grafana dashboard 3070": [
     "etcd_network_client_grpc_received_bytes_total",
     "etcd_network_client_grpc_sent_bytes_total",
     "etcd_network_peer_received_bytes_total{From}",
@@ -29,7 +29,7 @@ export const MONITORS: Readonly<Record<string, readonly string[]>> = {
     "grpc_server_started_total{grpc_method,grpc_service,grpc_type}",
     "process_resident_memory_bytes",
   ],
-  "the dashboards of OpenShift": [
+  "OpenShift's dashboards": [
     "etcd_debugging_mvcc_db_compaction_keys_total",
     "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_sum",
     "etcd_debugging_mvcc_keys_total",
@@ -46,12 +46,12 @@ export const MONITORS: Readonly<Record<string, readonly string[]>> = {
     "etcd_server_slow_apply_total",
     "etcd_server_slow_read_indexes_total",
   ],
-  "the rules of KubeSphere": [
+  "KubeSphere's rules": [
     "grpc_server_msg_received_total{grpc_method,grpc_service,grpc_type}",
     "grpc_server_msg_sent_total{grpc_method,grpc_service,grpc_type}",
   ],
-  "the module of Elastic": ["go_memstats_alloc_bytes", "process_cpu_seconds_total"],
-  "the template of Zabbix": [
+  "Elastic's module": ["go_memstats_alloc_bytes", "process_cpu_seconds_total"],
+  "Zabbix's template": [
     "etcd_debugging_mvcc_pending_events_total",
     "etcd_mvcc_range_total",
     "etcd_mvcc_txn_total",
@@ -62,7 +62,7 @@ export const MONITORS: Readonly<Record<string, readonly string[]>> = {
     "process_start_time_seconds",
     "process_virtual_memory_bytes",
   ],
-  "the integration of Datadog": [
+  "Datadog's integration": [
     "etcd_debugging_mvcc_events_total",
     "etcd_debugging_mvcc_slow_watcher_total",
     "etcd_debugging_mvcc_watch_stream_total",
@@ -85,7 +85,7 @@ export const MONITORS: Readonly<Record<string, readonly string[]>> = {
     "os_fd_limit",
     "os_fd_used",
   ],
-  "inventories of versions and members": [
+  "version and member inventories": [
     "etcd_cluster_version{cluster_version}",
     "etcd_network_known_peers{Local,Remote}",
     "etcd_server_id{server_id}",

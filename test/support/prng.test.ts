@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { Prng } from "./prng.ts";
 
 describe("prng", () => {
-  it("repeats itself for a seed, and differs for another", () => {
+  it("gives the same sequence for the same seed, and a different one for another seed", () => {
     const draw = (seed: number | string): number[] => {
       const prng = new Prng(seed);
       return Array.from({ length: 8 }, () => prng.next());
@@ -13,7 +13,7 @@ describe("prng", () => {
     expect(new Set(Array.from({ length: 1000 }, (_, seed) => draw(seed)[0])).size).toBe(1000);
   });
 
-  it("forks independently of what was drawn", () => {
+  it("forks independently of earlier draws", () => {
     const prng = new Prng(7);
     const before = prng.fork("disk").next();
     prng.next();
@@ -21,7 +21,7 @@ describe("prng", () => {
     expect(prng.fork("network").next()).not.toBe(before);
   });
 
-  it("draws evenly and inside the bounds", () => {
+  it("draws uniformly and within the bounds", () => {
     const prng = new Prng("even");
     const counts = new Array<number>(10).fill(0);
     for (let draw = 0; draw < 100_000; draw += 1) counts[prng.below(10)]! += 1;
@@ -35,7 +35,7 @@ describe("prng", () => {
     expect(() => prng.below(0)).toThrow(RangeError);
   });
 
-  it("shuffles without loss", () => {
+  it("shuffles without losing elements", () => {
     const list = Array.from({ length: 50 }, (_, at) => at);
     const shuffled = new Prng(3).shuffle(list);
     expect(shuffled).not.toEqual(list);

@@ -39,7 +39,7 @@ export class Prng {
   /** An integer in [0, bound), every one equally likely. `bound` is from 1 to 2^32. */
   below(bound: number): number {
     if (!Number.isInteger(bound) || bound < 1 || bound > 2 ** 32)
-      throw new RangeError(`Bound is ${bound}, wanted an integer from 1 to 2^32`);
+      throw new RangeError(`The bound must be an integer from 1 to 2^32, not ${bound}`);
     const limit = 2 ** 32 - (2 ** 32 % bound);
     for (;;) {
       const value = this.next();

@@ -34,7 +34,7 @@ export class RestTester {
   async refusal(method: Method, path: string, body?: unknown): Promise<ConcordError> {
     const outcome = await this.send(method, path, body).catch((error: unknown) => error);
     if (ConcordError.is(outcome)) return outcome;
-    throw new Error(`${method} ${path} was answered with ${JSON.stringify(outcome)}`);
+    throw new Error(`${method} ${path} should have failed, but returned ${JSON.stringify(outcome)}`);
   }
 
   close(): Promise<void> {

@@ -101,14 +101,14 @@ export class SessionTester {
   async answer(request: SessionRequest, settings?: RequestSettings): Promise<ResponseMessage> {
     const response = await this.request(request, settings);
     if (response.type === "answer") return response;
-    throw new Error(`${request.type} was refused: ${response.code} ${response.message}`);
+    throw new Error(`${request.type} was rejected: ${response.code} ${response.message}`);
   }
 
   /** @throws Error when the request was answered. */
   async refusal(request: SessionRequest, settings?: RequestSettings): Promise<ErrorMessage> {
     const response = await this.request(request, settings);
     if (response.type === "error") return response;
-    throw new Error(`${request.type} was answered`);
+    throw new Error(`${request.type} should have failed, but succeeded`);
   }
 
   /** @returns the id of the watch, which has begun. */

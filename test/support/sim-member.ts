@@ -63,7 +63,7 @@ export class SimMember {
   }
 
   get replica(): Replica {
-    if (this.#member.replica === undefined) throw new Error(`${this.#peer.name} does not run yet`);
+    if (this.#member.replica === undefined) throw new Error(`${this.#peer.name} is not running yet`);
     return this.#member.replica;
   }
 
@@ -112,7 +112,7 @@ export class SimMember {
     const process = this.#process;
     const compaction = (): AutoCompactionPolicy => this.autoCompaction;
     const fail = (error: Error): never => {
-      throw new Error(`${this.#peer.name} ended: ${error.message}`, { cause: error });
+      throw new Error(`${this.#peer.name} exited: ${error.message}`, { cause: error });
     };
     const member = new Member({
       environment: process,

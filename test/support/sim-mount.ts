@@ -231,7 +231,7 @@ class SimDiskFile implements DiskFile {
 
   #begin(): void {
     if (this.#closed) throw failure("EBADF", `bad file descriptor, "${this.path}"`);
-    if (this.#busy) throw new Error(`A write or sync of "${this.path}" is in flight: only one may be`);
+    if (this.#busy) throw new Error(`A write or sync of "${this.path}" is already in flight`);
   }
 
   #write(bytes: Uint8Array, position: number): Error | undefined {

@@ -209,7 +209,7 @@ export class SimTransport implements Transport {
       open = false;
       done(error, response);
     };
-    this.#process.later(PROBE_TIMEOUT_MS, () => end(new Error("Nobody answers"), undefined));
+    this.#process.later(PROBE_TIMEOUT_MS, () => end(new Error("The probe timed out"), undefined));
     this.#network.carry(this.address, to, (receiver) => {
       receiver.#process.later(0, () => {
         const handler = receiver.#handler;

@@ -63,7 +63,7 @@ export class History {
       const behind = operation.type === "get" ? result.revision < call.floor : result.revision <= call.floor;
       if (behind && !(operation.type === "delete" && result.modRevision === 0))
         throw new Error(
-          `Not linearizable: ${describe(operation)} answered with revision ${result.revision}, ` +
+          `Not linearizable: ${describe(operation)} returned revision ${result.revision}, ` +
             `but revision ${call.floor} was known to a client before it began`,
         );
       this.#known = Math.max(this.#known, result.revision);
@@ -123,7 +123,7 @@ export class History {
         const revision = values.get(operation.value);
         if (revision !== undefined)
           throw new Error(
-            `Not failed: ${describe(operation)} was answered "failed", and stands at revision ${revision}`,
+            `Not failed: ${describe(operation)} was reported as failed, but is stored at revision ${revision}`,
           );
       }
     }
@@ -145,7 +145,7 @@ function checkRead(key: string, result: Extract<ClientResult, { type: "ok" }>, v
   const change = versions.findLast(({ revision }) => revision <= result.revision);
   if (result.value === change?.value) return;
   throw new Error(
-    `Wrong read: get ${key} at revision ${result.revision} answered ${String(result.value)}, which should be ${describeChange(change)}`,
+    `Wrong read: get ${key} at revision ${result.revision} returned ${String(result.value)}, which should be ${describeChange(change)}`,
   );
 }
 
@@ -154,6 +154,6 @@ function describe(operation: ClientOperation): string {
 }
 
 function describeChange(change: Change | undefined): string {
-  if (change === undefined) return "not there";
+  if (change === undefined) return "absent";
   return change.value === undefined ? `a delete of ${change.key}` : `${change.key}=${change.value}`;
 }

@@ -168,7 +168,7 @@ export class FakeCluster {
   async until(what: string, holds: () => boolean, timeoutMs = 180_000): Promise<void> {
     const deadlineMs = performance.now() + timeoutMs;
     while (!holds()) {
-      if (performance.now() > deadlineMs) throw new Error(`Waited ${timeoutMs} ms in vain for: ${what}`);
+      if (performance.now() > deadlineMs) throw new Error(`Timed out after ${timeoutMs} ms waiting for: ${what}`);
       await sleep(25);
     }
   }
@@ -181,6 +181,6 @@ export class FakeCluster {
     // Benchmarks use it too.
     if (process.env["VITEST"] === undefined) return;
     keepPermissions(basename(expect.getState().testPath ?? ""), this.#role.used);
-    expect([...this.#role.refused], "rights that the chart does not give").toEqual([]);
+    expect([...this.#role.refused], "permissions that the chart does not grant").toEqual([]);
   }
 }

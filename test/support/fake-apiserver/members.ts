@@ -153,7 +153,7 @@ export class FakeMembers {
     for await (const chunk of request) chunks.push(chunk as Buffer);
     const call = `${request.method ?? ""} ${request.url ?? ""}`;
     const { socket } = request;
-    if (!(socket instanceof TLSSocket)) throw new TypeError("The admin door needs TLS");
+    if (!(socket instanceof TLSSocket)) throw new TypeError("The admin API requires TLS");
     try {
       this.hook("before", call);
       let status = 200;

@@ -38,7 +38,7 @@ export class Role {
     for (const right of [`${resource} ${verb}`, ...(creates ? [`${resource} create`] : [])]) {
       if (!this.#granted.has(right)) {
         this.refused.add(right);
-        throw new Rejection(403, "Forbidden", `The operator may not: ${right}`);
+        throw new Rejection(403, "Forbidden", `The operator lacks the permission ${right}`);
       }
       this.used.add(right);
     }

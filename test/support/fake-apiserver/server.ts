@@ -141,7 +141,7 @@ export class FakeApiServer {
     } catch (error) {
       if (!(error instanceof Rejection)) throw error;
       const body = JSON.stringify({ kind: "Status", reason: error.reason, message: error.message });
-      socket.end(`HTTP/1.1 ${error.status} Refused\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+      socket.end(`HTTP/1.1 ${error.status} Rejected\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
     }
   }
 
@@ -167,7 +167,7 @@ export class FakeApiServer {
     }
     if (fault?.type === "answer") {
       const headers = fault.retryAfterSeconds === undefined ? {} : { "retry-after": String(fault.retryAfterSeconds) };
-      respondWithStatus(response, fault.status, "", fault.message ?? "fault of the test", headers);
+      respondWithStatus(response, fault.status, "", fault.message ?? "injected fault", headers);
       return;
     }
     if (url.pathname === "/apis") {
