@@ -10,11 +10,11 @@ export interface Signed {
   readonly service: string;
   readonly timeMs: number;
   readonly token: string | undefined;
-  /** Whether the signature was made with this key. */
+  /** Reports whether the signature was made with this secret key. */
   readonly isBy: (secret: string) => boolean;
 }
 
-/** How a request is signed, by version 4 of AWS's signatures; undefined when it is not. */
+/** Parses the AWS Signature Version 4 of a request. Returns undefined if the request is not signed. */
 export function signedBy(request: IncomingMessage, body: Buffer): Signed | undefined {
   const { authorization = "", "x-amz-date": date, "x-amz-content-sha256": hash } = request.headers;
   const [, keyId = "", day, region = "", service = "", names = "", signature] =
@@ -52,7 +52,7 @@ export function signedBy(request: IncomingMessage, body: Buffer): Signed | undef
   return { keyId, region, service, timeMs, token: typeof token === "string" ? token : undefined, isBy };
 }
 
-/** Everything but letters, digits, `-`, `.`, `_` and `~` as `%XX`, whatever the client has left as it is. */
+/** Percent-encodes everything except letters, digits, `-`, `.`, `_` and `~`, however the client encoded it. */
 function encoded(part: string): string {
   const bytes = Buffer.from(decodeURIComponent(part));
   return [...bytes]

@@ -1,6 +1,10 @@
 const isOfAws = (name: string): boolean => name.startsWith("AWS_");
 
-/** Gives this process no variables of AWS but these and those that keep tests from credentials of others. @returns the way back */
+/**
+ * Replaces the `AWS_*` environment variables with the given ones, and keeps the SDK away from real credentials.
+ *
+ * @returns a function that restores the environment
+ */
 export function awsVariables(expected: Readonly<Record<string, string>>): () => void {
   const before = Object.entries(process.env).filter(([name]) => isOfAws(name));
   const clear = (): void => {

@@ -14,7 +14,7 @@ export interface CommandOptions {
 
 export interface CommandResult {
   readonly status: number;
-  /** What was written as bytes is Latin-1 here. */
+  /** Binary output is decoded as Latin-1. */
   readonly out: string;
   readonly err: string;
 }

@@ -6,8 +6,8 @@ const EC = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const RSA = { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
 
 /**
- * A root as companies have them, and authorities with RSA keys that it has signed. They call their keys by truncated SHA-256, as
- * Go does from 1.25 on, and cert-manager with it.
+ * Creates a corporate root CA and intermediate CAs with RSA keys. Their key identifiers are truncated SHA-256 hashes,
+ * as in Go 1.25 and later, and therefore in cert-manager.
  */
 export async function companyAuthorities(...names: readonly string[]): Promise<readonly [KeyPair, ...KeyPair[]]> {
   const root = await signed("company", undefined);

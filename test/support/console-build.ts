@@ -8,7 +8,7 @@ export const CONSOLE_BUILD = {
   "licences.txt": "MIT",
 } as const;
 
-/** Writes a small console in the form of the real build. @returns the folder */
+/** Writes a minimal console with the layout of the real build, and returns the folder. */
 export function writeConsoleBuild(folder: string): string {
   mkdirSync(folder, { recursive: true });
   for (const [name, text] of Object.entries(CONSOLE_BUILD)) {

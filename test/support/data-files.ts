@@ -2,9 +2,9 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { crc32 } from "node:zlib";
 
-// What befalls the files of a member that is stopped.
+// Helpers that tamper with the files of a stopped member.
 
-/** Paths of all files under a directory whose names are like this, sorted. */
+/** Returns the sorted paths of all files under a directory whose names match. */
 export function filesWith(directory: string, name: RegExp): string[] {
   return readdirSync(directory, { recursive: true, encoding: "utf8" })
     .map((each) => join(directory, each))
@@ -12,7 +12,7 @@ export function filesWith(directory: string, name: RegExp): string[] {
     .sort();
 }
 
-/** Turns bytes around in the middle of what is written in a file. Returns false when nothing is. */
+/** Inverts 16 bytes in the middle of a file's written part. Returns false if the file holds only zeros. */
 export function flipBytes(path: string): boolean {
   const bytes = readFileSync(path);
   let written = bytes.length;
@@ -22,7 +22,7 @@ export function flipBytes(path: string): boolean {
   return written > 0;
 }
 
-/** The witness of a checkpoint as a program writes it that knows a newer format: whole, with fields behind those of today. */
+/** Rewrites a checkpoint's witness file as a newer format version would: with extra fields and a valid checksum. */
 export function asNewer(witness: Uint8Array): Uint8Array {
   const body = Buffer.concat([witness.subarray(0, -4), Buffer.from("new")]);
   body[0] = (body[0] ?? 0) + 1;

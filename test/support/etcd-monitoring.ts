@@ -1,9 +1,9 @@
 /**
- * What monitors etcd, and the series that it asks for: names, with the labels that it picks by or reports. `up` is
- * Prometheus's own, and names that etcd 3.6 has no more are not here.
+ * Tools that monitor etcd, and the series that each queries, with the labels that it selects or reports. The list omits
+ * `up`, which Prometheus generates, and metrics that etcd 3.6 no longer has.
  */
 export const MONITORS: Readonly<Record<string, readonly string[]>> = {
-  // github.com/etcd-io/etcd/tree/main/contrib/mixin, as kube-prometheus and its charts have it too.
+  // The source is github.com/etcd-io/etcd/tree/main/contrib/mixin, which kube-prometheus and its charts also ship.
   "etcd's mixin alerts": [
     "etcd_network_peer_sent_failures_total{To}",
     "etcd_server_has_leader",
@@ -93,7 +93,7 @@ export const MONITORS: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** What a member does not have, by the beginnings of names: the reasons are in docs/operate/monitoring.md, "Tools for etcd". */
+/** Prefixes of the metrics that a member does not export. docs/operate/monitoring.md gives the reasons. */
 export const LEFT_OUT: readonly string[] = [
   "go_",
   "etcd_server_go_version",

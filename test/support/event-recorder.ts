@@ -10,7 +10,7 @@ interface Recorded {
   readonly event: NodeEvent;
 }
 
-/** Keeps what is published on every channel, in order, from when it is made until `stop`. */
+/** Records the events of every channel in order, from construction until `stop`. */
 export class EventRecorder {
   readonly events: Recorded[] = [];
   readonly #listeners = new Map<ChannelName, (event: unknown) => void>();
@@ -23,7 +23,7 @@ export class EventRecorder {
     }
   }
 
-  /** What one channel carried, of one node where that is given. */
+  /** Returns the events of one channel, optionally only those of one node. */
   of<Name extends ChannelName>(channel: Name, node?: NodeHandle): EventOf<Name>[] {
     return this.events
       .filter((each) => each.channel === channel && (node === undefined || each.event.node === node))

@@ -14,7 +14,7 @@ export const APIS = ["gRPC", "gateway", "REST", "session"] as const;
 export type Api = (typeof APIS)[number];
 export type Txn = Extract<Operation, { type: "txn" }>;
 
-/** How a request ended: "ok", or the message of its error. */
+/** The outcome of a request is "ok" or its error message. */
 export interface Result {
   readonly outcome: string;
   readonly bytes: number;
@@ -25,7 +25,7 @@ export const times = <T>(count: number, make: (at: number) => T): T[] =>
 
 export const txn = (success: readonly Operation[]): Txn => ({ type: "txn", compares: [], success, failure: [] });
 
-/** A transaction with `widths[0]` transactions in it, and so on. The last width is that of the operations. */
+/** Builds a transaction of `widths[0]` nested transactions, and so on. The last width counts the operations. */
 export function nested(widths: readonly number[], operation: (at: number) => Operation, first = 0): Txn {
   const [width = 0, ...rest] = widths;
   const each = rest.reduce((product, next) => product * next, 1);
@@ -156,7 +156,7 @@ async function sendFrame(url: string, frame: Uint8Array, responses: number): Pro
   return results.length < responses ? { outcome: "the session was closed", bytes: 0 } : joined(results);
 }
 
-/** Sums up several results, with the first error among them. */
+/** Combines several results. The outcome is the first error, if any. */
 export function joined(results: readonly Result[]): Result {
   const outcome = results.find((each) => each.outcome !== "ok")?.outcome ?? "ok";
   return { outcome, bytes: results.reduce((sum, each) => sum + each.bytes, 0) };

@@ -19,25 +19,25 @@ interface Upload {
   readonly parts: Map<number, Buffer>;
 }
 
-/** What S3 answers to the requests that backups make, with the objects of one bucket in memory. */
+/** An in-memory S3 bucket that supports the requests that backups make. */
 export class FakeBucket {
   readonly objects = new Map<string, Buffer>();
-  /** `PUT key`, without the rest of the address. */
+  /** The requests received, such as `PUT key`. */
   readonly requests: string[] = [];
-  /** Looks at each request before it is carried out or, with `isDone`, answered. True: the connection breaks. */
+  /** Called before each request runs, and with `isDone` before its response. Returning true breaks the connection. */
   breaks: (request: string, isDone: boolean) => boolean = () => false;
-  /** Answers in place of the bucket. */
+  /** Overrides the response to a request. */
   answers: (request: string) => Reply | undefined = () => undefined;
-  /** Sends the body of an object; the default at once. */
+  /** Sends a response body. The default sends it all at once. */
   sends: (response: ServerResponse, body: string | Buffer) => void = (response, body) => void response.end(body);
-  /** Who may use it, by access key. */
+  /** Valid credentials, by access key id. */
   readonly keys = new Map<string, { readonly secret: string; readonly token?: string }>([["id", { secret: "secret" }]]);
   region = "us-east-1";
-  /** Of its clock, against that of this machine. */
+  /** How far the bucket's clock is ahead of this machine's. */
   aheadMs = 0;
-  /** As with a retention of Object Lock: uploads need a checksum. */
+  /** Requires a checksum on uploads, as a bucket with Object Lock retention does. */
   isLocked = false;
-  /** What it does with `If-Match` and `If-None-Match` on writes and deletes. "unquoted" fails every quoted ETag. */
+  /** How writes and deletes treat `If-Match` and `If-None-Match`. "unquoted" fails every quoted ETag. */
   conditions: "honored" | "ignored" | "rejected" | "unquoted" = "honored";
   readonly uploads = new Map<string, Upload>();
   readonly #server: Server;
@@ -62,12 +62,12 @@ export class FakeBucket {
     return `${scheme}://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** For commands that are to find it, as `s3://bucket/…`. */
+  /** Environment variables that make `s3://bucket/…` refer to this bucket. */
   get env(): Record<string, string> {
     return { ...KEYS, AWS_ENDPOINT_URL: this.url };
   }
 
-  /** As a rule of the bucket does with those that nobody completes. */
+  /** Aborts all incomplete uploads, as a lifecycle rule does. */
   endUploads(): void {
     this.uploads.clear();
   }
@@ -105,7 +105,7 @@ export class FakeBucket {
     else this.sends(response, answer);
   }
 
-  /** What S3 looks at before anything else. */
+  /** Checks the signature, region, credentials, clock and checksum, as S3 does before anything else. */
   #rejection(request: IncomingMessage, verb: string, signed: Signed | undefined, body: Buffer): Reply | undefined {
     const reject = (status: number, code: string, more = ""): Reply => [
       status,
@@ -184,7 +184,7 @@ export class FakeBucket {
   }
 }
 
-/** The whole object, or the end of it that is asked for. */
+/** Returns the whole object, or the requested range at its end. */
 function contentOf(object: Buffer, { headers }: IncomingMessage): Reply {
   const etag = etagOf(object);
   if (headers["if-match"] !== undefined && headers["if-match"] !== etag)

@@ -1,13 +1,13 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 
-/** A TCP proxy on loopback that a test can cut, or make deaf in one direction. */
+/** A TCP proxy on loopback that can cut its connections or drop the server's responses. */
 export class FaultProxy {
   readonly url: string;
-  /** Of what the server says, so many chunks still come through; the rest is lost here. */
+  /** The number of the server's chunks that are still forwarded. Later ones are dropped. */
   answersToPass = Infinity;
   /** The number of the server's chunks that were dropped. */
   answersLost = 0;
-  /** Connections that came. */
+  /** The number of connections accepted. */
   connections = 0;
   readonly #server: Server;
   readonly #pairs = new Set<readonly [Socket, Socket]>();
@@ -25,7 +25,7 @@ export class FaultProxy {
     return proxy;
   }
 
-  /** Ends every connection, as a network does that failed. */
+  /** Destroys every connection, as a network failure does. */
   cut(): void {
     for (const [client, target] of this.#pairs) {
       client.destroy();

@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 
-/** Below the ports that systems assign to connections by themselves: from 32 768 on Linux, and 49 152 elsewhere. */
+/** The range lies below the ephemeral ports, which start at 32,768 on Linux and at 49,152 elsewhere. */
 const FIRST = 13_000;
 const LAST = 32_000;
 

@@ -16,7 +16,7 @@ export interface Http2Result {
   readonly text: string;
 }
 
-/** One HTTP/2 connection, for the time of one test. */
+/** One HTTP/2 connection that lasts until the test ends. */
 export class Http2Client {
   readonly session: ClientHttp2Session;
 

@@ -14,11 +14,11 @@ export interface TemporaryKeys {
 
 const ROLE_PATH = "/latest/meta-data/iam/security-credentials/";
 
-/** Gives temporary credentials as the services of AWS do: of roles (STS), containers, instances (IMDSv2), and of SSO. */
+/** Issues temporary credentials as AWS does: through STS, the container endpoint, IMDSv2 and SSO. */
 export class IdentityService {
-  /** Each is given once, the last one again and again. */
+  /** Each entry is issued once, and the last one repeatedly. */
   readonly keys: TemporaryKeys[] = [];
-  /** `METHOD path`, with what proved who asks. */
+  /** The requests received, as `METHOD path credential`. */
   readonly requests: string[] = [];
   readonly #server: Server;
 

@@ -50,7 +50,7 @@ export function useImports() {
     import: (content: Content, options?: ImportOptions) => importFile(engine, name, write(content), options),
     importPath: (path: string, options?: ImportOptions) => importFile(engine, name, path, options),
     attachment: async (id = "") => (await collect((await engine.download(name, id)).content)).toString(),
-    /** Oldest first. */
+    /** Returns all messages, oldest first. */
     async messages(): Promise<Message[]> {
       const messages: Message[] = [];
       let cursor: string | undefined;

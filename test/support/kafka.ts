@@ -97,7 +97,7 @@ export class KafkaBroker {
     });
   }
 
-  /** Shuts the broker down in order, so that it hands over its partitions first. */
+  /** Shuts the broker down gracefully, so that it hands over its partitions first. */
   stop(): Promise<void> {
     return this.#end("SIGTERM");
   }

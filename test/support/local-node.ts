@@ -46,9 +46,9 @@ const QUERY_TIMEOUT_MS = 60_000;
 const OWN_ID = "00000000000000a1";
 const CLUSTER_ID = "c000000000000001";
 
-/** What a test may change to see how the doors take it. */
+/** Conditions that a test can change to see how the APIs react. */
 export interface LocalSituation {
-  /** No leader: linearizable reads and writes fail. */
+  /** There is no leader, so linearizable reads and writes fail. */
   leaderless: boolean;
   /** No leader is known, but one is elected in time for every read and write. */
   electing: boolean;
@@ -58,10 +58,7 @@ export interface LocalSituation {
   nextWriteFails: ConcordError | undefined;
 }
 
-/**
- * A member of one over the real state machine, in memory and without a log: what the doors see of a replica, for tests
- * of the doors alone.
- */
+/** A single member with the real state machine, in memory and without a log, for tests of the APIs alone. */
 export class LocalNode implements NodeApi {
   readonly machine: Machine;
   readonly handle = { name: "a" };
@@ -207,7 +204,7 @@ export class LocalNode implements NodeApi {
     const failure = this.situation.nextWriteFails;
     this.situation.nextWriteFails = undefined;
     if (failure !== undefined) throw failure;
-    // By way of its bytes, as through a log.
+    // The command is encoded and decoded, as it would be in the log.
     return this.machine.check(command) ?? this.#apply(decodeCommand(encodeCommand(command)), options);
   }
 
@@ -352,14 +349,14 @@ export class LocalNode implements NodeApi {
     return this.barrier();
   }
 
-  /** Those that begin later run: where several doors open on one node, the others stand for members that stay. */
+  /** Ends the current watches. Later ones still work, because other servers on this node stand in for other members. */
   endWatches(): void {
     const hub = this.#hub;
     this.#hub = new WatchHub(() => this.machine, systemEnvironment);
     hub.stop();
   }
 
-  /** Lets time go on, and ends the rows that it was for, as a leader does. */
+  /** Advances the time and expires the keys that are due, as a leader does. */
   pass(ms: number): void {
     this.#passedMs += ms;
     this.#apply({ type: "advanceTime" });

@@ -21,11 +21,11 @@ export const SMALL_LOG: WalOptions = {
   watermarkGroups: 3,
 };
 
-/** One thing a node asks of its log. */
+/** One request that a node makes to its log. */
 export type LogOperation =
   { readonly type: "append"; readonly group: LogGroup } | { readonly type: "release"; readonly index: number };
 
-/** What a log holds, by a model that is nothing but arrays. */
+/** A reference model of a log's content, built on plain arrays. */
 export class LogModel {
   identity = IDENTITY;
   hardState = { term: 0, vote: "", commit: 0 };
@@ -53,7 +53,7 @@ export class LogModel {
   }
 }
 
-/** Two logs with the same fingerprint are the same, but for entries that the checkpoint has. */
+/** Two logs have the same fingerprint if they are equal apart from entries that the checkpoint covers. */
 export function fingerprint(log: Pick<RecoveredLog, "identity" | "hardState" | "checkpoint" | "entries">): string {
   const { identity, hardState, checkpoint } = log;
   const entries = log.entries.filter((entry) => entry.index > checkpoint.meta.index);
@@ -111,9 +111,9 @@ function drawEntries(prng: Prng, first: number, term: number): Entry[] {
   });
 }
 
-/** A run of a log: what was asked of it, and how much of that was acknowledged. */
+/** Records the operations issued to a log, and how many of them were acknowledged. */
 export class LogHistory {
-  /** Fingerprint after each operation; the one at 0 is the empty log. */
+  /** The fingerprint after each operation. Index 0 is the empty log. */
   readonly states: string[];
   readonly model = new LogModel();
   acknowledged = 0;
@@ -143,7 +143,7 @@ export class LogHistory {
     store.append(operation.group, done);
   }
 
-  /** Where the recovered log stands in the history, -1 when it never was like this. The latest place where it fits. */
+  /** Returns the latest position in the history that matches the recovered log, or -1 if none does. */
   place(recovered: RecoveredLog): number {
     return this.states.lastIndexOf(fingerprint(recovered));
   }

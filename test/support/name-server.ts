@@ -4,17 +4,19 @@ import { once } from "node:events";
 const A = 1;
 const SRV = 33;
 
-/** What a name server knows; both may change while it runs. */
+/** The records of a name server. They may change while it runs. */
 export interface Zone {
-  /** IPv4; an empty one for a name that is there without an address. */
+  /** IPv4 addresses. An empty string means that the name exists but has no address. */
   readonly addresses?: Readonly<Record<string, string>>;
   readonly services?: Readonly<Record<string, readonly { readonly host: string; readonly port: number }[]>>;
 }
 
-/** A name server on the loopback interface: A and SRV records, an empty answer for others, NXDOMAIN for no name. */
+/**
+ * A DNS server on loopback. It serves A and SRV records, no records for other types, and NXDOMAIN for unknown names.
+ */
 export class NameServer {
   readonly #socket: Socket;
-  /** Names in the order in which they were asked for. */
+  /** The names queried, in order. */
   readonly asked: string[] = [];
 
   private constructor(socket: Socket, zone: Zone) {
@@ -66,7 +68,7 @@ function responseTo(query: Buffer, { addresses = {}, services = {} }: Zone): { n
   return { name, answer: Buffer.concat([header, query.subarray(12, at + 5), ...records]) };
 }
 
-/** For the name that was asked for, which stands at byte 12. */
+/** Encodes a record for the queried name, which is at offset 12 of the message. */
 function record(type: number, data: Buffer): Buffer {
   const head = Buffer.of(0xc0, 12, 0, type, 0, 1, 0, 0, 0, 0, 0, 0);
   head.writeUInt16BE(data.length, 10);

@@ -1,6 +1,6 @@
 import type { NodeSnapshot } from "../../node/observability/metrics.ts";
 
-/** Numbers of a leader, for tests of the metrics. */
+/** Sample values of a leader, for tests of the metrics. */
 export const SNAPSHOT: NodeSnapshot = {
   memberId: "00000000000000a1",
   etcdVersion: "3.6.0",

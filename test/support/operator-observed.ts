@@ -69,7 +69,7 @@ const object = (kind: string, name: string) => ({
   lastApplied: undefined,
 });
 
-/** What one member looks like; a test overrides what it is about. */
+/** The ways in which a member differs from a healthy one. */
 export interface MemberOverrides {
   readonly pod?: Partial<PodInfo>;
   readonly claim?: Partial<VolumeClaimInfo> | undefined;
@@ -80,7 +80,7 @@ export interface MemberOverrides {
   readonly learner?: boolean;
 }
 
-/** A founded cluster at rest: member 1 leads, all pods are ready and run the wanted template. */
+/** A bootstrapped, stable cluster: the first member leads, and all pods are ready and run the desired template. */
 export function runningCluster(
   spec: ConcordClusterSpec,
   serials: readonly number[],
@@ -122,7 +122,7 @@ export function runningCluster(
   };
 }
 
-/** The same after the pod of one member was told to stop, and did. */
+/** Returns the same observation after one member's pod was scaled to zero and has stopped. */
 export function withStopped(observed: Observed, serial: number): Observed {
   const name = memberName(CLUSTER, serial);
   return {
@@ -206,7 +206,7 @@ function report(serial: number, leader: number, members: MemberReport["members"]
   };
 }
 
-/** A member on an empty disk that waits to be told what to do. */
+/** The report of a member that has an empty disk and is waiting for instructions. */
 export function waitingReport(serial: number): MemberReport {
   return { ...report(serial, 0, []), state: "waiting", clusterId: "", role: "follower", leaderId: "", term: 0 };
 }

@@ -8,12 +8,12 @@ import type { FakeCluster } from "./fake-apiserver/index.ts";
 
 const EXECUTABLE = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
 
-/** An operator in a process of its own, as it is installed. Its members have their doors at port 2379. */
+/** Runs an operator in a process of its own, as in production. It expects the members' APIs on port 2379. */
 export class OperatorProcess {
   readonly #child: ChildProcess;
   readonly #directory: string;
 
-  /** @param options - of Node.js */
+  /** @param options - Node.js options */
   constructor(fake: FakeCluster, flags: readonly string[] = [], options: readonly string[] = []) {
     this.#directory = mkdtempSync(join(tmpdir(), "concord-operator-"));
     const kubeconfig = join(this.#directory, "kubeconfig");

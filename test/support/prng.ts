@@ -6,18 +6,17 @@ export class Prng {
   readonly #seed: string;
   readonly #state: Uint32Array;
 
-  /** @param seed a number or a text; every difference counts */
   constructor(seed: number | string) {
     this.#seed = String(seed);
     this.#state = seedState(this.#seed);
   }
 
-  /** What to print when a run fails: `new Prng(seed)` starts the same sequence. */
+  /** Print this when a run fails: `new Prng(seed)` reproduces the sequence. */
   get seed(): string {
     return this.#seed;
   }
 
-  /** An integer in [0, 2^32). */
+  /** Returns an integer in [0, 2^32). */
   next(): number {
     const s = this.#state as unknown as [number, number, number, number];
     const result = Math.imul(rotateLeft(Math.imul(s[1], 5), 7), 9) >>> 0;
@@ -31,12 +30,12 @@ export class Prng {
     return result;
   }
 
-  /** A number in [0, 1) with 53 random bits. */
+  /** Returns a number in [0, 1) with 53 random bits. */
   float(): number {
     return ((this.next() >>> 5) * 0x400_0000 + (this.next() >>> 6)) / 2 ** 53;
   }
 
-  /** An integer in [0, bound), every one equally likely. `bound` is from 1 to 2^32. */
+  /** Returns a uniformly distributed integer in [0, bound). `bound` must be from 1 to 2^32. */
   below(bound: number): number {
     if (!Number.isInteger(bound) || bound < 1 || bound > 2 ** 32)
       throw new RangeError(`The bound must be an integer from 1 to 2^32, not ${bound}`);
@@ -47,22 +46,22 @@ export class Prng {
     }
   }
 
-  /** An integer in [low, high], both included. */
+  /** Returns an integer in [low, high]. */
   between(low: number, high: number): number {
     return low + this.below(high - low + 1);
   }
 
-  /** True with this probability. 0 is never, 1 is always. */
+  /** Returns true with this probability. */
   chance(probability: number): boolean {
     return this.float() < probability;
   }
 
-  /** One element of a list that is not empty. */
+  /** Returns one element of a non-empty list. */
   pick<T>(from: readonly T[]): T {
     return from[this.below(from.length)] as T;
   }
 
-  /** The same elements in random order, in a new list. */
+  /** Returns a shuffled copy. */
   shuffle<T>(list: readonly T[]): T[] {
     const shuffled = [...list];
     for (let end = shuffled.length - 1; end > 0; end -= 1) {
@@ -79,8 +78,8 @@ export class Prng {
   }
 
   /**
-   * An independent source that depends on this one's seed and the label alone, not on how much was drawn: a new consumer
-   * of randomness does not change what the others see. The same label gives the same source again.
+   * Returns an independent generator that depends only on this one's seed and the label, not on earlier draws. A new
+   * consumer of randomness therefore does not change the numbers that the others get.
    */
   fork(label: string): Prng {
     return new Prng(`${this.#seed}/${label}`);
@@ -100,7 +99,7 @@ function seedState(seed: string): Uint32Array {
     hash = (hash + 0x9e3779b9) | 0;
     state[word] = mix(hash ^ mix(second + word));
   }
-  // The all-zero state is the one from which xoshiro never leaves.
+  // xoshiro never leaves the all-zero state.
   if (state.every((word) => word === 0)) state[0] = 1;
   return state;
 }

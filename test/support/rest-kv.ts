@@ -5,7 +5,7 @@ import { queryOf, restCall } from "../../node/client/rest-call.ts";
 
 type Query = Parameters<typeof queryOf>[0];
 
-/** The routes of one key, and the list, as they are. */
+/** A thin client for the REST routes that get, put, delete and list keys. */
 export class RestKv implements AsyncDisposable {
   readonly #connection: HttpConnection;
 

@@ -3,7 +3,7 @@ import { HttpConnection } from "../../node/client/http-connection.ts";
 
 type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
 
-/** JSON to the REST door and back. */
+/** A thin JSON client for the REST API. */
 export class RestTester {
   readonly connection: HttpConnection;
 
@@ -19,7 +19,7 @@ export class RestTester {
     return this.send<T>("POST", path, body);
   }
 
-  /** A text is sent as it is, anything else as JSON. */
+  /** Sends a string body unchanged, and any other body as JSON. */
   async send<T = unknown>(method: Method, path: string, body?: unknown): Promise<T> {
     const response = await this.connection.call({
       method,
@@ -30,7 +30,7 @@ export class RestTester {
     return JSON.parse(response.body.toString("utf8")) as T;
   }
 
-  /** @throws Error when the request was answered. */
+  /** Returns the error of a request that must fail. */
   async refusal(method: Method, path: string, body?: unknown): Promise<ConcordError> {
     const outcome = await this.send(method, path, body).catch((error: unknown) => error);
     if (ConcordError.is(outcome)) return outcome;

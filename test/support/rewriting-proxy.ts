@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { posix } from "node:path";
 import { percentDecode } from "../../node/api/http/exchange.ts";
 
-/** What proxies do to the path of a request. */
+/** Ways in which proxies rewrite the path of a request. */
 export const PATH_REWRITES = {
   none: (path: string): string => path,
   /** Decodes the path, merges slashes and resolves dot segments, as nginx does when `proxy_pass` has a path. */

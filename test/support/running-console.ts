@@ -2,14 +2,14 @@ import { onTestFinished } from "vitest";
 import type { CommandOptions, CommandResult } from "./command.ts";
 
 export interface RunningConsole {
-  /** Of the page. */
+  /** The URL of the page. */
   readonly url: string;
-  /** What stands in front of `/api/v1/`. */
+  /** The part of an API URL before `/api/v1/`. */
   readonly base: string;
   stop(): Promise<CommandResult>;
 }
 
-/** Runs a `concord console` until the test ends. Rejects with what it has printed if it ends without an address. */
+/** Runs `concord console` until the test ends. Rejects with its output if it exits without printing an address. */
 export async function runningConsole(
   run: (options: CommandOptions) => Promise<CommandResult>,
 ): Promise<RunningConsole> {

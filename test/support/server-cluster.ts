@@ -9,15 +9,15 @@ import type { Logger } from "../../node/observability/log.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "./free-port.ts";
 
-/** For tests whose requests are not retried: an election would leave the outcome of a change unknown. */
+/** Prevents elections in tests that do not retry, where one would leave the outcome of a change unknown. */
 export const STEADY_LEADER = "--election-timeout=20000";
 
-/** Three members in this process, as `concord node` runs them: with disks, ports and doors of their own. */
+/** Runs members in this process as `concord node` does, each with its own data directory, ports and APIs. */
 export class ServerCluster {
   readonly #directory: string;
   readonly #make: readonly (() => NodeServer)[];
   readonly servers: NodeServer[];
-  /** Of the clients, in the order of the founding list. */
+  /** The client URLs, in the order of the initial cluster list. */
   readonly urls: readonly string[];
 
   private constructor(directory: string, make: readonly (() => NodeServer)[], urls: readonly string[]) {
@@ -27,7 +27,7 @@ export class ServerCluster {
     this.urls = urls;
   }
 
-  /** @param flags for every member, besides its name, places and list. */
+  /** @param flags - additional flags for every member */
   static async start(logger: Logger, flags: readonly string[] = [], names = ["a", "b", "c"]): Promise<ServerCluster> {
     const directory = mkdtempSync(join(tmpdir(), "concord-servers-"));
     const members = [];
@@ -57,7 +57,7 @@ export class ServerCluster {
     return cluster;
   }
 
-  /** Members tell their client URLs a moment after they have joined. Commands that visit every member need them. */
+  /** Waits until all members have published their client URLs, which commands that visit every member need. */
   async #published(): Promise<void> {
     for (const url of this.urls) {
       const admin = new AdminClient(url);
@@ -71,7 +71,7 @@ export class ServerCluster {
     }
   }
 
-  /** Starts a member that was stopped, with the data it had. */
+  /** Restarts a stopped member with its existing data. */
   async restart(position: number): Promise<void> {
     const server = this.#make[position]!();
     this.servers[position] = server;

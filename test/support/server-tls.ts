@@ -7,14 +7,14 @@ import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { TlsSource } from "../../node/security/tls.ts";
 
 export interface ServerTls {
-  /** For doors at `localhost`. */
+  /** Valid for a server at `localhost`. */
   readonly tls: TlsSource;
   readonly ca: string;
-  /** A certificate that the doors trust. */
+  /** A client certificate that the server trusts. */
   readonly client: { readonly cert: string; readonly key: string };
 }
 
-/** TLS of a member for the time of one test. */
+/** Creates a member's TLS configuration, which lasts until the test ends. */
 export async function serverTls(): Promise<ServerTls> {
   const directory = mkdtempSync(join(tmpdir(), "concord-tls-"));
   const file = (name: string, text: string): string => {

@@ -16,12 +16,12 @@ const encoder = new TextEncoder();
 export const utf8 = (text: string): Uint8Array => encoder.encode(text);
 const NO_BYTES = new Uint8Array(0);
 
-/** Frames as they are, over a WebSocket: no retries, no reconnection, nothing hidden. */
+/** Sends and receives raw session frames over a WebSocket, without retries or reconnection. */
 export class SessionTester {
   readonly socket: WebSocket;
-  /** Messages that nobody waited for yet. */
+  /** Messages that have arrived and were not taken yet. */
   readonly messages: ServerMessage[] = [];
-  /** What the server closed the connection with. */
+  /** Resolves with the close code and reason. */
   readonly closed: Promise<{ readonly code: number; readonly reason: string }>;
   #waiting: (() => void)[] = [];
   #nextId = 1;
@@ -41,7 +41,7 @@ export class SessionTester {
     socket.on("error", () => undefined);
   }
 
-  /** @param url - of the client port. */
+  /** @param url - the member's client URL */
   static async connect(
     url: string,
     options: ClientOptions & { readonly hello?: boolean } = {},
@@ -68,7 +68,7 @@ export class SessionTester {
     return this.#nextId;
   }
 
-  /** In one frame. */
+  /** Sends the messages in one frame. */
   send(...messages: readonly ClientMessage[]): void {
     this.sendFrame(encodeClientMessages(messages));
   }
@@ -77,7 +77,7 @@ export class SessionTester {
     this.socket.send(frame);
   }
 
-  /** The next message with this id and one of these types; others stay. */
+  /** Takes the next message with this id and one of these types. Other messages stay queued. */
   async take<T extends ServerMessage["type"]>(
     id: number,
     ...types: readonly T[]
@@ -97,21 +97,21 @@ export class SessionTester {
     return this.take(id, "answer", "error");
   }
 
-  /** @throws Error when the request was refused. */
+  /** Returns the response to a request that must succeed. */
   async answer(request: SessionRequest, settings?: RequestSettings): Promise<ResponseMessage> {
     const response = await this.request(request, settings);
     if (response.type === "answer") return response;
     throw new Error(`${request.type} was rejected: ${response.code} ${response.message}`);
   }
 
-  /** @throws Error when the request was answered. */
+  /** Returns the error of a request that must fail. */
   async refusal(request: SessionRequest, settings?: RequestSettings): Promise<ErrorMessage> {
     const response = await this.request(request, settings);
     if (response.type === "error") return response;
     throw new Error(`${request.type} should have failed, but succeeded`);
   }
 
-  /** @returns the id of the watch, which has begun. */
+  /** Starts a watch and returns its id. */
   async watch(key: string, options: Partial<WatchRequest> = {}): Promise<number> {
     const id = this.id();
     this.send({ type: "watch", id, watch: watchOf(key, options) });

@@ -8,7 +8,7 @@ interface SimEvent {
   cancelled: boolean;
 }
 
-/** Simulated time: a queue of events, run one after the other. Nothing happens between two events. */
+/** Simulated time: a queue of events that run in order. Nothing happens between two events. */
 export class SimClock {
   #heap: SimEvent[] = [];
   #now = 0;
@@ -30,7 +30,7 @@ export class SimClock {
     };
   }
 
-  /** Runs the next event. False: there is none. */
+  /** Runs the next event. Returns false if there is none. */
   step(): boolean {
     for (;;) {
       const event = this.#pop();
@@ -79,12 +79,12 @@ export class SimClock {
 
 const before = (a: SimEvent, b: SimEvent): boolean => a.at < b.at || (a.at === b.at && a.order < b.order);
 
-/** Most time that one turn of the event loop takes, ms. */
+/** Maximum duration of one event loop iteration. */
 const ITERATION_MS = 0.2;
 
 /**
- * The environment of one process: its clock has an offset and a drift of its own, it can be paused, and when it is
- * killed nothing that it started ever runs.
+ * The environment of one simulated process. Its clock has its own offset and drift. It can be paused, and once it is
+ * killed, none of its pending callbacks run.
  */
 export class SimProcess implements Environment {
   readonly #clock: SimClock;
@@ -110,7 +110,7 @@ export class SimProcess implements Environment {
     this.#alive = false;
   }
 
-  /** Like SIGSTOP and SIGCONT: everything that falls due meanwhile runs afterwards, in its order. */
+  /** Acts like SIGSTOP and SIGCONT: callbacks that fall due during the pause run afterwards, in order. */
   pause(durationMs: number): void {
     this.#pausedUntil = Math.max(this.#pausedUntil, this.#clock.now + durationMs);
   }
@@ -140,7 +140,7 @@ export class SimProcess implements Environment {
     this.#schedule(this.#random.float() * ITERATION_MS, callback);
   }
 
-  /** For disks and networks: a completion that reaches this process after `delayMs`. */
+  /** Delivers a disk or network completion to this process after `delayMs`. */
   later(delayMs: number, callback: () => void): void {
     this.#schedule(delayMs, callback);
   }

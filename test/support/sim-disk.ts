@@ -7,20 +7,20 @@ import { failure, SimMount } from "./sim-mount.ts";
 export type { Choose } from "./sim-file.ts";
 export { SimulatedCrash } from "./sim-mount.ts";
 
-/** Runs an action later. A simulator passes its virtual clock; `ManualSchedule` is for tests that pick the order by hand. */
+/** Runs an action later. A simulator passes its virtual clock, and tests that pick the order use `ManualSchedule`. */
 export type Schedule = (delayMs: number, action: () => void) => void;
 
 /** Faults and delays. All may be changed while the disk is in use. */
 export interface SimDiskFaults {
-  /** Bytes that fit on the disk; writes that would make files larger fail with ENOSPC. @default Infinity */
+  /** Capacity of the disk. A write that would exceed it fails with ENOSPC. @default Infinity */
   spaceBytes: number;
   /** Probability that a sync fails with EIO. @default 0 */
   syncFails: number;
-  /** Probability that a write fails with EIO, with nothing or some pages of it done. @default 0 */
+  /** Probability that a write fails with EIO, possibly after writing some of its pages. @default 0 */
   writeFails: number;
   /** Probability that reading a file fails with EIO. @default 0 */
   readFails: number;
-  /** Time of a write and of a sync, in ms: a random number between the two. @default [0, 1] */
+  /** Range of the random duration of a write or a sync. @default [0, 1] */
   delayMs: readonly [number, number];
   /** Probability that a sync takes `slowSyncMs`. @default 0 */
   slowSyncs: number;
@@ -28,21 +28,21 @@ export interface SimDiskFaults {
   slowSyncMs: number;
 }
 
-/** A change of a directory that is not durable yet. */
+/** A directory change that is not durable yet. */
 interface NameChange {
   readonly directories: readonly string[];
-  /** What gets a name by it. */
+  /** The file or directory to which the change gives a name. */
   readonly named?: SimFile | "directory";
   apply(names: Map<string, SimFile | "directory">): void;
 }
 
 /**
- * A disk in memory with the failures of a real one. The page cache shows what was written; the device holds what was
- * synced, and after a loss of power any subset of the rest, sector by sector and name by name. Everything random comes
- * from the generator.
+ * An in-memory disk that fails like a real one. The page cache holds what was written. The device holds what was synced
+ * and, after a power loss, any subset of the other sectors and directory entries. All randomness comes from the
+ * generator.
  *
- * One process at a time uses it: `mount` begins one, `kill` and `losePower` end it. Operations of a dead process never
- * complete.
+ * One process uses the disk at a time: `mount` starts one, and `kill` and `losePower` end it. The operations of a dead
+ * process never complete.
  */
 export class SimDisk {
   readonly faults: SimDiskFaults = {
@@ -54,13 +54,13 @@ export class SimDisk {
     slowSyncs: 0,
     slowSyncMs: 500,
   };
-  /** Steps that changed something so far: each is a place where a process can die. */
+  /** The number of steps so far that changed the disk. A process can crash at each of them. */
   steps = 0;
-  /** The process dies in front of the step with this number. */
+  /** The process crashes just before the step with this number. */
   crashAtStep = Infinity;
-  /** Called in front of each step, for traces. */
+  /** Called before each step, for traces. */
   onStep: (what: string) => void = () => undefined;
-  /** Decides what crashes leave. @default the generator */
+  /** Decides what survives a crash. @default the generator */
   choose: Choose = (alternatives) => this.prng.below(alternatives);
 
   readonly prng: Prng;
@@ -75,7 +75,7 @@ export class SimDisk {
     this.#schedule = schedule;
   }
 
-  /** Begins a process. The one before it, if any, is killed. */
+  /** Starts a process, and kills the previous one. */
   mount(): Disk {
     this.kill();
     this.crashAtStep = Infinity;
@@ -83,13 +83,13 @@ export class SimDisk {
     return this.#mount;
   }
 
-  /** The process ends. Its completed writes stay visible, synced or not; of a write under way some pages may be there. */
+  /** Kills the process. Completed writes stay visible even if unsynced. A write in flight may leave some pages. */
   kill(): void {
     this.#mount?.die(this.choose);
     this.#mount = undefined;
   }
 
-  /** The machine loses power: the process ends, and un-synced sectors and names are kept or lost one by one. */
+  /** Cuts the power. The process dies, and each unsynced sector and directory entry is either kept or lost. */
   losePower(): void {
     this.kill();
     const named = this.#changes.flatMap((change) => change.named ?? []);
@@ -100,7 +100,7 @@ export class SimDisk {
     this.#names = new Map(this.#durableNames);
   }
 
-  /** An independent copy of what is there, without a process. Whatever is un-synced stays un-synced in the copy. */
+  /** Returns an independent copy without a process. Unsynced data stays unsynced in the copy. */
   snapshot(prng: Prng = this.prng): SimDisk {
     const copy = new SimDisk(prng, this.#schedule);
     const copies = new Map<SimFile, SimFile>();
@@ -117,7 +117,7 @@ export class SimDisk {
       directories: change.directories,
       ...(change.named === undefined ? {} : { named: copyOf(change.named) }),
       apply: (names) => {
-        // The change brings in files of the original.
+        // The change refers to files of the original disk, so they are replaced by their copies.
         change.apply(names);
         for (const [path, file] of names) names.set(path, file === "directory" ? file : (copies.get(file) ?? file));
       },
@@ -134,7 +134,7 @@ export class SimDisk {
     return this.file(path).read();
   }
 
-  /** Changes a file behind the back of everybody, durably. Creates it where there is none. */
+  /** Changes a file durably, bypassing the process. Creates the file if it is missing. */
   corrupt(path: string, change: (bytes: Uint8Array) => Uint8Array): void {
     if (!this.#names.has(path)) {
       const file = new SimFile();
@@ -156,13 +156,13 @@ export class SimDisk {
     this.corrupt(path, (bytes) => bytes.slice(0, length));
   }
 
-  /** Removes a file behind the back of everybody, durably. */
+  /** Removes a file durably, bypassing the process. */
   erase(path: string): void {
     this.#names.delete(path);
     this.#durableNames.delete(path);
   }
 
-  // For the mount.
+  // This and the following methods are for `SimMount`.
 
   get names(): ReadonlyMap<string, SimFile | "directory"> {
     return this.#names;
@@ -185,7 +185,7 @@ export class SimDisk {
     this.#changes = this.#changes.filter((change) => !synced.includes(change));
   }
 
-  /** A directory has another path, durably. What is not durable inside of it belongs to it, not to its old path. */
+  /** Records a durable directory rename. Unsynced changes inside the directory move with it. */
   directoryMoved(from: string, to: string): void {
     const inside = (path: string, directory: string): boolean => path === directory || path.startsWith(`${directory}/`);
     this.#changes = this.#changes.map((change) => {

@@ -1,11 +1,11 @@
-/** Decides what a crash leaves: one of `alternatives` things, from 0 on. 0 is always "as if nothing un-synced had happened". */
+/** Picks one of `alternatives` outcomes of a crash, counted from 0. Outcome 0 always loses the unsynced change. */
 export type Choose = (alternatives: number) => number;
 
 export const SIM_SECTOR_BYTES = 512;
-/** A killed process may have copied some pages of a write into the page cache, never a part of one. */
+/** A killed process may have copied some pages of a write into the page cache, but never part of a page. */
 export const SIM_PAGE_BYTES = 4096;
 
-/** A file: what the page cache shows, what the device holds, and every write between the two. */
+/** A file's content in the page cache and on the device, and the unsynced writes between the two. */
 export class SimFile {
   #cache: Uint8Array;
   #cacheSize: number;
@@ -55,26 +55,26 @@ export class SimFile {
     }
   }
 
-  /** Everything written so far becomes durable. */
+  /** Makes everything written so far durable. */
   sync(): void {
     for (const [sector, versions] of this.#dirty) this.#keep(sector, versions.at(-1));
     this.#durableSize = this.#cacheSize;
     this.#dirty.clear();
   }
 
-  /** A sync that fails: the kernel forgets that the pages were dirty, the cache goes on to show them. */
+  /** Simulates a failed sync: the kernel marks the pages as clean, but the cache still returns them. */
   failSync(choose: Choose): void {
     this.#settle(choose);
   }
 
-  /** The device keeps some of the un-synced sectors, in any of their versions, and the cache is lost. */
+  /** The device keeps some of the unsynced sectors, in any of their versions, and the cache is lost. */
   losePower(choose: Choose): void {
     this.#settle(choose);
     this.#cache = this.#durable.slice();
     this.#cacheSize = this.#durableSize;
   }
 
-  /** Changes cache and device alike: a fault of the device, or another hand. */
+  /** Changes both the cache and the device, as a device fault or another program would. */
   overwrite(change: (bytes: Uint8Array) => Uint8Array): void {
     this.sync();
     const changed = change(this.read());

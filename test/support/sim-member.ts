@@ -14,7 +14,7 @@ import { SimDisk } from "./sim-disk.ts";
 import { type SimNetwork, SimTransport } from "./sim-network.ts";
 
 const LOG = "/data/log";
-/** Small, so that a new segment takes no time to fill. */
+/** Segments are small, so that preallocating one is fast. */
 const LOG_OPTIONS = { segmentBytes: 65_536, firstSegmentBytes: 65_536 };
 const NO_LOGGER = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
@@ -27,7 +27,7 @@ export interface SimWorld {
   readonly founding: readonly BootstrapPeer[];
 }
 
-/** A member in simulated time whose messages a test can hold back, and whose process it can replace by another one. */
+/** A member in simulated time. A test can hold back its messages and restart its process. */
 export class SimMember {
   readonly #world: SimWorld;
   readonly #peer: BootstrapPeer;
@@ -37,11 +37,11 @@ export class SimMember {
   #member: Member;
   #transport: Transport | undefined;
   #processes = 0;
-  /** May be changed while it runs. */
+  /** May be changed while the member runs. */
   autoCompaction: AutoCompactionPolicy = { mode: "off" };
-  /** What to keep of what this member sends. */
+  /** Selects the outgoing messages to hold back. */
   holds: (message: PeerMessage, to: MemberId) => boolean = () => false;
-  /** Frames that were kept, oldest first. */
+  /** The frames held back, oldest first. */
   readonly held: { readonly to: MemberId; readonly frame: Uint8Array }[] = [];
 
   constructor(world: SimWorld, peer: BootstrapPeer) {
@@ -67,7 +67,7 @@ export class SimMember {
     return this.#member.replica;
   }
 
-  /** It belongs to a cluster whose founding is complete, and knows its leader. */
+  /** Whether the member belongs to a bootstrapped cluster and knows its leader. */
   get isRunning(): boolean {
     return this.#member.state === "running" && this.replica.status.leader !== NONE;
   }
@@ -76,12 +76,12 @@ export class SimMember {
     return this.isRunning && this.replica.inOffice;
   }
 
-  /** As SIGSTOP does it, and SIGCONT after this time. */
+  /** Acts like SIGSTOP, followed by SIGCONT after this time. */
   pause(durationMs: number): void {
     this.#process.pause(durationMs);
   }
 
-  /** The process is killed, and another one takes its place at once. */
+  /** Kills the process and immediately starts a new one. */
   restart(): void {
     this.#process.kill();
     this.#world.network.gone(this.#address, true);
@@ -91,7 +91,7 @@ export class SimMember {
     this.#member = this.#start();
   }
 
-  /** Sends what was held. */
+  /** Sends the frames that were held back. */
   release(): void {
     this.holds = () => false;
     for (const { to, frame } of this.held.splice(0)) this.#transport?.send(to, [frame]);

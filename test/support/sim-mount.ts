@@ -9,7 +9,7 @@ type Done = (error: Error | undefined) => void;
 export class SimMount implements Disk {
   readonly disk: SimDisk;
   #alive = true;
-  /** Writes that were handed over and are not in the page cache yet. */
+  /** Writes that were submitted and have not reached the page cache yet. */
   readonly writing = new Set<(choose: Choose) => void>();
 
   constructor(disk: SimDisk) {
@@ -26,7 +26,7 @@ export class SimMount implements Disk {
     this.writing.clear();
   }
 
-  /** @throws SimulatedCrash when the process is dead, or dies here */
+  /** @throws SimulatedCrash if the process is dead or crashes at this step */
   step(what: string): void {
     if (!this.#alive) throw new SimulatedCrash();
     if (this.disk.steps >= this.disk.crashAtStep) {
@@ -37,7 +37,7 @@ export class SimMount implements Disk {
     this.disk.onStep(what);
   }
 
-  /** `step` for completions: false when the process is dead, or dies here. */
+  /** Like `step`, but for completions: returns false instead of throwing. */
   maybeStep(what: string): boolean {
     try {
       this.step(what);
@@ -247,7 +247,7 @@ class SimDiskFile implements DiskFile {
     return undefined;
   }
 
-  /** The first pages of a write that did not finish. */
+  /** Writes only the first pages of an interrupted write. */
   #writePages(bytes: Uint8Array, position: number, choose: Choose): void {
     const pages = Math.ceil((position + bytes.length) / SIM_PAGE_BYTES) - Math.floor(position / SIM_PAGE_BYTES);
     const done = choose(pages + 1);
@@ -266,7 +266,7 @@ class SimDiskFile implements DiskFile {
   }
 }
 
-/** Thrown by every operation of a process that is dead, and by the one that kills it. */
+/** Thrown by the operation that crashes a process, and by all its later operations. */
 export class SimulatedCrash extends Error {
   constructor() {
     super("The simulated process is dead");
@@ -274,7 +274,7 @@ export class SimulatedCrash extends Error {
   }
 }
 
-/** An error as the file system gives it. */
+/** Creates an error like those of `node:fs`. */
 export function failure(code: string, message: string): Error {
   return Object.assign(new Error(`${code}: ${message}`), { code });
 }

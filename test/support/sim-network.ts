@@ -11,24 +11,24 @@ import type {
 import type { Prng } from "./prng.ts";
 import type { SimClock, SimProcess } from "./sim-clock.ts";
 
-/** How bad the network is. Probabilities are per frame. */
+/** Network delays and faults. Probabilities are per frame. */
 export interface NetworkFaults {
   readonly delayMinMs: number;
   readonly delayMeanMs: number;
   readonly lossProbability: number;
   /**
-   * A message of the core comes a second time, much later, perhaps to another process. No connection does that, but the
-   * core does not rely on it.
+   * Probability that a Raft message is delivered again much later, possibly to a restarted process. Real connections
+   * never do that, but the core must not rely on it.
    */
   readonly replayProbability: number;
-  /** A frame is damaged on its way: its checksum shows that, and both ends give the connection up. */
+  /** Probability that a frame is corrupted. Its checksum reveals that, and both sides close the connection. */
   readonly corruptProbability: number;
 }
 
 /** One direction between two addresses. */
 interface Link {
   blocked: boolean;
-  /** When its last frame arrives: frames of one connection keep their order. */
+  /** The arrival time of the last frame, which keeps the frames of a connection in order. */
   lastArrival: number;
 }
 
@@ -36,7 +36,7 @@ const PROBE_TIMEOUT_MS = 200;
 const REPLAY_DELAY_MS = 5_000;
 const never = (): boolean => false;
 
-/** Addresses are peer URLs. A process listens at one; partitions are between addresses, and may be one-way. */
+/** Each process listens at one address, its peer URL. Partitions are between addresses and may be one-way. */
 export class SimNetwork {
   readonly clock: SimClock;
   readonly random: Prng;
@@ -95,7 +95,7 @@ export class SimNetwork {
       this.clock.schedule(arrival - this.clock.now + this.random.float() * REPLAY_DELAY_MS, arrive);
   }
 
-  /** The connection between two that live on is given up. */
+  /** Resets the connection between two running processes. */
   #reset(from: string, to: string): void {
     const [sender, receiver] = [this.#listening.get(from), this.#listening.get(to)];
     if (sender === undefined || receiver === undefined) return;
@@ -111,7 +111,7 @@ export class SimNetwork {
     return link;
   }
 
-  /** The process at `address` is gone. `heard`: its kernel lived on and closed its connections. */
+  /** Removes the process at `address`. If `heard` is true, its kernel survived and closed its connections. */
   gone(address: string, heard: boolean): void {
     const transport = this.#listening.get(address);
     if (transport === undefined) return;
@@ -126,7 +126,7 @@ export class SimNetwork {
   }
 }
 
-/** The transport of one simulated process. Its handshakes are the real ones' decisions. */
+/** The transport of one simulated process. It uses the real transport's handshake logic. */
 export class SimTransport implements Transport {
   identity: TransportIdentity;
   readonly address: string;
@@ -134,9 +134,9 @@ export class SimTransport implements Transport {
   readonly #process: SimProcess;
   #handler: TransportHandler | undefined;
   #urls = new Map<string, Peer>();
-  /** Where members dialled from: answers go there before this member knows the cluster's table. */
+  /** The addresses that members dialed from. Responses go there until this member knows the member list. */
   readonly #heardFrom = new Map<string, string>();
-  /** What a session with each member begins with. */
+  /** The cached hello message for each member. */
   readonly #hellos = new Map<string, Hello>();
 
   constructor(network: SimNetwork, process: SimProcess, address: string, identity: TransportIdentity) {
@@ -232,7 +232,7 @@ export class SimTransport implements Transport {
     this.#process.later(0, done);
   }
 
-  /** The connection from `member` ended. */
+  /** Reports that the connection from `member` was lost. */
   peerGone(member: string): void {
     this.#process.later(0, () => this.#handler?.onConnectionLost(member));
   }

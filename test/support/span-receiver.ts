@@ -10,10 +10,10 @@ export interface ReceivedSpan {
   readonly startTimeUnixNano: string;
   readonly endTimeUnixNano: string;
   readonly attributes: Readonly<Record<string, string | number | undefined>>;
-  /** Of the process: `service.name` and `service.instance.id`. */
+  /** The resource attributes `service.name` and `service.instance.id`. */
   readonly service: string;
   readonly instance: string;
-  /** All that is known of the process. */
+  /** All resource attributes. */
   readonly resource: Readonly<Record<string, string | number | undefined>>;
 }
 
@@ -31,7 +31,7 @@ interface ReceivedBody {
   }[];
 }
 
-/** Takes traces as OTLP over HTTP. */
+/** Receives traces as OTLP over HTTP. */
 export class SpanReceiver {
   readonly spans: ReceivedSpan[] = [];
   readonly #server: Server;

@@ -25,7 +25,7 @@ export interface TestServer {
   close(): Promise<void>;
 }
 
-/** The real doors on real sockets, in front of a member of one. */
+/** Starts the real API server on real sockets, in front of a `LocalNode`. */
 export async function startTestServer(
   options: Partial<ApiServerConfiguration> &
     Pick<ApiServerOptions, "peerTls" | "consoleFolder" | "sessionPingMs" | "sessionSlowMs"> & {
@@ -105,7 +105,7 @@ export interface EtcdRow {
   readonly lease: string;
 }
 
-/** The fields of all responses that tests look at; a response has those of its own type. */
+/** The union of the response fields that tests read. A real response has only those of its own type. */
 export interface EtcdMessage {
   readonly header: { readonly revision: string; readonly cluster_id: string; readonly member_id: string };
   readonly kvs: readonly EtcdRow[];
@@ -156,11 +156,11 @@ interface RawClient {
 
 export interface StreamClient {
   send(request: Request): void;
-  /** The next response, in order. */
+  /** Returns the next response. */
   next(): Promise<EtcdMessage>;
   /** The status the stream ended with. */
   readonly ended: Promise<{ readonly code: number; readonly details: string }>;
-  /** Responses that came and were not taken. */
+  /** The number of responses that have arrived and were not taken yet. */
   readonly waiting: number;
   pause(): void;
   resume(): void;
@@ -178,7 +178,7 @@ export interface EtcdTestClient {
   ): Promise<EtcdMessage>;
   watch(metadata?: Record<string, string>): StreamClient;
   stream(service: string, method: string, metadata?: Record<string, string>): StreamClient;
-  /** One request, many responses. */
+  /** Starts a server-streaming call. */
   serverStream(service: string, method: string, request: Request, metadata?: Record<string, string>): StreamClient;
   close(): void;
 }
@@ -188,7 +188,7 @@ interface RawService {
   readonly service: Readonly<Record<string, { readonly requestStream: boolean; readonly responseStream: boolean }>>;
 }
 
-/** All services of the etcd port, as they go over the wire. */
+/** Loads all gRPC services of the etcd API from their proto files. */
 function etcdServices(): Readonly<Record<string, RawService>> {
   const includeDirs = [fileURLToPath(new URL("../../node/api/etcd/", import.meta.url))];
   const form = { keepCase: true, longs: String, enums: String, defaults: true, oneofs: true, includeDirs };
@@ -199,7 +199,7 @@ function etcdServices(): Readonly<Record<string, RawService>> {
   return { ...loaded["etcdserverpb"], ...loaded["v3lockpb"], ...loaded["v3electionpb"], ...health.v1 };
 }
 
-/** Every method that a client can call. */
+/** Lists every method that a client can call. */
 export const etcdMethods = (): readonly {
   readonly service: string;
   readonly method: string;
@@ -217,7 +217,7 @@ export const etcdMethods = (): readonly {
     ),
   );
 
-/** A plain gRPC client over the wire definition: what goes over the wire is the wire's, not a client library's. */
+/** Creates a plain gRPC client from the proto files, so that no etcd client library alters the messages. */
 export function etcdClient(
   address: string,
   channel: ChannelCredentials = credentials.createInsecure(),
@@ -287,7 +287,7 @@ function streamClient(stream: ClientDuplexStream<Request, EtcdMessage>): StreamC
   };
 }
 
-/** Sends bytes as they are and reads until the server ends the connection. */
+/** Sends raw bytes and reads until the server closes the connection. */
 export function rawExchange(port: number, bytes: string | Uint8Array): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect(port, "127.0.0.1", () => socket.write(bytes));

@@ -1,9 +1,9 @@
 import { isLinearizable, type RegisterCall } from "./linearizability.ts";
 
 /**
- * What clients of a simulated cluster did and saw, and whether it is linearizable. Every acknowledged write names its
- * revision, every read the revision it read at, so the order to check against is given: the check is a single sweep
- * instead of a search, and still a proof for the whole history.
+ * Records the calls of a simulated cluster's clients and checks that they are linearizable. Every acknowledged write
+ * and every read reports its revision, so the order is known. The check is therefore a single pass instead of a search,
+ * and still covers the whole history.
  */
 export type ClientOperation =
   | { readonly type: "put"; readonly key: string; readonly value: string }
@@ -11,7 +11,7 @@ export type ClientOperation =
   | { readonly type: "get"; readonly key: string };
 
 export type ClientResult =
-  /** `revision`: of the write, or of the store when it was read. */
+  /** `revision` is that of the write, or that of the store at the time of the read. */
   | {
       readonly type: "ok";
       readonly revision: number;
@@ -30,7 +30,7 @@ interface Call {
   result: ClientResult | undefined;
 }
 
-/** One change as the cluster's own history tells it, in the order of revisions. */
+/** One change in the cluster's own history, which is ordered by revision. */
 export interface Change {
   readonly revision: number;
   readonly key: string;
@@ -41,7 +41,7 @@ export interface Change {
 export class History {
   readonly #calls: Call[] = [];
   #now = 0;
-  /** Highest revision in any answer so far: what comes later may not be older. */
+  /** Highest revision in any response so far. A call that begins later must not see an older one. */
   #known = 0;
 
   get length(): number {
@@ -52,7 +52,7 @@ export class History {
     return this.#calls.filter((call) => call.result?.type === type).length;
   }
 
-  /** A client begins. Call what it returns with the answer; a call without an answer is unknown. */
+  /** Records the start of a call. Pass the result to the returned function; without one, the outcome is unknown. */
   begin(operation: ClientOperation): (result: ClientResult) => void {
     const call: Call = { operation, startedAt: this.#now++, floor: this.#known, endedAt: Infinity, result: undefined };
     this.#calls.push(call);
@@ -70,7 +70,7 @@ export class History {
     };
   }
 
-  /** Looks for an order of the first `count` calls of every key, without any help by revisions. */
+  /** Searches for a valid order of the first `count` calls of each key, without using revisions. */
   checkSamples(count: number): void {
     const byKey = new Map<string, Call[]>();
     for (const call of this.#calls) {
@@ -80,7 +80,7 @@ export class History {
       byKey.set(key, calls);
     }
     for (const [key, calls] of byKey) {
-      // What ended behind the last call of the sample may have been overtaken by calls that are not in it.
+      // A call that ended after the sample's last call began may have been overtaken by calls outside the sample.
       const cut = calls.at(-1)?.startedAt ?? 0;
       const sample =
         calls.length < count
@@ -91,7 +91,7 @@ export class History {
     }
   }
 
-  /** Checks every answer against the cluster's history, which starts behind revision 1. */
+  /** Checks every response against the cluster's history, which starts after revision 1. */
   check(changes: readonly Change[]): void {
     const byRevision = new Map(changes.map((change) => [change.revision, change]));
     const values = new Map<string, number>();

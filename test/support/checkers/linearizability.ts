@@ -1,21 +1,21 @@
 /**
- * A search for an order, after Wing and Gong (1993) with the memory of Lowe (2017): it knows nothing of revisions, so it
- * judges the store and the revision-based checker alike. Exponential at worst, and meant for samples of a history.
+ * Searches for a linearization, following Wing and Gong (1993) with the memoization of Lowe (2017). The search ignores
+ * revisions, so it checks both the store and the revision-based checker. It is exponential in the worst case, and meant
+ * for samples of a history.
  */
 export interface RegisterCall {
   readonly startedAt: number;
-  /** Infinity: nobody knows whether or when it happened. */
+  /** Infinity if it is unknown whether or when the call took effect. */
   readonly endedAt: number;
   readonly operation:
     | { readonly type: "write"; readonly value: string | undefined }
-    /** What was read. */
     | { readonly type: "read"; readonly value: string | undefined };
 }
 
-/** Steps of a search, after which it gives up. */
+/** The search gives up after this many steps. */
 const STEPS_MAX = 200_000;
 
-/** Whether one register that begins without a value can have answered so. `gaveUp`: the search became too long. */
+/** Checks the calls against one initially empty register. Returns `gaveUp` if the search takes too many steps. */
 export function isLinearizable(calls: readonly RegisterCall[]): boolean | "gaveUp" {
   const sorted = [...calls].sort((a, b) => a.startedAt - b.startedAt);
   const seen = new Set<string>();
@@ -24,7 +24,7 @@ export function isLinearizable(calls: readonly RegisterCall[]): boolean | "gaveU
   const search = (value: string | undefined): boolean => {
     steps += 1;
     if (steps > STEPS_MAX) throw new SearchTooLong();
-    // A call may be next when none of the others that are left ended before it began.
+    // A call can be next if no other remaining call ended before it began.
     let firstEnd = Infinity;
     let open = false;
     for (const [at, call] of sorted.entries()) {

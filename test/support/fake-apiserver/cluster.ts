@@ -16,27 +16,27 @@ const OPERATOR_TOKEN = "operator";
 
 export interface FakeClusterOptions {
   readonly log?: Logger;
-  /** Of all admin doors. @default a free one */
+  /** Port of every member's admin API. @default a free port */
   readonly port?: number;
-  /** What runs in the pods. @default FakeMembers */
+  /** The implementation of the members in the pods. @default FakeMembers */
   readonly members?: typeof FakeMembers;
 }
 
 /** An operator that a test has started. */
 export interface RunningOperator {
   readonly operator: Operator;
-  /** Ends in order, as after SIGTERM. */
+  /** Shuts down gracefully, as on SIGTERM. */
   stop(): Promise<void>;
-  /** Resolves when it ended by itself or was stopped. */
+  /** Resolves when the operator has exited or was stopped. */
   readonly ended: Promise<"stopped" | "lost">;
 }
 
-/** A Kubernetes cluster in this process: API server, kubelet, members, and as many operators as wanted. */
+/** An in-process Kubernetes cluster: API server, kubelet, members, and any number of operators. */
 export class FakeCluster {
   readonly server: FakeApiServer;
   readonly members: FakeMembers;
   readonly kubelet: FakeKubelet;
-  /** The operator may do here what it may do where its chart is installed. */
+  /** The operator has the same permissions as the chart grants. */
   readonly #role = new Role([...CLUSTER_RULES, ...LEASE_RULES]);
   readonly #port: number;
   readonly #log: Logger;
@@ -62,7 +62,6 @@ export class FakeCluster {
     return new FakeCluster(server, options.port ?? (await freePort()), options);
   }
 
-  /** For an operator of this cluster. */
   get kubeconfig(): string {
     return JSON.stringify({
       clusters: [{ name: "fake", cluster: { server: this.server.url, "insecure-skip-tls-verify": true } }],
@@ -119,7 +118,7 @@ export class FakeCluster {
     );
   }
 
-  /** Asks for something that is done to a cluster once. */
+  /** Creates a ConcordOperation. */
   createOperation(name: string, task: JsonObject, cluster = "demo", namespace = "default"): StoredObject {
     return this.server.storage.create(
       { resource: "concord.io/concordoperations", namespace, name },
@@ -131,7 +130,7 @@ export class FakeCluster {
     );
   }
 
-  /** How an operation stands: status and reason of its condition Succeeded. */
+  /** Returns the status and reason of an operation's Succeeded condition. */
   outcomeOf(name: string, namespace = "default"): string | undefined {
     const status = this.get("concord.io/concordoperations", name, namespace)?.["status"] as
       { conditions?: { type: string; status: string; reason: string }[] } | undefined;
@@ -147,14 +146,14 @@ export class FakeCluster {
     return this.server.storage.get({ resource, namespace, name });
   }
 
-  /** Status of the condition, or undefined. */
+  /** Returns the status of a condition, or undefined if it is not set. */
   condition(name: string, type: string, namespace = "default"): string | undefined {
     const status = this.get("concord.io/concordclusters", name, namespace)?.["status"] as
       { conditions?: { type: string; status: string }[] } | undefined;
     return status?.conditions?.find((condition) => condition.type === type)?.status;
   }
 
-  /** Ready for the generation that is there now. */
+  /** Reports whether the cluster is Ready at its current generation. */
   isReady(name: string, namespace = "default"): boolean {
     const object = this.get("concord.io/concordclusters", name, namespace);
     const status = object?.["status"] as { observedGeneration?: number } | undefined;
@@ -164,7 +163,7 @@ export class FakeCluster {
     );
   }
 
-  /** Waits until the condition holds, looking again after every change and at least every 25 ms. */
+  /** Polls every 25 ms until the condition holds. */
   async until(what: string, holds: () => boolean, timeoutMs = 180_000): Promise<void> {
     const deadlineMs = performance.now() + timeoutMs;
     while (!holds()) {
@@ -178,7 +177,7 @@ export class FakeCluster {
     await this.kubelet.close();
     await this.members.close();
     await this.server.close();
-    // Benchmarks use it too.
+    // Benchmarks also use this class, outside Vitest.
     if (process.env["VITEST"] === undefined) return;
     keepPermissions(basename(expect.getState().testPath ?? ""), this.#role.used);
     expect([...this.#role.refused], "permissions that the chart does not grant").toEqual([]);

@@ -3,9 +3,9 @@ import type { FakeMembers } from "./members.ts";
 import { Rejection, type Storage } from "./storage.ts";
 
 /**
- * What the Job controller and a pod with `concord snapshot` do: each Job ends at once, one way or the other.
+ * Stands in for the Job controller and a pod that runs `concord snapshot`. Each Job succeeds or fails immediately.
  *
- * @param fault - why it fails; undefined: as it may
+ * @param fault - makes the Job fail with this message
  */
 export function runJob(storage: Storage, members: FakeMembers, job: StoredObject, fault: string | undefined): void {
   const status = job["status"] as { readonly conditions?: unknown } | undefined;
@@ -34,7 +34,7 @@ export function runJob(storage: Storage, members: FakeMembers, job: StoredObject
     const condition = { type: exitCode === 0 ? "Complete" : "Failed", status: "True" };
     storage.patch({ ...pod, resource: "batch/jobs", name }, { status: { conditions: [condition] } }, { status: true });
   } catch (error) {
-    // Deleted meanwhile.
+    // The Job may have been deleted in the meantime.
     if (!(error instanceof Rejection)) throw error;
   }
 }

@@ -1,4 +1,4 @@
-/** JSON objects as the fake handles them. */
+/** JSON types and helpers of the fake API server. */
 export type Json = null | boolean | number | string | Json[] | JsonObject;
 export interface JsonObject {
   [key: string]: Json;
@@ -14,7 +14,7 @@ export function isObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** RFC 7386. */
+/** Applies a JSON merge patch (RFC 7386). */
 export function mergePatch(target: Json | undefined, patch: Json): Json {
   if (!isObject(patch)) return patch;
   const result: JsonObject = isObject(target) ? { ...target } : {};
@@ -25,13 +25,13 @@ export function mergePatch(target: Json | undefined, patch: Json): Json {
   return result;
 }
 
-/** Paths of all leaves below `value`; lists count as leaves, as atomic lists do. */
+/** Returns the paths of all leaves below `value`. Lists are atomic, so they count as leaves. */
 export function leafPaths(value: Json, prefix = ""): string[] {
   if (!isObject(value) || Object.keys(value).length === 0) return [prefix];
   return Object.entries(value).flatMap(([key, child]) => leafPaths(child, `${prefix}\u0000${key}`));
 }
 
-/** Removes one leaf, and the objects around it that become empty. */
+/** Removes one leaf, and any parent objects that become empty. */
 export function removePath(target: JsonObject, path: string): void {
   const [, head = "", ...rest] = path.split("\u0000");
   if (rest.length === 0) {
@@ -44,7 +44,6 @@ export function removePath(target: JsonObject, path: string): void {
   if (Object.keys(child).length === 0) Reflect.deleteProperty(target, head);
 }
 
-/** A copy without some keys. */
 export function omit(object: JsonObject, ...keys: readonly string[]): JsonObject {
   return Object.fromEntries(Object.entries(object).filter(([key]) => !keys.includes(key)));
 }

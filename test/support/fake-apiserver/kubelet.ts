@@ -5,34 +5,34 @@ import type { MemberFiles, FakeMembers } from "./members.ts";
 import { type Address, Rejection, type Storage } from "./storage.ts";
 
 /**
- * What Kubernetes' controllers and kubelets do for the operator's objects: StatefulSets of one replica get their pod, or lose it,
- * pods get an address, mount their volume and run a member, deleted pods end and come again.
+ * Stands in for the Kubernetes controllers and kubelets. It creates and deletes the pod of each single-replica
+ * StatefulSet, gives the pod an address and its volume, runs a member in it, and recreates it after deletion.
  */
 export class FakeKubelet {
   readonly #storage: Storage;
   readonly #members: FakeMembers;
   readonly #addressOf: (pod: number) => string;
-  /** Pods (by name) that must not start, with the reason their container waits for. */
+  /** Pods that must not start, by name, with their container's waiting reason. */
   readonly broken = new Map<string, string>();
-  /** Jobs (by name) that fail, with what their pods say. */
+  /** Jobs that fail, by name, with their pod's termination message. */
   readonly brokenJobs = new Map<string, string>();
   readonly #started = new Set<string>();
   #nextAddress = 1;
   #working: Promise<void> | undefined;
   #again = false;
-  /** Clusters (by name) with something new; an empty name stands for all. */
+  /** Names of the clusters that have changed. An empty name means all clusters. */
   readonly #changed = new Set<string>();
   #closed = false;
   readonly #unsubscribe: () => void;
 
-  /** @param addressOf - loopback address of the nth pod that is started */
+  /** @param addressOf - returns the loopback address of the nth pod that is started */
   constructor(storage: Storage, members: FakeMembers, addressOf: (pod: number) => string) {
     this.#storage = storage;
     this.#members = members;
     this.#addressOf = addressOf;
     this.#unsubscribe = storage.onEvent(({ resource, object }) => {
       if (resource.startsWith("concord.io/") || resource === "/events") return;
-      // A pod follows its StatefulSet, its volume and its files; all of them are named after its member or its cluster.
+      // A pod depends on its StatefulSet, its volume and its files, all of which carry the cluster's label.
       const cluster = (object.metadata["labels"] as Record<string, string> | undefined)?.["concord.io/cluster"];
       this.#changed.add(cluster ?? "");
       this.#wake();
@@ -40,7 +40,7 @@ export class FakeKubelet {
     members.onChange = () => this.kick();
   }
 
-  /** Looks at everything again. */
+  /** Reconciles all objects again. */
   kick(): void {
     this.#changed.add("");
     this.#wake();
@@ -58,7 +58,7 @@ export class FakeKubelet {
     await this.#working;
   }
 
-  /** The process in a pod ends and starts again, on the same volume unless it was wiped before. */
+  /** Restarts the process in a pod. It keeps its volume, unless that was wiped. */
   async restartContainer(namespace: string, pod: string): Promise<void> {
     await this.#members.stop(pod);
     const object = this.#storage.get({ resource: "/pods", namespace, name: pod });
@@ -69,7 +69,7 @@ export class FakeKubelet {
   async #work(): Promise<void> {
     while (this.#again && !this.#closed) {
       this.#again = false;
-      // Events come in the middle of a write; what follows from them happens after it.
+      // Events fire in the middle of a write, so their effects wait until the write has finished.
       await turn();
       const changed = new Set(this.#changed);
       this.#changed.clear();
@@ -129,7 +129,7 @@ export class FakeKubelet {
     );
   }
 
-  /** One with as few members of the same cluster as possible, but for those that its anti-affinity leaves out. */
+  /** Picks the node with the fewest members of the same cluster, not counting those that the anti-affinity exempts. */
   #nodeFor(statefulSet: StoredObject): string {
     const labelsOf = ({ metadata }: StoredObject) => (metadata["labels"] ?? {}) as Record<string, string>;
     const leftOut = /"concord.io\/member","operator":"NotIn","values":\["([^"]*)"/.exec(

@@ -7,13 +7,12 @@ import { parseCertificate, splitBundle } from "../../../node/certificates/certif
 import { ERROR_TABLE, type ErrorCode } from "../../../node/client/index.ts";
 import type { AddLearnerRequest, GrantRequest, MemberStatus } from "../../../node/client/index.ts";
 
-/** What is on the disk of a member. */
 interface DataDirectory {
   readonly id: string;
   clusterId: string;
   clusterUid: string;
   removed: boolean;
-  /** The leader has added it, but has not reached it yet: it still waits for so many looks at it. */
+  /** Set while the leader has added the member but not reached it yet, which takes `looks` more status requests. */
   adoption: { readonly cluster: FakeCluster; looks: number } | undefined;
 }
 
@@ -34,7 +33,7 @@ interface FakeCluster {
   leaderChanges: number;
   founded: boolean;
   compactRevision: number;
-  /** Raft ids of members without room. */
+  /** Raft ids of the members that are out of space. */
   alarms: string[];
 }
 
@@ -51,11 +50,11 @@ export interface MemberFiles {
   readonly clientAuthority: string;
   readonly peerCertificate: string;
   readonly peerAuthority: string;
-  /** The file with its settings. */
+  /** The content of the configuration file. */
   readonly configuration: string;
 }
 
-/** Told of every request at an admin door; throwing breaks the connection, before or after its effect. */
+/** Called before and after each admin API request takes effect. Throwing breaks the connection. */
 export type ApiHook = (when: "before" | "after", call: string) => void;
 
 const LOOKS_UNTIL_ADOPTED = 2;
@@ -69,23 +68,23 @@ class Rejected extends Error {
 }
 
 /**
- * Members of Concord as their admin doors show them: identity on a volume, founding by a grant, learners that are
- * promoted, leadership that needs a majority. Over real TLS, with the certificates the operator made.
+ * Concord members as seen through their admin APIs: an identity on a volume, bootstrap by a grant, learner promotion,
+ * and leadership that needs a majority. They serve real TLS with the operator's certificates.
  */
 export class FakeMembers {
   readonly #volumes = new Map<string, DataDirectory>();
   readonly #clusters = new Map<string, FakeCluster>();
-  /** By pod name. */
+  /** Keyed by pod name. */
   readonly #running = new Map<string, Running>();
   readonly port: number;
-  /** Everything that was changed through an admin door, as `verb subject`. */
+  /** Every change made through an admin API, as `verb subject`. */
   readonly changes: string[] = [];
   hook: ApiHook = () => undefined;
   /** Learners catch up only while this is true. */
   learnersCatchUp = true;
   onChange: () => void = () => undefined;
 
-  /** @param port of all admin doors; each pod has an address of its own */
+  /** @param port - the port of every admin API; each pod has its own address */
   constructor(port: number) {
     this.port = port;
   }
@@ -94,13 +93,12 @@ export class FakeMembers {
     return [...this.#clusters.values()];
   }
 
-  /** Name of the member that leads the only cluster. */
+  /** Name of the first cluster's leader. */
   get leaderName(): string | undefined {
     const cluster = this.clusters[0];
     return cluster?.members.find(({ id }) => id === this.#leader(cluster))?.name;
   }
 
-  /** What the volume of a member holds is lost. */
   wipeVolume(volumeUid: string): void {
     this.#volumes.delete(volumeUid);
   }
@@ -210,7 +208,7 @@ export class FakeMembers {
     return { members: cluster.members.map((member) => ({ ...member, clientUrls: [] })) };
   }
 
-  /** As a Job does it: founds a cluster with data at the one data directory that is meant. */
+  /** Bootstraps a cluster from a backup in the data directory with this member id, as the restore Job does. */
   restore(pod: string, memberId: string, request: GrantRequest): void {
     const running = this.#running.get(pod);
     if (running === undefined) throw new Rejected("CONCORD_UNREACHABLE");
@@ -221,7 +219,7 @@ export class FakeMembers {
 
   #grant(pod: string, running: Running, request: GrantRequest): object {
     if (running.data.clusterId !== "") throw new Rejected("CONCORD_ALREADY_FOUNDED");
-    // Like members of the first release, these know no users.
+    // Like members of the first release, these do not support users.
     if (request.memberName !== running.name || request.auth !== undefined)
       throw new Rejected("CONCORD_INVALID_ARGUMENT");
     const { data, name } = running;
@@ -353,7 +351,7 @@ export class FakeMembers {
     );
   }
 
-  /** The leader's id, after an election if one is due; empty without a majority. */
+  /** Returns the leader's id, electing one if necessary, or an empty string if there is no majority. */
   #leader(cluster: FakeCluster): string {
     const voters = cluster.members.filter(({ learner }) => !learner);
     const up = voters.filter(({ id }) => this.#isUp(id));
@@ -393,7 +391,7 @@ function secureContext(tls: MemberFiles): https.ServerOptions {
   };
 }
 
-/** A Raft id: 63 bits, in 16 hex digits. */
+/** Returns a Raft id: 63 bits as 16 hex digits. */
 function randomId(): string {
   const bytes = randomBytes(8);
   bytes[0] = (bytes[0] ?? 0) & 0x7f;

@@ -8,9 +8,9 @@ const DATA = 0;
 const ERRORS = 1;
 
 /**
- * `pods/portforward` over WebSocket, as a kubelet serves it.
+ * Serves `pods/portforward` over WebSocket, as a kubelet does.
  *
- * @param target - where the pod really listens
+ * @param target - the address on which the pod really listens
  */
 export function forwardPort(request: IncomingMessage, socket: Duplex, target: { host: string; port: number }): void {
   const server = new WebSocketServer({

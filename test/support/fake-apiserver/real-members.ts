@@ -9,7 +9,7 @@ import { NodeServer } from "../../../node/server.ts";
 import { freePort } from "../free-port.ts";
 import { FakeMembers, type MemberFiles } from "./members.ts";
 
-/** Real members in the pods of a fake Kubernetes. They cannot find each other, so a cluster has only one. */
+/** Runs real members in the fake's pods. They cannot reach each other, so a cluster has only one member. */
 export class RealMembers extends FakeMembers {
   readonly #directory = mkdtempSync(join(tmpdir(), "concord-pods-"));
   readonly #servers = new Map<string, NodeServer>();

@@ -3,25 +3,25 @@ import { join } from "node:path";
 import type { PolicyRule } from "../../../tools/generate/rbac.ts";
 import { type Address, Rejection } from "./storage.ts";
 
-/** `group/resource verb`; a sub-resource belongs to the resource. */
+/** Lists permissions as `group/resource verb`. A subresource is part of the resource name. */
 export const permissionsOf = (rules: readonly PolicyRule[]): readonly string[] =>
   rules.flatMap(({ apiGroups, resources, verbs }) =>
     apiGroups.flatMap((group) => resources.flatMap((name) => verbs.map((verb) => `${group}/${name} ${verb}`))),
   );
 
-/** A request as RBAC judges it. */
+/** The attributes of a request that RBAC checks. */
 export interface Attempt {
   readonly method: string;
   readonly address: Address;
   readonly subresource: string;
   readonly watch: boolean;
-  /** Server-side apply of what is not there: needs the right to create it too. */
+  /** A server-side apply of a missing object also needs the `create` permission. */
   readonly creates: boolean;
 }
 
 const VERBS: Readonly<Record<string, string>> = { POST: "create", PUT: "update", PATCH: "patch", DELETE: "delete" };
 
-/** What somebody may do, and what of it was made use of. */
+/** A set of permissions that records which were used and which were missing. */
 export class Role {
   readonly #granted: ReadonlySet<string>;
   readonly used = new Set<string>();
@@ -31,7 +31,7 @@ export class Role {
     this.#granted = new Set(permissionsOf(rules));
   }
 
-  /** @throws Refusal 403 */
+  /** @throws Rejection with status 403 */
   demand({ method, address, subresource, watch, creates }: Attempt): void {
     const verb = VERBS[method] ?? (watch ? "watch" : address.name === "" ? "list" : "get");
     const resource = subresource === "" ? address.resource : `${address.resource}/${subresource}`;
@@ -45,10 +45,10 @@ export class Role {
   }
 }
 
-/** Where the test files of one run leave what they made use of. */
+/** The directory in which the test files of one run record the permissions that they used. */
 const DIRECTORY = process.env["CONCORD_TEST_RBAC"];
 
-/** @param testFile name without its folder */
+/** @param testFile - the file name without its folder */
 export function keepPermissions(testFile: string, permissions: ReadonlySet<string>): void {
   if (DIRECTORY === undefined) return;
   mkdirSync(DIRECTORY, { recursive: true });

@@ -16,7 +16,7 @@ export interface SeenRequest {
   readonly watch: boolean;
 }
 
-/** What shall go wrong with a request. */
+/** A fault to inject into a request. */
 export type Fault =
   | {
       readonly type: "answer";
@@ -24,9 +24,9 @@ export type Fault =
       readonly message?: string;
       readonly retryAfterSeconds?: number;
     }
-  /** The connection breaks before or after the request had its effect. */
+  /** The connection breaks before or after the request takes effect. */
   | { readonly type: "reset"; readonly when: "before" | "after" }
-  /** No answer, ever. */
+  /** The server never responds. */
   | { readonly type: "silence" };
 
 export type FaultPlan = (request: SeenRequest) => Fault | undefined;
@@ -41,27 +41,27 @@ interface Watcher {
 }
 
 /**
- * An HTTP server that behaves like the Kubernetes API as far as the operator uses it. Everything it stores can be read
- * and changed from the test through `storage`.
+ * An HTTP server that implements the parts of the Kubernetes API that the operator uses. Tests can read and change its
+ * objects through `storage`.
  */
 export class FakeApiServer {
   readonly storage = new Storage();
   readonly requests: SeenRequest[] = [];
   faults: FaultPlan = () => undefined;
-  /** Asked after a request that changed something: true breaks its connection before the answer. */
+  /** Called after a request that changed something. Returning true breaks the connection before the response. */
   breakAfterEffect: (request: SeenRequest) => boolean = () => false;
   readonly #server: http.Server;
   readonly #watchers = new Set<Watcher>();
   #awaitingWatch: (() => void)[] = [];
-  /** By bearer token; who shows none may do everything. */
+  /** Roles by bearer token. A request without a known token has every permission. */
   readonly roles = new Map<string, Role>();
-  /** What is served as it is, by path: logs, versions, what pods answer. */
+  /** Static responses by path: logs, versions, and proxied responses of pods. */
   readonly texts = new Map<string, string>();
-  /** API groups that it says it has. */
+  /** The API groups that discovery reports. */
   readonly groups: string[] = ["apps"];
-  /** Objects per page at most, whatever the client asks for. */
+  /** Maximum page size, regardless of the client's limit. */
   pageSizeMax = 500;
-  /** Where port-forwards arrive in a pod, whatever port they ask for. */
+  /** The pod port that port-forwards connect to, regardless of the requested one. */
   podPort = 0;
   readonly #forwards = new Set<Duplex>();
   #connections = 0;
@@ -92,25 +92,25 @@ export class FakeApiServer {
     return this.#connections;
   }
 
-  /** Nobody answers and all connections are gone, until the returned function has opened it at the same address again. */
+  /** Stops listening and closes all connections. The returned function listens on the same address again. */
   async stop(): Promise<() => Promise<void>> {
     const { port } = this.#server.address() as AddressInfo;
     await this.close();
     return () => new Promise((resolve) => this.#server.listen(port, "127.0.0.1", resolve));
   }
 
-  /** Resolves as soon as somebody watches. */
+  /** Resolves as soon as a watch is open. */
   async watched(): Promise<void> {
     if (this.#watchers.size === 0) await new Promise<void>((resolve) => this.#awaitingWatch.push(resolve));
   }
 
-  /** Ends all watches in order, as a restarting API server does. */
+  /** Closes all watches cleanly, as a restarting API server does. */
   endWatches(): void {
     for (const watcher of this.#watchers) watcher.response.end();
     this.#watchers.clear();
   }
 
-  /** The watches stay open and say nothing any more. */
+  /** Keeps the current watches open but stops sending events to them. */
   silenceWatches(): void {
     for (const watcher of this.#watchers) watcher.silent = true;
   }
@@ -304,7 +304,7 @@ function respondWithStatus(
   response.writeHead(code, { "content-type": "application/json", ...headers }).end(JSON.stringify(body));
 }
 
-/** `/api/v1/...` and `/apis/<group>/<version>/...`. */
+/** Parses `/api/v1/...` and `/apis/<group>/<version>/...`. */
 function parsePath(path: string): { readonly address: Address; readonly subresource: string } {
   const parts = path
     .split("/")

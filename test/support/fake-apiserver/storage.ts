@@ -18,7 +18,7 @@ export interface StorageEvent {
   readonly version: number;
 }
 
-/** An answer that is a failure: HTTP status and reason of a Status object. */
+/** An error response, with the HTTP status and reason of a Status object. */
 export class Rejection extends Error {
   readonly status: number;
   readonly reason: string;
@@ -30,7 +30,7 @@ export class Rejection extends Error {
   }
 }
 
-/** Where an object is: `group/plural`, namespace and name. */
+/** Identifies an object by `group/plural`, namespace and name. */
 export interface Address {
   readonly resource: string;
   readonly namespace: string;
@@ -42,8 +42,9 @@ export interface WriteOptions {
 }
 
 /**
- * The objects of a fake cluster with one counter of resource versions, optimistic locking, generations, field ownership
- * of server-side apply (lists are atomic), finalizers, graceful deletion of pods and garbage collection by owner.
+ * Stores the objects of a fake cluster. It implements resource versions, optimistic locking, generations, field
+ * ownership for server-side apply (lists are atomic), finalizers, graceful pod deletion, and garbage collection by
+ * owner.
  */
 export class Storage {
   readonly #objects = new Map<string, StoredObject>();
@@ -74,13 +75,13 @@ export class Storage {
     return [...this.#objects].filter(([key]) => key.startsWith(prefix)).map(([, object]) => object);
   }
 
-  /** Events after a version. @throws Refusal 410 when they are forgotten */
+  /** Returns the events after a version. @throws Rejection with status 410 if they were compacted */
   since(version: number): readonly StorageEvent[] {
     if (version < this.#compactedVersion) throw new Rejection(410, "Expired", `too old resource version: ${version}`);
     return this.#history.filter((event) => event.version > version);
   }
 
-  /** Forgets all history, as etcd's compaction does. */
+  /** Discards all history, as an etcd compaction does. */
   compact(): void {
     this.#compactedVersion = this.#version;
     this.#history.length = 0;
@@ -107,7 +108,7 @@ export class Storage {
     return this.#commit("ADDED", address, object);
   }
 
-  /** PUT. */
+  /** Handles a PUT. */
   replace(address: Address, body: JsonObject, manager: string, options: WriteOptions = {}): StoredObject {
     const current = this.#require(address);
     checkPreconditions(current, isObject(body["metadata"]) ? body["metadata"] : {});
@@ -127,7 +128,7 @@ export class Storage {
     return this.#update(address, current, mergePatch(current, allowed) as JsonObject);
   }
 
-  /** Through the subresource, as an autoscaler does. */
+  /** Scales through the subresource, as an autoscaler does. */
   scale(address: Address, replicas: number, manager: string): StoredObject {
     const managedFields = [{ manager, subresource: "scale", time: new Date().toISOString() }];
     return this.patch(address, { metadata: { managedFields }, spec: { replicas } });
@@ -183,7 +184,7 @@ export class Storage {
     return gone;
   }
 
-  /** Background deletion: what is owned by the uid goes too. */
+  /** Deletes the objects that this uid owns, as background deletion does. */
   #collect(uid: string): void {
     for (const [key, object] of [...this.#objects]) {
       const owners = object.metadata["ownerReferences"];
@@ -245,7 +246,7 @@ export class Storage {
   }
 }
 
-/** Metadata that says which object is meant; nobody owns it. */
+/** Metadata fields that identify the object. No manager owns them. */
 const IDENTITY = ["uid", "resourceVersion", "name", "namespace"];
 
 function keyOf({ resource, namespace, name }: Address): string {
@@ -270,7 +271,7 @@ function checkPreconditions(current: StoredObject, given: JsonObject): void {
   }
 }
 
-/** Kinds whose status is a sub-resource. */
+/** Reports whether the resource has a status subresource. */
 function hasStatus(resource: string): boolean {
   return [
     "concord.io/concordclusters",
@@ -282,7 +283,7 @@ function hasStatus(resource: string): boolean {
   ].includes(resource);
 }
 
-/** Defaults of the API server that matter here. */
+/** Applies those defaults of the API server that the tests depend on. */
 function applyDefaults(resource: string, object: StoredObject): void {
   if (resource === "/persistentvolumeclaims") object["status"] = { phase: "Pending" };
   if (resource !== "concord.io/concordclusters") return;
@@ -291,7 +292,7 @@ function applyDefaults(resource: string, object: StoredObject): void {
   object["spec"] = { replicas: 3, ...spec };
 }
 
-/** Of a claim, nothing changes but the size, once it has a volume. */
+/** A claim's spec is immutable, except for the size once the claim is bound. */
 function checkClaim(current: StoredObject, next: StoredObject): void {
   const isBound = isObject(current["status"]) && current["status"]["phase"] === "Bound";
   const fixed = ({ spec }: JsonObject) => (isBound && isObject(spec) ? omit(spec, "resources") : spec);
@@ -299,7 +300,7 @@ function checkClaim(current: StoredObject, next: StoredObject): void {
     throw new Rejection(422, "Invalid", "spec is immutable after creation except resources.requests for bound claims");
 }
 
-/** Objects merge, everything else replaces. */
+/** Merges objects recursively, and replaces all other values. */
 function applyOver(target: JsonObject, given: JsonObject): JsonObject {
   const result = { ...target };
   for (const [key, value] of Object.entries(given)) {
