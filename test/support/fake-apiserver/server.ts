@@ -167,7 +167,7 @@ export class FakeApiServer {
     }
     if (fault?.type === "answer") {
       const headers = fault.retryAfterSeconds === undefined ? {} : { "retry-after": String(fault.retryAfterSeconds) };
-      respondWithStatus(response, fault.status, "", fault.message ?? "injected fault", headers);
+      respondWithStatus(response, fault.status, "", fault.message ?? "fault of the test", headers);
       return;
     }
     if (url.pathname === "/apis") {
