@@ -48,7 +48,7 @@ describe("the audit log of a cluster with default settings", () => {
     await cluster.stop();
   });
 
-  it("begins when auth is switched on, and has administration but no look at the status", async () => {
+  it("starts when auth is enabled, and records administration but not status requests", async () => {
     await root.status();
     await root.alarms();
     await root.access.putUser("ann", { roles: ["web"], password: PASSWORD });
@@ -73,7 +73,7 @@ describe("the audit log of a cluster with default settings", () => {
       ]);
   });
 
-  it("has one line for equal refusals, and none for what is allowed", async () => {
+  it("records identical denials as one line, and no allowed requests", async () => {
     const store = await connect({
       endpoints: [cluster.urls[1]!],
       credentials: { token: tokens.web },
@@ -95,7 +95,7 @@ describe("the audit log of a cluster with default settings", () => {
     expect(await query("--until=2020-01-01T00:00:00Z")).toEqual([]);
   });
 
-  it("[C16] has logins, and no secret, not even a password that was given as a name", async () => {
+  it("[C16] records logins but no secrets, not even a password that was entered as the name", async () => {
     expect(await gateway("auth/authenticate", { name: "ann", password: PASSWORD })).toBe(true);
     expect(await gateway("auth/authenticate", { name: PASSWORD, password: "ann" })).toBe(false);
     await expect
@@ -110,12 +110,12 @@ describe("the audit log of a cluster with default settings", () => {
     expect(JSON.parse(verified.out)).toMatchObject({ intact: true, chains: [{}, {}, {}] });
   });
 
-  it("[C49] is for those with the capability", async () => {
+  it("[C49] requires the audit capability", async () => {
     expect((await audit(["export"], "web")).err).toContain("lacks the capability audit");
     expect(await query("--by=auditor", "--outcome=denied")).toEqual([]);
   });
 
-  it("returns the lines of another member, to those with the capability", async () => {
+  it("returns another member's lines to callers with the capability", async () => {
     const { health } = await root.storeStatus();
     const read = (memberId: string, user: keyof typeof tokens = "auditor"): Promise<Response> =>
       fetch(`${cluster.urls[0]}/admin/v1/audit?memberId=${memberId}`, { headers: { token: tokens[user] } });
@@ -128,7 +128,7 @@ describe("the audit log of a cluster with default settings", () => {
     expect((await read("00000000000000b1", "web")).status).toBe(403);
   });
 
-  it("ends with who switched auth off, and says when a member is missing", async () => {
+  it("ends with the user who disabled auth, and reports a missing member", async () => {
     await root.access.setAuth({ mode: "off" });
     await expect.poll(async () => (await audit(["query", "--by=root", "--limit=1"])).out).toContain('"value":"off"');
     await cluster.servers[2]!.stop();
@@ -164,7 +164,7 @@ it("records txns, leases and watches at the level all", async () => {
     ]);
 });
 
-it("says whether a key was put or deleted, also inside a txn, a prefix, a range or a lease, with hashed keys", async () => {
+it("records whether a hashed key was put or deleted, also through a txn, a prefix, a range or a lease", async () => {
   const cluster = await ServerCluster.start(SILENT_LOGGER, [STEADY_LEADER, "--audit=writes"]);
   onTestFinished(() => cluster.stop());
   const concord = (...argv: string[]) => runCommand([...argv, "--timeout=60000"], { endpoints: cluster.urls[0] });
@@ -213,7 +213,7 @@ it("says whether a key was put or deleted, also inside a txn, a prefix, a range 
   });
 });
 
-it("says of a write whose answer never came that its outcome is unknown", async () => {
+it("records the outcome of a write that got no response as unknown", async () => {
   const directory = mkdtempSync(join(tmpdir(), "concord-audit-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const log = new AuditLog("a", new FileSink(directory, { bytesMax: 1 << 20, reserveBytes: 0 }), SILENT_LOGGER);

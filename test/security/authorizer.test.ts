@@ -51,8 +51,8 @@ async function cluster(mode: AuthMode = "on") {
 const pass = (ms: number): unknown => vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + ms });
 afterEach(() => vi.useRealTimers());
 
-describe("a member that lags", () => {
-  test("accepts a token and a login of which it has not heard [C18]", async () => {
+describe("a lagging member", () => {
+  test("accepts a token and a login that it has not replicated yet [C18]", async () => {
     const { second, issue, login, get } = await cluster();
     expect(await get((await issue()).as, second)).toBe("ok");
     expect(await get(await login(), second)).toBe("ok");
@@ -65,7 +65,7 @@ describe("a member that lags", () => {
     ["a new member", ({ cluster }, as) => cluster.addLearner(as, { name: "b", peerUrls: ["http://127.0.0.1:2"] })],
   ];
 
-  test.each(REQUESTS)("[C10] refuses %s with a token that it still takes for valid", async (_, request) => {
+  test.each(REQUESTS)("[C10] rejects %s with a revoked token that it still considers valid", async (_, request) => {
     const { leader, follower, second, issue } = await cluster();
     const { as, revoke } = await issue();
     await follower.barrier();
@@ -75,7 +75,7 @@ describe("a member that lags", () => {
   });
 
   test.each(REQUESTS)(
-    "refuses %s without credentials before it has heard that auth is on [C19]",
+    "rejects %s without credentials before it has learned that auth is on [C19]",
     async (_, request) => {
       const { second, put } = await cluster("off");
       await put(authSetting("on"));
@@ -83,21 +83,21 @@ describe("a member that lags", () => {
     },
   );
 
-  test("writes once for a certificate whose request crosses the switch [C19]", async () => {
+  test("applies a certificate's write once if auth is enabled while the write is in flight [C19]", async () => {
     const { second, put } = await cluster("off");
     await put(authSetting("on"));
     const client = { kind: "client", name: "ann", identity: undefined, clusterUid: "test-uid" } as const;
     expect((await second.kv.put(client, PUT)).revision).toBe(2);
   });
 
-  test("shares one quorum round among refusals that come together", async () => {
+  test("shares one quorum round among concurrent rejections", async () => {
     const { follower, second, get } = await cluster();
     const { rounds } = follower;
     const codes = await Promise.all(Array.from({ length: 500 }, async () => get(NOBODY, second)));
     expect([...new Set(codes), follower.rounds - rounds]).toEqual(["CONCORD_CREDENTIALS_MISSING", 1]);
   });
 
-  test("signs people in without a leader, and refuses nobody for good", async () => {
+  test("logs users in without a leader, and rejects unknown credentials only with a temporary error", async () => {
     const { follower, second, login, get } = await cluster();
     follower.situation.leaderless = true;
     expect(await get(await login(second), second)).toBe("ok");
@@ -107,7 +107,7 @@ describe("a member that lags", () => {
 });
 
 describe("tokens", () => {
-  test("[C9] [C12] [C13] a wrong secret, a bare id and another cluster's token prove nobody", async () => {
+  test("[C9] [C12] [C13] a wrong secret, a bare id and another cluster's token do not authenticate", async () => {
     const { issue, get } = await cluster();
     const other = await cluster();
     const { token } = await issue();
@@ -116,7 +116,7 @@ describe("tokens", () => {
       expect(await get(as)).toBe("CONCORD_TOKEN_INVALID");
   });
 
-  test("a login token can be neither edited nor signed by a stranger", async () => {
+  test("a login token is rejected if it was edited or signed with another key", async () => {
     const { leader, login, get } = await cluster();
     const { loginId } = existing(leader.machine.access, "user", "root");
     const parts = (await login()).token!.split(".");
@@ -126,7 +126,7 @@ describe("tokens", () => {
       expect(await get(bearing(token))).toBe("CONCORD_TOKEN_INVALID");
   });
 
-  test("a login survives one restart of its member, and not two", async () => {
+  test("a login survives one restart of its member, but not two", async () => {
     const { leader, login, get } = await cluster();
     const old = await login();
     for (const code of ["ok", "CONCORD_TOKEN_INVALID"]) {
@@ -136,7 +136,7 @@ describe("tokens", () => {
     }
   });
 
-  test("a login does not come back with its user", async () => {
+  test("a login stays invalid after its user is re-enabled", async () => {
     const { put, ann, login, get } = await cluster();
     const as = await login();
     await put({ ...ann(), disabled: true });
@@ -144,14 +144,14 @@ describe("tokens", () => {
     expect(await get(as)).toBe("CONCORD_TOKEN_INVALID");
   });
 
-  test("a token that is sent as a password keeps its limits, and works for its own user only", async () => {
+  test("a token that is sent as a password keeps its limits, and works only for its own user", async () => {
     const { first, issue } = await cluster();
     const { text } = await issue({ roles: [] });
     expect((await first.logins.login(NOBODY, "ann", text)).token).toBe(text);
     expect(await codeOf(first.logins.login(NOBODY, "root", text))).toBe("CONCORD_LOGIN_FAILED");
   });
 
-  test("its use is recorded once a day", async () => {
+  test("a token's use is recorded once a day", async () => {
     pass(0);
     const { leader, issue, get } = await cluster();
     const { as } = await issue();
@@ -162,7 +162,7 @@ describe("tokens", () => {
     await expect.poll(() => leader.entries.filter(([{ type }]) => type === "tokensUsed")).toHaveLength(2);
   });
 
-  test("root's first token goes once another one can do as much", async () => {
+  test("root's initial token is revoked once root has an unrestricted token that does not expire", async () => {
     const { issue, get } = await cluster();
     const { as } = await issue({ initial: true }, "root");
     await issue({ roles: [] }, "root");
@@ -173,8 +173,8 @@ describe("tokens", () => {
   });
 });
 
-describe("a long request", () => {
-  test("gets nothing that was written after its right was revoked [C51]", async () => {
+describe("a long-running request", () => {
+  test("receives nothing that was written after its permission was revoked [C51]", async () => {
     const { first, put, issue } = await cluster();
     const watch = first.watch.open((await issue()).as, WATCH);
     await put(role("write"));
@@ -183,7 +183,7 @@ describe("a long request", () => {
     watch.cancel();
   });
 
-  test("[C11] outlives its login, but not its API token, even while it is idle [C90]", async () => {
+  test("[C11] outlives its login, but ends when its API token expires, even while idle [C90]", async () => {
     const { first, issue, login, get } = await cluster();
     const as = await login();
     const ofLogin = first.watch.open({ ...as, sinceMs: Date.now() }, WATCH);
@@ -196,7 +196,7 @@ describe("a long request", () => {
     ofLogin.cancel();
   });
 
-  test("a backup ends with its token", async () => {
+  test("ends when its token is revoked, also if it is a backup", async () => {
     const { first, issue } = await cluster();
     const { as, revoke } = await issue();
     for (const key of "abc") await first.kv.put(ADMIN, { ...PUT, key: Buffer.from(key), value: Buffer.alloc(1 << 20) });
@@ -207,8 +207,8 @@ describe("a long request", () => {
   });
 });
 
-describe("changes", () => {
-  test("that are made at two members at once all take effect", async () => {
+describe("access changes", () => {
+  test("all take effect when made concurrently at two members", async () => {
     const { first, second, ann } = await cluster();
     const raise = async ({ access }: Services) =>
       access.change(ADMIN, (state) => {
@@ -219,13 +219,13 @@ describe("changes", () => {
     expect(ann().requestsPerSecond).toBe(6);
   });
 
-  test("that are refused leave the way back to the previous release open", async () => {
+  test("do not raise the machine version when rejected, so a downgrade stays possible", async () => {
     const node = new LocalNode();
     const enabling = servicesOf(node).access.change(ADMIN, () => putting(authSetting("on")));
     expect([await codeOf(enabling), node.machine.version]).toEqual(["CONCORD_ROOT_USER_MISSING", 1]);
   });
 
-  test("of one's own password need the current one, end the login, and put no secret into the log", async () => {
+  test("to one's own password require the current one, invalidate the login, and put no secret in the log", async () => {
     const { leader, first, issue, login, get } = await cluster();
     const [as, { text }] = [await login(), await issue()];
     expect(await codeOf(first.access.changeOwnPassword(as, "guess", "battery staple"))).toBe("CONCORD_LOGIN_FAILED");
@@ -236,7 +236,7 @@ describe("changes", () => {
   });
 });
 
-test("one user does not get the outcome of another's write by its idempotency key", async () => {
+test("a user cannot get the outcome of another user's write through its idempotency key", async () => {
   const { first, issue, login } = await cluster();
   const options = { idempotencyKey: Buffer.from("once") };
   await first.kv.put((await issue()).as, PUT, options);
@@ -244,7 +244,7 @@ test("one user does not get the outcome of another's write by its idempotency ke
   expect(await codeOf(first.kv.put((await issue({}, "root")).as, PUT, options))).toBe("CONCORD_IDEMPOTENCY_CONFLICT");
 });
 
-test("a lock is one request to a rate limit, so one that fails gives its place back", async () => {
+test("acquiring a lock counts once against a rate limit, so a failed attempt can still leave the queue", async () => {
   const { first, put, ann, issue } = await cluster();
   const { signal } = new AbortController();
   await first.lock.acquire(ADMIN, { name: "a/l", lease: { ttlSeconds: 3600 }, waitMs: 0 }, signal);
@@ -255,7 +255,7 @@ test("a lock is one request to a rate limit, so one that fails gives its place b
   expect((await first.lease.timeToLive(ADMIN, 7n, true)).reply.keys).toEqual([]);
 });
 
-test("the holder of a lock is named only to those who may read the lock", async () => {
+test("the holder of a lock is named only to callers who may read the lock", async () => {
   const { first, issue } = await cluster();
   const request = { name: "a/l", holder: "nightly", lease: { ttlSeconds: 3600 }, waitMs: 0 };
   const { signal } = new AbortController();
@@ -268,7 +268,7 @@ test("the holder of a lock is named only to those who may read the lock", async 
   expect(await describeHolder(first, blind, Buffer.from("a/l"), fencingToken + 1)).toBe("another client");
 });
 
-test("wrong passwords from its address do not keep a signed-in client from logging in at another member", async () => {
+test("wrong passwords from its address do not stop a logged-in client from logging in at another member", async () => {
   const { second, login } = await cluster();
   const signedIn = await login();
   const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
@@ -278,7 +278,7 @@ test("wrong passwords from its address do not keep a signed-in client from loggi
   expect(await codeOf(second.logins.login(signedIn, "ann", PASSWORD))).toBe("ok");
 });
 
-test("observing refuses nothing, and lists what would be refused", async () => {
+test("observe mode rejects nothing, and lists the requests that would be denied", async () => {
   const { first, issue, get } = await cluster("observe");
   for (const as of [NOBODY, NOBODY, (await issue()).as, (await issue({ roles: [] })).as])
     expect(await get(as)).toBe("ok");

@@ -18,7 +18,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const save = async (name: string, env = {}): Promise<unknown> =>
   (await locationOf(name, env)).write(Readable.from([Buffer.from("backup")]));
 
-test("links that somebody has put in the way of a backup are not followed [C99] [C101]", async () => {
+test("does not follow symbolic links at the backup's path [C99] [C101]", async () => {
   const [backup, other] = [join(directory, "backup"), join(directory, "other")];
   writeFileSync(other, "other", { mode: 0o644 });
   for (const link of [backup, `${backup}.partial`]) symlinkSync(other, link);
@@ -27,11 +27,11 @@ test("links that somebody has put in the way of a backup are not followed [C99] 
   expect(statSync(backup).mode & 0o777).toBe(0o600);
 });
 
-test("a name that is too long for a file is refused [C99]", async () => {
+test("rejects a file name that is too long [C99]", async () => {
   await expect(save(join(directory, "a".repeat(256)))).rejects.toThrow("Cannot write");
 });
 
-test("a bucket's redirect to another address is not followed [C102]", async () => {
+test("does not follow a bucket's redirect to another address [C102]", async () => {
   onTestFinished(awsVariables({}));
   const bucket = await FakeBucket.open();
   onTestFinished(() => bucket.close());

@@ -30,7 +30,7 @@ const requestLive = ({ port }: TestServer): Promise<string> => rawExchange(port,
 /** Where there is room for one connection, another one is served only once the first has gone. */
 const expectSpace = (server: TestServer): Promise<void> => expect.poll(() => requestLive(server)).toContain("200 OK");
 
-test("a WebSocket handshake behind an unanswered request is refused, and the member lives on [C72] [C90]", async () => {
+test("rejects a WebSocket handshake that is pipelined after a request, and keeps running [C72] [C90]", async () => {
   const server = await open();
   const response = await rawExchange(server.port, `${LIVE}\r\n${UPGRADE.replace("Upgrade", "Upgrade, close")}`);
   expect(response.match(/HTTP\/1\.1 \d+/g)).toEqual(["HTTP/1.1 200", "HTTP/1.1 426"]);
@@ -38,7 +38,7 @@ test("a WebSocket handshake behind an unanswered request is refused, and the mem
   expect(await requestLive(server)).toContain("200 OK");
 });
 
-test("a client whose handshake was refused cannot keep its connection [C89] [C90]", async () => {
+test("a client whose handshake was rejected cannot keep its connection [C89] [C90]", async () => {
   const server = await open({ maxConnections: 1 });
   await once(stubborn(server, UPGRADE), "end");
   await expectSpace(server);
@@ -54,14 +54,14 @@ test("connections beyond the limit do not fill the log [C96]", async () => {
 
 // These wait for the real time limit of 10 seconds.
 describe.runIf(IS_DEEP)("a slow client", () => {
-  test("that never ends its headers cannot keep its connection [C87]", async () => {
+  test("that never finishes its headers cannot keep its connection [C87]", async () => {
     const server = await open({ maxConnections: 1 });
     // After a whole request it does not give way, so only the time limit makes room.
     await once(stubborn(server, `${LIVE}\r\n${LIVE}`), "end");
     await expectSpace(server);
   });
 
-  test("is cut off with hundreds of its kind, and others are served meanwhile [C87]", async () => {
+  test("is disconnected along with hundreds of others, while other clients are served [C87]", async () => {
     const server = await open();
     const ends = Array.from({ length: 400 }, (_, at) => once(stubborn(server, at % 2 === 0 ? LIVE : ""), "end"));
     expect(await requestLive(server)).toContain("200 OK");
@@ -69,13 +69,13 @@ describe.runIf(IS_DEEP)("a slow client", () => {
   });
 });
 
-test("a session takes no offer of compression [C90]", async () => {
+test("a session does not negotiate compression [C90]", async () => {
   const session = await SessionTester.connect((await open()).url, { perMessageDeflate: true });
   expect(session.socket.extensions).toBe("");
   await session.close();
 });
 
-test("JSON of 50 MB is refused by its length, and a long list of wrong items with one sentence [C60] [C85]", async () => {
+test("rejects 50 MB of JSON by its length, and a long list of invalid items with a short error [C60] [C85]", async () => {
   const { port, node } = await open();
   const post = (path: string, length: number, body = ""): Promise<string> =>
     rawExchange(
@@ -91,7 +91,7 @@ test("JSON of 50 MB is refused by its length, and a long list of wrong items wit
   expect(node.info().revision).toBe(1);
 });
 
-test("keys that look like numbers or share a simple hash are kept in the order of their bytes [C84]", async () => {
+test("keys that look like numbers or share a simple hash are kept in byte order [C84]", async () => {
   const session = await SessionTester.connect((await open()).url);
   // "Aa" and "BB" collide under the common hash that multiplies by 31.
   const colliding = (at: number): string => at.toString(2).padStart(8, "0").replaceAll("0", "Aa").replaceAll("1", "BB");
@@ -102,7 +102,7 @@ test("keys that look like numbers or share a simple hash are kept in the order o
   await session.close();
 });
 
-test("watches of the whole history that nobody reads hold nobody up, and each gets all of it later [C91]", async () => {
+test("unread watches of the whole history block no one, and each receives all of it later [C91]", async () => {
   const [watches, revisions] = sized([10, 100], [100, 1_000]);
   const { node, port } = await open();
   for (let at = 0; at < revisions; at += 1) await node.propose(put("k", new Uint8Array(1_000)));

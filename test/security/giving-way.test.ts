@@ -72,8 +72,8 @@ async function http2({ url }: TestServer) {
   return { closed, call };
 }
 
-describe("at the limit of connections, with auth off", () => {
-  test("one that has never sent a request gives way, and those that have stay [C89]", async () => {
+describe("at the connection limit, with auth off", () => {
+  test("evicts a connection that has never sent a request, and keeps those that have [C89]", async () => {
     const server = await open("off", { maxConnections: 4 });
     const [rest, grpc] = [await plain(server), await http2(server)];
     await rest.ask(LIVE);
@@ -88,8 +88,8 @@ describe("at the limit of connections, with auth off", () => {
   });
 });
 
-describe("at the limit of connections, with auth on", () => {
-  test("those that have proven no user give way, the oldest first [C89]", async () => {
+describe("at the connection limit, with auth on", () => {
+  test("evicts unauthenticated connections, oldest first [C89]", async () => {
     const server = await open("on", { maxConnections: 3 });
     const [user, first, second] = [await plain(server), await plain(server), await plain(server)];
     expect(await user.ask(request("/api/v1/me", ROOT.text))).toBe("200");
@@ -101,7 +101,7 @@ describe("at the limit of connections, with auth on", () => {
     expect(await user.ask(LIVE)).toBe("200");
   });
 
-  test("a user stays, by whichever door it was proven [C89]", async () => {
+  test("keeps a connection that has authenticated through any API [C89]", async () => {
     const server = await open("on", { maxConnections: 4 });
     const post = (path: string, body: object, headers = ""): string =>
       `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n${headers}` +
@@ -117,7 +117,7 @@ describe("at the limit of connections, with auth on", () => {
     await session.close();
   });
 
-  test("a request that is kept open holds no place without a user [C89]", async () => {
+  test("evicts an unauthenticated connection even if it has an open request [C89]", async () => {
     const server = await open("on", { maxConnections: 2 });
     const streaming = await http2(server);
     await once(streaming.call("/grpc.health.v1.Health/Watch"), "data");
@@ -130,7 +130,7 @@ describe("at the limit of connections, with auth on", () => {
     expect(await uploading.ask("{}")).toBe("closed");
   });
 
-  test("behind TLS a token or a trusted certificate keeps the place [C89]", async () => {
+  test("keeps a TLS connection with a token or a trusted certificate [C89]", async () => {
     const { tls, ca, client } = await serverTls();
     const server = await open("on", { maxConnections: 3, tls, clientCertOptional: true });
     const secure = (certificate = {}): Client =>

@@ -81,7 +81,7 @@ test.each<[string, Partial<User>]>([
   ["disabled", { disabled: true }],
   ["without its subject", { subjects: [] }],
   ["without its role", { roles: [] }],
-])("a user that is %s adds nothing, also at a member that lags", async (_how, change) => {
+])("a user that is %s adds no permissions, even at a lagging member", async (_how, change) => {
   const { first, second, put, both } = await cluster();
   const filter = { startRevision: 0, previous: false, filterPut: false, filterDelete: false };
   const watch = first.watch.open(both, { ...between("a", "c"), ...filter });
@@ -117,7 +117,7 @@ test("the audit log names the user that a write acted as, and the others", async
   ]);
 });
 
-test("a tenant's limits hold for writes that need its user", async () => {
+test("a tenant's limits apply to writes that need its user", async () => {
   const { first, put } = await cluster();
   await put(tenant("shop", "s/", { keys: 1, requestsPerSecond: 2 }));
   await put(userOf("shop/web", "shop"));
@@ -131,7 +131,7 @@ test("a tenant's limits hold for writes that need its user", async () => {
   ]);
 });
 
-test("an administrator can grant what its users have together, and no more", async () => {
+test("an administrator can grant the union of its users' permissions, and no more", async () => {
   const { first, put, both } = await cluster();
   await put({ ...roleOf("b", "b", "c"), capabilities: ["access"] });
   const grant = (object: AccessObject) => codeOf(first.access.change(both, () => putting(object)));

@@ -92,7 +92,7 @@ afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 
-test("a JWT has the rights of its user, also as the password of a client of etcd", async () => {
+test("a JWT has the permissions of its user, also as an etcd client's password", async () => {
   const token = await jwt();
   await ok("user limit ci 1000");
   expect([(await put(token)).status, (await put(token, "other")).status]).toEqual([200, 403]);
@@ -150,7 +150,7 @@ test.each<[string, () => unknown]>([
   expect(stream.waiting).toBe(0);
 });
 
-test.each(["session", "rest"] as const)("a %s client goes on through new keys and a new token", async (transport) => {
+test.each(["session", "rest"] as const)("a %s client keeps working across a key rotation and a new token", async (transport) => {
   const credentials = { tokenFile: saved("jwt", await jwt()) };
   const store = await connect({ endpoints: [server.url], transport, credentials, timeoutMs: 60_000 });
   onTestFinished(() => store.close());
@@ -172,7 +172,7 @@ test.each(["session", "rest"] as const)("a %s client goes on through new keys an
   await passes("ci/c");
 });
 
-test("a member downloads an unknown key at once, but not for every unknown key", async () => {
+test("a member downloads an unknown key immediately, but limits how often it does so", async () => {
   await ok(`issuer set id --url ${url} --audiences concord --refresh-every 1h`);
   vi.spyOn(KEY_REFRESH_LIMITS as { waitMs: number }, "waitMs", "get").mockReturnValue(HOUR_MS);
   published = ["next"];
@@ -185,7 +185,7 @@ test("a member downloads an unknown key at once, but not for every unknown key",
   expect(downloads).toBe(before);
 });
 
-test("a member refreshes keys periodically, and keeps them and reports it while the provider is down", async () => {
+test("a member refreshes keys periodically, and keeps them and reports the failure while the provider is down", async () => {
   const soon = (line: string) => expect.poll(() => ok(line), { timeout: 60_000, interval: 100 });
   await ok(`issuer set id --url ${url} --audiences concord --refresh-every 1s --keys-url ${url}/keys`);
   isDown = true;
@@ -197,7 +197,7 @@ test("a member refreshes keys periodically, and keeps them and reports it while 
   expect((await put(await jwt())).status).toBe(401);
 });
 
-test("mistakes are refused with their cause, and change nothing", async () => {
+test("invalid issuers and subjects are rejected with their cause, and change nothing", async () => {
   const before = await ok("issuer list --output json");
   await ok("role grant-capability ci access");
   const secret = saved("secret", JSON.stringify({ keys: [PAIRS.old.privateKey.export({ format: "jwk" })] }));

@@ -263,7 +263,7 @@ async function etcdRows(all: readonly Caller[]): Promise<readonly Row[]> {
 function part(title: string, rows: readonly Row[]): string {
   const groups = Map.groupBy(rows, ({ verdicts }) => {
     const allowed = verdicts.flatMap((result, at) => (result === "allowed" ? letter(at) : []));
-    return allowed.length === verdicts.length ? "Everybody who can connect" : allowed.join(" ") || "None of them";
+    return allowed.length === verdicts.length ? "Anyone who can connect" : allowed.join(" ") || "None of them";
   });
   const items = [...groups].map(([who, some]) =>
     item([`**${who}**: ${some.map(({ operation }) => code(operation)).join(", ")}`]),
@@ -285,15 +285,15 @@ async function chapter(title: string, [rest = [], sessions = [], etcd = []]: (re
   return section(2, title, parts.join("\n"));
 }
 
-test("ACCESS.md says who may do what at every door [C49] [C50] [C54]", async () => {
+test("ACCESS.md lists who may do what in every API [C49] [C50] [C54]", async () => {
   const apis = [await ownCallers(), await ownCallers(), await ownCallers()];
   const text = [
-    "# Who may do what\n",
+    "# Access matrix\n",
     paragraph(
-      "Found out by sending every request as every caller (`test/security/matrix.test.ts`). Each line names the callers " +
-        "that get past the check of rights; all others are refused. Transactions in the samples only read unless they add, and their lease has a key. " +
-        "Their key, user, role and token belong to one tenant; their lease and most of their locks do not. " +
-        "The administrator of another tenant gets lists without them, and is told that there is no such token.",
+      "`test/security/matrix.test.ts` generates this page by sending every request as every caller. Each item names the callers " +
+        "that pass the permission check; all others are rejected. The sample transactions only read, except for `(add)`, and the sample lease has a key. " +
+        "The sample key, user, role and token belong to one tenant; the lease and most of the locks do not. " +
+        "Another tenant's administrator does not see them in lists, and gets a not-found error for the token.",
     ),
     await chapter(
       "With auth on",

@@ -58,13 +58,13 @@ function expectUnharmed(): void {
   expect([a, b, c].map(({ replica }) => replica.machine.revision)).toEqual([2, 2, 2]);
 }
 
-test("a follower refuses a write that was forwarded to it, and does not pass it on [C118]", () => {
+test("a follower rejects a write that was forwarded to it, instead of forwarding it again [C118]", () => {
   const sent = deliver(b, c, forward(put("k", "v"))).filter(({ type }) => type.startsWith("forward"));
   expect(sent).toMatchObject([{ type: "forwardReply", result: { type: "refused", reason: "notLeader" } }]);
   expectUnharmed();
 });
 
-test("a forwarded command that could not be applied does not get into the log [C116]", () => {
+test("a forwarded command that cannot be applied does not enter the log [C116]", () => {
   const { lastIndex } = a.replica.core.status();
   const newer: Command = { type: "raiseVersion", version: Machine.versionMax + 1 };
   for (const command of [Uint8Array.of(0, 77), put("", "v"), newer]) deliver(b, a, forward(command));
@@ -72,7 +72,7 @@ test("a forwarded command that could not be applied does not get into the log [C
   expectUnharmed();
 });
 
-test("a snapshot that is damaged, out of order or of an old term replaces nothing [C112]", () => {
+test("a snapshot that is corrupt, out of order or from an old term replaces nothing [C112]", () => {
   const { term } = a.replica.core;
   const meta = { index: 1_000, term: 0, configuration: { voters: [a.id, b.id, c.id], learners: [] } };
   const chunk = { type: "snapshotChunk", term, meta, sequence: 0, last: true, data: new Uint8Array(100) } as const;
@@ -83,7 +83,7 @@ test("a snapshot that is damaged, out of order or of an old term replaces nothin
   expectUnharmed();
 });
 
-test("the leader refuses writes beyond 64 MiB that are not committed [C94]", () => {
+test("the leader rejects writes while 64 MiB are uncommitted [C94]", () => {
   const large = put("k", new Uint8Array(1 << 20));
   const rejections: string[] = [];
   a.holds = () => true;

@@ -46,7 +46,7 @@ describe("a user who may read one prefix", () => {
     await connection.close();
   });
 
-  test("cannot ask about other keys, even if the filter selects only its own [C43]", async () => {
+  test("cannot query other keys, even if the filter selects only its own [C43]", async () => {
     const own = `where=${encodeURIComponent('{"key":"k"}')}`;
     const reads = ["GET /kv?", "GET /kv?countOnly=true", "GET /kv?sortBy=/a", "GET /watch?", "GET /diff?from=1"];
     for (const line of [...reads, "DELETE /kv?", "POST /revert?revision=1"])
@@ -56,7 +56,7 @@ describe("a user who may read one prefix", () => {
     await expect(request(USER, "POST /txn", { compare })).rejects.toMatchObject(DENIED);
   });
 
-  test("browses to it from the root, and learns nothing of other keys", async () => {
+  test("can browse to it from the root, and learns nothing about other keys", async () => {
     const own = await request(ROOT, "GET /kv?prefix=k&separator=e");
     expect(await request(USER, "GET /kv?prefix=&separator=e")).toEqual(own);
     expect(await request(USER, "GET /kv?prefix=&separator=e&startAt=l")).toEqual({ ...own, entries: [] });
@@ -68,7 +68,7 @@ describe("a user who may read one prefix", () => {
       await expect(request(USER, `GET /kv?prefix=${prefix}&separator=/`)).rejects.toMatchObject(DENIED);
   });
 
-  test("cannot leave it with a forged cursor [C43] [C76]", async () => {
+  test("cannot escape it with a forged cursor [C43] [C76]", async () => {
     const { query, deleteWhere, diff, revert } = SESSION_SAMPLES;
     const { revision } = server.node.machine;
     for (const [line, sample, lastKey] of [
@@ -86,7 +86,7 @@ describe("a user who may read one prefix", () => {
     }
   });
 
-  test("gets neither rows nor counts of other keys from an index over all keys [C42]", async () => {
+  test("gets neither values nor counts of other keys from an index over all keys [C42]", async () => {
     await request(ROOT, "PUT /kv/.concord/index/all", { prefix: "", path: "/a" });
     await expect.poll(() => request(ROOT, "GET /indexes")).toMatchObject({ items: [{ state: "ready" }] });
     const line = `GET /kv?prefix=k&${FILTER}&explain=true`;
@@ -102,7 +102,7 @@ describe("a user who may read one prefix", () => {
   });
 });
 
-describe("costly queries", () => {
+describe("expensive queries", () => {
   const ROWS = sized(5_000, 250_000);
   const MANY = { prefix: "many/" };
   let store: Awaited<ReturnType<typeof Concord.open>>;
@@ -116,7 +116,7 @@ describe("costly queries", () => {
   });
   afterAll(() => store.close());
 
-  test("patterns that would backtrack for years are decided, and not tried on long texts [C78]", async () => {
+  test("patterns with catastrophic backtracking finish, and are skipped on long texts [C78]", async () => {
     await store.put("text/short", `${"a".repeat(200)}!`);
     await store.put("text/long", `${"a".repeat(50_000)}!`);
     for (const matches of ["(a+)+$", "(.*a){25}$", "^(([a-z])+.)+[A-Z]([a-z])+$"])
@@ -126,12 +126,12 @@ describe("costly queries", () => {
       });
   });
 
-  test("huge patterns are refused [C79]", async () => {
+  test("huge patterns are rejected [C79]", async () => {
     for (const matches of ["a".repeat(1 << 20), "a|".repeat(100_000), "a|".repeat(1500), "(a{1,1000}){1,1000}"])
       await expect(store.count(MANY, { where: { key: { matches } } })).rejects.toMatchObject(INVALID);
   });
 
-  test("deep and wide filters are refused, and nothing is run as code or converted [C80]", async () => {
+  test("deep and wide filters are rejected, and nothing is run as code or coerced [C80]", async () => {
     const deep = (levels: number): string => `${'{"not":'.repeat(levels)}{}${"}".repeat(levels)}`;
     const wide = (terms: number): string => `{"or":[${'{"":1},'.repeat(terms)}{}]}`;
     const odd = ['{"$where":"true"}', '{"__proto__":{"/n":1}}', '{"/n":{"constructor":1}}', "() => true"];
@@ -146,7 +146,7 @@ describe("costly queries", () => {
       expect(await store.count({ key: "many/1" }, { where })).toBe(0);
   });
 
-  test("a scan gives the event loop back at least once in 1000 rows [C81]", async () => {
+  test("a scan yields to the event loop at least once every 1000 keys [C81]", async () => {
     const count = store.count(MANY, { where: { "/n": { gte: 0 } }, consistency: "eventual", timeoutMs: 60_000 });
     let turns = 0;
     while ((await Promise.race([count, turn()])) === undefined) turns += 1;
@@ -154,7 +154,7 @@ describe("costly queries", () => {
     expect(turns).toBeGreaterThanOrEqual(ROWS / 1000 - 1);
   });
 
-  test("a sort keeps at most 1000 rows [C82]", async () => {
+  test("a sort keeps at most 1000 keys [C82]", async () => {
     const { rows, cursor } = await store.page(MANY, { sortBy: "/n", limit: 1000, timeoutMs: 60_000 });
     expect([rows.length, rows.at(-1)?.key, cursor]).toEqual([1000, "many/999", undefined]);
     await expect(store.page(MANY, { sortBy: "/n", limit: 1001 })).rejects.toMatchObject(INVALID);

@@ -82,7 +82,7 @@ test("a watch that is rejected after a reconnect resumes when the limit allows",
   expect((await changes.next()).value).toMatchObject({ revision });
 });
 
-test("a client of etcd renews, resumes a watch, and releases as the concurrency package does", async () => {
+test("an etcd client renews, resumes a watch, and releases as the concurrency package does", async () => {
   const etcd = etcdClient(`127.0.0.1:${server.port}`);
   onTestFinished(() => etcd.close());
   const [lock, leader] = [Buffer.from("shop/job/7"), Buffer.from("shop/leader/7")];

@@ -76,23 +76,23 @@ afterAll(async () => {
 describe("credentials", () => {
   const read = (...headers: string[]): Promise<number> => statusOf("GET /api/v1/kv/app/1", headers);
 
-  test("no token, an empty one and one under the scheme Basic get 401 [C1] [C2] [C3]", async () => {
+  test("a missing token, an empty one and one with the Basic scheme get 401 [C1] [C2] [C3]", async () => {
     expect(await read()).toBe(401);
     for (const value of ["", "Bearer", "Bearer  ", `Basic ${web}`, `Basic ${btoa(`web:${web}`)}`])
       expect(await read(`Authorization: ${value}`), value).toBe(401);
   });
 
-  test("the scheme may be written in any case, the token may not [C4]", async () => {
+  test("the scheme is case-insensitive, but the token is not [C4]", async () => {
     for (const scheme of ["bearer", "BEARER"]) expect(await read(`Authorization: ${scheme} ${web}`)).toBe(200);
     expect(await read(...bearing(web.toUpperCase()))).toBe(401);
   });
 
-  test("of two Authorization headers only the first counts [C5]", async () => {
+  test("only the first of two Authorization headers is used [C5]", async () => {
     expect(await read(...bearing("wrong"), ...bearing(web))).toBe(401);
     expect(await statusOf("GET /api/v1/kv/hidden/1", [...bearing(web), ...bearing(root)])).toBe(403);
   });
 
-  test("a token in the address proves nobody [C6]", async () => {
+  test("a token in the URL does not authenticate [C6]", async () => {
     for (const query of [`token=${web}`, `access_token=${web}`]) {
       expect(await statusOf(`GET /api/v1/kv/app/1?${query}`, [])).toBe(400);
       expect((await send(`POST /v3/kv/range?${query}`, [], { key: btoa("app/1") })).body).toContain(
@@ -105,20 +105,20 @@ describe("credentials", () => {
     for (const length of [17_000, 100_000]) expect(await read(...bearing("a".repeat(length)))).toBe(431);
   });
 
-  test("a token with a control character is no HTTP, and one with other characters is wrong [C8]", async () => {
+  test("a token with a control character gets 400, and one with other unusual characters gets 401 [C8]", async () => {
     for (const odd of ["\0", "\r", "\n", "\r\n ", "\x1b"]) expect(await read(...bearing(`${web}${odd}x`))).toBe(400);
     for (const odd of ["é", "\u010d\u010aInjected:1", "%0d%0aInjected:1"])
       expect(await read(...bearing(web + odd))).toBe(401);
     expect(reported.join()).not.toContain("Injected");
   });
 
-  test("wrong tokens in a flood all get 401, and the right one works among them [C15] [C86]", async () => {
+  test("a flood of wrong tokens gets 401, and the correct token still works during it [C15] [C86]", async () => {
     const guesses = Array.from({ length: 150 }, (_, at) => web.slice(0, -64) + String(at).padStart(64, "0"));
     const statuses = await Promise.all([...guesses, web].map((token) => read(...bearing(token))));
     expect(statuses).toEqual([...guesses.map(() => 401), 200]);
   });
 
-  test("no header names a user, and coming from this machine gives no right [C53] [C55]", async () => {
+  test("no header can name a user, and a local connection grants no permissions [C53] [C55]", async () => {
     const forged = ["X-Forwarded-User", "X-Remote-User", "X-Concord-User", "Concord-User"].map(
       (each) => `${each}: root`,
     );
@@ -126,7 +126,7 @@ describe("credentials", () => {
       expect([await statusOf(line, forged), await statusOf(line, [...forged, ...bearing(web)])]).toEqual([401, 403]);
   });
 
-  test("a forged address gives no further guesses at a password [C95]", async () => {
+  test("a forged client address does not allow more password guesses [C95]", async () => {
     const guess = (_: unknown, at: number): Promise<number> => {
       const forged = [`X-Forwarded-For: 192.0.2.${at}`, `Forwarded: for=192.0.2.${at}`, `X-Real-IP: 192.0.2.${at}`];
       return statusOf("POST /api/v1/login", forged, { name: "root", password: `guess ${at}` });
@@ -135,7 +135,7 @@ describe("credentials", () => {
   });
 });
 
-describe("a user with a right to some keys", () => {
+describe("a user with permissions for some keys", () => {
   const asWeb = (line: string, json?: object): ReturnType<typeof send> => send(line, bearing(web), json);
 
   test("can neither list nor watch all keys, or a shorter prefix [C34] [C36]", async () => {
@@ -145,7 +145,7 @@ describe("a user with a right to some keys", () => {
     expect((await asWeb("POST /v3/kv/range", { key: "AA==", range_end: "AA==", count_only: true })).status).toBe(403);
   });
 
-  test("hears of no other key when it watches its single one [C35]", async () => {
+  test("receives no events for other keys when it watches its single key [C35]", async () => {
     const session = await SessionTester.connect(url, { headers: { authorization: `Bearer ${web}` } });
     const id = await session.watch("one");
     const etcd = etcdClient(`127.0.0.1:${port}`);
@@ -164,7 +164,7 @@ describe("a user with a right to some keys", () => {
     await session.close();
   });
 
-  test("loses the past of a key with the right to it [C37]", async () => {
+  test("cannot read a key's history after losing the permission for it [C37]", async () => {
     await asRoot("PUT /admin/v1/users/former", { roles: ["web"] });
     const former = bearing((await asRoot("POST /admin/v1/tokens", { user: "former" }))["token"]!);
     const { revision } = await asRoot("PUT /api/v1/kv/app/1", {});
@@ -175,7 +175,7 @@ describe("a user with a right to some keys", () => {
       expect(await statusOf(`GET /api/v1/${path}`, former)).toBe(403);
   });
 
-  test("gets the same refusal whether or not another key exists [C44]", async () => {
+  test("gets the same error whether or not a forbidden key exists [C44]", async () => {
     const key = "/api/v1/kv/hidden/3";
     const lines = [`GET ${key}`, `PUT ${key}`, `DELETE ${key}`, `PATCH ${key}?ttlSeconds=1`];
     const responses = () => Promise.all(lines.map((line) => asWeb(line)));
@@ -185,7 +185,7 @@ describe("a user with a right to some keys", () => {
     expect(await responses()).toEqual(before);
   });
 
-  test("reaches no other key by another spelling [C45] [C46]", async () => {
+  test("cannot reach other keys through another spelling [C45] [C46]", async () => {
     const outside = ["apple", "app", "App/1", "/app/1", "x/../app/1", "app%252F1", "one%00", "one%20", "e%CC%81/1"];
     for (const key of outside) expect((await asWeb(`PUT /api/v1/kv/${key}`)).status, key).toBe(403);
     for (const key of ["app/../hidden/1", "app/%2e%2e/hidden/2", "app//1", "app/1%00", "%C3%A9/1"]) {
@@ -197,7 +197,7 @@ describe("a user with a right to some keys", () => {
     }
   });
 
-  test("gets nothing with the cursor of somebody else's list [C76]", async () => {
+  test("gets nothing with a cursor from another user's list [C76]", async () => {
     const { cursor } = await asRoot("GET /api/v1/kv?prefix=hidden/&limit=1");
     expect((await asWeb(`GET /api/v1/kv?prefix=hidden/&cursor=${cursor}`)).status).toBe(403);
     expect((await asWeb(`GET /api/v1/kv?prefix=app/&cursor=${cursor}`)).status).toBe(400);
@@ -212,7 +212,7 @@ describe("a user with a right to some keys", () => {
 });
 
 // Last, so that it sees what all the others have left.
-test("no file, backup, metric, log line or refusal holds a token or a password [C6] [C16] [C50]", async () => {
+test("no file, backup, metric, log line or error contains a token or a password [C6] [C16] [C50]", async () => {
   const login = (await asRoot("POST /api/v1/login", { name: "web", password: PASSWORD }))["token"]!;
   expect(await statusOf("GET /api/v1/kv/app/1", bearing(login))).toBe(200);
   const backup = await send("GET /admin/v1/snapshot", bearing(root));

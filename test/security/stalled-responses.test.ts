@@ -94,7 +94,7 @@ describe.each(["HTTP/1.1", "HTTP/1.1 with TLS", "HTTP/2"] as const)("a response 
     for (const response of newest) expect(await read(response)).toBeGreaterThan(MIB);
   });
 
-  test("that is read slowly may take longer than the limit, also if it is one write [C88]", async () => {
+  test("that is read slowly may take longer than the limit, even if it is a single write [C88]", async () => {
     const request = await openFull(protocol);
     const response = await request("/v3/kv/range", ALL);
     await stallFew(request);
