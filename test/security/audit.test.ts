@@ -142,7 +142,7 @@ it("records txns, leases and watches at the level all", async () => {
   await using admin = new AdminClient(cluster.urls[0]!, { timeoutMs: 60_000 });
   const post = async (path: string, body: object): Promise<void> => {
     const response = await fetch(`${admin.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
-    // Only its first message shows that a watch has begun.
+    // A watch has only started once its first message arrives.
     const reader = response.body!.getReader();
     await reader.read();
     await reader.cancel();

@@ -10,7 +10,7 @@ import { locationOf } from "../../node/backup/locations.ts";
 import { awsVariables } from "../support/aws-variables.ts";
 import { FakeBucket } from "../support/fake-bucket.ts";
 
-// A backup goes where its owner said, and nowhere else.
+// A backup must be written to the location that its owner named, and nowhere else.
 
 const directory = mkdtempSync(join(tmpdir(), "concord-places-"));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -1,17 +1,17 @@
-/** An attack, or a kind of bad input. A test covers it by naming its number in its title: see CASES.md. */
+/** An attack, or a kind of bad input. A test covers it by naming its number in its title. See CASES.md. */
 export interface Case {
   readonly what: string;
-  /** Why it does not apply, and so has no test. */
+  /** Explains why the case does not apply, and so has no test. */
   readonly reason?: string;
-  /** Where Concord deliberately does not do what one might expect. */
+  /** Describes where Concord deliberately differs from the behavior that one might expect. */
   readonly differs?: string;
-  /** What the attack still achieves. */
+  /** Describes what the attack still achieves. */
   readonly weakness?: string;
-  /** The part that its tests leave out. */
+  /** Names the part that the tests do not cover. */
   readonly untested?: string;
 }
 
-/** By heading and number. */
+/** Cases by heading and number. */
 export type Catalogue = Readonly<Record<string, Readonly<Record<number, Case>>>>;
 
 export const CASES: Catalogue = {

@@ -6,7 +6,7 @@ import { IS_DEEP, sized } from "../support/depth.ts";
 import { etcdClient, startTestServer, type TestServer, rawExchange } from "../support/test-server.ts";
 import { get, put, SessionTester } from "../support/session-tester.ts";
 
-// Clients that try to make a member hold connections, memory or its processor.
+// These clients try to tie up a member's connections, memory or CPU.
 
 const LIVE = "GET /livez HTTP/1.1\r\nHost: x\r\n";
 const UPGRADE = "GET /api/v1/session HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n";
@@ -17,7 +17,7 @@ async function open(...options: Parameters<typeof startTestServer>): Promise<Tes
   return server;
 }
 
-/** A client that keeps its half of the connection open, whatever it is told. */
+/** Opens a connection that keeps its half open even after the server has closed its own. */
 function stubborn({ port }: TestServer, bytes: string): Socket {
   const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
   onTestFinished(() => void socket.destroy());
@@ -27,7 +27,7 @@ function stubborn({ port }: TestServer, bytes: string): Socket {
 
 const requestLive = ({ port }: TestServer): Promise<string> => rawExchange(port, `${LIVE}Connection: close\r\n\r\n`);
 
-/** Where there is room for one connection, another one is served only once the first has gone. */
+/** With a limit of one connection, another one is served only after the first has been closed. */
 const expectSpace = (server: TestServer): Promise<void> => expect.poll(() => requestLive(server)).toContain("200 OK");
 
 test("rejects a WebSocket handshake that is pipelined after a request, and keeps running [C72] [C90]", async () => {
@@ -56,7 +56,7 @@ test("connections beyond the limit do not fill the log [C96]", async () => {
 describe.runIf(IS_DEEP)("a slow client", () => {
   test("that never finishes its headers cannot keep its connection [C87]", async () => {
     const server = await open({ maxConnections: 1 });
-    // After a whole request it does not give way, so only the time limit makes room.
+    // After one complete request the connection is not evicted, so only the timeout frees its slot.
     await once(stubborn(server, `${LIVE}\r\n${LIVE}`), "end");
     await expectSpace(server);
   });

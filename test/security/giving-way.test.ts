@@ -8,7 +8,7 @@ import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { get, SessionTester } from "../support/session-tester.ts";
 
-// Who keeps a connection when a port has as many as it may have.
+// These tests check which connections are evicted when a port reaches its connection limit.
 
 const ROOT = newToken("root");
 const request = (path: string, token?: string): string =>
@@ -25,7 +25,7 @@ async function open(auth: "on" | "off", options: Parameters<typeof startTestServ
   return server;
 }
 
-/** One connection of HTTP/1.1. */
+/** One HTTP/1.1 connection. */
 class Client {
   readonly closed: Promise<"closed">;
   readonly #socket: Socket;
@@ -36,7 +36,7 @@ class Client {
     onTestFinished(() => void socket.destroy());
   }
 
-  /** @returns The status of the next answer, or "closed". */
+  /** Sends bytes and returns the status of the next response, or "closed". */
   ask(bytes: string): Promise<string> {
     const status = new Promise<string>((resolve) => {
       this.#socket.on("data", (chunk: Buffer) => {
@@ -57,7 +57,7 @@ async function plain({ port }: TestServer): Promise<Client> {
 
 const requestAnew = async (server: TestServer): Promise<string> => (await plain(server)).ask(LIVE);
 
-/** A connection of HTTP/2 that the member has greeted. */
+/** Opens an HTTP/2 connection and waits for the member's settings. */
 async function http2({ url }: TestServer) {
   const session = connectHttp2(url).on("error", () => undefined);
   onTestFinished(() => session.destroy());

@@ -44,7 +44,7 @@ const txnAt = (...keys: string[]) =>
   ({ type: "txn", compares: [], success: keys.map((key) => putAt(key)), failure: [] }) as const;
 const between = (from: string, to: string) => ({ key: Buffer.from(from), rangeEnd: Buffer.from(to) });
 
-/** The user a has the keys that begin with a, and the user b those that begin with b. */
+/** User a may use the keys that begin with a, and user b those that begin with b. */
 async function cluster() {
   const leader = new Leader();
   const follower = new Follower(leader);

@@ -1,4 +1,4 @@
-/** An OpenID provider on loopback, a member that trusts it, and its tokens at every door. */
+/** Tests JWTs at every API, with an OpenID provider on loopback and a member that trusts it. */
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -177,7 +177,7 @@ test("a member downloads an unknown key immediately, but limits how often it doe
   vi.spyOn(KEY_REFRESH_LIMITS as { waitMs: number }, "waitMs", "get").mockReturnValue(HOUR_MS);
   published = ["next"];
   expect((await put(await jwt({}, "next"))).status).toBe(200);
-  // The clock stands still, so the pause between downloads cannot end.
+  // The clock is frozen, so the pause between downloads cannot end.
   vi.spyOn(performance, "now").mockReturnValue(performance.now());
   await put(await jwt());
   const before = downloads;

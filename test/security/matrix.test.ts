@@ -23,11 +23,11 @@ import {
   WHERE,
 } from "./samples.ts";
 
-// Who may do what, found out by doing it: every operation of every door, as everybody who can connect. The result is
-// node/api/ACCESS.md: a right that changes shows there, and an operation without a sample fails.
+// Runs every operation of every API as every kind of caller, and records the results in node/api/ACCESS.md. A changed
+// permission shows up in that page's diff, and an operation without a sample fails the test.
 
 type Result = "allowed" | "refused";
-/** An operation, and what each caller gets, in their order. */
+/** An operation and its result for each caller, in the order of the callers. */
 interface Row {
   readonly operation: string;
   readonly verdicts: readonly Result[];
@@ -59,7 +59,7 @@ afterAll(async () => {
   for (const callers of new Set(membersOf.values())) await callers.close();
 });
 
-/** Asks as each of them, in turn. */
+/** Runs an operation as each caller in turn. */
 async function ask(
   all: readonly Caller[],
   operation: string,
@@ -70,7 +70,7 @@ async function ask(
   for (const caller of all) {
     await membersOf.get(caller)!.reset();
     let code = await once(caller);
-    // After a pause of the machine, a member ends connections that were silent for too long.
+    // If the machine pauses, a member closes connections that have been idle for too long.
     for (let tries = 0; LOST.includes(code) && tries < TRIES_MAX; tries++) code = await once(caller);
     if (code !== rejectedAs)
       expect.soft(INVALID, `${operation} as ${caller.role}: the sample is wrong`).not.toContain(code);
@@ -79,7 +79,7 @@ async function ask(
   return { operation, verdicts };
 }
 
-/** Of gRPC. A watch that is refused is made and cancelled in one message, as etcd does it. */
+/** The gRPC status PERMISSION_DENIED. A denied watch is created and canceled in one message, as in etcd. */
 const DENIED_STATUS = 7;
 const DENIED = [
   "CONCORD_PERMISSION_DENIED",
@@ -89,13 +89,13 @@ const DENIED = [
   String(DENIED_STATUS),
 ];
 
-/** etcd reports failed authentication as an invalid argument: only the text tells them apart. */
+/** etcd reports failed authentication as an invalid argument, so only the message distinguishes the two. */
 function codeOf({ code, details }: { readonly code: string | number; readonly details?: string | undefined }): string {
   const known = [...DENIED, "CONCORD_LOGIN_FAILED"].filter(isErrorCode);
   return known.find((each) => details?.endsWith(ERROR_TABLE[each].message)) ?? String(code);
 }
 
-/** No answer at all. */
+/** These codes mean that no response arrived. */
 const LOST = ["ECONNRESET", "EPIPE", "14"];
 const TRIES_MAX = 5;
 const INVALID = [
@@ -107,7 +107,7 @@ const INVALID = [
   "404",
 ];
 
-/** @returns the code of the problem, or the status where there is none */
+/** Returns the error code, or the HTTP status if there is none. */
 function http(caller: Caller, method: string, path: string, sample: RestSample): Promise<string> {
   const { url, headers } = caller;
   return new Promise((resolve, reject) => {
@@ -126,7 +126,7 @@ function http(caller: Caller, method: string, path: string, sample: RestSample):
     });
     request.on("response", (response) => {
       const isProblem = response.headers["content-type"]?.startsWith("application/problem+json") === true;
-      // What goes on for ever has been allowed once it begins.
+      // An endless stream counts as allowed once it has started.
       if (!isProblem && (response.statusCode ?? 0) < 400) {
         response.once("data", (chunk: Buffer) => {
           resolve(
@@ -169,7 +169,7 @@ async function restRows(all: readonly Caller[]): Promise<readonly Row[]> {
 }
 
 async function sessionRows(all: readonly Caller[]): Promise<readonly Row[]> {
-  // A caller who proves no user gets a refusal in place of a session.
+  // A caller that fails to authenticate gets an error instead of a session.
   const sessions = new Map<Caller, SessionTester | string>();
   for (const caller of all) {
     const session = await SessionTester.connect(caller.url, { ...caller.tls, headers: caller.headers, hello: false });
@@ -199,7 +199,7 @@ async function sessionRows(all: readonly Caller[]): Promise<readonly Row[]> {
   return rows;
 }
 
-/** Of each method one, and the further ones that need other rights. */
+/** Returns one request for each method, plus the variants that need other permissions. */
 const etcdRequests = () =>
   etcdMethods().flatMap((each) => {
     const name = `${each.service}.${each.method}`;
@@ -207,7 +207,7 @@ const etcdRequests = () =>
     return [{ ...each, detail: "", sample: ETCD_SAMPLES[name] ?? {} }, ...more];
   });
 
-/** Over gRPC, and over the JSON gateway where it has the method: both have to agree. */
+/** Calls each method over gRPC, and over the JSON gateway if it has the method. Both must agree. */
 async function etcdRows(all: readonly Caller[]): Promise<readonly Row[]> {
   const buffer = (pem?: string): Buffer | null => (pem === undefined ? null : Buffer.from(pem));
   const clients = new Map(
@@ -220,7 +220,7 @@ async function etcdRows(all: readonly Caller[]): Promise<readonly Row[]> {
       return [caller, etcdClient(new URL(url).host, channel)];
     }),
   );
-  // One leader for each member: another candidate would wait for its turn.
+  // Only one caller campaigns at each member, because a second candidate would block.
   for (const caller of new Map(all.toReversed().map((each) => [each.url, each])).values()) {
     const client = clients.get(caller)!;
     const lease = (await client.call("Lease", "LeaseGrant", { TTL: 600 }, caller.headers)).ID;

@@ -10,12 +10,12 @@ import { SimClock } from "../support/sim-clock.ts";
 import { SimMember } from "../support/sim-member.ts";
 import { SimNetwork } from "../support/sim-network.ts";
 
-// Whole members in simulated time, which get messages that no sound member would send.
+// Complete members in simulated time receive messages that no correct member would send.
 
 const FAULTS = { delayMinMs: 0.1, delayMeanMs: 0.2, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
 const peer = (name: string): { name: string; peerUrls: string[] } => ({ name, peerUrls: [`http://${name}:2380`] });
 let clock: SimClock;
-/** `a` leads. */
+/** `a` is the leader. */
 let a: SimMember, b: SimMember, c: SimMember;
 
 beforeEach(() => {
@@ -35,7 +35,7 @@ function settle(): void {
   while (clock.now < end) clock.step();
 }
 
-/** @returns all that the receiver sends afterwards */
+/** Delivers a message and returns everything that the receiver sends afterwards. */
 function deliver(from: SimMember, to: SimMember, message: PeerMessage): readonly PeerMessage[] {
   const sent: PeerMessage[] = [];
   to.holds = (each) => {
@@ -52,7 +52,7 @@ const forward = (command: Command | Uint8Array): PeerMessage => ({
   command: command instanceof Uint8Array ? command : encodeProposal({ command }),
 });
 
-/** Nothing was written so far, and a write still reaches every member. */
+/** Checks that nothing has been written so far, and that a write still reaches every member. */
 function expectUnharmed(): void {
   deliver(b, a, forward(put("k", "v")));
   expect([a, b, c].map(({ replica }) => replica.machine.revision)).toEqual([2, 2, 2]);

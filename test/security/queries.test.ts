@@ -20,14 +20,14 @@ describe("a user who may read one prefix", () => {
   const server = serverForAll();
   let connection: HttpConnection;
 
-  /** @param line - the method, and the address below /api/v1 */
+  /** @param line - the method, and the path below /api/v1 */
   function request(heading: string, line: string, json?: object): Promise<QueryPage> {
     const [method, path] = line.split(" ") as ["GET", string];
     const headers = { authorization: `Bearer ${TOKENS.find((each) => each.heading === heading)!.text}` };
     return restCall(connection, method, `/api/v1${path}`, { headers, json });
   }
   const ROOT = "token with root";
-  /** Has the prefix `k`. */
+  /** This user's tenant has the prefix `k`. */
   const USER = "user of the tenant";
 
   beforeAll(async () => {
@@ -37,7 +37,7 @@ describe("a user who may read one prefix", () => {
     )();
     for (const key of ["hidden", "k", "secret"]) await request(ROOT, `PUT /kv/${key}`, { a: 1 });
     await request(ROOT, "PUT /kv/unreadable", { a: Array<number>(10_001).fill(1) });
-    // So many that an index is better than a scan.
+    // With this many keys, the planner prefers an index to a scan.
     const items = Array.from({ length: 40 }, (_, at) => ({ keyText: `k${at}`, valueText: "{}" }));
     await request(ROOT, "POST /bulk/put", { items });
   });

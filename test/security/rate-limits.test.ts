@@ -1,4 +1,6 @@
-/** A tenant has used up its rate limit. Its clients must keep what they hold, and get nothing else. */
+/**
+ * A tenant has exhausted its rate limit. Its clients must keep their leases, locks and watches, but get nothing else.
+ */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { AdminClient, connect } from "../../node/client/index.ts";
 import { RequestRates } from "../../node/service/access/usage.ts";
@@ -19,7 +21,7 @@ const status = async (method: string, path: string, body?: object): Promise<numb
   return response.status;
 };
 
-/** Stops the clock that refills the limit, and takes what is left of it. */
+/** Freezes the clock that refills the limit, and uses up the remaining requests. */
 async function exhaust(): Promise<void> {
   await admin.access.putTenant("shop", { prefix: "shop/", limits: { requestsPerSecond: 1 } });
   vi.spyOn(performance, "now").mockReturnValue(performance.now());

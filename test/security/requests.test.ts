@@ -10,17 +10,17 @@ import { freePort } from "../support/free-port.ts";
 import { etcdClient, rawExchange } from "../support/test-server.ts";
 import { SessionTester, utf8 } from "../support/session-tester.ts";
 
-// Odd credentials and odd keys, byte for byte, at a whole member with auth on and everything logged.
+// Sends unusual credentials and keys as raw bytes to a complete member that has auth on and audits everything.
 
 const PASSWORD = "correct horse";
 const directory = mkdtempSync(join(tmpdir(), "concord-requests-"));
 const port = await freePort();
 const url = `http://127.0.0.1:${port}`;
-/** The log, and the answer to every request that was refused. */
+/** Collects the log, and the response to every rejected request. */
 const reported: string[] = [];
 let server: NodeServer;
 let root: string;
-/** May use the prefixes `app/` and `é/`, and the key `one`. */
+/** This token may use the prefixes `app/` and `é/`, and the key `one`. */
 let web: string;
 
 const bearing = (token: string): string[] => [`Authorization: Bearer ${token}`];
@@ -32,7 +32,7 @@ async function send(
 ): Promise<{ status: number; body: string }> {
   const body = json === undefined ? "" : JSON.stringify(json);
   const usual = ["Host: localhost", "Content-Type: application/json", `Content-Length: ${Buffer.byteLength(body)}`];
-  // HTTP/1.0 ends the connection, and sends no chunks.
+  // With HTTP/1.0 the server closes the connection and does not use chunked encoding.
   const response = await rawExchange(port, [`${line} HTTP/1.0`, ...usual, ...headers, "", body].join("\r\n"));
   const status = Number(response.split(" ", 2)[1]);
   if (status >= 400) reported.push(response);
@@ -211,7 +211,7 @@ describe("a user with permissions for some keys", () => {
   });
 });
 
-// Last, so that it sees what all the others have left.
+// This test runs last, so that it sees everything that the others have left behind.
 test("no file, backup, metric, log line or error contains a token or a password [C6] [C16] [C50]", async () => {
   const login = (await asRoot("POST /api/v1/login", { name: "web", password: PASSWORD }))["token"]!;
   expect(await statusOf("GET /api/v1/kv/app/1", bearing(login))).toBe(200);
@@ -224,7 +224,7 @@ test("no file, backup, metric, log line or error contains a token or a password 
     .filter((each) => each.isFile() && each.name !== "root-token")
     .map(({ parentPath, name }) => readFileSync(join(parentPath, name), "latin1"))
     .join();
-  // What is there can be found in this way.
+  // This confirms that the search finds text that is really there.
   expect([files, backup.body].map((text) => text.includes("hidden/1"))).toEqual([true, true]);
   const everything = [files, backup.body, metrics.body, ...reported].join();
   expect([PASSWORD, root, web, login].filter((secret) => everything.includes(secret.slice(-16)))).toEqual([]);

@@ -9,9 +9,9 @@ import { LocalNode } from "../support/local-node.ts";
 import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { keepUsers, TOKENS } from "./users.ts";
 
-/** How somebody reaches a member: its address, and what the connection shows. */
+/** How a caller reaches a member: the URL and the credentials of its connection. */
 export interface Caller {
-  /** Heading of the column. */
+  /** The caller's label in ACCESS.md. */
   readonly role: string;
   /** An http or https URL. */
   readonly url: string;
@@ -20,17 +20,17 @@ export interface Caller {
 }
 
 export interface Callers {
-  /** Of members with auth off, and with auth on. */
+  /** The callers of members with auth off. */
   readonly off: readonly Caller[];
   readonly on: readonly Caller[];
-  /** Before each request. */
+  /** Restores the members' state before each request. */
   reset(): Promise<unknown>;
   close(): Promise<void>;
 }
 
 const UID = "test-uid";
 
-/** Members with and without a cluster uid, with TLS and without, and everybody who can connect to them. */
+/** Starts members with and without a cluster uid and TLS, and returns every kind of caller that can connect. */
 export async function openCallers(): Promise<Callers> {
   const directory = mkdtempSync(join(tmpdir(), "concord-roles-"));
   const authority = await createCa({ commonName: "clients", days: 1 });

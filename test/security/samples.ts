@@ -2,14 +2,14 @@ import type { SessionRequest } from "../../node/contract/wire/types.ts";
 import { putOf, rangeOf } from "../../node/machine/operations.ts";
 import { SAMPLE_ISSUER, SAMPLE_TOKEN } from "./users.ts";
 
-/** A request that the door takes as it is, so that only rights can be in its way. */
+/** A valid request, so that only missing permissions can make it fail. */
 export interface RestSample {
-  /** In place of the braces of its path. */
+  /** Values of the path parameters. */
   readonly path?: Readonly<Record<string, string>>;
   readonly query?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** What those get who have the right, where a request that is carried out would take too much. */
+  /** The error that authorized callers get, where a successful request would be too expensive to set up. */
   readonly refusedAs?: string;
 }
 
@@ -25,10 +25,10 @@ const ROLE: RestSample = { path: { name: "shop%2fempty" } };
 const TENANT: RestSample = { path: { name: "shop" } };
 const ISSUER: RestSample = { path: { name: "ci" } };
 const TOKEN: RestSample = { path: { id: SAMPLE_TOKEN.name } };
-/** Wrong by its length alone, which spares the hash. */
+/** This password is too long to be valid, which avoids hashing it. */
 const WRONG_PASSWORD = "x".repeat(2000);
 
-/** By the id of the endpoint. */
+/** Samples by endpoint id. */
 export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   getKey: KEY,
   putKey: { ...KEY, body: "v" },
@@ -148,7 +148,7 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
 export const WHERE = '{"/a":1}';
 const FILTER = `where=${encodeURIComponent(WHERE)}`;
 
-/** Requests of one endpoint that take another way to the check of rights. */
+/** Further requests of an endpoint that take another path through the permission check. */
 export const REST_VARIANTS: Readonly<Record<string, Readonly<Record<string, RestSample>>>> = {
   getKey: { " (where)": { ...KEY, query: FILTER } },
   putKey: {
@@ -174,7 +174,7 @@ const PAGE = { key: BYTES, rangeEnd: NONE, where: WHERE, cursor: NONE };
 const CONTENTION = { name: "s", lease: 0n, ttlSeconds: 60, waitMs: 0, keepPlace: false };
 const LEADING = { name: "s", lease: 0xa7n, fencingToken: 1 };
 
-/** Every request that a session knows; the type checker finds one that is missing. */
+/** One sample of every session request. The type checker reports a missing one. */
 export const SESSION_SAMPLES: { readonly [T in SessionRequest["type"]]: Extract<SessionRequest, { type: T }> } = {
   put: PUT,
   range: RANGE,
@@ -220,10 +220,10 @@ export const SESSION_SAMPLES: { readonly [T in SessionRequest["type"]]: Extract<
 const key = Buffer.from("k");
 const user = { name: "shop/ann", user: "shop/ann", role: "shop/empty" };
 
-/** One that has a leader: who observes another gets no answer until there is one. */
+/** This election has a leader, because observing one without a leader would block. */
 export const ELECTION = Buffer.from("decided");
 
-/** By service and method of etcd's API; those that are not here take an empty message. */
+/** Samples by service and method of the etcd API. Methods that are not listed get an empty message. */
 export const ETCD_SAMPLES: Readonly<Record<string, object>> = {
   "KV.Range": { key },
   "KV.RangeStream": { key },
@@ -263,7 +263,7 @@ export const ETCD_SAMPLES: Readonly<Record<string, object>> = {
   "Auth.RoleRevokePermission": { ...user, key },
 };
 
-/** Requests of one method that need more than its others. */
+/** Further requests of a method that need more permissions than its main sample. */
 export const ETCD_VARIANTS: Readonly<Record<string, Readonly<Record<string, object>>>> = {
   "Lease.LeaseTimeToLive": { " (keys)": { ID: 0xa7, keys: true } },
   "Maintenance.Alarm": { " (disarm)": { action: "DEACTIVATE", alarm: "NOSPACE", memberID: 0xb1 } },

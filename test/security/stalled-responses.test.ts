@@ -15,8 +15,8 @@ import { startTestServer } from "../support/test-server.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { put } from "../support/session-tester.ts";
 
-// The test moves the member's intervals, and all else is real. A socket in the file system has small buffers that do not
-// grow, so an answer of a few megabytes has to wait for its reader.
+// Only the member's intervals use fake timers. A Unix socket has small buffers that do not grow, so a response of a few
+// megabytes has to wait for its reader.
 
 const MIB = 1 << 20;
 const ROWS = 8;
@@ -26,7 +26,7 @@ type Reply = Readable & { readonly headers: IncomingHttpHeaders };
 type Query = (path: string, body?: object) => Promise<Reply>;
 type Protocol = "HTTP/1.1" | "HTTP/1.1 with TLS" | "HTTP/2";
 
-/** @returns How to get an answer that has begun, and is not read. */
+/** Starts a server with large values. The returned function starts a response and does not read it. */
 async function openFull(protocol: Protocol): Promise<Query> {
   const scheme = protocol === "HTTP/1.1 with TLS" ? "unixs" : "unix";
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
@@ -69,7 +69,7 @@ function overHttp2(socketPath: string): Query {
   };
 }
 
-/** Reads at least so many bytes, or what is left. Rejects when the answer was cut. */
+/** Reads at least `bytes`, or to the end. Rejects if the response was aborted. */
 async function read(response: Reply, bytes = Number.POSITIVE_INFINITY): Promise<number> {
   let count = 0;
   for await (const chunk of response.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {

@@ -32,7 +32,7 @@ export const TOKENS = [
   ...Object.keys(PERMISSIONS).map((name) => ({ heading: `token with ${name}`, ...newToken(name) })),
   ...Object.entries(OF_TENANTS).map(([heading, { name }]) => ({ heading, ...newToken(name) })),
 ];
-/** Of the user that the samples change. */
+/** A token of the user that the samples change. */
 export const SAMPLE_TOKEN = newToken("shop/ann").token;
 export const SAMPLE_ISSUER = {
   url: "https://ci.example",
@@ -59,7 +59,7 @@ const OBJECTS: readonly AccessObject[] = [
   newIssuer("ci", SAMPLE_ISSUER),
 ];
 
-/** @returns what undoes the last request's changes to users and to the lease, so that every caller finds the same state. */
+/** Returns a function that resets the users and the lease, so that every caller finds the same state. */
 export async function keepUsers(node: LocalNode, mode: "off" | "on"): Promise<() => Promise<void>> {
   await node.raiseVersion();
   const { access, leases } = node.machine;
