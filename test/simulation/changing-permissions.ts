@@ -97,7 +97,7 @@ class Checker {
     const found = machine.get(command.key);
     if (allowed !== (found.ok && found.reply.type === "range" && found.reply.count === 1))
       throw new InvariantViolation(
-        `Rights: write ${index} was ${allowed ? "refused with" : "applied without"} the right`,
+        `Permissions: write ${index} was ${allowed ? "rejected despite" : "applied without"} the permission`,
       );
   }
 }

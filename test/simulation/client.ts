@@ -192,7 +192,7 @@ export class Client {
         return;
       }
       const result = replica.machine.get(bytes(key));
-      if (!result.ok || result.reply.type !== "range") throw new Error("A read of one key cannot be refused");
+      if (!result.ok || result.reply.type !== "range") throw new Error("A read of one key must not fail");
       const row = result.reply.rows[0];
       finish({
         type: "ok",

@@ -204,7 +204,7 @@ function* deleting(replica: Replica, { told }: Write): Work<void> {
 function* read(replica: Replica, operation: RangeOperation): Work<readonly KeyValue[]> {
   yield* awaited<undefined>((done) => replica.barrier(TIMEOUT_MS, done));
   const result = replica.machine.read(operation).advance(Number.MAX_SAFE_INTEGER);
-  if (result === undefined) throw new Error("The read was not finished");
+  if (result === undefined) throw new Error("The read did not finish");
   // Other writers get their chance before the rows are used.
   yield (resume) => resume();
   return responseOf(result, "range").reply.rows;

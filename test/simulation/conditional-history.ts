@@ -52,7 +52,7 @@ export class ConditionalHistory {
   changed({ revision, key, value }: Change): void {
     const before = this.#jobs.get(key);
     if (value === undefined) {
-      if (before?.state !== DONE) fail(`revision ${revision} deletes ${key} as ${JSON.stringify(before)}`);
+      if (before?.state !== DONE) fail(`revision ${revision} deletes ${key} in the state ${JSON.stringify(before)}`);
       this.#jobs.delete(key);
       this.#deleted.set(revision, (this.#deleted.get(revision) ?? 0) + 1);
     } else if (key === COUNTER) {
@@ -76,13 +76,13 @@ export class ConditionalHistory {
           reported !== "failed" && write.kind === "delete"
             ? reported.deleted === this.#deleted.get(reported.revision)
             : isDeepStrictEqual(reported, this.#effects.get(write) ?? "failed");
-        if (!isTrue) fail(`${write.kind} ${write.id} was wrongly answered with ${inspect(reported)}`);
+        if (!isTrue) fail(`${write.kind} ${write.id} wrongly returned ${inspect(reported)}`);
       }
   }
 
   #tookEffect(id: number, effect: Reported): Write {
     const write = this.#writes.get(id);
-    if (write === undefined) fail(`nobody asked for ${inspect(effect)}`);
+    if (write === undefined) fail(`no client requested ${inspect(effect)}`);
     if (this.#effects.has(write)) fail(`${write.kind} ${id} took effect twice`);
     this.#effects.set(write, effect);
     return write;

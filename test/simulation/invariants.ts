@@ -103,7 +103,7 @@ export class Invariants {
       const known = this.#appended.get(key);
       if (known === undefined) this.#appended.set(key, { fingerprint, previousTerm });
       else if (known.fingerprint !== fingerprint)
-        fail(`Log matching: ${node.name} has another entry ${entry.index} of term ${entry.term} than there was before`);
+        fail(`Log matching: ${node.name} has a different entry at index ${entry.index} of term ${entry.term}`);
       else if (known.previousTerm !== undefined && previousTerm !== undefined && known.previousTerm !== previousTerm)
         fail(`Log matching: the logs with entry ${entry.index} of term ${entry.term} differ before it`);
       previousTerm = entry.term;
@@ -122,12 +122,12 @@ export class Invariants {
     if (known !== undefined) {
       if (known.term === term && known.fingerprint === fingerprint) return false;
       fail(
-        `State-machine safety: ${node.name} applied another entry at index ${index} (term ${term}) than was applied before (term ${known.term})`,
+        `State-machine safety: ${node.name} applied a different entry at index ${index} (term ${term}) than was applied before (term ${known.term})`,
       );
     }
     this.#applied[index] = { term, fingerprint };
     const { revision = 0, founding } = node.replica?.machine ?? {};
-    if (revision > 1 && founding?.complete === false) fail(`Founding: ${node.name} wrote before all founders voted`);
+    if (revision > 1 && founding?.complete === false) fail(`Bootstrap: ${node.name} wrote before all initial members were voters`);
     if (entry.type === "configuration") this.#lastChange = index;
     if (this.#lastChange > 0 && index <= this.#lastChange + CHANGE_WINDOW_ENTRIES) return true;
     const voters = node.replica?.core.status().configuration.voters ?? [];
@@ -144,7 +144,7 @@ export class Invariants {
     const leader = this.#leaders.get(core.term) ?? member;
     if (leader !== member) fail(`Election safety: ${leader} and ${member} lead in term ${core.term}`);
     this.#leaders.set(core.term, leader);
-    if (!core.status().configuration.voters.includes(member)) fail(`${member} leads and is no voter`);
+    if (!core.status().configuration.voters.includes(member)) fail(`${member} is the leader but not a voter`);
     const last = this.#applied.at(-1);
     const index = this.#applied.length - 1;
     if (last === undefined || last.term >= core.term) return;

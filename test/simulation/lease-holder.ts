@@ -50,7 +50,7 @@ export class LeaseHolder {
     if (promised === undefined || promised.revoked || this.#simulation.clock.now >= promised.untilMs) return;
     if (machine.leases.get(promised.id) !== undefined) return;
     const early = promised.untilMs - this.#simulation.clock.now;
-    throw new InvariantViolation(`Lease ${promised.id} ended ${early.toFixed(0)} ms before its time`);
+    throw new InvariantViolation(`Lease ${promised.id} expired ${early.toFixed(0)} ms early`);
   }
 
   #grant(): void {

@@ -11,7 +11,7 @@ const QUICK = "installed-snapshot-without-log";
 // Those without a known seed are hunted with `npm run simulate -- --mutants` only.
 const known = MUTANTS.filter(({ seed }) => seed !== undefined);
 
-test.each(known.filter(({ name }) => sized(name === QUICK, true)))("mutant $name is found: $why", async (mutant) => {
+test.each(known.filter(({ name }) => sized(name === QUICK, true)))("mutant $name is detected: $why", async (mutant) => {
   const { violation } = await hunt(mutant, mutant.seed ?? 1, SEEDS_MAX);
   expect(violation).not.toBe("");
 });

@@ -26,7 +26,7 @@ export async function hunt(mutant: Mutant, first: number, count: number): Promis
   const output = await runMutant(mutant, COPIED, ["test/simulation/simulate.ts", ...options]);
   const found = /^VIOLATION .*seed (\d+), (.*)$/m.exec(output);
   if (found === null && !/^\d+ seeds, 0 violations/m.test(output))
-    throw new Error(`The simulator did not come to its end:\n${output}`);
+    throw new Error(`The simulator did not finish:\n${output}`);
   return { seed: found === null ? undefined : Number(found[1]), violation: found?.[2] ?? "" };
 }
 
@@ -51,7 +51,7 @@ function applyMutant(directory: string, { name, file, find, replace }: SourceCha
   const path = join(directory, file);
   const source = readFileSync(path, "utf8");
   const positions = source.split(find).length - 1;
-  if (positions !== 1) throw new Error(`Mutant "${name}" finds its text ${positions} times in ${file}, wanted once`);
+  if (positions !== 1) throw new Error(`Mutant "${name}" matches ${positions} times in ${file}, expected once`);
   writeFileSync(
     path,
     source.replace(find, () => replace),

@@ -212,7 +212,7 @@ export class SimNode {
 
   /** The machine gets a new, empty disk. Its process must be dead. */
   replaceDisk(): void {
-    if (this.up) throw new Error(`${this.name} runs: its disk cannot be replaced`);
+    if (this.up) throw new Error(`Cannot replace the disk of ${this.name} while it is running`);
     const { faults } = this.#disk;
     this.#disk = this.#newDisk();
     Object.assign(this.#disk.faults, faults);

@@ -44,7 +44,7 @@ export class RowHolder {
     const result = machine.get(this.#key);
     if (result.ok && result.reply.type === "range" && result.reply.rows.length === 1) return;
     const early = this.#untilMs - this.#simulation.clock.now;
-    throw new InvariantViolation(`A row ended ${early.toFixed(0)} ms before its time`);
+    throw new InvariantViolation(`A key expired ${early.toFixed(0)} ms early`);
   }
 
   #put(): void {

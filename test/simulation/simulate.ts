@@ -71,7 +71,7 @@ async function main(): Promise<void> {
   const settings = JSON.parse(values.settings) as Partial<Settings>;
   const scenario = SCENARIOS.find(({ name }) => name === values.scenario);
   if (values.scenario !== undefined && scenario === undefined)
-    throw new Error(`No scenario "${values.scenario}": wanted one of ${SCENARIOS.map(({ name }) => name).join(", ")}`);
+    throw new Error(`Unknown scenario "${values.scenario}": expected one of ${SCENARIOS.map(({ name }) => name).join(", ")}`);
   const options: RunOptions = { verbose: values.verbose, settings, scenario };
   const started = performance.now();
   const reports: Report[] = [];
@@ -108,7 +108,7 @@ async function huntMutants(first: number, seeds: number, workers: number, only: 
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const { seed, violation } = await hunt(mutant, first, seeds);
       if (seed === undefined) process.exitCode = 1;
-      const result = seed === undefined ? `not found by ${seeds} seeds` : `found by seed ${seed}: ${violation}`;
+      const result = seed === undefined ? `not detected by ${seeds} seeds` : `detected by seed ${seed}: ${violation}`;
       process.stdout.write(`${mutant.name}: ${result}\n`);
     }
   };
@@ -122,7 +122,7 @@ function summary(reports: readonly Report[], started: number, workers: number): 
   const acknowledged = reports.reduce((sum, report) => sum + report.acknowledged, 0);
   const crashes = reports.reduce((sum, report) => sum + report.crashes, 0);
   return (
-    `${reports.length} seeds, ${violations} violations, ${acknowledged} calls answered, ${crashes} crashes, ` +
+    `${reports.length} seeds, ${violations} violations, ${acknowledged} calls acknowledged, ${crashes} crashes, ` +
     `${(reports.length / seconds).toFixed(2)} seeds/s, ${simulated.toFixed(0)} s simulated in ${seconds.toFixed(1)} s: ` +
     `${(simulated / seconds / workers).toFixed(0)} times real time per worker`
   );
@@ -131,7 +131,7 @@ function summary(reports: readonly Report[], started: number, workers: number): 
 function describeFailure({ seed, failure }: Report): void {
   if (failure === undefined) return;
   process.stdout.write(
-    `\nVIOLATION ${failure.message}\n  again: npm run simulate -- --seeds 1 --seed ${seed} --verbose\n`,
+    `\nVIOLATION ${failure.message}\n  reproduce: npm run simulate -- --seeds 1 --seed ${seed} --verbose\n`,
   );
   for (const line of failure.trace.slice(-40)) process.stdout.write(`  | ${line}\n`);
   process.stdout.write(`${failure.stack}\n`);

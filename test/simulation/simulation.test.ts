@@ -27,14 +27,14 @@ function run(seed: string, settings: Partial<Settings> = {}): void {
   expect(result.entries).toBeGreaterThan(0);
 }
 
-test("a seed is a run: the same one gives the same events at the same times", () => {
+test("the same seed gives the same events at the same times", () => {
   const first = new Simulation("replay").run();
   const second = new Simulation("replay").run();
   expect(second).toEqual(first);
   expect(new Simulation("another").run().traceHash).not.toBe(first.traceHash);
 });
 
-describe("seeds that found something once", () => {
+describe("regression seeds", () => {
   test.each(regressions)("$seed: $found", ({ seed }) => run(seed, FULL_LOG));
 });
 
@@ -42,11 +42,11 @@ test(`seeds 1 to ${FIXED_SEEDS}`, () => {
   for (let seed = 1; seed <= FIXED_SEEDS; seed += 1) run(String(seed));
 });
 
-test(`${BOOTSTRAP_SEEDS} foundings of members that begin late, stand still and are killed, asked from the first moment on`, () => {
+test(`${BOOTSTRAP_SEEDS} bootstraps under load, with members that start late, stall and are killed`, () => {
   for (let seed = 1; seed <= BOOTSTRAP_SEEDS; seed += 1) run(String(seed), RESTLESS_BOOTSTRAP);
 });
 
-test(`conditional writes take effect once and only on rows that fit, seeds 1 to ${CONDITIONAL_SEEDS}`, () => {
+test(`conditional writes take effect once and only on matching keys, seeds 1 to ${CONDITIONAL_SEEDS}`, () => {
   const outcomes = new Set<string>();
   for (let seed = 1; seed <= CONDITIONAL_SEEDS; seed += 1) {
     const simulation = new Simulation(String(seed), { settings: CONDITIONAL_WRITES });
@@ -58,7 +58,7 @@ test(`conditional writes take effect once and only on rows that fit, seeds 1 to 
   );
 });
 
-test(`pages in parts survive crashes and snapshots, seeds 1 to ${FIXED_SEEDS}`, () => {
+test(`split pages survive crashes and snapshots, seeds 1 to ${FIXED_SEEDS}`, () => {
   for (let seed = 1; seed <= FIXED_SEEDS; seed += 1) run(String(seed), SPLIT_PAGES);
 });
 
@@ -72,13 +72,13 @@ test(`logs on small volumes, seeds 1 to ${FRESH_SEEDS}`, () => {
     run(String(seed), { segmentBytes: 16 << 10, segmentsMax: 4, checkpointEntries: 1_000_000, logEntriesKept: 10_000 });
 });
 
-test.each(SCENARIOS)("$name comes to its point, and nothing is wrong there", (scenario) => {
+test.each(SCENARIOS)("scenario $name reaches its target state without a violation", (scenario) => {
   for (let seed = 1; seed <= SCENARIO_SEEDS; seed += 1)
     expect(new Simulation(String(seed), { scenario }).run().played).toBe(true);
 });
 
 // New ground at every run. A failure names its seed; `npm run simulate -- --seeds 1 --seed <it>` runs it again.
 const fresh = Math.floor(Date.now() / 1000);
-test(`${FRESH_SEEDS} fresh seeds from ${fresh} on`, () => {
+test(`${FRESH_SEEDS} fresh seeds, starting at ${fresh}`, () => {
   for (let seed = fresh; seed < fresh + FRESH_SEEDS; seed += 1) run(String(seed));
 });

@@ -143,7 +143,7 @@ export class Simulation {
       } else {
         network.faults = { ...bad, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
       }
-      this.#until("the cluster is founded", BOOTSTRAP_MS, () =>
+      this.#until("the cluster is bootstrapped", BOOTSTRAP_MS, () =>
         [...administrator.wanted].every((node) => node.member?.state === "running"),
       );
       network.faults = bad;
@@ -208,7 +208,7 @@ export class Simulation {
         step = script.next();
       }
       this.#played = step.value;
-      this.note(`-- ${scenario.name}: ${step.value ? "played" : "not to its end"} --`);
+      this.note(`-- ${scenario.name}: ${step.value ? "played" : "incomplete"} --`);
       this.network.heal();
       for (const node of this.administrator.wanted) node.start();
     }
@@ -269,8 +269,8 @@ export class Simulation {
         nextLook = this.clock.now + lookMs;
       }
       if (this.clock.now > deadline)
-        throw new InvariantViolation(`Liveness: not within ${withinMs} ms: ${what} (${this.#describe()})`);
-      if (!this.clock.step()) throw new InvariantViolation(`Liveness: nothing happens any more, and not yet: ${what}`);
+        throw new InvariantViolation(`Liveness: timed out after ${withinMs} ms waiting until ${what} (${this.#describe()})`);
+      if (!this.clock.step()) throw new InvariantViolation(`Liveness: no events are left while waiting until ${what}`);
       if (this.#failure !== undefined) throw this.#failure;
       this.#observe();
     }
@@ -341,7 +341,7 @@ export class Simulation {
   }
 
   #onEnded(node: SimNode, error: Error): void {
-    this.note(`${node.name} ended: ${error.message}`);
+    this.note(`${node.name} exited: ${error.message}`);
     if (error.name === "InvariantError") this.#failure ??= error;
     this.#faults.ended(node);
   }
