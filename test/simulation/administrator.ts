@@ -8,12 +8,11 @@ const PERIOD_MS = 50;
 const REQUEST_TIMEOUT_MS = 2_000;
 
 /**
- * Who cares for the membership: compares who should be a member with who is, and takes one step at a time. Everything it
- * knows may be late, and a request may be lost or done twice: like the operator of a real cluster it starts over from
- * what it sees.
+ * Reconciles the actual membership with the desired one, one step at a time. Its view may be stale, and a request may
+ * be lost or run twice, so it starts over from what it observes, as a Kubernetes operator does.
  */
 export class Administrator {
-  /** Who should be a member. */
+  /** The desired members. */
   readonly wanted: Set<SimNode>;
   readonly #simulation: Simulation;
   readonly #random: Prng;
@@ -33,7 +32,7 @@ export class Administrator {
     next();
   }
 
-  /** All who should vote do, on disks that are whole, and nobody else: another loss can be borne, or another change made. */
+  /** Whether exactly the desired members vote, all on intact disks. Only then may another loss or change happen. */
   get isCalm(): boolean {
     const members = this.#view()?.machine.members() ?? [];
     if (members.length !== this.wanted.size) return false;
@@ -45,7 +44,7 @@ export class Administrator {
     return true;
   }
 
-  /** The replica that has seen most. */
+  /** Returns the replica with the highest applied index. */
   #view(): Replica | undefined {
     let best: Replica | undefined;
     for (const { replica } of this.#simulation.nodes) {
@@ -65,7 +64,7 @@ export class Administrator {
 
   /** @returns whether a step was taken */
   #care(node: SimNode, view: Replica): boolean {
-    // Who was added before it ran has no name yet.
+    // A member that was added before it started has no name yet.
     const members = view.machine.members();
     const expected = members.find((member) => isUnclaimed(member) && member.peerUrls.includes(node.address));
     const known = members.find(({ name }) => name === node.name) ?? expected;
@@ -86,7 +85,7 @@ export class Administrator {
     if (isNew && this.#random.chance(this.#simulation.settings.addedFirstProbability))
       return this.#request(view, { type: "addVoter", peerUrls: [node.address] });
     if (!node.up) {
-      // A member is started again by its supervisor.
+      // A supervisor restarts existing members, so only new ones are started here.
       if (known === undefined || known === expected) node.start();
       return false;
     }
@@ -119,7 +118,7 @@ export class Administrator {
       if (open) this.#requests -= 1;
       open = false;
     };
-    // A killed process does not answer.
+    // A killed process never responds.
     this.#simulation.clock.schedule(REQUEST_TIMEOUT_MS * 2, finish);
     requested.membership.request(request, REQUEST_TIMEOUT_MS, (result) => {
       const what = "id" in request ? request.id : "name" in request ? request.name : "";

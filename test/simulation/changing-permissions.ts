@@ -11,10 +11,10 @@ import type { Scenario, Script, Stage } from "./stage.ts";
 
 const ROUNDS = 200;
 const REQUEST_MS = 500;
-/** Not in the history of the clients, which knows nothing of these writes. */
+/** Keys under this prefix are left out of the clients' history, which does not record these writes. */
 const PREFIX = `${LEASE_PREFIX}rights/`;
 
-/** A user writes through all members, while its right comes and goes, and members lose power and get snapshots. */
+/** A user writes through all members while its permission is granted and revoked, and members lose power. */
 export const changingPermissions: Scenario = {
   name: "changing-rights",
   settings: { nodes: 3, spares: 0, checkpointEntries: 10, logEntriesKept: 10 },
@@ -63,7 +63,10 @@ function* switchAuth(stage: Stage, mode: string, puts: readonly AccessObject[]):
     throw new InvariantViolation(`Liveness: auth is not ${mode} at every member`);
 }
 
-/** Reads from the log alone whether the user has the right at an index, and holds every member to it, also in a replay. */
+/**
+ * Derives from the log alone whether the user has the permission at each index, and checks every member against that,
+ * also during replay.
+ */
 class Checker {
   readonly #allowed = new Map<Index, boolean>();
   #lastIndex: Index;

@@ -9,19 +9,19 @@ import type { SimNode } from "./node.ts";
 import type { Simulation } from "./simulation.ts";
 
 const TIMEOUT_MS = 1_000;
-/** Longer than any run: no key is forgotten while its write may still be sent. */
+/** This is longer than any run, so no idempotency key expires while its write may still be retried. */
 const IDEMPOTENCY_TTL_MS = 3_600_000;
 const IDEMPOTENCY_BUDGET_BYTES = 64 * 1024 * 1024;
-/** Mean time after which a client that numbers its writes sends one again, to another node. */
+/** Mean time after which a client that numbers its writes retries one at another node. */
 const GRACE_PERIOD_MS = 50;
-/** Puts that it has under way at once. */
+/** The number of puts that such a client has in flight at once. */
 const LANES = 2;
 const EMPTY = new Uint8Array(0);
 const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 
 type PutOperation = Extract<ClientOperation, { type: "put" }>;
 
-/** One client: calls any node, one call at a time or few, and notes what it did and saw. Every value is written once. */
+/** A client that calls random nodes and records its calls in the history. Every value is written only once. */
 export class Client {
   readonly #simulation: Simulation;
   readonly #name: string;
@@ -31,7 +31,7 @@ export class Client {
   #running = false;
   #serial = 0;
 
-  /** @param options.retries - whether and how it sends every put again and again until it is answered */
+  /** @param options.retries - whether and how the client retries each put until it gets a response */
   constructor(
     simulation: Simulation,
     name: string,
@@ -97,8 +97,8 @@ export class Client {
   }
 
   /**
-   * Sends a put to one node after the other until one answers, and goes on then. So attempts are under way together, and
-   * late ones come when the session has acknowledged their write.
+   * Sends a put to one node after another until one responds. Attempts therefore overlap, and late ones arrive after
+   * the session has acknowledged their write.
    */
   #putNumbered(operation: PutOperation, finish: (result: ClientResult) => void): void {
     const sequence = this.#session.begin();
@@ -124,7 +124,7 @@ export class Client {
     attempt();
   }
 
-  /** Until it is answered: then it was done once, however often it was sent, at the revision of the first time. */
+  /** Retries until it gets a response. The write must be applied once, and report the revision of that time. */
   #attemptKeyed(
     operation: ClientOperation,
     idempotency: Idempotency,
@@ -139,7 +139,7 @@ export class Client {
     });
   }
 
-  /** Asks one node once. */
+  /** Sends one attempt to one node. */
   #attempt(
     operation: ClientOperation,
     idempotency: Idempotency | undefined,
@@ -157,7 +157,7 @@ export class Client {
       this.#simulation.clock.schedule(50, () => finish({ type: "failed" }));
       return;
     }
-    // A killed process does not answer: the client gives up knowing nothing.
+    // A killed process never responds, so the client times out with an unknown outcome.
     this.#simulation.clock.schedule(TIMEOUT_MS * 2, () => finish({ type: "unknown" }));
     if (operation.type === "get") this.#read(node, operation.key, finish);
     else this.#write(node, operation, idempotency, finish);
@@ -203,7 +203,7 @@ export class Client {
   }
 }
 
-/** Values are written once, so each is a key for its own write. */
+/** Every value is unique, so it serves as the idempotency key of its own write. */
 function idempotencyOf({ value }: PutOperation): Idempotency {
   const digest = digestOf(value);
   return {
@@ -222,7 +222,7 @@ function writeResult(result: Settled<Outcome>): ClientResult {
   if (!result.ok) return { type: result.error.outcome };
   if (!result.value.ok) return { type: "failed" };
   const { revision, reply } = result.value;
-  // A delete of nothing makes no revision.
+  // A delete that removes nothing creates no revision.
   if (reply.type === "delete" && reply.deleted === 0) return { type: "ok", revision, modRevision: 0 };
   return { type: "ok", revision };
 }

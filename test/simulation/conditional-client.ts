@@ -17,14 +17,14 @@ import { CONDITIONAL_PREFIX, COUNTER, DONE, type Reported, type Write } from "./
 import type { Simulation } from "./simulation.ts";
 
 const TIMEOUT_MS = 1_000;
-/** After at most so long a client tries again, or goes on, whatever is still under way. */
+/** Maximum time before a client retries or moves on, even if attempts are still in flight. */
 const GRACE_PERIOD_MS = 100;
-/** The longest that a member takes between reading a row and proposing its change. */
+/** Maximum time that a member takes between reading a key and proposing its change. */
 const HESITATION_MS = 20;
 const RESPONSES_LOST = 0.2;
 const LIMITS = { machineVersion: Machine.versionMax, valueBytesMax: 1024 };
 const JOBS = `${CONDITIONAL_PREFIX}job`;
-/** A circle: a job can fit a `where` again when a late attempt comes, and cease to be done while it is being deleted. */
+/** The states form a cycle, so a job can match a late attempt's `where` again, or change while it is being deleted. */
 const HANDOVERS = [
   { from: undefined, to: "ready" },
   { from: "ready", to: "running" },
@@ -32,13 +32,13 @@ const HANDOVERS = [
   { from: DONE, to: "ready" },
 ];
 
-/** What a member does for a request. It yields where a service awaits, and throws what a service rejects with. */
+/** A member's work for one request. It yields where a service awaits, and throws where a service rejects. */
 type Work<T> = Generator<(resume: () => void) => void, T, void>;
 type Request = (replica: Replica, idempotency: Idempotency | undefined) => Work<Reported>;
 
 /**
- * Counts with `add` and `update`, hands jobs from state to state with `merge`, and deletes those that are done. Services
- * use promises, which a seed cannot order, so their loops are repeated here around the product's own decisions.
+ * Counts with `add` and `update`, moves jobs between states with `merge`, and deletes finished jobs. A seed cannot
+ * order the services' promises, so their loops are reimplemented here around the product's own decision functions.
  */
 export class ConditionalClient {
   readonly #simulation: Simulation;
@@ -80,7 +80,7 @@ export class ConditionalClient {
     }
   }
 
-  /** One round of `store.update`: a read, then an ordinary txn, perhaps at another member. */
+  /** Runs one round of `store.update`: a read, then an ordinary txn, possibly at another member. */
   #update(write: Write): void {
     let rows: readonly KeyValue[] | undefined;
     this.#serve(
@@ -106,7 +106,7 @@ export class ConditionalClient {
     this.#send(write, (replica, idempotency) => merging(replica, parsed, idempotency));
   }
 
-  /** Sends a request once, or with a key or number until an answer arrives. Then goes on to the next write. */
+  /** Sends a request once, or retries it with a key or number until it gets a response. Then starts the next write. */
   #send(write: Write, request: Request): void {
     const retries = this.#random.pick(["never", "keyed", "numbered"]);
     const sequence = this.#session.begin();
@@ -134,7 +134,7 @@ export class ConditionalClient {
     attempt();
   }
 
-  /** Runs work at any member. If the member's process ends, so does the work, without an answer. */
+  /** Runs work at a random member. If the member's process dies, the work ends without a response. */
   #serve<T>(begin: (replica: Replica) => Work<T>, done: Done<T>): void {
     const node = this.#random.pick(this.#simulation.nodes);
     const { replica } = node;
@@ -159,7 +159,7 @@ export class ConditionalClient {
   }
 }
 
-/** Whether the write will never take effect. Of a write with several attempts, only a failed condition says so. */
+/** Reports whether the write can never take effect. With several attempts, only a failed condition proves that. */
 function isFinal({ code, outcome }: ConcordError, idempotency: Idempotency | undefined): boolean {
   return idempotency === undefined ? outcome === "failed" : code === "CONCORD_CONDITION_FAILED";
 }
@@ -205,7 +205,7 @@ function* read(replica: Replica, operation: RangeOperation): Work<readonly KeyVa
   yield* awaited<undefined>((done) => replica.barrier(TIMEOUT_MS, done));
   const result = replica.machine.read(operation).advance(Number.MAX_SAFE_INTEGER);
   if (result === undefined) throw new Error("The read did not finish");
-  // Other writers get their chance before the rows are used.
+  // Other writers get a chance to run before the result is used.
   yield (resume) => resume();
   return responseOf(result, "range").reply.rows;
 }

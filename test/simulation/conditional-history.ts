@@ -9,16 +9,16 @@ export const DONE = "done";
 
 export type Kind = "add" | "update" | "merge" | "delete";
 
-/** What a client was told for certain. */
+/** A definite result that a client received. */
 export type Reported = "failed" | { readonly revision: number; readonly sum?: bigint; readonly deleted?: number };
 
-/** Its effect shows its id: a counter grows by it, and a job has it in `by`. */
+/** A write's effect reveals its id: the counter grows by it, and a job stores it in `by`. */
 export interface Write {
   readonly id: number;
   readonly kind: Kind;
-  /** By any of its attempts. */
+  /** The results of all its attempts. */
   readonly told: Reported[];
-  /** `from`: the state that its `where` asks for, if it has one. */
+  /** `from` is the state that the merge's `where` requires, if it has one. */
   merge?: { readonly from: string | undefined; readonly patch: object };
 }
 
@@ -27,12 +27,12 @@ interface Job {
   readonly by: number;
 }
 
-/** Holds what conditional clients asked and were told against the changes of the store. It uses no code of the product. */
+/** Checks the conditional clients' requests and results against the store's changes, without using product code. */
 export class ConditionalHistory {
   readonly #writes = new Map<number, Write>();
   readonly #effects = new Map<Write, Reported>();
   readonly #jobs = new Map<string, Job>();
-  /** Rows by revision. */
+  /** The number of keys deleted at each revision. */
   readonly #deleted = new Map<number, number>();
   #counter = 0n;
 
@@ -42,13 +42,13 @@ export class ConditionalHistory {
     return write;
   }
 
-  /** Such as "merge failed", for each write that was answered. */
+  /** A label such as "merge failed" for each write that got a response. */
   get outcomes(): string[] {
     const responded = [...this.#writes.values()].filter(({ told }) => told.length > 0);
     return responded.map(({ kind, told }) => `${kind} ${told[0] === "failed" ? "failed" : "ok"}`);
   }
 
-  /** Is given every change below the prefix, in order. A delete has no value. */
+  /** Receives every change under the prefix, in order. A delete has no value. */
   changed({ revision, key, value }: Change): void {
     const before = this.#jobs.get(key);
     if (value === undefined) {
@@ -68,7 +68,7 @@ export class ConditionalHistory {
     }
   }
 
-  /** At the end of a run. */
+  /** Checks every reported result at the end of a run. */
   check(): void {
     for (const write of this.#writes.values())
       for (const reported of write.told) {

@@ -7,9 +7,9 @@ const PROBLEM_MAX_MS = 1_000;
 type Loss = "log" | "checkpoint" | "disk";
 
 /**
- * What befalls disks. Trouble passes: a full disk, syncs that fail or take long. A loss stays: a flipped bit in a log or a
- * checkpoint, an empty disk in place of the old one. Losses come one at a time, and the next one only when all are whole
- * again, so that it is fair to ask for every acknowledged write.
+ * Injects disk faults. A full disk and failing or slow syncs are temporary. A loss is permanent: a flipped bit in a log
+ * or checkpoint, or a replaced disk. The next loss waits until all members are intact again, so that every acknowledged
+ * write must survive.
  */
 export class DiskFaults {
   readonly #simulation: Simulation;
@@ -20,7 +20,7 @@ export class DiskFaults {
     this.#random = random;
   }
 
-  /** @returns what ends it */
+  /** Starts a temporary fault, and returns a function that ends it. */
   trouble(node: SimNode): () => void {
     const { faults } = node.disk;
     const kind = this.#random.pick(["full", "failing", "slow"] as const);
@@ -37,7 +37,7 @@ export class DiskFaults {
     return this.#random.float() * PROBLEM_MAX_MS;
   }
 
-  /** @returns the machine to start again, or undefined when no loss can be borne now */
+  /** Causes a loss and returns the node to restart, or undefined if the cluster cannot tolerate a loss now. */
   loss(): SimNode | undefined {
     const { administrator } = this.#simulation;
     if (administrator.wanted.size < 3 || !administrator.isCalm) return undefined;

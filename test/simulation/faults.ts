@@ -3,19 +3,19 @@ import { DiskFaults } from "./disk-faults.ts";
 import type { SimNode } from "./node.ts";
 import type { Simulation } from "./simulation.ts";
 
-/** A killed process comes back after this long, on average. */
+/** Mean downtime of a killed process. */
 const DOWN_MEAN_MS = 400;
-/** So often it is back at once, in the middle of what the others were about. */
+/** Probability that a process restarts almost immediately, while the others' operations are still in flight. */
 const QUICK_RESTART = 0.3;
 const QUICK_RESTART_MS = 20;
 const STRIKE_DELAY_MAX_MS = 30;
 const PARTITION_MEAN_MS = 800;
 const PAUSE_MAX_MS = 1_500;
-/** A second power loss follows a kill this often: what a killed process wrote is still volatile. */
+/** Probability that a power loss follows a kill, while the killed process's writes are still unsynced. */
 const POWER_AFTER_KILL = 0.3;
 const WALL_JUMP_MAX_MS = 86_400_000;
 
-/** What befalls the cluster, drawn from the seed. */
+/** Injects faults into the cluster, drawn from the seed. */
 export class Faults {
   readonly #simulation: Simulation;
   readonly #random: Prng;
@@ -29,7 +29,7 @@ export class Faults {
     this.#disks = new DiskFaults(simulation, random.fork("disks"));
   }
 
-  /** What befalls a cluster before there is one: processes begin late, stand still and are killed. */
+  /** Injects faults during bootstrap: processes start late, stall and are killed. */
   startFounding(): void {
     const { nodes, settings } = this.#simulation;
     this.#running = true;
@@ -58,12 +58,12 @@ export class Faults {
     this.#running = false;
   }
 
-  /** A process ended by itself. It is started again, as a supervisor would; not without its data, or as a stranger. */
+  /** Restarts a process that exited by itself, as a supervisor would, unless it lost its data or was removed. */
   ended(node: SimNode): void {
     if (!node.lostData && !node.removed) this.#restartLater(node);
   }
 
-  /** The moment in which votes are fresh: who gave one and forgets it, or leads by it and is not heard, does harm now. */
+  /** Attacks right after an election, when a forgotten vote or an isolated leader does the most harm. */
   leaderBegan(leader: SimNode): void {
     const { settings } = this.#simulation;
     if (!this.#running || !this.#random.chance(settings.strikeProbability)) return;
@@ -103,7 +103,7 @@ export class Faults {
   #anyUp(): SimNode | undefined {
     const up = this.#simulation.nodes.filter((node) => node.up);
     if (up.length === 0) return undefined;
-    // Leaders are hit more often: most bugs live there.
+    // Leaders are picked more often, because most bugs involve them.
     const leader = up.find((node) => node.leads);
     return leader !== undefined && this.#random.chance(0.4) ? leader : this.#random.pick(up);
   }
@@ -114,7 +114,7 @@ export class Faults {
     this.#simulation.note(`fault: ${how} ${node.name}`);
     node.kill(how);
     if (how === "kill" && this.#random.chance(POWER_AFTER_KILL)) {
-      // It comes back for a moment, works with what it found, and then the power fails.
+      // The process restarts briefly, works with the data that it found, and then loses power.
       node.start();
       this.#after(this.#random.float() * 100, () => this.#crash(node, "power"));
     }
@@ -192,14 +192,14 @@ export class Faults {
     if (node !== undefined) this.#restartLater(node);
   }
 
-  /** One change at a time: somebody is missing and joins, or somebody goes, or both at once. */
+  /** Makes one change at a time: a member joins, leaves, or is replaced. */
   #changeMembership(): void {
     const { administrator, nodes, settings } = this.#simulation;
     const { wanted } = administrator;
     if (!administrator.isCalm) return;
     const outside = nodes.filter((node) => !wanted.has(node));
     const grows = outside.length > 0 && (wanted.size < settings.nodes || this.#random.chance(0.6));
-    // Not from two to one: when the one that goes is all that knows of the commit, the other could not lead without it.
+    // Two members never shrink to one: if only the leaving one knew of the commit, the other could not lead.
     const shrinks = wanted.size > 2 && (wanted.size > settings.nodes || this.#random.chance(0.6));
     const leader = [...wanted].find((node) => node.leads);
     if (shrinks) {

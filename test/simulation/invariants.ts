@@ -2,14 +2,14 @@ import type { RaftCore } from "../../node/raft/core.ts";
 import type { Entry, Index, MemberId, Term } from "../../node/raft/types.ts";
 import type { SimNode } from "./node.ts";
 
-/** Behind a change of the membership, an entry may have been committed by either configuration. */
+/** Shortly after a membership change, an entry may have been committed by either configuration. */
 const CHANGE_WINDOW_ENTRIES = 256;
-/** Terms stay below it in a simulation, so that index and term make one number. */
+/** Simulated terms stay below this, so that an index and a term fit into one number. */
 const TERMS_MAX = 2 ** 16;
 
 interface AppendedEntry {
   readonly fingerprint: number;
-  /** Term of the entry before, where it is known. */
+  /** The term of the previous entry, if known. */
   readonly previousTerm: Term | undefined;
 }
 
@@ -18,7 +18,7 @@ interface AppliedEntry {
   readonly fingerprint: number;
 }
 
-/** What a process was seen to be last. */
+/** The last observed state of a process. */
 class Observed {
   leads = false;
   term: Term = 0;
@@ -28,23 +28,22 @@ class Observed {
 }
 
 /**
- * The cluster-wide safety properties of Raft (figure 3 of the paper) and the store's own, checked while a simulation
- * runs. What was committed once, at any replica, is remembered for good: that covers leader completeness and state-machine
- * safety across crashes.
+ * Checks Raft's safety properties (figure 3 of the paper) and the store's own during a simulation. Every entry that any
+ * replica has committed is remembered, which covers leader completeness and state machine safety across crashes.
  */
 export class Invariants {
   /** Leader of each term. */
   readonly #leaders = new Map<Term, MemberId>();
   readonly #applied: AppliedEntry[] = [];
-  /** Every entry that any log was ever given, by index and term. */
+  /** Every entry ever appended to any log, by index and term. */
   readonly #appended = new Map<number, AppendedEntry>();
   readonly #observed = new Map<RaftCore, Observed>();
-  /** Where each member id has its data. */
+  /** The disk on which each member id has its data. */
   readonly #disks = new Map<MemberId, SimNode["disk"]>();
   readonly #leads: (node: SimNode) => void;
   #lastChange: Index = 0;
 
-  /** `leads`: told of every new leader. */
+  /** @param leads - called for every new leader */
   constructor(leads: (node: SimNode) => void) {
     this.#leads = leads;
   }
@@ -54,7 +53,7 @@ export class Invariants {
     return this.#applied.length;
   }
 
-  /** A look at a live replica. Cheap when nothing changed, so that it is taken after every event. */
+  /** Checks a running replica. This is cheap when nothing has changed, so it runs after every event. */
   observe(node: SimNode): void {
     const { replica } = node;
     if (replica === undefined) return;
@@ -85,13 +84,13 @@ export class Invariants {
     if (begins) this.#leads(node);
   }
 
-  /** A process ended: its successor is another observer of the same history. */
+  /** Forgets a dead process. Its successor is observed from scratch. */
   ended(node: SimNode): void {
     const core = node.replica?.core;
     if (core !== undefined) this.#observed.delete(core);
   }
 
-  /** Log matching: an entry is named by index and term, and whoever has it has the same entry before it. */
+  /** Checks log matching: an index and a term identify an entry, and the entry before it. */
   appended(node: SimNode, entries: readonly Entry[]): void {
     const core = node.replica?.core;
     const first = entries[0];
@@ -111,9 +110,9 @@ export class Invariants {
   }
 
   /**
-   * An entry was applied. All replicas apply the same one at an index, and a majority of voters has it on disk.
+   * Checks that all replicas apply the same entry at an index, and that a majority of voters has it on disk.
    *
-   * @returns whether nobody had applied it before
+   * @returns whether this replica is the first to apply it
    */
   applied(node: SimNode, entry: Entry, nodes: readonly SimNode[]): boolean {
     const { index, term } = entry;
@@ -132,14 +131,14 @@ export class Invariants {
     if (this.#lastChange > 0 && index <= this.#lastChange + CHANGE_WINDOW_ENTRIES) return true;
     const voters = node.replica?.core.status().configuration.voters ?? [];
     const holders = nodes.filter((each) => voters.includes(each.memberId) && each.witness.holds(index, term));
-    // A disk that was lost held it perhaps, and vouched for it before.
+    // A lost disk may have held and acknowledged the entry.
     const lost = nodes.filter((each) => each.damagedIn !== undefined);
     if (2 * (holders.length + lost.length) <= voters.length)
       fail(`Durability: ${node.name} applied entry ${index}, which ${holders.length} of ${voters.length} disks hold`);
     return true;
   }
 
-  /** Leader completeness and election safety, when a leader begins: one a term, and it has all that was ever committed. */
+  /** Checks election safety and leader completeness: a term has one leader, and it has every committed entry. */
   #lead(member: MemberId, core: RaftCore): void {
     const leader = this.#leaders.get(core.term) ?? member;
     if (leader !== member) fail(`Election safety: ${leader} and ${member} lead in term ${core.term}`);

@@ -7,20 +7,20 @@ import type { Simulation } from "./simulation.ts";
 
 const TIMEOUT_MS = 1_000;
 const LAST_MOMENT_MS = 40;
-/** Keys that hang on leases: the history of calls does not know when they go. */
+/** Prefix of the keys that expire. The history of calls leaves them out, since it does not know when they do. */
 export const LEASE_PREFIX = "lease/";
 
-/** What a holder was told: its lease stays until then. */
+/** The time until which a holder's lease is guaranteed to exist. */
 interface Promised {
   readonly id: bigint;
   untilMs: number;
-  /** It asked for the end, or does not know whether its revocation was heard. */
+  /** The holder has requested a revocation, which may or may not have been applied. */
   revoked: boolean;
 }
 
 /**
- * Holds one lease after the other: grants it, hangs a key on it, renews it for a while, and then revokes it or stays away.
- * Before the end that it was last told, counted from its request, the lease and its key must stay (never early).
+ * Holds one lease after another: grants it, attaches a key, renews it for a while, and then revokes it or lets it
+ * expire. The lease must not expire before the last TTL that was reported, counted from the request.
  */
 export class LeaseHolder {
   readonly #simulation: Simulation;
@@ -44,7 +44,7 @@ export class LeaseHolder {
     this.#running = false;
   }
 
-  /** `machine` has applied more than any before it. */
+  /** Checks the machine that has applied the most entries. */
   check(machine: Machine): void {
     const promised = this.#promised;
     if (promised === undefined || promised.revoked || this.#simulation.clock.now >= promised.untilMs) return;
@@ -74,7 +74,7 @@ export class LeaseHolder {
       this.#end(id, ttlSeconds);
       return;
     }
-    // Often in the last moment, while its end is being proposed.
+    // Renewals often come at the last moment, while the expiry is being proposed.
     const left = (this.#promised?.untilMs ?? 0) - this.#simulation.clock.now;
     const wait = this.#random.chance(0.5)
       ? left - this.#random.float() * LAST_MOMENT_MS
@@ -92,12 +92,12 @@ export class LeaseHolder {
       this.#promised.revoked = true;
       this.#call({ type: "leaseRevoke", id }, ttlSeconds, () => this.#later(100, () => this.#grant()));
     } else {
-      // Left alone, it ends by itself.
+      // The lease is left to expire.
       this.#later(ttlSeconds * 1_000 * (0.5 + this.#random.float()), () => this.#grant());
     }
   }
 
-  /** `untilMs`: how long a lease of this command is promised to live, by the slowest of clocks. */
+  /** `untilMs` is the time until which the command guarantees the lease, allowing for the worst clock drift. */
   #call(command: Command, ttlSeconds: number, done: (ok: boolean, untilMs: number) => void): void {
     const { clock, nodes, settings } = this.#simulation;
     const untilMs = clock.now + (1000 * ttlSeconds) / (1 + settings.driftMax);

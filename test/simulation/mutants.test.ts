@@ -3,12 +3,12 @@ import { sized } from "../support/depth.ts";
 import { MUTANTS } from "./mutants.ts";
 import { hunt } from "./mutation.ts";
 
-/** Seeds move a little with every change of the product: the known one is where the hunt begins. */
+/** Every change to the product shifts the seeds a little, so the search only starts at the known one. */
 const SEEDS_MAX = 40;
-/** This one is found soonest, and shows that the hunt works. The deep tests hunt all of them. */
+/** This mutant is detected fastest, and shows that the search works. The deep tests run all mutants. */
 const QUICK = "installed-snapshot-without-log";
 
-// Those without a known seed are hunted with `npm run simulate -- --mutants` only.
+// Mutants without a known seed run only with `npm run simulate -- --mutants`.
 const known = MUTANTS.filter(({ seed }) => seed !== undefined);
 
 test.each(known.filter(({ name }) => sized(name === QUICK, true)))("mutant $name is detected: $why", async (mutant) => {

@@ -1,9 +1,9 @@
 import { CONDITIONAL_WRITES, RESTLESS_BOOTSTRAP, type Settings, SPLIT_PAGES } from "./settings.ts";
 
-/** Never, as JSON can say it. */
+/** Stands in for Infinity, which JSON cannot represent. */
 const NEVER = 1e12;
 
-/** A majority goes on without a leader that sleeps, is cut off, and is asked as soon as it wakes. */
+/** A majority continues without a paused and isolated leader, which gets requests as soon as it resumes. */
 const SLEEPING_LEADERS: Partial<Settings> = {
   nodes: 3,
   clients: 6,
@@ -20,22 +20,22 @@ const SLEEPING_LEADERS: Partial<Settings> = {
 };
 
 /**
- * Broken variants of the product, as changes of its source: a simulator that does not find them would not find a bug of
- * the same kind either. There is no switch for them anywhere.
+ * A deliberate bug, as an edit to a copy of the source. A simulator that misses it would also miss a real bug of the
+ * same kind. The product contains no switches for mutants.
  */
 export interface Mutant {
   readonly name: string;
   readonly file: string;
-  /** Stands exactly once in `file`, so that a mutant cannot go stale unnoticed. */
+  /** Must occur exactly once in `file`, so that a mutant cannot go stale unnoticed. */
   readonly find: string;
   readonly replace: string;
-  /** What breaks. */
+  /** Describes the bug. */
   readonly why: string;
-  /** A seed that found it; undefined while none is known. */
+  /** A seed that detected it, or undefined if none is known. */
   readonly seed: number | undefined;
-  /** What the runs must be like, where only few runs can show it. */
+  /** Required settings, if only a few runs can reveal the bug. */
   readonly settings?: Partial<Settings>;
-  /** Name of the scenario that is played, where chance does not lead there. */
+  /** The scenario to play, if random faults do not reveal the bug. */
   readonly scenario?: string;
 }
 

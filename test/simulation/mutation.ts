@@ -12,13 +12,13 @@ const SIMULATED_TIMEOUT_MS = 300_000;
 export type SourceChange = Pick<Mutant, "name" | "file" | "find" | "replace">;
 
 export interface Result {
-  /** The seed that found it, or undefined. */
+  /** The seed that detected the mutant, or undefined. */
   readonly seed: number | undefined;
-  /** What the simulator said. */
+  /** The violation that the simulator reported. */
   readonly violation: string;
 }
 
-/** Runs seeds from `first` on against a copy of the product that the mutant broke, until one finds it. */
+/** Runs seeds, starting at `first`, against a mutated copy of the product until one detects the mutant. */
 export async function hunt(mutant: Mutant, first: number, count: number): Promise<Result> {
   const options = ["--seeds", String(count), "--seed", String(first), "--workers", "1", "--first-violation"];
   options.push("--settings", JSON.stringify(mutant.settings ?? {}));
@@ -30,7 +30,7 @@ export async function hunt(mutant: Mutant, first: number, count: number): Promis
   return { seed: found === null ? undefined : Number(found[1]), violation: found?.[2] ?? "" };
 }
 
-/** Runs Node.js in a changed copy of some paths of the repository. @returns what it printed */
+/** Runs Node.js in a mutated copy of some of the repository's paths, and returns its output. */
 export async function runMutant(
   change: SourceChange,
   copied: readonly string[],

@@ -16,12 +16,12 @@ import { type SimNetwork, SimTransport } from "../support/sim-network.ts";
 import type { Settings } from "./settings.ts";
 import { LogWitness, witnessed } from "./witness.ts";
 
-/** What the world wants to know of a node. */
+/** The events of a node that the simulation observes. */
 export interface NodeEvents {
   applied(node: SimNode, entry: Entry, machine: Machine): void;
-  /** The process ended by itself. */
+  /** The process exited by itself. */
   ended(node: SimNode, error: Error): void;
-  /** Entries were given to the log. */
+  /** Entries were appended to the log. */
   appended(node: SimNode, entries: readonly Entry[]): void;
   /** The process is about to be killed. */
   killed(node: SimNode): void;
@@ -34,17 +34,17 @@ const DATA = "/data";
 
 export const addressOf = (name: string): string => `http://${name}:2380`;
 
-/** One simulated machine: a disk that outlives its processes, and the member of the present one. */
+/** One simulated machine: a disk that outlives its processes, and the member that the current process runs. */
 export class SimNode {
   readonly name: string;
   readonly address: string;
-  /** What the log has vouched for. */
+  /** Records what the log has reported as durable. */
   readonly witness = new LogWitness();
-  /** This member said that its data is gone. It is to be removed and added again. */
+  /** The member reported that its data is lost. It must be removed and added again. */
   lostData = false;
-  /** It was removed from the cluster, and knows it. */
+  /** The member has learned that it was removed from the cluster. */
   removed = false;
-  /** Incarnation in which its log, checkpoint or disk was lost, until it votes again on a whole one. */
+  /** The incarnation in which its log, checkpoint or disk was lost. Cleared once it votes again with intact data. */
   damagedIn: number | undefined;
   /** A fault has damaged one of its checkpoints. Nothing else may make one unreadable. */
   hadCheckpointFault = false;
@@ -71,7 +71,7 @@ export class SimNode {
       readonly network: SimNetwork;
       readonly settings: Settings;
       readonly events: NodeEvents;
-      /** The list that the cluster is founded by. Who is not in it waits to be added. */
+      /** The initial cluster list. A node that is not in it waits to be added. */
       readonly founding: readonly BootstrapPeer[];
     },
     random: Prng,
@@ -99,7 +99,7 @@ export class SimNode {
     return this.#checkpoints;
   }
 
-  /** The id under which it speaks, `NONE` when nobody runs. */
+  /** The id of the current or last member on this disk, or `NONE` if there is none. */
   get memberId(): MemberId {
     return this.#member?.memberId ?? this.#memberId;
   }
@@ -198,7 +198,7 @@ export class SimNode {
     }
   }
 
-  /** `kill`: the process ends, its un-synced writes stay. `power`: they may vanish, tear or be reordered. */
+  /** After `kill`, unsynced writes stay. After `power`, they may be lost, torn or reordered. */
   kill(how: "kill" | "power"): void {
     this.#events.killed(this);
     this.#memberId = this.memberId;

@@ -9,16 +9,16 @@ const TIMEOUT_MS = 1_000;
 const LAST_MOMENT_MS = 40;
 
 /**
- * Keeps a row that has a time to live: puts it, touches it for a while, often in the last moment, and then stays away
- * until it is gone. Before the end that it was last told, counted from its request, the row must stay (never early).
- * The time is always the same, so that a write of unknown outcome can make the end later only.
+ * Keeps a key with a TTL alive: puts it, touches it for a while, often at the last moment, and then lets it expire. The
+ * key must not expire before the last TTL that was confirmed, counted from the request. The TTL is constant, so a write
+ * with an unknown outcome can only postpone the expiry.
  */
 export class RowHolder {
   readonly #simulation: Simulation;
   readonly #random: Prng;
   readonly #key: Uint8Array;
   readonly #ttlMs: number;
-  /** Undefined: nothing was promised. */
+  /** Undefined until a write has been acknowledged. */
   #untilMs: number | undefined;
   #running = false;
 
@@ -38,7 +38,7 @@ export class RowHolder {
     this.#running = false;
   }
 
-  /** `machine` has applied more than any before it. */
+  /** Checks the machine that has applied the most entries. */
   check(machine: Machine): void {
     if (this.#untilMs === undefined || this.#simulation.clock.now >= this.#untilMs) return;
     const result = machine.get(this.#key);

@@ -1,16 +1,16 @@
 import { changingPermissions } from "./changing-permissions.ts";
 import { holds, lastIndexOf, type Scenario, type Script, termOf } from "./stage.ts";
 
-/** Long enough for an answer that is under way, too short for an election. */
+/** This is long enough for a response in flight to arrive, but too short for an election. */
 const RESPONSE_MS = 60;
 
 /**
- * Figure 8 of the paper: a leader brings an entry of an older term to a majority and falls before one of its own follows
- * it; the next leader has another entry in that place. Whoever took the first for committed was wrong.
+ * Figure 8 of the paper: a leader replicates an entry of an older term to a majority, and crashes before it replicates
+ * one of its own term. The next leader overwrites that entry, so it must not have been considered committed.
  */
 const figure8: Scenario = {
   name: "figure-8",
-  // Every entry travels alone.
+  // Every entry is sent in its own message.
   settings: { nodes: 5, spares: 0, appendBytesMax: 1 },
   *play(stage) {
     const first = yield* stage.steadyLeader(stage.nodes);
@@ -19,14 +19,14 @@ const figure8: Scenario = {
     if (keeper === undefined) return false;
     const [index, term] = [lastIndexOf(first) + 1, termOf(first)];
 
-    // (a) The entry comes to one follower only.
+    // (a) The entry reaches only one follower.
     stage.isolate(first, [keeper]);
     stage.propose(first);
     if (!(yield* stage.until(() => holds(keeper, index, term)))) return false;
     first.kill("kill");
     stage.isolate(keeper);
 
-    // (b) Another leader, without it, puts an entry of its own there, on its own disk only.
+    // (b) Another leader, which lacks it, writes its own entry at that index, only to its own disk.
     const rival = yield* stage.leader(others, term);
     if (rival === undefined) return false;
     stage.isolate(rival);
@@ -34,7 +34,7 @@ const figure8: Scenario = {
     if (!(yield* stage.until(() => holds(rival, index, rivalTerm)))) return false;
     rival.kill("kill");
 
-    // (c) Those who have the first entry lead again, and bring it to a majority, but nothing behind it.
+    // (c) A holder of the first entry leads again, and replicates it to a majority, but nothing after it.
     const [third, fourth] = others.filter((node) => node !== rival);
     if (third === undefined || fourth === undefined) return false;
     first.start();
@@ -49,7 +49,7 @@ const figure8: Scenario = {
     first.kill("kill");
     keeper.kill("kill");
 
-    // (d) The rival is elected by the rest, and its entry takes the place.
+    // (d) The others elect the rival, and its entry overwrites the first.
     stage.heal();
     rival.start();
     const settled = yield* stage.until(() => rival.leads && (rival.replica?.core.applied ?? 0) > index);
@@ -58,9 +58,9 @@ const figure8: Scenario = {
 };
 
 /**
- * A leader begins a change of the membership while it is undecided what becomes of the one before it (Ongaro, 2015). Two
- * majorities need not meet then; and whoever has both in its log takes the first for committed, as it is when every leader
- * waits.
+ * A leader begins a membership change while the previous one may still be uncommitted (Ongaro, 2015). Two majorities
+ * then need not overlap. A member with both changes in its log also assumes that the first is committed, which is true
+ * only if every leader waits.
  */
 const changeBeforeCommit: Scenario = {
   name: "change-before-commit",
@@ -71,13 +71,13 @@ const changeBeforeCommit: Scenario = {
     if (first === undefined || second === undefined || third === undefined) return false;
     const [index, term] = [lastIndexOf(first) + 1, termOf(first)];
 
-    // The first change comes to one follower, and its leader falls.
+    // The first change reaches one follower, and then the leader crashes.
     stage.isolate(first, [second]);
     stage.change(first, { type: "remove", member: first.memberId });
     if (!(yield* stage.until(() => holds(second, index, term)))) return false;
     first.kill("kill");
 
-    // The follower leads, and is asked for the second change before it has brought the first to anybody.
+    // The follower becomes leader, and receives the second change before it has replicated the first.
     stage.heal();
     for (const other of [third, ...others]) stage.isolate(other, [second]);
     const next = yield* stage.leader([second], term);
@@ -85,7 +85,7 @@ const changeBeforeCommit: Scenario = {
     if (next === undefined || !(yield* stage.until(() => active() >= 2))) return false;
     const accepted = stage.change(second, { type: "remove", member: third.memberId });
 
-    // The others go on without it.
+    // The others continue without it.
     stage.heal();
     stage.isolate(second);
     const rival = yield* stage.leader([third, ...others], termOf(second));
@@ -96,7 +96,7 @@ const changeBeforeCommit: Scenario = {
 
 const LOG_ENTRIES_KEPT = 40;
 
-/** A member that lags by less than the log keeps gets the entries; one that lags further gets a snapshot. */
+/** A lagging member gets entries while the log retains them, and otherwise a snapshot. */
 const lag: Scenario = {
   name: "lag",
   settings: { nodes: 3, spares: 0, checkpointEntries: 10, logEntriesKept: LOG_ENTRIES_KEPT },

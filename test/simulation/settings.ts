@@ -1,77 +1,77 @@
 import type { Prng } from "../support/prng.ts";
 import type { NetworkFaults } from "../support/sim-network.ts";
 
-/** What one run is like. Drawn from its seed, so that runs differ in kind and not only in luck. */
+/** The settings of one run. They are drawn from its seed, so that runs differ in kind and not only in timing. */
 export interface Settings {
-  /** Members of the founding list. */
+  /** The number of initial members. */
   readonly nodes: number;
   /** Machines that wait to be added. */
   readonly spares: number;
   readonly clients: number;
   readonly keys: number;
-  /** Pause of a client between two calls, ms. */
+  /** Mean pause of a client between two calls. */
   readonly thinkMs: number;
   /** Length of the safety phase, in simulated ms. */
   readonly durationMs: number;
   readonly network: NetworkFaults;
   readonly driftMax: number;
   readonly segmentBytes: number;
-  /** Segments that a log may have; Infinity: as on a large volume. */
+  /** Maximum number of segments in a log. Infinity stands for a large volume. */
   readonly segmentsMax: number;
   readonly checkpointEntries: number;
   /** A small value makes members replace their checkpoints, as they do with large stores. */
   readonly checkpointLogBytes: number;
-  /** Behind a checkpoint; who lags further gets a snapshot. */
+  /** Entries retained before a checkpoint. A member that lags further gets a snapshot. */
   readonly logEntriesKept: number;
-  /** Mean time between two faults of each kind, ms; Infinity for never. */
+  /** Mean time between two faults of each kind. Infinity means never. */
   readonly crashEveryMs: number;
   readonly powerLossEveryMs: number;
   readonly partitionEveryMs: number;
   readonly pauseEveryMs: number;
   readonly compactEveryMs: number;
   readonly transferEveryMs: number;
-  /** All processes, or all machines, at once. */
+  /** All processes are killed, or all machines lose power, at once. */
   readonly blackoutEveryMs: number;
   /** Full disks, failing syncs and slow ones. */
   readonly diskFaultEveryMs: number;
-  /** A log, a checkpoint or a whole disk is lost. One at a time: a copy of everything is always left. */
+  /** A log, a checkpoint or a whole disk is lost. Losses never overlap, so a copy of everything always remains. */
   readonly lossEveryMs: number;
-  /** Somebody joins, leaves or is replaced. */
+  /** A member joins, leaves or is replaced. */
   readonly membershipEveryMs: number;
   readonly wallClockEveryMs: number;
-  /** A new leader is cut off, and those who may have voted for it crash, this often. */
+  /** Probability that a new leader is isolated, and that members that may have voted for it crash. */
   readonly strikeProbability: number;
-  /** 1: every entry travels alone. */
+  /** With 1, every entry is sent in its own message. */
   readonly appendBytesMax: number;
-  /** Membership requests at once. */
+  /** Maximum number of concurrent membership requests. */
   readonly requestsMax: number;
   readonly syncDelayMs: readonly [number, number];
   /** Clients that hold a lease. */
   readonly leaseHolders: number;
-  /** Clients that keep a row with a time to live. */
+  /** Clients that keep a key with a TTL alive. */
   readonly rowHolders: number;
-  /** Of the clients: those that send every put with an idempotency key until it is answered. */
+  /** How many of the `clients` retry every put with an idempotency key until they get a response. */
   readonly keyedClients: number;
-  /** Of the others: those that number every put, and send it anew before they know of the last attempt. */
+  /** How many of the remaining `clients` number every put, and retry without waiting for the previous attempt. */
   readonly numberingClients: number;
   /** Clients that count, merge and delete with conditions. */
   readonly conditionalClients: number;
-  /** Who joins is added before it runs, as by etcd's clients, this often. */
+  /** Probability that a new member is added before it starts, as with etcd's clients. */
   readonly addedFirstProbability: number;
-  /** Clients call, and processes are paused and killed, from the first moment on, while the cluster is being founded. */
+  /** Clients send requests, and processes are paused and killed, while the cluster is still bootstrapping. */
   readonly restlessFounding: boolean;
   /** Longer pages are split into parts. By default, no page of a run is that long. */
   readonly pageBytesMax?: number;
 }
 
-/** Nothing happens by chance but delays: a scenario has the stage. */
+/** Only delays are random, so that a scenario controls everything else. */
 export const CALM: Partial<Settings> = {
   durationMs: 10_000,
   network: { delayMinMs: 0.5, delayMeanMs: 1, lossProbability: 0, replayProbability: 0, corruptProbability: 0 },
   syncDelayMs: [0.05, 0.3],
 };
 
-/** Little more than the founding, with everybody at work from the first moment on. */
+/** A short run that consists mostly of the bootstrap, with clients and faults active from the start. */
 export const RESTLESS_BOOTSTRAP: Partial<Settings> = {
   nodes: 3,
   clients: 6,
@@ -83,10 +83,10 @@ export const RESTLESS_BOOTSTRAP: Partial<Settings> = {
   restlessFounding: true,
 };
 
-/** Conditional clients contend for three rows, under the faults that the seed draws. */
+/** Conditional clients contend for three keys, under the faults that the seed draws. */
 export const CONDITIONAL_WRITES: Partial<Settings> = { clients: 0, conditionalClients: 6, durationMs: 5_000 };
 
-/** Pages are split as histories grow, and become whole again after compactions. Lagging members get snapshots. */
+/** Pages are split as histories grow, and merged again after compactions. Lagging members get snapshots. */
 export const SPLIT_PAGES: Partial<Settings> = {
   pageBytesMax: 1_000,
   compactEveryMs: 1_000,

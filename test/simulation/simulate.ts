@@ -8,10 +8,10 @@ import type { Settings } from "./settings.ts";
 import { type RunOptions, Simulation, SimulationFailure } from "./simulation.ts";
 
 /**
- * `npm run simulate -- --seeds 2000 [--seed 7] [--workers 2] [--verbose]`: runs seeds from `--seed` on, on all cores. A
- * failing seed is printed with the command that runs it again, and its last events.
- * `npm run simulate -- --mutants [--mutant name] --seeds 500`: breaks the product in every known way, and tells how many
- * seeds it takes to notice.
+ * `npm run simulate -- --seeds 2000 [--seed 7] [--workers 2] [--verbose]` runs seeds, starting at `--seed`, on all
+ * cores. It prints each failing seed with its last events and the command that reproduces it.
+ *
+ * `npm run simulate -- --mutants [--mutant name] --seeds 500` runs the mutants, and reports the seed that detects each.
  */
 interface Job {
   readonly first: number;

@@ -7,7 +7,7 @@ import { sized } from "../support/depth.ts";
 
 interface Regression {
   readonly seed: string;
-  /** What it found when it was new. */
+  /** The bug that the seed originally found. */
   readonly found: string;
 }
 
@@ -19,7 +19,7 @@ const SCENARIO_SEEDS = sized(1, 20);
 
 const regressions = JSON.parse(readFileSync(new URL("seeds.json", import.meta.url), "utf8")) as readonly Regression[];
 
-/** As it was when these seeds were found: nobody got a snapshot for lagging. */
+/** When these seeds were found, lagging members never got a snapshot. */
 const FULL_LOG: Partial<Settings> = { logEntriesKept: 10_000 };
 
 function run(seed: string, settings: Partial<Settings> = {}): void {
@@ -66,7 +66,7 @@ test(`checkpoints that replace each other survive crashes and snapshots, seeds 1
   for (let seed = 1; seed <= FRESH_SEEDS; seed += 1) run(String(seed), { checkpointLogBytes: 2048 });
 });
 
-// A log that is full waits for a checkpoint, and asks for one long before it would be due.
+// A full log requests a checkpoint long before one would be due, and waits for it.
 test(`logs on small volumes, seeds 1 to ${FRESH_SEEDS}`, () => {
   for (let seed = 1; seed <= FRESH_SEEDS; seed += 1)
     run(String(seed), { segmentBytes: 16 << 10, segmentsMax: 4, checkpointEntries: 1_000_000, logEntriesKept: 10_000 });
@@ -77,7 +77,7 @@ test.each(SCENARIOS)("scenario $name reaches its target state without a violatio
     expect(new Simulation(String(seed), { scenario }).run().played).toBe(true);
 });
 
-// New ground at every run. A failure names its seed; `npm run simulate -- --seeds 1 --seed <it>` runs it again.
+// Every run tries new seeds. Reproduce a failure with `npm run simulate -- --seeds 1 --seed <seed>`.
 const fresh = Math.floor(Date.now() / 1000);
 test(`${FRESH_SEEDS} fresh seeds, starting at ${fresh}`, () => {
   for (let seed = fresh; seed < fresh + FRESH_SEEDS; seed += 1) run(String(seed));

@@ -29,22 +29,22 @@ interface RunResult {
   readonly unknown: number;
   readonly crashes: number;
   readonly entries: number;
-  /** The scenario came to its point. */
+  /** Whether the scenario reached its target state. */
   readonly played: boolean;
-  /** Equal for two runs in which the same happened at the same time. */
+  /** Two runs have the same hash if the same events happened at the same times. */
   readonly traceHash: string;
 }
 
 export interface RunOptions {
-  /** Prints what happens. */
+  /** Prints every event. */
   readonly verbose?: boolean;
-  /** Instead of what the seed draws. */
+  /** Overrides the settings that the seed draws. */
   readonly settings?: Partial<Settings>;
-  /** Instead of clients and faults by chance. */
+  /** Replaces the random clients and faults. */
   readonly scenario?: Scenario | undefined;
 }
 
-/** What went wrong, with everything that is needed to see it again. */
+/** A failed run, with everything that is needed to reproduce it. */
 export class SimulationFailure extends Error {
   readonly seed: string;
   readonly trace: readonly string[];
@@ -59,11 +59,11 @@ export class SimulationFailure extends Error {
   }
 }
 
-/** The cluster must be whole and agree this long after the last fault, simulated ms. */
+/** The cluster must recover and converge within this much simulated time after the last fault. */
 const LIVENESS_MS = 60_000;
 const BOOTSTRAP_MS = 60_000;
 const TRACE_LINES = 400;
-/** Calls of each key for which an order is searched. */
+/** The number of calls for each key that the linearizability search covers. */
 const SAMPLE_CALLS = 40;
 const GOOD_NETWORK = {
   delayMinMs: 0.1,
@@ -73,7 +73,7 @@ const GOOD_NETWORK = {
   corruptProbability: 0,
 };
 
-/** One run: a cluster, its clients and its bad luck, all from one seed. */
+/** One run: a cluster, its clients and its faults, all derived from one seed. */
 export class Simulation {
   readonly seed: string;
   readonly clock = new SimClock();
@@ -183,7 +183,7 @@ export class Simulation {
     for (const client of [...this.#clients, ...this.#holders]) client.start();
   }
 
-  /** Clients at work, while faults happen. */
+  /** Runs the clients while faults occur. */
   #befall(): void {
     this.administrator.start();
     if (!this.settings.restlessFounding) this.#startClients();
@@ -194,7 +194,7 @@ export class Simulation {
     for (const client of [...this.#clients, ...this.#holders]) client.stop();
   }
 
-  /** Nothing but the scenario, until it came to its point once. */
+  /** Repeats the scenario until it has reached its target state once. */
   #play(scenario: Scenario): void {
     const stage = new Stage(this.nodes, this.clock, this.network, this.random.fork("stage"));
     this.#stage = stage;
@@ -215,7 +215,7 @@ export class Simulation {
     this.administrator.start();
   }
 
-  /** All faults end; every node starts; a write succeeds and all members come to hold the same. */
+  /** Ends all faults and starts every node. A write must then succeed, and all members must converge. */
   #converge(): void {
     this.note("-- liveness --");
     this.network.heal();
@@ -234,7 +234,7 @@ export class Simulation {
     this.#until("all members agree", LIVENESS_MS, () => this.#agree());
   }
 
-  /** Nobody renews them any more. */
+  /** All leases must expire, since no client renews them any more. */
   #withoutLeases(): boolean {
     const replicas = [...this.administrator.wanted].map(({ replica }) => replica);
     return replicas.every((replica) => replica?.machine.leases.count === 0);
@@ -250,7 +250,7 @@ export class Simulation {
       const { machine, core } = replica;
       if (core.status().configuration.voters.length !== replicas.length) return false;
       if (core.applied !== core.commit || !replica.betweenEntries) return false;
-      // Compactions and changes of the membership move no revision.
+      // Compactions and membership changes do not advance the revision.
       if (machine.revision !== this.#lastRevision || core.applied !== replicas[0]?.core.applied) return false;
     }
     for (const replica of replicas) hashes.add(replica === undefined ? "" : hashOf(replica.machine));
@@ -259,7 +259,7 @@ export class Simulation {
     return true;
   }
 
-  /** Looks every `lookMs`; 0: after every event. */
+  /** Checks the condition every `lookMs`, or after every event if that is 0. */
   #until(what: string, withinMs: number, condition: () => boolean, lookMs = 1): void {
     const deadline = this.clock.now + withinMs;
     let nextLook = 0;
@@ -276,7 +276,7 @@ export class Simulation {
     }
   }
 
-  /** The invariants hold after every event; only what an event can have changed is asked. */
+  /** The invariants must hold after every event. */
   #observe(): void {
     for (const node of this.nodes) this.#invariants.observe(node);
   }
@@ -307,7 +307,7 @@ export class Simulation {
     return names.map((name) => new SimNode(name, world, this.random.fork(name)));
   }
 
-  /** A violation inside of a member's call ends the run, and not only the member. */
+  /** A violation inside a member's callback must end the run, not only that member. */
   #guard(check: () => void): void {
     try {
       check();

@@ -7,17 +7,17 @@ import type { SimNetwork } from "../support/sim-network.ts";
 import type { SimNode } from "./node.ts";
 import type { Settings } from "./settings.ts";
 
-/** A part of a script: each `yield` waits until what it gives is true, looking after every event. */
+/** Part of a script. Each `yield` waits for its condition, which is checked after every event. */
 export type Script<Result> = Generator<() => boolean, Result, void>;
 
 const STEP_MS = 3_000;
 const REQUEST_MS = 2_000;
 
-/** What a scenario can see and do. All of it happens between two events, so nothing is in between unseen. */
+/** The controls of a scenario. They all act between two events, so a scenario misses no state. */
 export class Stage {
   readonly nodes: readonly SimNode[];
   readonly random: Prng;
-  /** Told of every entry that any member applies. What it throws ends the run. */
+  /** Called for every entry that any member applies. Throwing ends the run. */
   onApplied: ((entry: Entry, machine: Machine) => void) | undefined;
   readonly #clock: SimClock;
   readonly #network: SimNetwork;
@@ -29,7 +29,7 @@ export class Stage {
     this.#network = network;
   }
 
-  /** Waits for `condition`. @returns whether it came true in time */
+  /** Waits for `condition`, and returns whether it became true in time. */
   *until(condition: () => boolean, withinMs = STEP_MS): Script<boolean> {
     const end = this.#clock.now + withinMs;
     yield () => condition() || this.#clock.now >= end;
@@ -47,7 +47,7 @@ export class Stage {
     return find();
   }
 
-  /** Waits until one of `voters` leads and all of them have applied the same. */
+  /** Waits until one of `voters` leads and all of them have applied the same entries. */
   *steadyLeader(voters: readonly SimNode[]): Script<SimNode | undefined> {
     const last = (node: SimNode): Index => node.replica?.core.applied ?? -1;
     const steady = (): boolean => voters.every((node) => last(node) === lastIndexOf(node) && last(node) === max());
@@ -56,7 +56,7 @@ export class Stage {
     return steady() ? voters.find((node) => node.leads) : undefined;
   }
 
-  /** Nothing goes from `from` to `to` any more, nor what is under way. */
+  /** Drops all messages from `from` to `to`, including those in flight. */
   cut(from: SimNode, to: SimNode): void {
     this.#network.block(from.address, to.address);
   }
@@ -73,13 +73,13 @@ export class Stage {
     this.#network.heal();
   }
 
-  /** An entry that changes nothing. */
+  /** Proposes an entry that changes nothing. */
   propose(node: SimNode): void {
     const nothing: Command = { type: "compact", revision: 1 };
     node.replica?.propose(nothing, REQUEST_MS, () => undefined);
   }
 
-  /** Asks the core itself: what the runtime in front of it would hold back is to be refused there too. */
+  /** Proposes directly to the core, which must itself reject a change that the runtime would have held back. */
   change(node: SimNode, change: ConfigurationChange): boolean {
     const { replica } = node;
     const accepted = replica?.core.proposeChange(change, new Uint8Array()).ok ?? false;
@@ -88,11 +88,11 @@ export class Stage {
   }
 }
 
-/** A course of events that faults by chance do not bring about often enough. */
+/** A sequence of events that random faults do not produce often enough. */
 export interface Scenario {
   readonly name: string;
   readonly settings: Partial<Settings>;
-  /** Plays once. @returns whether it came to its point: what goes wrong in a broken product has had its chance */
+  /** Plays once, and returns whether it reached the state in which a bug would show. */
   play(stage: Stage): Script<boolean>;
 }
 
@@ -104,7 +104,7 @@ export function lastIndexOf(node: SimNode): Index {
   return node.replica?.core.status().lastIndex ?? 0;
 }
 
-/** It has the entry in its log, and on its disk. */
+/** Reports whether the node has the entry in its log and on its disk. */
 export function holds(node: SimNode, index: Index, term: Term): boolean {
   return node.replica?.core.termAt(index) === term && node.witness.holds(index, term);
 }

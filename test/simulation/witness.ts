@@ -2,19 +2,19 @@ import type { Entry, Index, Term } from "../../node/raft/types.ts";
 import type { LogGroup, LogStore, RecoveredLog } from "../../node/storage/log-store.ts";
 
 /**
- * What one log has vouched for: the terms of the entries that it reported durable. Kept outside of the member, across its
- * processes, so that a claim can be held against it later.
+ * Records the terms of the entries that one log has reported as durable. It lives outside the member and survives
+ * restarts, so that the log's claims can be checked later.
  */
 export class LogWitness {
   #base: Index = 0;
   #terms: Term[] = [];
 
-  /** Whether the log holds the entry, or has a checkpoint behind it. */
+  /** Reports whether the log holds the entry, or has a checkpoint that covers it. */
   holds(index: Index, term: Term): boolean {
     return index <= this.#base || this.#terms[index] === term;
   }
 
-  /** Nothing that was said before counts: the disk is another one, or damaged. */
+  /** Discards all claims, because the disk was replaced or damaged. */
   forget(): void {
     this.#base = 0;
     this.#terms = [];
@@ -40,7 +40,7 @@ export class LogWitness {
   }
 }
 
-/** A log whose groups are witnessed: `appended` when they are given, the witness when they are reported durable. */
+/** Wraps a log. It calls `appended` when a group is submitted, and the witness when the group is durable. */
 export function witnessed(
   store: LogStore,
   witness: LogWitness,
