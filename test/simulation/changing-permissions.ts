@@ -16,7 +16,7 @@ const PREFIX = `${LEASE_PREFIX}rights/`;
 
 /** A user writes through all members while its permission is granted and revoked, and members lose power. */
 export const changingPermissions: Scenario = {
-  name: "changing-rights",
+  name: "changing-permissions",
   settings: { nodes: 3, spares: 0, checkpointEntries: 10, logEntriesKept: 10 },
   *play(stage) {
     const { nodes, random } = stage;

@@ -257,7 +257,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: `return "permissionDenied";`,
     replace: "return undefined;",
     why: "A write that was in flight when the permission was revoked is applied",
-    scenario: "changing-rights",
+    scenario: "changing-permissions",
     seed: 1,
   },
   {
