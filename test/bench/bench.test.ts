@@ -26,13 +26,13 @@ beforeAll(async () => {
 });
 afterAll(async () => subject.stop());
 
-test("a get of a key that is not there is not a good answer", async () => {
+test("a get of a missing key counts as failed", async () => {
   const result = await generate({ ...LOAD, kind: "get", host: await subject.leader() });
   expect(result.operations).toBe(0);
   expect(result.failed).toBeGreaterThan(0);
 });
 
-test("an answer is good when its status is, and only then", async () => {
+test("a call succeeds if and only if its gRPC status is OK", async () => {
   const connection = await GrpcConnection.open(await subject.leader(), "/etcdserverpb.KV/Put");
   const put = async (message: Buffer): Promise<CallResult> =>
     new Promise((resolve) => {
@@ -46,7 +46,7 @@ test("an answer is good when its status is, and only then", async () => {
   expect((await put(key)).ok).toBe(false);
 });
 
-test("what is filled in is really there, and every answer under load is good", async () => {
+test("the fill stores every key, and every call under load succeeds", async () => {
   await fill(subject, LOAD);
   const client = new EtcdClient(`http://${await subject.leader()}`);
   const rows = await client.list("bench/", 5_000);
@@ -61,7 +61,7 @@ test("what is filled in is really there, and every answer under load is good", a
   }
 });
 
-test("what the diagnostics channels cost is measured, and nobody listens afterwards", async () => {
+test("measures the cost of the diagnostics channels, and unsubscribes afterwards", async () => {
   const { unheard, heard } = await measureChannels({ reads: 1000, writes: 64 });
   for (const { getNs, putUs } of [unheard, heard]) {
     expect(getNs).toBeGreaterThan(0);
@@ -70,12 +70,12 @@ test("what the diagnostics channels cost is measured, and nobody listens afterwa
   expect(Object.values(CHANNELS).some(({ hasSubscribers }) => hasSubscribers)).toBe(false);
 });
 
-test.runIf(IS_DEEP)("everything that touches all keys is done, and told apart from what it holds up", async () => {
+test.runIf(IS_DEEP)("runs every operation on all keys, and reports its duration and the delays that it causes", async () => {
   const { steps } = await workThrough(subject, 3_000, 256);
   expect(steps.map(({ name }) => name)).toEqual([
     "fill",
-    "snapshot, read to its end",
-    "list by pages, with counts",
+    "full snapshot download",
+    "paginated list with counts",
     "hash",
     "restart of all members",
     "delete by prefix",

@@ -53,5 +53,5 @@ async function costs(store: Concord, { reads, writes }: { reads: number; writes:
 if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
   const { unheard, heard } = await measureChannels({ reads: 1_000_000, writes: 64_000 });
   for (const [who, { getNs, putUs }] of Object.entries({ unheard, heard }))
-    process.stdout.write(`${who.padEnd(8)} get ${getNs.toFixed(0)} ns, put ${putUs.toFixed(2)} us\n`);
+    process.stdout.write(`${who.padEnd(12)} get ${getNs.toFixed(0)} ns, put ${putUs.toFixed(2)} us\n`);
 }

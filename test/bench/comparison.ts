@@ -72,7 +72,7 @@ function print(label: string, medians: ReadonlyMap<string, Median>): void {
       ["server CPU", base.serverUs / one.serverUs],
     ] as const;
     const text = ratios.map(([what, ratio]) => `${what} ${ratio.toFixed(2)}x`).join(", ");
-    console.log(`${label.padEnd(LABEL_WIDTH)}${name} against ${baseName} (above 1 is better): ${text}`);
+    console.log(`${label.padEnd(LABEL_WIDTH)}${name} vs. ${baseName} (above 1 is better): ${text}`);
   }
 }
 

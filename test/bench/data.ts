@@ -13,15 +13,15 @@ import { startEtcd } from "./subjects.ts";
 // `npm run bench -- data`: queries, indexes and watches of one member in this process, on disk, with rows of 256 bytes of JSON.
 
 const FIGURES = {
-  lookup: { what: "look up one row by index, p50, µs", atMost: 50 },
-  scan: { what: "scan all rows with one test, s", atMost: 10 },
+  lookup: { what: "look up one key by index, p50, µs", atMost: 50 },
+  scan: { what: "scan all keys with one condition, s", atMost: 10 },
   etcdScan: { what: "  etcd, filtered in the client, s" },
-  readDuringScan: { what: "  single reads meanwhile, p99, ms", atMost: 20 },
-  idleWatches: { what: "puts with 10 000 idle watches, %", atLeast: 95 },
-  longestTurn: { what: "delete all, 100 watches: longest turn, ms", atMost: 10 },
-  turn: { what: "  p99 of the turns, ms" },
+  readDuringScan: { what: "  concurrent single reads, p99, ms", atMost: 20 },
+  idleWatches: { what: "puts with 10,000 idle watches, %", atLeast: 95 },
+  longestTurn: { what: "delete all, 100 watches: longest stall, ms", atMost: 10 },
+  turn: { what: "  p99 of the stalls, ms" },
   build: { what: "build an index under load, s", atMost: 20 },
-  putsDuringBuild: { what: "  puts meanwhile, %", atLeast: 80 },
+  putsDuringBuild: { what: "  concurrent puts, %", atLeast: 80 },
   indexedPuts: { what: "puts into an indexed range, %", atLeast: 90 },
   adds: { what: "add on one key, % of puts", atLeast: 80 },
   entry: { what: "memory of an index entry, bytes", atMost: 100 },
@@ -38,14 +38,14 @@ const { values } = parseArgs({
 });
 const [rows, count] = [Number(values.rows), Number(values.rounds)];
 assert(rows >= 10_000 && rows % 1000 === 0, `--rows is ${values.rows}, expected a multiple of 1000, at least 10000`);
-assert(Number.isInteger(count) && count > 0, `--rounds is ${values.rounds}, expected a whole number above 0`);
+assert(Number.isInteger(count) && count > 0, `--rounds is ${values.rounds}, expected a positive integer`);
 
 const rounds: Round[] = [];
 for (let round = 0; round < count; round += 1) rounds.push(await measure());
 const etcd = etcdBinary(values.etcd);
 if (etcd !== undefined) rounds.push(...(await measureEtcd(etcd)));
 
-console.log(`${`${rows} rows, ${count} rounds`.padEnd(44)}${"median (least to most)".padEnd(26)}target`);
+console.log(`${`${rows} keys, ${count} rounds`.padEnd(44)}${"median (least to most)".padEnd(26)}target`);
 for (const [name, figure] of Object.entries(FIGURES)) {
   const found = rounds.flatMap((round) => round[name as keyof Round] ?? []);
   if (found.length === 0) continue;

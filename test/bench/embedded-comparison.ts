@@ -37,7 +37,7 @@ export async function compareEmbedded(options: EmbeddedOptions): Promise<Map<str
       ]);
       subjects.set(name, child);
       const { bytesForKey } = await responseOf<{ bytesForKey: number }>(child);
-      console.log(`${name}: ${Math.round(bytesForKey)} resident bytes for a key after the fill`);
+      console.log(`${name}: ${Math.round(bytesForKey)} resident bytes per key after the fill`);
     }
     printRow("keys a second", "", ["median", "least", "most", "CPU µs", "Concord ÷"]);
     const medians = new Map<string, Map<SubjectName, number>>();

@@ -15,7 +15,7 @@ const { values } = parseArgs({
   },
 });
 const [keys, rounds, seconds] = [Number(values.keys), Number(values.rounds), Number(values.seconds)];
-assert(Number.isInteger(keys) && keys >= 1000, `--keys is ${values.keys}, expected an integer from 1000`);
+assert(Number.isInteger(keys) && keys >= 1000, `--keys is ${values.keys}, expected an integer of at least 1000`);
 assert(Number.isInteger(rounds) && rounds > 0 && seconds > 0, "--rounds and --seconds must be positive");
 
 await compareEmbedded({ keys, rounds, seconds, only: new RegExp(values.only), stores: new RegExp(values.stores) });

@@ -65,13 +65,13 @@ const CASES: Readonly<Record<string, Case>> = {
       nested([47], () => get("large")),
     ),
   "largest response of a write": (api, url) => sender(api, url, withWrite(nested([47], () => get("large")))),
-  "most rows": (api, url) =>
+  "most keys": (api, url) =>
     sender(
       api,
       url,
       nested(api === "REST" ? [200] : [4], () => list("small/")),
     ),
-  "a write with most rows": (api, url) =>
+  "a write with most keys": (api, url) =>
     sender(api, url, withWrite(nested(api === "REST" ? [118] : [2], () => list("small/")))),
   "a write with most sorting": (api, url) =>
     sender(api, url, withWrite(nested([1], () => list("small/", { sortTarget: "value", limit: 1 })))),

@@ -39,7 +39,7 @@ try {
   for (const name of names) fake.createCluster(name);
   const createdMs = await untilAll("all clusters to be Ready", (name) => fake.isReady(name));
   report(`${COUNT} new clusters Ready`, `${(createdMs / 1000).toFixed(1)} s`);
-  report("requests for a new cluster", (requests() / COUNT).toFixed(0));
+  report("requests per new cluster", (requests() / COUNT).toFixed(0));
   await operator.stop();
 
   // Each cluster was edited while nobody looked, so each has to be seen and said to be as it should.
@@ -48,19 +48,19 @@ try {
   operator = startOperator();
   const coldMs = await untilAll("all clusters to be reconciled", (name) => fake.isReady(name));
   report(
-    "a cold start, until all are reconciled",
+    "cold start, until all are reconciled",
     `${(coldMs / 1000).toFixed(1)} s`,
     coldMs <= START_MS_MAX ? "ok" : "MISSED: 60 s",
   );
-  report("requests of it for a cluster", ((requests() - before) / COUNT).toFixed(0));
+  report("cold start, requests per cluster", ((requests() - before) / COUNT).toFixed(0));
   await sleep(STEADY_MS / 2);
   const [seen, written, cpu] = [requests(), fake.server.storage.version, cpuSecondsOf(operator.pid)];
   await sleep(STEADY_MS);
   const bytes = residentBytesOf(operator.pid);
   report("memory", `${(bytes / 2 ** 20).toFixed(0)} MiB`, bytes <= MEMORY_BYTES_MAX ? "ok" : "MISSED: 256 MiB");
-  report("at rest, requests a second for a cluster", ((requests() - seen) / COUNT / (STEADY_MS / 1000)).toFixed(2));
-  report("at rest, writes in a minute", String(fake.server.storage.version - written));
-  report("at rest, processor", `${(((cpuSecondsOf(operator.pid) - cpu) / STEADY_MS) * 100_000).toFixed(1)} %`);
+  report("idle, requests per second per cluster", ((requests() - seen) / COUNT / (STEADY_MS / 1000)).toFixed(2));
+  report("idle, writes per minute", String(fake.server.storage.version - written));
+  report("idle, CPU", `${(((cpuSecondsOf(operator.pid) - cpu) / STEADY_MS) * 100_000).toFixed(1)} %`);
 } finally {
   await operator.stop();
   await fake.close();

@@ -18,7 +18,7 @@ export async function generate(
     });
     child.once("error", reject);
     child.once("exit", (code) => {
-      if (result === undefined) reject(new Error(`The load generator ended with status ${code} and no result`));
+      if (result === undefined) reject(new Error(`The load generator exited with status ${code} and no result`));
       else resolve(result);
     });
   });

@@ -12,7 +12,7 @@ import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 // Measures sending and receiving through a WhatsApp account whose pace is lifted.
 
 export const SETUPS = ["hub", "hub with an endpoint", "express"] as const;
-export const PROCESSOR_TIME = "processor time for a message (µs)";
+export const PROCESSOR_TIME = "processor time per message (µs)";
 export type Direction = "deliver" | "receive";
 
 const PEOPLE = 1000;
@@ -107,7 +107,7 @@ export async function traffic(
     [PROCESSOR_TIME]: microseconds(cpuSecondsOf(server.pid) - start.server),
     "the same for the load and the mock (µs)": microseconds(cpuSecondsOf(process.pid) - start.load),
     "resident memory (MB)": residentBytesOf(server.pid) / MB,
-    "its growth for a message (KB)": (residentBytesOf(server.pid) - before.memory) / (count - first) / 1000,
+    "its growth per message (KB)": (residentBytesOf(server.pid) - before.memory) / (count - first) / 1000,
     ...percentiles(`at ${STEADY_PER_SECOND}/s, until the response`, untilResponse, 50, 99),
     ...percentiles(`at ${STEADY_PER_SECOND}/s, until it has arrived`, untilArrival, 50, 99),
     "requests that got a 503": shed,

@@ -239,7 +239,7 @@ function markdown(name: string, table: Table): string {
 
 const unknown = positionals.find((name) => !Object.hasOwn(SECTIONS, name));
 if (unknown !== undefined) {
-  console.error(`There is no section "${unknown}". Choose from ${Object.keys(SECTIONS).join(", ")}`);
+  console.error(`Unknown section "${unknown}". Choose from ${Object.keys(SECTIONS).join(", ")}`);
   process.exit(64);
 }
 console.log(`Node.js ${process.version}, ${availableParallelism()} cores, load ${format(loadavg()[0])}`);

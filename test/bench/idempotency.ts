@@ -66,8 +66,8 @@ const cpuUs = (cpu.user + cpu.system) / writes;
 const { records, sessions: known, recordBytes } = machine.stats();
 const mebibytes = (bytes: number): string => `${(bytes / 1024 ** 2).toFixed(1)} MiB`;
 process.stdout.write(
-  `${writes} writes: ${rejected} refused; ${records} keys, ${known} sessions, ${mebibytes(recordBytes)} of ${mebibytes(Number(values.budget))}; ` +
-    `RSS ${mebibytes(process.memoryUsage.rss())}; ${cpuUs.toFixed(2)} us of CPU a write, longest ${longestMs.toFixed(1)} ms\n`,
+  `${writes} writes: ${rejected} rejected; ${records} keys, ${known} sessions, ${mebibytes(recordBytes)} of ${mebibytes(Number(values.budget))}; ` +
+    `RSS ${mebibytes(process.memoryUsage.rss())}; ${cpuUs.toFixed(2)} us of CPU per write, longest ${longestMs.toFixed(1)} ms\n`,
 );
 process.exitCode = rejected === 0 ? 0 : 1;
 

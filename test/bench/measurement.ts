@@ -26,7 +26,7 @@ export async function fill(subject: Subject, load: Omit<Load, "kind" | "host">):
     host: await subject.leader(),
   });
   if (operations !== load.keys)
-    throw new Error(`${operations} of ${load.keys} keys are filled in, ${failed} puts failed`);
+    throw new Error(`Only ${operations} of ${load.keys} keys were written; ${failed} puts failed`);
 }
 
 /** @param own - processes whose use of the machine is not foreign. */
@@ -128,6 +128,6 @@ export function median(rounds: readonly Measurement[]): Median {
 }
 
 function requireComplete({ operations, failed }: LoadResult): void {
-  if (failed > 0) throw new Error(`${failed} answers were not what was asked for, beside ${operations} good ones`);
-  if (operations === 0) throw new Error("Not one answer came");
+  if (failed > 0) throw new Error(`${failed} operations failed, and ${operations} succeeded`);
+  if (operations === 0) throw new Error("No operation completed");
 }

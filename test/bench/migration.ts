@@ -25,7 +25,7 @@ const { values } = parseArgs({
 const keys = Number(values.keys);
 const binary = etcdBinary(values.etcd);
 if (!Number.isInteger(keys) || keys < 1 || binary === undefined)
-  throw new Error("Expected --keys=<whole number> and an etcd on the PATH or in --etcd");
+  throw new Error("Expected --keys=<positive integer> and an etcd on the PATH or in --etcd");
 
 const launcher = packagePath("node/cli/concord.js");
 const directory = mkdtempSync(join(tmpdir(), "concord-migration-"));
@@ -38,9 +38,9 @@ try {
   await generate({ ...load, kind: "fill", host });
 
   const saving = run("migrate", "save", file, "--follow", `--endpoints=${host}`);
-  await timed("read all keys, while others write", async () => once(saving.stderr!, "data"));
+  await timed("read all keys, while writes are allowed", async () => once(saving.stderr!, "data"));
   const stoppedAt = performance.now();
-  await timed("from the end of writes to the whole file", async () => {
+  await timed("from the end of writes to the complete file", async () => {
     saving.kill("SIGINT");
     await succeeded(saving);
   });
@@ -57,8 +57,8 @@ try {
       );
     });
   });
-  await timed("start of the members, to the first write", async () => concord?.healthy());
-  print("nobody could write", performance.now() - stoppedAt);
+  await timed("from the start of the members to the first write", async () => concord?.healthy());
+  print("write downtime", performance.now() - stoppedAt);
 } finally {
   await concord?.stop();
   await etcd.stop();
@@ -71,7 +71,7 @@ function run(...argv: readonly string[]): ChildProcess {
 
 async function succeeded(child: ChildProcess): Promise<void> {
   const [status] = (await once(child, "exit")) as [number | null];
-  if (status !== 0) throw new Error(`${child.spawnargs.slice(2).join(" ")} ended with status ${status}`);
+  if (status !== 0) throw new Error(`${child.spawnargs.slice(2).join(" ")} exited with status ${status}`);
 }
 
 async function timed(what: string, work: () => Promise<unknown>): Promise<void> {

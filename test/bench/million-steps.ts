@@ -47,8 +47,8 @@ export async function workThrough(subject: Subject, keys: number, valueBytes: nu
   const residentBytesPerKey = perKey();
   const client = new EtcdClient(`http://${host}`);
   try {
-    steps.push(await watched("snapshot, read to its end", host, async () => client.snapshot()));
-    steps.push(await watched("list by pages, with counts", host, async () => list(client, keys)));
+    steps.push(await watched("full snapshot download", host, async () => client.snapshot()));
+    steps.push(await watched("paginated list with counts", host, async () => list(client, keys)));
     steps.push(await watched("hash", host, async () => client.hash(TIMEOUT_MS)));
   } finally {
     client.close();
@@ -82,7 +82,7 @@ async function watched(name: string, host: string, work: () => Promise<unknown>)
 async function list(client: EtcdClient, keys: number): Promise<void> {
   let seen = 0;
   for await (const { kvs, count } of client.pages(PREFIX, TIMEOUT_MS)) {
-    expectCount("keys from this page on", count, keys - seen);
+    expectCount("remaining keys", count, keys - seen);
     seen += kvs.length;
   }
   expectCount("keys", seen, keys);
@@ -111,7 +111,7 @@ async function restart(subject: Subject): Promise<Step> {
         return { name: "restart of all members", seconds: (performance.now() - started) / 1000 };
       await delay(LOOK_MS);
     }
-    throw new Error(`${subject.name} does not write again within ${TIMEOUT_MS} ms`);
+    throw new Error(`${subject.name} did not accept a write within ${TIMEOUT_MS} ms`);
   } finally {
     for (const client of clients) client.close();
   }

@@ -27,7 +27,7 @@ const { values } = parseArgs({
 
 const keys = Number(values.keys);
 if (!Number.isInteger(keys) || keys < 1)
-  throw new Error(`--keys is "${values.keys}", expected a whole number above zero`);
+  throw new Error(`--keys is "${values.keys}", expected a positive integer`);
 if (values.profile !== undefined) process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-dir=${values.profile}`;
 const concord = await measured(async () => startConcord(MEMBERS));
 delete process.env["NODE_OPTIONS"];
@@ -36,7 +36,7 @@ const etcd = binary === undefined ? undefined : await measured(async () => start
 
 let missed = 0;
 print(`${keys} keys with values of ${VALUE_BYTES} B, ${MEMBERS} members each\n`);
-report("memory a key", `${figure(concord, etcd, ({ residentBytesPerKey }) => residentBytesPerKey)} B`, [
+report("memory per key", `${figure(concord, etcd, ({ residentBytesPerKey }) => residentBytesPerKey)} B`, [
   etcd === undefined || concord.residentBytesPerKey <= RESIDENT_AIM * etcd.residentBytesPerKey,
 ]);
 report("after a restart", `${figure(concord, etcd, ({ restartedBytesPerKey }) => restartedBytesPerKey)} B`, [
@@ -71,7 +71,7 @@ function textOf(step: Step, other: Step | undefined): string {
   if (waits !== undefined)
     parts.push(`longest read ${figure(waits, other?.waits, ({ longestReadMs }) => longestReadMs)} ms`);
   if (waits !== undefined && stallMs !== undefined)
-    parts.push(`longest stall ${stallMs.toFixed(0)} ms, of an idle process ${waits.idleStallMs.toFixed(0)} ms`);
+    parts.push(`longest stall ${stallMs.toFixed(0)} ms (idle process ${waits.idleStallMs.toFixed(0)} ms)`);
   return parts.join(", ");
 }
 

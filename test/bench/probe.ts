@@ -69,7 +69,7 @@ if (import.meta.main) {
     const { ok } = await new Promise<{ readonly ok: boolean }>((resolve) => {
       connection.call(REQUEST, resolve);
     });
-    if (!ok) throw new Error("A read was not answered as it should be");
+    if (!ok) throw new Error("A read of the probe failed");
     longestMs = Math.max(longestMs, performance.now() - sentMs);
     await delay(PERIOD_MS);
   }

@@ -49,15 +49,15 @@ try {
   behind.sort((a, b) => a - b);
   const [middle = 0, most = 0] = [behind[behind.length >> 1], behind.at(-1)];
   process.stdout.write(`${keys} keys with values of ${VALUE_BYTES} B, ${Math.round(keys / seconds)} puts/s\n`);
-  report("behind", `${middle.toFixed(1)} s, ${most.toFixed(1)} s at most`, most <= BEHIND_AIM_SECONDS);
+  report("backup lag", `${middle.toFixed(1)} s, ${most.toFixed(1)} s at most`, most <= BEHIND_AIM_SECONDS);
 
   await until(async () => (await metric("revision")) > keys);
   await shipper.end("SIGTERM");
-  await restore("restore where every write came behind the whole backup", Infinity);
+  await restore("restore with all writes after the full backup", Infinity);
   shipper = start("--whole-every", "1ms");
   await until(() => Promise.resolve(shipper.messages.includes("Whole backup taken")));
   await shipper.end("SIGTERM");
-  await restore("restore from a whole backup", RESTORE_AIM_SECONDS);
+  await restore("restore from a full backup", RESTORE_AIM_SECONDS);
 } finally {
   await shipper.end("SIGKILL");
   await subject.stop();

@@ -81,7 +81,7 @@ async function measureMembers(program: Program, size: number, add: (what: string
   try {
     await Promise.all(members.map(async ({ clientUrl }) => written(clientUrl)));
     const who = size === 1 ? "a member" : `${size} members`;
-    add(`${who}: until a write, ms`, performance.now() - from);
+    add(`${who}: until the first write, ms`, performance.now() - from);
     if (size > 1) return;
     const [child] = children;
     add("a member: processor time until then, ms", 1000 * cpuSecondsOf(child?.pid ?? 0));
@@ -118,7 +118,7 @@ async function written(clientUrl: string): Promise<void> {
 async function commandMs([file = "", ...argv]: readonly string[]): Promise<number> {
   const from = performance.now();
   const [status] = (await once(spawn(file, argv, { stdio: "ignore" }), "exit")) as [number | null];
-  if (status !== 0) throw new Error(`${file} ${argv.join(" ")} ended with status ${status}`);
+  if (status !== 0) throw new Error(`${file} ${argv.join(" ")} exited with status ${status}`);
   return performance.now() - from;
 }
 

@@ -71,7 +71,7 @@ try {
 
 function positive(name: "minutes" | "keys" | "backup-every-seconds"): number {
   const number = Number(values[name]);
-  if (!(number > 0 && number < Infinity)) throw new Error(`--${name} is "${values[name]}". Give a number above zero`);
+  if (!(number > 0 && number < Infinity)) throw new Error(`--${name} is "${values[name]}", expected a positive number`);
   return number;
 }
 

@@ -56,7 +56,7 @@ async function timed(count: number, one: (at: number) => unknown): Promise<{ cpu
   return { cpu: median(rounds.map(({ cpu }) => cpu)), wall: median(rounds.map(({ wall }) => wall)) };
 }
 
-print("a value       kept    to write it: thread, done    to read it: thread, done");
+print("   value    stored    write: CPU, elapsed         read: CPU, elapsed");
 const compression = new ValueCompression({ compressValuesOver: 0 });
 for (const size of SIZES) {
   const values = Array.from({ length: 100 }, () => objectOf(size));
@@ -104,7 +104,7 @@ try {
     const [began, cpu] = [performance.now(), cpuSecondsOf(leaderPid)];
     for (let count = 0; count < LISTS; count += 1) {
       const response = await new Promise<{ readonly bytes: number }>((done) => grpc.call(message, done));
-      if (response.bytes < bytesMin) throw new Error(`A list has ${response.bytes} bytes, its values ${bytesMin}`);
+      if (response.bytes < bytesMin) throw new Error(`A list has ${response.bytes} bytes, expected at least ${bytesMin}`);
     }
     const cpuMs = ((cpuSecondsOf(leaderPid) - cpu) * 1000) / LISTS;
     return { ms: (performance.now() - began) / LISTS, cpuMs };
@@ -118,7 +118,7 @@ try {
     }
   };
 
-  print("\nplain / compressed   a put               a list              leader's CPU for it");
+  print("\nplain / compressed   put                 list                leader CPU per list");
   for (const size of SIZES) {
     const values = Array.from({ length: Math.min(ROWS, Math.floor(CLUSTER_BYTES_MAX / size)) }, () => objectOf(size));
     const kinds = [false, true].map((compress) => ({ compress, prefix: `${size}/${compress}` }));

@@ -122,6 +122,6 @@ export class WatchConnection {
 }
 
 function field(tag: number, content: Buffer): Buffer {
-  if (content.length > 127) throw new Error(`A field of ${content.length} bytes needs a longer length`);
+  if (content.length > 127) throw new Error(`A field of ${content.length} bytes is too long for a one-byte length`);
   return Buffer.concat([Buffer.of(tag, content.length), content]);
 }
