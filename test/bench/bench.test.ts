@@ -53,7 +53,7 @@ test("the fill stores every key, and every call under load succeeds", async () =
   client.close();
   expect(rows.map(({ value }) => value.length)).toEqual(Array.from({ length: LOAD.keys }, () => LOAD.valueBytes));
   for (const kind of ["put", "get"] as const) {
-    // Rejects when one answer was not good.
+    // `measure` rejects if any call failed.
     const { perSecond, p50Ms, p99Ms, serverUs } = await measure(subject, { ...LOAD, kind }, subject.pids);
     expect(perSecond).toBeGreaterThan(0);
     expect(p99Ms).toBeGreaterThanOrEqual(p50Ms);

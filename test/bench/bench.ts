@@ -14,7 +14,7 @@ import { PROTECTIONS, startEtcdWithTls, startSecured } from "./secured.ts";
 import { startConcord, startEtcd, type Subject } from "./subjects.ts";
 import { fdatasyncMs } from "./system.ts";
 
-// `npm run bench`: three members of Concord beside three of etcd, on the same machine and disk, with fsync on.
+// `npm run bench`: compares three Concord members with three etcd members on the same machine and disk, with fsync.
 
 const { values } = parseArgs({
   options: {
@@ -37,7 +37,7 @@ const { values } = parseArgs({
 
 const rows = (name: string, kind: Operation, inFlight: readonly number[], api: Api = "grpc"): Row[] =>
   inFlight.map((count) => {
-    // HTTP/1.1 has one request on each connection, and a program has one client.
+    // HTTP/1.1 has one request on each connection, and an application has one client.
     const connections = { grpc: Math.min(count, 16), gateway: count, rest: count, client: 1, etcd3: 1 }[api];
     return { label: `${name} ${count}`, kind, api, connections, inFlight: count };
   });

@@ -2,19 +2,19 @@ import { pathToFileURL } from "node:url";
 import { CHANNELS } from "../../node/observability/channels.ts";
 import { Concord } from "../../node/index.ts";
 
-// node test/bench/channels.ts: what the diagnostics channels cost a member alone in memory, heard by nobody and by one
-// listener to each. The first line of a kind is the price that every node pays.
+// `node test/bench/channels.ts` measures the cost of the diagnostics channels for an in-memory member, without
+// subscribers and with one on each channel. Every node pays the first figure.
 
 interface Costs {
-  /** Nanoseconds of a local read in process. */
+  /** Time of an in-process local read. */
   readonly getNs: number;
-  /** Microseconds of a write, `WRITES_AT_ONCE` at a time. */
+  /** Time for each write, with `WRITES_AT_ONCE` in flight. */
   readonly putUs: number;
 }
 
 const WRITES_AT_ONCE = 64;
 
-/** @param size.reads and `size.writes`: how many are measured, after a tenth as many that are not */
+/** Measures this many reads and writes, after a warm-up of a tenth as many. */
 export async function measureChannels(size: {
   readonly reads: number;
   readonly writes: number;

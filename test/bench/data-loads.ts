@@ -3,19 +3,19 @@ import { setTimeout as delay, setImmediate as turn } from "node:timers/promises"
 import { op, type Store } from "../../node/index.ts";
 import { quantile } from "../support/quantile.ts";
 
-// What `data.ts` measures, on one store in this process. Each load checks its answers.
+// The loads that `data.ts` measures, on one store in this process. Each load verifies its results.
 
 export const ROWS = { prefix: "rows/" };
-/** One row in a thousand fits. */
+/** One key in a thousand matches. */
 export const RARE = { "/env": "test" };
 const IN_FLIGHT = 64;
 const LONG = { timeoutMs: 600_000 };
 const SPELL_MS = 300;
-/** So many that a checkpoint, which takes about one spell, does not decide the result. */
+/** There are enough intervals that a checkpoint, which takes about one, does not decide the result. */
 const SPELLS = 12;
 const LOOKUPS = 20_000;
 
-/** 20 bytes each, in another order than the keys. */
+/** Ids have 20 bytes, and sort differently from the keys. */
 const idOf = (n: number): string => (Math.imul(n, 0x9e3779b1) >>> 0).toString(16).padStart(20, "0");
 export const keyOf = (n: number, prefix = ROWS.prefix): string => prefix + String(n).padStart(15, "0");
 export function valueOf(n: number): string {
@@ -23,7 +23,7 @@ export function valueOf(n: number): string {
   return `${`{${fields},"tags":["web","eu"],"spec":{"image":"web:1.2","replicas":3},"note":"`.padEnd(254, "x")}"}`;
 }
 
-/** Operations a second, until `work` ends. `settle` is work that they have left behind. */
+/** Measures operations per second until `work` ends. The time includes `settle`, which waits for deferred work. */
 async function rate(
   work: Promise<unknown>,
   operate: () => Promise<unknown>,
@@ -39,7 +39,7 @@ async function rate(
   return (1000 * state.done) / (performance.now() - began);
 }
 
-/** Short spells in turn, so that what disturbs the machine disturbs both. */
+/** Alternates short intervals of both loads, so that noise on the machine affects them equally. */
 async function percentOf(plain: () => Promise<number>, other: () => Promise<number>): Promise<number> {
   let [plainSum, otherSum] = [0, 0];
   for (let spell = 0; spell < SPELLS; spell += 1) {
@@ -49,7 +49,7 @@ async function percentOf(plain: () => Promise<number>, other: () => Promise<numb
   return (100 * otherSum) / plainSum;
 }
 
-/** How long each `step` took, ms, while `work` ran. */
+/** Returns the duration of each `step` in milliseconds, for as long as `work` runs. */
 async function timesDuring(work: Promise<unknown>, step: () => Promise<unknown>): Promise<number[]> {
   const times = [];
   const state = { isOver: false };
@@ -96,7 +96,7 @@ export class DataLoads {
         const stop = new AbortController();
         return { stop, next: this.#store.watch({ prefix: `idle/${n}/` }, { where: RARE, signal: stop.signal }).next() };
       });
-      // The collector first has to move the new watches out of its young generation.
+      // The garbage collector first has to move the new watches out of its young generation.
       await this.#plainPuts();
       const found = await this.#plainPuts();
       for (const { stop } of watches) stop.abort();
@@ -138,13 +138,13 @@ export class DataLoads {
     return quantile(times.slice(LOOKUPS), 0.5);
   }
 
-  /** Every put changes the indexed value, and the time includes that the index has caught up. */
+  /** Every put changes the indexed value, and the time includes waiting for the index to catch up. */
   async indexedPuts(): Promise<number> {
     const caughtUp = async (): Promise<void> => assert.equal((await this.#lookUp(this.#written)).length, 1);
     return percentOf(this.#plainPuts, () => rate(delay(SPELL_MS), () => this.#put(ROWS.prefix), caughtUp));
   }
 
-  /** The watches run in this process, where 100 million changes would take minutes: 99 of them stop after 2 %. */
+  /** The watches run in this process, where 100 million events would take minutes, so 99 of them stop after 2%. */
   async deleteAll(): Promise<{ longestTurn: number; turn: number }> {
     const watches = Array.from({ length: 100 }, async (_, n) => {
       let left = n === 0 ? this.#rows : this.#rows / 50;

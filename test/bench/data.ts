@@ -10,7 +10,7 @@ import { DataLoads, keyOf, RARE, valueOf } from "./data-loads.ts";
 import { etcdBinary } from "./etcd-binary.ts";
 import { startEtcd } from "./subjects.ts";
 
-// `npm run bench -- data`: queries, indexes and watches of one member in this process, on disk, with rows of 256 bytes of JSON.
+// `npm run bench -- data`: queries, indexes and watches of one in-process member on disk, with 256-byte JSON values.
 
 const FIGURES = {
   lookup: { what: "look up one key by index, p50, µs", atMost: 50 },
@@ -32,7 +32,7 @@ const { values } = parseArgs({
   options: {
     rows: { type: "string", default: "1000000" },
     rounds: { type: "string", default: "3" },
-    /** Path of an etcd binary. Default: the one on the PATH, if any; "none" measures Concord alone. */
+    /** The path of etcd. The default is the one on the PATH, and "none" measures only Concord. */
     etcd: { type: "string" },
   },
 });
@@ -78,7 +78,7 @@ async function measure(): Promise<Round> {
   }
 }
 
-/** etcd has no filters: its client reads every row, and parses it. */
+/** etcd has no filters, so its client reads and parses every value. */
 async function measureEtcd(binary: string): Promise<Round[]> {
   const subject = await startEtcd(binary, 1);
   const client = new EtcdClient(subject.members[0]?.clientUrl ?? "");
@@ -93,7 +93,7 @@ async function measureEtcd(binary: string): Promise<Round[]> {
     for (let round = 0; round < count; round += 1) {
       const began = performance.now();
       let fitting = 0;
-      // Ranges with known ends are its best case: with a limit it would count all remaining keys for each page.
+      // Bounded ranges are etcd's best case: with a limit, it would count all remaining keys for each page.
       for (let at = 0; at < rows; at += 10_000) {
         const range = { key: key(at), range_end: key(at + 10_000) };
         const { kvs } = await client.unary<{ kvs: { value: Buffer }[] }>("KV", "Range", range, 60_000);

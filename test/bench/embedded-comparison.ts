@@ -21,7 +21,7 @@ export interface EmbeddedOptions {
 /** Each store is compared with the Concord before it, whose values have the same kind of buffer. */
 const SUBJECTS: readonly SubjectName[] = ["concord", "lmdb", "classic-level", "concord pooled", "lmdb pooled"];
 
-/** Prints a row for each load and store, and returns their medians in keys a second. */
+/** Prints a row for each load and store, and returns their medians in keys per second. */
 export async function compareEmbedded(options: EmbeddedOptions): Promise<Map<string, Map<SubjectName, number>>> {
   const { keys, rounds, only = /^/, stores = /^/ } = options;
   const loads = Object.entries(loadsOf(options)).filter(([label]) => only.test(label));

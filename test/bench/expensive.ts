@@ -90,7 +90,7 @@ const CASES: Readonly<Record<string, Case>> = {
 const STORING_CASES: Readonly<Record<string, Case>> = {
   "25 puts of 1 MB to one key": (api, url) => {
     const send = sender(api, url, txn([put("many/one", randomBytes(1_000_000))]));
-    // One after the other, so that none is rejected and the history reaches 100 MB.
+    // The puts are sequential, so that none is rejected and the history reaches 100 MB.
     return async () => {
       const results: Result[] = [];
       while (results.length < 25) results.push(await send());
@@ -138,7 +138,7 @@ async function measureAll(api: Api, names: readonly string[], cgroup: string | u
   }
 }
 
-/** Node.js sizes its heap by the limit that it finds at its start, so each member is restarted inside its group. */
+/** Node.js sizes its heap by the limit that it finds at startup, so each member is restarted inside its group. */
 async function confine(cluster: ProcessCluster, parent: string, groups: string[]): Promise<void> {
   for (const member of cluster.members) {
     const group = join(parent, `concord-${process.pid}-${member.name}`);

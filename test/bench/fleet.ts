@@ -5,15 +5,15 @@ import { OperatorProcess } from "../support/operator-process.ts";
 import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 
 /**
- * What one operator needs for many clusters of three members: `node test/bench/fleet.ts --clusters 100`. API server and members
- * are stand-ins in this process; the operator is a process of its own, as it is installed. This is the scenario
- * 100-clusters-memory-and-startup: exit status 1 when a figure misses its aim.
+ * Measures one operator with many three-member clusters: `node test/bench/fleet.ts --clusters 100`. The API server and
+ * the members are fakes in this process, and the operator has a process of its own. The exit status is 1 if a figure
+ * misses its target.
  */
 const { values } = parseArgs({ options: { clusters: { type: "string", default: "100" } } });
 const COUNT = Number(values.clusters);
 const ADMIN_PORT = 2379;
 const STEADY_MS = 60_000;
-/** Of the image, and what V8 makes of the 512 MiB that the chart allows: on a large machine it would take more. */
+/** The image's option, and the heap that V8 derives from the chart's 512 MiB. On a large machine it would take more. */
 const V8_OPTIONS = ["--max-semi-space-size=16", "--max-old-space-size=256"];
 const MEMORY_BYTES_MAX = 256 << 20;
 const START_MS_MAX = 60_000;
@@ -42,7 +42,7 @@ try {
   report("requests per new cluster", (requests() / COUNT).toFixed(0));
   await operator.stop();
 
-  // Each cluster was edited while nobody looked, so each has to be seen and said to be as it should.
+  // Every cluster is edited while the operator is down, so the new one has to reconcile them all.
   for (const name of names) fake.patchCluster(name, { spec: { progressDeadlineSeconds: 601 } });
   const before = requests();
   operator = startOperator();

@@ -4,7 +4,7 @@ import { type Border, type Load, type LoadResult, runLoad } from "./load.ts";
 
 type Report = Border | { readonly type: "result"; readonly result: LoadResult };
 
-/** Runs a load in a process of its own, so that neither side's work waits for the other's. */
+/** Runs a load in a process of its own, so that the generator and its parent do not block each other. */
 export async function generate(
   load: Load,
   onBorder: (border: Border, generatorPid: number) => void = () => undefined,

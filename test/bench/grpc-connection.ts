@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 
-// Just enough of HTTP/2 (RFC 9113) to send unary gRPC calls and to tell good answers from bad ones. A full client costs
-// more CPU per call than the servers under test, and would measure itself.
+// A minimal HTTP/2 client (RFC 9113) that sends unary gRPC calls and checks their status. A full client uses more CPU
+// per call than the servers under test, and would dominate the measurement.
 
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 const EMPTY: Buffer = Buffer.alloc(0);
@@ -23,18 +23,17 @@ const FLAG_END_HEADERS = 0x4;
 const FLAG_PADDED = 0x8;
 const WINDOW_MAX = 2 ** 31 - 1;
 const WINDOW_DEFAULT = 65_535;
-/** Consumed bytes after which the server gets its window back. */
+/** The client sends a WINDOW_UPDATE after consuming this many bytes. */
 export const WINDOW_STEP = 1 << 20;
 
-/** `grpc-status: 0` as servers write it when the header table has no room: a literal name, plain or in Huffman code. */
+/** The encodings of `grpc-status: 0` without a dynamic table: a literal name, either plain or Huffman-coded. */
 const STATUS_NAMES = [Buffer.from("grpc-status"), Buffer.from("9acac8b21234da8f", "hex")];
 const STATUS_OK = ["0130", "8107"];
 
-/** What the clients of a secured cluster need. */
 export interface Credentials {
   /** Sent with every call. */
   readonly token?: string | undefined;
-  /** The authority of the members' certificates, in PEM. Without it there is no TLS. */
+  /** The CA of the members' certificates, in PEM. TLS is used only if this is set. */
   readonly ca?: string | undefined;
 }
 
@@ -49,7 +48,7 @@ interface OpenCall {
   bytes: number;
 }
 
-/** One connection with any number of calls under way. What is called within one turn leaves in one write. */
+/** One connection with any number of calls in flight. Calls from one event loop iteration are sent in one write. */
 export class GrpcConnection {
   readonly #socket: Socket;
   readonly #head: Buffer;
@@ -73,12 +72,12 @@ export class GrpcConnection {
     this.#flush();
   }
 
-  /** @param path - of the method that this connection calls. */
+  /** @param path - the gRPC method that this connection calls */
   static async open(host: string, path: string, credentials: Credentials = {}): Promise<GrpcConnection> {
     return new GrpcConnection(await openSocket(host, credentials), requestHeaders(host, path, credentials));
   }
 
-  /** @param message - encoded; at most a frame of 16 KiB. A connection that is closed answers at once. */
+  /** Sends an encoded message, which must fit into a 16 KiB frame. On a closed connection, the call fails at once. */
   call(message: Buffer, done: (result: CallResult) => void): void {
     if (this.#socket.destroyed) {
       done({ ok: false, bytes: 0 });
@@ -112,7 +111,7 @@ export class GrpcConnection {
     });
   }
 
-  /** Calls leave in their order, as far as the server's window for this connection reaches. */
+  /** Sends waiting calls in order, as far as the connection's flow-control window allows. */
   #flush(): void {
     let sent = 0;
     for (const request of this.#waiting) {
@@ -199,7 +198,7 @@ function statusIsOk(block: Buffer): boolean {
   });
 }
 
-/** Opens the widest windows there are, and no header table: every header of an answer is then readable by itself. */
+/** Sets the largest windows and disables the dynamic table, so that each response header can be read on its own. */
 export function greeting(): Buffer {
   const wide = settings([[1, 0], [4, WINDOW_MAX]]); // prettier-ignore
   return Buffer.concat([
@@ -217,7 +216,7 @@ export async function openSocket(host: string, { ca }: Credentials, protocol = "
   return socket.setNoDelay();
 }
 
-/** The same for every call: indexed fields and literals that enter no table (RFC 7541, section 6). */
+/** Encodes the headers that all calls share, without using the dynamic table (RFC 7541, section 6). */
 export function requestHeaders(host: string, path: string, { token, ca }: Credentials): Buffer {
   const text = (value: string): Buffer => Buffer.concat([Buffer.of(value.length), Buffer.from(value, "latin1")]);
   const block = Buffer.concat([

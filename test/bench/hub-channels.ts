@@ -9,7 +9,7 @@ import { accountName, addAccount, addressOf, CHECKED, incoming, numberIn, sent }
 import { BareClient, type Post, type Reply, serveBare } from "./hub-wire.ts";
 import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 
-// Measures sending and receiving through a WhatsApp account whose pace is lifted.
+// Measures sending and receiving through a WhatsApp account without rate limits.
 
 export const SETUPS = ["hub", "hub with an endpoint", "express"] as const;
 export const PROCESSOR_TIME = "processor time per message (µs)";
@@ -23,7 +23,7 @@ const EXPIRED_TOKEN = JSON.stringify({ error: { code: 190, type: "OAuthException
 const addressAt = (index: number): string => addressOf(index % PEOPLE);
 const outgoing = (index: number) => ({ account: accountName(0), to: addressAt(index), text: sample(index).text });
 
-/** Plays the channel and the endpoint, and notes when each message reaches them. */
+/** Mocks the channel and the endpoint, and records when each message reaches them. */
 class Recipients {
   readonly arrivals = { channel: new Map<number, number>(), endpoint: new Map<number, number>() };
   isTokenValid = true;

@@ -18,7 +18,7 @@ import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 // Measures hubs with a Concord cluster, Kafka and a bucket. Each section changes one thing at a time.
 
 export interface ClusterSizes {
-  /** Messages a second for each hub. */
+  /** Messages per second for each hub. */
   readonly rate: number;
   readonly seconds: number;
   /** The messages for each hub before the first measurement. */
@@ -54,7 +54,7 @@ export async function growth(directory: string, sizes: ClusterSizes): Promise<Ta
   return table;
 }
 
-/** Gives each message to another person, whose history is only in the bucket. */
+/** Sends each message to a different person, whose history is only in the bucket. */
 export async function inactive(directory: string, sizes: ClusterSizes): Promise<Table> {
   await using cluster = await Cluster.start(directory, sizes, REPLICATED);
   const { traffic, deployment } = cluster;
@@ -209,7 +209,7 @@ class Cluster implements AsyncDisposable {
     return { ...costs, "flush: people a second": (1000 * people) / ms };
   }
 
-  /** Adds rows with the names and size of people's keys. Their content is random, because no message goes to them. */
+  /** Adds keys with the names and size of people's keys. Their content is random, because no message goes to them. */
   async fill(people: number): Promise<void> {
     await using store = await storeOf(this.deployment);
     const { rows } = await store.page({ prefix: PEOPLE_PREFIX }, { limit: 1 });

@@ -29,7 +29,7 @@ async function using(job: Job, sync: boolean, measure: (subject: Subject) => Pro
   return figures;
 }
 
-/** Appends and bare syncs take turns, so that both see the same disk. */
+/** Appends and bare syncs alternate, so that both see the same disk conditions. */
 function durable(job: Job): Promise<Figures> {
   return using(job, true, async (subject) => {
     const file = openSync(join(job.directory, "bare"), "w");

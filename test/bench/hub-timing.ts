@@ -11,7 +11,7 @@ export async function timed(work: () => unknown): Promise<number> {
   return performance.now() - started;
 }
 
-/** Times calls one after the other. The event loop runs between them, as it does between a server's requests. */
+/** Times sequential calls. The event loop runs between them, as it does between a server's requests. */
 export async function latencies(count: number, work: (index: number) => unknown): Promise<number[]> {
   const times: number[] = [];
   for (let index = 0; index < count; index++) {

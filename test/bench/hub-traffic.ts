@@ -12,7 +12,7 @@ const RECEIPT_AFTER_MS = 100;
 const EVENTS = ["message.accepted", "message.sent", "message.delivered", "message.received"];
 
 /**
- * Plays the application, the channel and a load balancer. A sent message is complete when the endpoint has its
+ * Mocks the application, the channel and a load balancer. A sent message is complete when the endpoint has its
  * `message.delivered`, and a received one when it has `message.received`.
  */
 export class Traffic implements Disposable {

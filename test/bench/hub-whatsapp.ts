@@ -25,7 +25,7 @@ export const sent = (message: number): Reply => [
   `{"messaging_product":"whatsapp","messages":[{"id":"wamid.out${message}"}]}`,
 ];
 
-/** Adds an account whose pace is too high to delay a message. */
+/** Adds an account whose rate limits are too high to delay a message. */
 export function addAccount(hub: Pick<HubProcess, "json">, apiUrl: string, account: number, token = "first") {
   return hub.json("PUT", `accounts/${accountName(account)}`, {
     ...{ type: "whatsapp", phoneNumberId: phoneNumberId(account), apiUrl },

@@ -63,9 +63,9 @@ export class BareClient implements Disposable {
   }
 
   /**
-   * Repeats a request that the hub sheds. Returns how often that happened.
+   * Retries a request that the hub sheds, and returns the number of retries.
    *
-   * @param header - without the end of its last line
+   * @param header - header lines, without the final line break
    */
   async postUntilAccepted(path: string, header: string, body: string): Promise<number> {
     for (let shed = 0; ; shed++) {

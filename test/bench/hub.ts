@@ -39,7 +39,7 @@ const SIZES = options.quick
       cluster: { rate: 30, seconds: 10, warmUp: 3000, people: 1_000_000 },
     };
 
-/** Says that `value` is at most `factor` times `base`. The factors are wide, so that a busy machine passes. */
+/** Requires that `value` is at most `factor` times `base`. The factors are generous, so that a busy machine passes. */
 type Check = readonly [what: string, value: number | undefined, factor: number, base: number | undefined];
 
 interface Section {
@@ -176,7 +176,7 @@ async function inDirectory<Result>(measure: (directory: string) => Promise<Resul
   }
 }
 
-/** Runs jobs one after the other on the same data. */
+/** Runs jobs sequentially on the same data. */
 function run(subject: SubjectName, names: Job["name"][], sizes: Partial<Job> = {}): Promise<Figures> {
   return inDirectory(async (directory) => {
     const figures: Figures = {};

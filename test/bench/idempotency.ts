@@ -3,14 +3,14 @@ import { type Idempotency, Machine } from "../../node/machine/machine.ts";
 import { Prng } from "../support/prng.ts";
 import { BOOTSTRAP, OPTIONS, put } from "../model/machine-fixture.ts";
 
-// How much memory idempotency takes: writes at a steady rate for as long as keys are remembered, and an hour more, in
-// simulated time. Exit status 1 when a write is refused for want of room.
+// Measures the memory that idempotency records take. It writes at a steady rate for the keys' retention time plus an
+// hour, in simulated time. The exit status is 1 if a write is rejected because the budget is exhausted.
 
 const { values } = parseArgs({
   options: {
     rate: { type: "string", default: "1000" },
     hours: { type: "string", default: "24" },
-    /** So many clients number their writes; 0: each write has a key. */
+    /** The number of clients that number their writes. With 0, each write has an idempotency key. */
     sessions: { type: "string", default: "0" },
     /** Half of the default quota. */
     budget: { type: "string", default: String(4 * 1024 ** 3) },
@@ -18,7 +18,7 @@ const { values } = parseArgs({
 });
 
 const KEYS = 1000;
-/** Writes that a client which numbers them has under way. */
+/** The number of writes that each numbering client has in flight. */
 const IN_FLIGHT = 10;
 const HOUR_MS = 3_600_000;
 const COMPACT_EVERY = 100_000;

@@ -11,9 +11,9 @@ export interface Measurement {
   readonly seconds: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** CPU microseconds of all three servers for one operation. */
+  /** CPU time of all servers per operation. */
   readonly serverUs: number;
-  /** Cores that neither the servers nor the generator used: other work on this machine. */
+  /** Cores used by other work on this machine, rather than by the servers or the generator. */
   readonly foreignCores: number;
 }
 
@@ -29,7 +29,7 @@ export async function fill(subject: Subject, load: Omit<Load, "kind" | "host">):
     throw new Error(`Only ${operations} of ${load.keys} keys were written; ${failed} puts failed`);
 }
 
-/** @param own - processes whose use of the machine is not foreign. */
+/** @param own - the processes whose CPU time does not count as other work */
 export async function measure(
   subject: Subject,
   load: Omit<Load, "host">,
@@ -60,8 +60,8 @@ export async function measure(
 }
 
 /**
- * Puts while every key is watched by so many clients. Operations are the changes that reached a client; how long they take is
- * that of the puts.
+ * Runs puts while `watchers` clients watch every key. The rate counts delivered events, and the latencies are those of
+ * the puts.
  */
 export async function measureWatches(
   subject: Subject,
@@ -103,12 +103,12 @@ async function sameCount(watchers: Watchers): Promise<number> {
 const STALLED_MS = 150_000;
 const LOOK_MS = 50;
 
-/** Of several rounds, with the least and the most that one of them had a second. */
+/** The medians of several rounds, with the lowest and highest rate. */
 export interface Median extends Measurement {
   readonly spread: readonly [number, number];
 }
 
-/** Every figure for itself, so that one disturbed round spoils none of the others. */
+/** Takes the median of each figure separately, so that one noisy round does not affect the result. */
 export function median(rounds: readonly Measurement[]): Median {
   const of = (figure: (round: Measurement) => number): number => {
     const sorted = rounds.map(figure).sort((a, b) => a - b);

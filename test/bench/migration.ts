@@ -10,7 +10,7 @@ import { etcdBinary } from "./etcd-binary.ts";
 import { generate } from "./generator.ts";
 import { startEtcd } from "./subjects.ts";
 
-// A full etcd is migrated to Concord: how long that takes, and for how long nobody can write.
+// Migrates a filled etcd cluster to Concord, and measures the duration and the write downtime.
 
 const VALUE_BYTES = 256;
 const MEMBERS = 3;
@@ -18,7 +18,7 @@ const MEMBERS = 3;
 const { values } = parseArgs({
   options: {
     keys: { type: "string", default: "1000000" },
-    /** Path of an etcd binary. Default: the one on the PATH. */
+    /** The path of etcd. The default is the one on the PATH. */
     etcd: { type: "string" },
   },
 });
@@ -47,7 +47,7 @@ try {
   await timed("restore a member", async () => {
     concord = await ProcessCluster.start(MEMBERS, async (members) => {
       const list = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
-      // On machines of their own they take as long as one.
+      // The restores run in parallel, as they would on separate machines.
       await Promise.all(
         members.map(async ({ name, dataDir, peerUrl }) => {
           const own = [`--name=${name}`, `--data-dir=${dataDir}`, `--initial-advertise-peer-urls=${peerUrl}`];

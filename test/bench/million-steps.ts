@@ -13,25 +13,25 @@ const SETTLE_MS = 2_000;
 const LOOK_MS = 20;
 const ATTEMPT_MS = 1_000;
 
-/** One thing that was done with all keys. */
+/** One operation on all keys. */
 export interface Step {
   readonly name: string;
   readonly seconds: number;
-  /** Of a client that read one key of the same member meanwhile. */
+  /** The delays of a client that read one key from the same member during the step. */
   readonly waits?: Waits;
-  /** Longest that the member's event loop stood still, ms; Concord's alone. */
+  /** The longest stall of the member's event loop. Only Concord reports it. */
   readonly stallMs?: number | undefined;
 }
 
 export interface Filled {
-  /** All members together, divided by keys and members. */
+  /** The growth of all members' memory, divided by the numbers of keys and members. */
   readonly residentBytesPerKey: number;
-  /** Once all members were killed and have started again. */
+  /** The same after all members were killed and restarted. */
   readonly restartedBytesPerKey: number;
   readonly steps: readonly Step[];
 }
 
-/** Puts all keys, does everything that touches all of them, and takes them away again. */
+/** Puts all keys, runs every operation that touches all of them, and deletes them. */
 export async function workThrough(subject: Subject, keys: number, valueBytes: number): Promise<Filled> {
   const before = resident(subject);
   const host = await subject.leader();
@@ -88,7 +88,7 @@ async function list(client: EtcdClient, keys: number): Promise<void> {
   expectCount("keys", seen, keys);
 }
 
-/** Until nothing is left: a server may say before that its own time for an answer is over. */
+/** Waits until all keys are gone, because the delete request may time out on the server before that. */
 async function remove(client: EtcdClient): Promise<void> {
   await client.deletePrefix(PREFIX, TIMEOUT_MS).catch(() => undefined);
   for (const deadline = performance.now() + TIMEOUT_MS; performance.now() < deadline;) {
@@ -98,7 +98,7 @@ async function remove(client: EtcdClient): Promise<void> {
   throw new Error(`Not everything was deleted within ${TIMEOUT_MS} ms`);
 }
 
-/** From the kill of all members to the first write. */
+/** Kills all members, and measures the time from their restart to the first write. */
 async function restart(subject: Subject): Promise<Step> {
   const at = performance.now();
   await subject.crash();
@@ -117,7 +117,7 @@ async function restart(subject: Subject): Promise<Step> {
   }
 }
 
-/** Since the last time that it was asked for; undefined where there is no such figure. */
+/** Returns the longest event loop stall since the previous call, or undefined if the server does not report it. */
 async function stallMs(host: string): Promise<number | undefined> {
   const text = await (await fetch(`http://${host}/metrics`)).text();
   const seconds = /^concord_event_loop_delay_max_seconds (\S+)$/m.exec(text)?.[1];

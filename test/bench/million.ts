@@ -3,22 +3,22 @@ import { type Filled, type Step, workThrough } from "./million-steps.ts";
 import { etcdBinary } from "./etcd-binary.ts";
 import { startConcord, startEtcd, type Subject } from "./subjects.ts";
 
-// A million keys in Concord and, when there is one, in etcd, one after the other: what each costs to keep, and how long
-// everything that touches all of them takes and holds up others. Exit status 1 when a figure misses its aim.
+// Stores a million keys in Concord, and then in etcd if it is installed. Measures the memory, the duration of each
+// operation on all keys, and how long it delays other clients. The exit status is 1 if a figure misses its target.
 
 const MEMBERS = 3;
 const VALUE_BYTES = 256;
-/** Of etcd's. */
+/** The memory target, as a fraction of etcd's. */
 const RESIDENT_AIM = 0.5;
 const STALL_AIM_MS = 50;
-/** One of the two. */
+/** A restart must meet one of these targets: a fraction of etcd's time, or an absolute time. */
 const RESTART_AIM = 0.3;
 const RESTART_AIM_SECONDS = 1.4;
 
 const { values } = parseArgs({
   options: {
     keys: { type: "string", default: "1000000" },
-    /** Path of an etcd binary. Default: the one on the PATH, if any; "none" measures Concord alone. */
+    /** The path of etcd. The default is the one on the PATH, and "none" measures only Concord. */
     etcd: { type: "string" },
     /** Directory for CPU profiles of Concord's members. */
     profile: { type: "string" },
@@ -75,7 +75,7 @@ function textOf(step: Step, other: Step | undefined): string {
   return parts.join(", ");
 }
 
-/** Without what every process of this machine was kept waiting at times. */
+/** Subtracts the stalls that affect every process on this machine. */
 function stallOf({ stallMs = 0, waits }: Step): number {
   return stallMs - (waits?.idleStallMs ?? 0);
 }

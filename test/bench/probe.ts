@@ -5,20 +5,20 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { GrpcConnection } from "./grpc-connection.ts";
 
-/** Between two reads. */
+/** Pause between two reads. */
 const PERIOD_MS = 2;
 const RESOLUTION_MS = 10;
-/** Range, serializable, of a key that is not there: what a member answers from its memory alone. */
+/** A serializable Range of a missing key, which a member serves from memory alone. */
 const REQUEST = Buffer.concat([Buffer.of(0x0a, 5), Buffer.from("probe"), Buffer.of(0x38, 1)]);
 
 export interface Waits {
-  /** The longest wait for an answer, ms; one that is not over counts as well. */
+  /** The longest wait for a response, including a wait that is still in progress. */
   readonly longestReadMs: number;
-  /** The longest that this client itself, which does next to nothing, was kept from running, ms: what the machine adds. */
+  /** The longest stall of this nearly idle process, which shows how much delay the machine adds. */
   readonly idleStallMs: number;
 }
 
-/** A client that reads one key, over and over, and notes how long it waits. In a process of its own: it must not wait for others. */
+/** A client that repeatedly reads one key and records its latency. It has its own process, so nothing delays it. */
 export class Probe {
   readonly #child: ChildProcess;
 
@@ -34,7 +34,7 @@ export class Probe {
     return probe;
   }
 
-  /** Since the last time that this was asked. */
+  /** Returns the figures since the previous call. */
   async take(): Promise<Waits> {
     this.#child.send("take");
     const [waits] = (await once(this.#child, "message")) as [Waits];

@@ -20,7 +20,7 @@ import { processesOf, spawnEtcd, type Subject } from "./subjects.ts";
 export const PROTECTIONS = ["auth", "tls", "audit", "all"] as const;
 export type Protection = (typeof PROTECTIONS)[number];
 
-/** Concord with one of the protections, or with all of them. */
+/** Starts Concord with one of the protections, or with all of them. */
 export async function startSecured(size: number, name: Protection): Promise<Subject> {
   const has = (protection: Protection): boolean => name === protection || name === "all";
   const directory = mkdtempSync(join(tmpdir(), "concord-bench-"));
@@ -44,7 +44,7 @@ export async function startSecured(size: number, name: Protection): Promise<Subj
   }
 }
 
-/** etcd with the same certificates as Concord with `tls`. */
+/** Starts etcd with the same certificates that Concord uses with `tls`. */
 export async function startEtcdWithTls(binary: string, size: number): Promise<Subject> {
   const directory = mkdtempSync(join(tmpdir(), "etcd-bench-"));
   const members = (await freeMembers(directory, size)).map(withHttps);
@@ -76,7 +76,7 @@ function withHttps(member: LocalMember): LocalMember {
   return { ...member, clientUrl: secure(member.clientUrl), peerUrl: secure(member.peerUrl) };
 }
 
-/** @returns the certificate of the authority */
+/** @returns the CA certificate */
 async function issueCertificates(directory: string, members: readonly LocalMember[]): Promise<string> {
   for (const argv of [["ca"], ...members.map(({ name }) => ["member", name, "--hosts=127.0.0.1"])]) {
     const { status, err } = await runCommand(["cert", ...argv, `--dir=${directory}`]);
@@ -96,7 +96,7 @@ function tlsSettings(prefix: string, directory: string, { name }: LocalMember): 
   };
 }
 
-/** Through `startMember`, so that nothing but the settings differs from the plain cluster. */
+/** Uses `startMember`, so that only the settings differ from the plain cluster. */
 function startWith(member: LocalMember, all: readonly LocalMember[], settings: NodeJS.ProcessEnv): ChildProcess {
   const { env } = process;
   process.env = { ...env, ...settings };
@@ -107,7 +107,7 @@ function startWith(member: LocalMember, all: readonly LocalMember[], settings: N
   }
 }
 
-/** Waits until all others follow it as voters: a smaller majority would be faster. */
+/** Waits until all other members follow the leader as voters, because a smaller majority would be faster. */
 async function leaderOf(members: readonly LocalMember[], credentials: Credentials): Promise<LocalMember> {
   const roleOf = ({ clientUrl }: LocalMember): Promise<string> =>
     request(clientUrl, credentials, async (admin) => (await admin.storeStatus()).role).catch(() => "");

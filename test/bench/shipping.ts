@@ -10,8 +10,8 @@ import { ShipperProcess } from "../support/shipper-process.ts";
 import { generate } from "./generator.ts";
 import { startConcord } from "./subjects.ts";
 
-// How far a backup that goes on all the time is behind while a cluster is filled, and how long it takes to restore. Exit
-// status 1 when a figure misses its aim.
+// Measures the lag of a continuous backup while a cluster is filled, and the time to restore it. The exit status is 1
+// if a figure misses its target.
 
 const VALUE_BYTES = 256;
 const LOOK_MS = 250;

@@ -11,17 +11,17 @@ import { EtcdClient } from "../chaos/etcd-client.ts";
 import { etcdBinary } from "./etcd-binary.ts";
 import { cpuSecondsOf } from "./system.ts";
 
-// How soon commands and members are there, and gone: Concord, and beside it etcd when there is one, in turns.
+// Measures start and stop times of commands and members. It alternates with etcd, if that is installed.
 
 const { values } = parseArgs({
   options: {
-    /** Path of an etcd binary, with etcdctl beside it. Default: the one on the PATH. */
+    /** The path of etcd, with etcdctl in the same directory. The default is the one on the PATH. */
     etcd: { type: "string" },
     rounds: { type: "string", default: "7" },
   },
 });
 
-/** How a program is started: as a member, and as a command that talks to one. */
+/** The command lines that start a program as a member and as a client. */
 interface Program {
   readonly name: string;
   readonly member: (member: LocalMember, all: readonly LocalMember[]) => readonly string[];
@@ -43,7 +43,7 @@ const programs: readonly Program[] = [
     : [
         {
           name: "etcd",
-          // Concord takes etcd's flags.
+          // Concord uses etcd's flags, so the same arguments work for both.
           member: (member: LocalMember, all: readonly LocalMember[]) => [
             etcd,
             ...memberArguments(member, all).slice(1),
@@ -100,7 +100,7 @@ async function measureMembers(program: Program, size: number, add: (what: string
   }
 }
 
-/** Resolves when a member has taken a write. */
+/** Resolves when a member has accepted a write. */
 async function written(clientUrl: string): Promise<void> {
   for (;;) {
     const client = new EtcdClient(clientUrl);

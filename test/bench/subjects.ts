@@ -9,15 +9,15 @@ import { freeMembers, ProcessCluster } from "../chaos/cluster.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
 import type { Credentials } from "./grpc-connection.ts";
 
-/** A running cluster to measure. Both kinds speak etcd's API and sync every write to the same disk. */
+/** A running cluster to measure. Concord and etcd both serve etcd's API, and sync every write to the same disk. */
 export interface Subject {
   readonly name: string;
   readonly credentials?: Credentials;
   readonly members: readonly LocalMember[];
   readonly pids: readonly number[];
-  /** Kills all members at once, and starts them again on what they have on disk. */
+  /** Kills all members at once, and restarts them from their data directories. */
   crash(): Promise<void>;
-  /** host:port of the member that leads now. */
+  /** Returns the host:port of the current leader. */
   leader(): Promise<string>;
   stop(): Promise<void>;
 }
@@ -42,7 +42,7 @@ export async function startConcord(size: number): Promise<Subject> {
     },
     leader: async () => new URL((await cluster.leader()).clientUrl).host,
     stop: async () => {
-      // An orderly end, so that profiles of the members are written.
+      // A graceful shutdown lets the members write their CPU profiles.
       await Promise.all(cluster.members.map(async (member) => cluster.end(member, "SIGTERM")));
       await cluster.stop();
     },
@@ -67,7 +67,7 @@ export async function startEtcd(binary: string, size: number): Promise<Subject> 
   return Object.assign(processes, { name: "etcd", leader });
 }
 
-/** Starts a process for each member. Add to the result with `Object.assign`: a copy would keep the pids of now. */
+/** Starts a process for each member. Extend the result with `Object.assign`, because a spread would freeze `pids`. */
 export function processesOf(
   directory: string,
   members: readonly LocalMember[],

@@ -8,13 +8,13 @@ import { GrpcConnection } from "./grpc-connection.ts";
 import { startConcord } from "./subjects.ts";
 import { cpuSecondsOf } from "./system.ts";
 
-// What compressed values save, and what they cost: in this process, and in a cluster of three members on disk, whose lists
-// are read over gRPC as kube-apiserver reads them. Each with compression and without, in turns.
+// Measures the savings and costs of value compression: in this process, and in a three-member cluster on disk that is
+// listed over gRPC, as kube-apiserver does. Compressed and plain runs alternate.
 
 const SIZES = [1, 4, 10, 16, 32, 64].map((kibibytes) => kibibytes * 1024);
 const MEMBERS = 3;
 const ROWS = 500;
-/** Values of one size that the cluster gets; a list has as many rows. */
+/** Maximum total size of the values of one size. Each list returns all of them. */
 const CLUSTER_BYTES_MAX = 16 * 1024 * 1024;
 const IN_FLIGHT = 8;
 const ROUNDS = 5;
@@ -27,7 +27,7 @@ const print = (text: string): void => void process.stdout.write(`${text}\n`);
 const bytes = (count: number): string => (count < 1024 ? `${count} B` : `${Math.round(count / 1024)} KiB`).padStart(8);
 const median = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 
-/** As long as asked for, of what objects of Kubernetes are made of: names, digests, and much that comes again. */
+/** Builds a value of this length that resembles a Kubernetes object: names, digests and much repetition. */
 function objectOf(length: number): Buffer {
   const hex = (digits: number): string => Buffer.from(random.bytes(digits / 2)).toString("hex");
   const name = `web-${hex(10)}`;
@@ -44,7 +44,7 @@ function objectOf(length: number): Buffer {
   return Buffer.from(text.slice(0, length));
 }
 
-/** Microseconds of this thread, and until it is done, for one of `count`. */
+/** Returns the CPU time of this thread and the elapsed time per call, in microseconds. */
 async function timed(count: number, one: (at: number) => unknown): Promise<{ cpu: number; wall: number }> {
   const rounds = [];
   for (let round = 0; round < ROUNDS; round += 1) {
@@ -82,7 +82,7 @@ try {
   const client = await connect({ endpoints: [`http://${host}`] });
   const grpc = await GrpcConnection.open(host, "/etcdserverpb.KV/Range");
 
-  /** Milliseconds of each put. */
+  /** Returns the latency of each put in milliseconds. */
   const putAll = async (prefix: string, values: readonly Buffer[], compress: boolean): Promise<number[]> => {
     const times: number[] = [];
     let next = 0;
@@ -97,7 +97,7 @@ try {
     return times;
   };
 
-  /** Milliseconds of a list, and of the leader's processors. */
+  /** Returns the latency of a list and the leader's CPU time for it. */
   const list = async (prefix: string, bytesMin: number): Promise<{ ms: number; cpuMs: number }> => {
     const [from, to] = [Buffer.from(`${prefix}/`), Buffer.from(`${prefix}0`)];
     const message = Buffer.concat([Buffer.of(0x0a, from.length), from, Buffer.of(0x12, to.length), to]);
@@ -110,7 +110,7 @@ try {
     return { ms: (performance.now() - began) / LISTS, cpuMs };
   };
 
-  /** What the writes left to do, as checkpoints, is none of the lists' affair. */
+  /** Background work from the writes, such as checkpoints, must not count against the lists. */
   const quiet = async (): Promise<void> => {
     for (let before = 0, now = cpuSecondsOf(leaderPid); now - before > QUIET_CPU_SECONDS;) {
       await delay(QUIET_MS);

@@ -17,13 +17,12 @@ import {
 } from "./grpc-connection.ts";
 
 const STREAM = 1;
-/** Fields of WatchResponse: created, and one for each event. */
+/** The tags of the `created` and `events` fields of WatchResponse. */
 const CREATED = 0x18;
 const EVENT = 0x5a;
 
-/** A connection with one watch on it, which counts events and keeps none. */
+/** A connection with one watch, which counts events and discards them. */
 export class WatchConnection {
-  /** Events that came. */
   events = 0;
   readonly #socket: Socket;
   readonly #onCreated: () => void;
@@ -38,7 +37,7 @@ export class WatchConnection {
     socket.on("error", () => undefined);
   }
 
-  /** Resolves when the watch has begun. */
+  /** Resolves when the watch has been created. */
   static async open(
     host: string,
     from: string,
@@ -115,7 +114,7 @@ export class WatchConnection {
       at += 1;
       if (tag === EVENT) this.events += 1;
       else if (tag === CREATED) this.#onCreated();
-      // Of the kinds of field that there are here, this one has content behind its length.
+      // Wire type 2 is length-delimited, so its content follows the length.
       if ((tag & 7) === 2) at += value;
     }
   }

@@ -14,7 +14,7 @@ export interface Received {
   readonly counts: readonly number[];
 }
 
-/** Clients that each watch all keys of the load over a connection of their own, in one process beside the writers'. */
+/** Clients that each watch all keys of the load over their own connection. They share one separate process. */
 export class Watchers {
   readonly #child: ChildProcess;
   #taken: Promise<unknown> = Promise.resolve();
