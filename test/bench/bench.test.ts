@@ -62,8 +62,8 @@ test("the fill stores every key, and every call under load succeeds", async () =
 });
 
 test("measures the cost of the diagnostics channels, and unsubscribes afterwards", async () => {
-  const { unheard, heard } = await measureChannels({ reads: 1000, writes: 64 });
-  for (const { getNs, putUs } of [unheard, heard]) {
+  const { unsubscribed, subscribed } = await measureChannels({ reads: 1000, writes: 64 });
+  for (const { getNs, putUs } of [unsubscribed, subscribed]) {
     expect(getNs).toBeGreaterThan(0);
     expect(putUs).toBeGreaterThan(0);
   }

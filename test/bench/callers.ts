@@ -39,7 +39,7 @@ export const OPEN_CALLER: Record<Api, (operation: Operation, target: Target) => 
     const bytesMin = responseBytesMin(operation, target);
     return {
       call(number, done) {
-        // The generator shares the processor with the servers, so it rewrites one message instead of building many.
+        // The generator shares the CPU with the servers, so it rewrites one message instead of building many.
         for (let at = 1 + key.length; at > 1 + KEY_PREFIX.length; at -= 1, number = Math.floor(number / 10))
           message[at] = 0x30 + (number % 10);
         connection.call(message, ({ ok, bytes }) => done(ok && bytes >= bytesMin));

@@ -18,15 +18,15 @@ const WRITES_AT_ONCE = 64;
 export async function measureChannels(size: {
   readonly reads: number;
   readonly writes: number;
-}): Promise<{ readonly unheard: Costs; readonly heard: Costs }> {
+}): Promise<{ readonly unsubscribed: Costs; readonly subscribed: Costs }> {
   await using store = await Concord.open({ memory: true });
   await store.put("k", "v");
-  const unheard = await costs(store, size);
+  const unsubscribed = await costs(store, size);
   let events = 0;
   const listener = (): void => void (events += 1);
   for (const channel of Object.values(CHANNELS)) channel.subscribe(listener);
   try {
-    return { unheard, heard: await costs(store, size) };
+    return { unsubscribed, subscribed: await costs(store, size) };
   } finally {
     for (const channel of Object.values(CHANNELS)) channel.unsubscribe(listener);
   }
@@ -51,7 +51,7 @@ async function costs(store: Concord, { reads, writes }: { reads: number; writes:
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
-  const { unheard, heard } = await measureChannels({ reads: 1_000_000, writes: 64_000 });
-  for (const [who, { getNs, putUs }] of Object.entries({ unheard, heard }))
+  const { unsubscribed, subscribed } = await measureChannels({ reads: 1_000_000, writes: 64_000 });
+  for (const [who, { getNs, putUs }] of Object.entries({ unsubscribed, subscribed }))
     process.stdout.write(`${who.padEnd(12)} get ${getNs.toFixed(0)} ns, put ${putUs.toFixed(2)} us\n`);
 }

@@ -30,7 +30,7 @@ export async function withClusters<T>(
     for (const start of starts) subjects.push(await start());
     for (const subject of subjects)
       await fill(subject, { ...DATA, connections: 16, inFlight: 256, warmUpMs: 0, measureMs: 0 });
-    printLine("load", "", ["/s", "least", "most", "p50 ms", "p99 ms", "server µs", "foreign"]);
+    printLine("load", "", ["/s", "min", "max", "p50 ms", "p99 ms", "server µs", "other CPU"]);
     return await use(subjects);
   } finally {
     await Promise.all(subjects.map(async (subject) => subject.stop()));
@@ -57,9 +57,9 @@ export async function compare(subjects: readonly Subject[], row: Row, timing: Ti
 }
 
 function print(label: string, medians: ReadonlyMap<string, Median>): void {
-  for (const [name, { perSecond, spread, p50Ms, p99Ms, serverUs, foreignCores }] of medians) {
+  for (const [name, { perSecond, spread, p50Ms, p99Ms, serverUs, otherCores }] of medians) {
     const rates = [perSecond, ...spread].map((rate) => rate.toFixed(0));
-    printLine(label, name, [...rates, ...[p50Ms, p99Ms, serverUs, foreignCores].map((figure) => figure.toFixed(2))]);
+    printLine(label, name, [...rates, ...[p50Ms, p99Ms, serverUs, otherCores].map((figure) => figure.toFixed(2))]);
   }
   const [first, ...others] = medians;
   if (first === undefined) return;

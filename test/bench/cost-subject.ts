@@ -8,7 +8,7 @@ import { WatchConnection } from "./watch-connection.ts";
 // One side of `npm run bench -- cost`: three members and their clients in one process. The clients send a batch and wait for
 // all of it, so that the work does not depend on how busy the machine is.
 
-/** The first message of the process lists the names. Its response to a request is the processor time in microseconds. */
+/** The first message of the process lists the names. Its response to a request is the CPU time in microseconds. */
 export interface CostRequest {
   readonly name: string;
   readonly batches: number;

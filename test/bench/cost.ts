@@ -9,7 +9,7 @@ import { quantile } from "../support/quantile.ts";
 import { responseOf } from "./child.ts";
 import type { CostRequest } from "./cost-subject.ts";
 
-// `npm run bench -- cost`: fails if an operation takes a fifth more processor time than in the baseline commit. Both builds
+// `npm run bench -- cost`: fails if an operation takes a fifth more CPU time than in the baseline commit. Both builds
 // run in alternating slices of a few milliseconds, so that other work on the machine affects them equally.
 
 /** Move this forward after an improvement, or to accept a higher cost. */
@@ -61,7 +61,7 @@ async function slowerOperations(baseline: string, only?: readonly string[]): Pro
     const slower: string[] = [];
     for (const name of only ?? names) {
       const ratio = await costRatio(name, ...children);
-      console.log(`${name.padEnd(16)}${ratio.toFixed(2)} times the processor time of ${values.baseline}`);
+      console.log(`${name.padEnd(16)}${ratio.toFixed(2)} times the CPU time of ${values.baseline}`);
       if (ratio >= RATIO_MAX) slower.push(name);
     }
     return slower;

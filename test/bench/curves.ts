@@ -27,7 +27,7 @@ export const CURVES: Record<string, (starts: Starts, timing: Timing) => Promise<
       }));
       panels.push({
         title: `${kind === "put" ? "Puts" : "Linearizable gets"}, 1 to 1,024 in flight`,
-        x: { label: "operations a second" },
+        x: { label: "operations per second" },
         y: { label: "p99 latency (ms)", log: true },
         series: seriesOf(results, (_, { perSecond, p99Ms }) => [perSecond, p99Ms]),
       });
@@ -58,8 +58,8 @@ export const CURVES: Record<string, (starts: Starts, timing: Timing) => Promise<
       series: seriesOf(results, (count, { perSecond }) => [count, perSecond]),
     });
     return [
-      panel("Linearizable gets, 256 in flight", "connections", "gets a second", connections),
-      panel("Watches, 16 writers", "watchers", "delivered events a second", watchers),
+      panel("Linearizable gets, 256 in flight", "connections", "gets per second", connections),
+      panel("Watches, 16 writers", "watchers", "delivered events per second", watchers),
     ];
   },
 
@@ -74,7 +74,7 @@ export const CURVES: Record<string, (starts: Starts, timing: Timing) => Promise<
     return [...loads].map(([label, results]) => ({
       title: `Embedded ${label}`,
       x: { label: "keys", log: true },
-      y: { label: "operations a second" },
+      y: { label: "operations per second" },
       series: seriesOf(results, (keys, perSecond) => [keys, perSecond]),
     }));
   },

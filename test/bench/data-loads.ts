@@ -10,9 +10,9 @@ export const ROWS = { prefix: "rows/" };
 export const RARE = { "/env": "test" };
 const IN_FLIGHT = 64;
 const LONG = { timeoutMs: 600_000 };
-const SPELL_MS = 300;
+const INTERVAL_MS = 300;
 /** There are enough intervals that a checkpoint, which takes about one, does not decide the result. */
-const SPELLS = 12;
+const INTERVALS = 12;
 const LOOKUPS = 20_000;
 
 /** Ids have 20 bytes, and sort differently from the keys. */
@@ -42,7 +42,7 @@ async function rate(
 /** Alternates short intervals of both loads, so that noise on the machine affects them equally. */
 async function percentOf(plain: () => Promise<number>, other: () => Promise<number>): Promise<number> {
   let [plainSum, otherSum] = [0, 0];
-  for (let spell = 0; spell < SPELLS; spell += 1) {
+  for (let interval = 0; interval < INTERVALS; interval += 1) {
     plainSum += await plain();
     otherSum += await other();
   }
@@ -106,7 +106,7 @@ export class DataLoads {
   }
 
   async adds(): Promise<number> {
-    return percentOf(this.#plainPuts, () => rate(delay(SPELL_MS), () => this.#store.add("counter", 1, LONG)));
+    return percentOf(this.#plainPuts, () => rate(delay(INTERVAL_MS), () => this.#store.add("counter", 1, LONG)));
   }
 
   async build(): Promise<{ build: number; putsDuringBuild: number; entry: number }> {
@@ -141,17 +141,17 @@ export class DataLoads {
   /** Every put changes the indexed value, and the time includes waiting for the index to catch up. */
   async indexedPuts(): Promise<number> {
     const caughtUp = async (): Promise<void> => assert.equal((await this.#lookUp(this.#written)).length, 1);
-    return percentOf(this.#plainPuts, () => rate(delay(SPELL_MS), () => this.#put(ROWS.prefix), caughtUp));
+    return percentOf(this.#plainPuts, () => rate(delay(INTERVAL_MS), () => this.#put(ROWS.prefix), caughtUp));
   }
 
   /** The watches run in this process, where 100 million events would take minutes, so 99 of them stop after 2%. */
-  async deleteAll(): Promise<{ longestTurn: number; turn: number }> {
+  async deleteAll(): Promise<{ longestStall: number; turn: number }> {
     const watches = Array.from({ length: 100 }, async (_, n) => {
       let left = n === 0 ? this.#rows : this.#rows / 50;
       for await (const change of this.#store.watch(ROWS)) if (change.type === "delete" && (left -= 1) === 0) break;
     });
     const times = await timesDuring(Promise.all([this.#store.delete(ROWS, LONG), ...watches]), () => turn());
-    return { longestTurn: times.reduce((a, b) => Math.max(a, b)), turn: quantile(times, 0.99) };
+    return { longestStall: times.reduce((a, b) => Math.max(a, b)), turn: quantile(times, 0.99) };
   }
 
   #lookUp(n: number): ReturnType<Store["list"]> {
@@ -164,5 +164,5 @@ export class DataLoads {
   }
 
   readonly #putOutside = (): Promise<unknown> => this.#put("more/");
-  readonly #plainPuts = (): Promise<number> => rate(delay(SPELL_MS), this.#putOutside);
+  readonly #plainPuts = (): Promise<number> => rate(delay(INTERVAL_MS), this.#putOutside);
 }

@@ -18,7 +18,7 @@ const FIGURES = {
   etcdScan: { what: "  etcd, filtered in the client, s" },
   readDuringScan: { what: "  concurrent single reads, p99, ms", atMost: 20 },
   idleWatches: { what: "puts with 10,000 idle watches, %", atLeast: 95 },
-  longestTurn: { what: "delete all, 100 watches: longest stall, ms", atMost: 10 },
+  longestStall: { what: "delete all, 100 watches: longest stall, ms", atMost: 10 },
   turn: { what: "  p99 of the stalls, ms" },
   build: { what: "build an index under load, s", atMost: 20 },
   putsDuringBuild: { what: "  concurrent puts, %", atLeast: 80 },
@@ -45,7 +45,7 @@ for (let round = 0; round < count; round += 1) rounds.push(await measure());
 const etcd = etcdBinary(values.etcd);
 if (etcd !== undefined) rounds.push(...(await measureEtcd(etcd)));
 
-console.log(`${`${rows} keys, ${count} rounds`.padEnd(44)}${"median (least to most)".padEnd(26)}target`);
+console.log(`${`${rows} keys, ${count} rounds`.padEnd(44)}${"median (min to max)".padEnd(26)}target`);
 for (const [name, figure] of Object.entries(FIGURES)) {
   const found = rounds.flatMap((round) => round[name as keyof Round] ?? []);
   if (found.length === 0) continue;
@@ -92,16 +92,16 @@ async function measureEtcd(binary: string): Promise<Round[]> {
     const scans = [];
     for (let round = 0; round < count; round += 1) {
       const began = performance.now();
-      let fitting = 0;
+      let matching = 0;
       // Bounded ranges are etcd's best case: with a limit, it would count all remaining keys for each page.
       for (let at = 0; at < rows; at += 10_000) {
         const range = { key: key(at), range_end: key(at + 10_000) };
         const { kvs } = await client.unary<{ kvs: { value: Buffer }[] }>("KV", "Range", range, 60_000);
-        fitting += kvs.filter(
+        matching += kvs.filter(
           ({ value }) => (JSON.parse(String(value)) as { env: string }).env === RARE["/env"],
         ).length;
       }
-      assert.equal(fitting, rows / 1000);
+      assert.equal(matching, rows / 1000);
       scans.push({ etcdScan: (performance.now() - began) / 1000 });
     }
     return scans;

@@ -39,7 +39,7 @@ export async function compareEmbedded(options: EmbeddedOptions): Promise<Map<str
       const { bytesForKey } = await responseOf<{ bytesForKey: number }>(child);
       console.log(`${name}: ${Math.round(bytesForKey)} resident bytes per key after the fill`);
     }
-    printRow("keys a second", "", ["median", "least", "most", "CPU µs", "Concord ÷"]);
+    printRow("keys per second", "", ["median", "min", "max", "CPU µs", "Concord ÷"]);
     const medians = new Map<string, Map<SubjectName, number>>();
     for (const [label, load] of loads) medians.set(label, report(label, await measure(subjects, load, rounds)));
     return medians;

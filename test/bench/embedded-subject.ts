@@ -13,7 +13,7 @@ export type Load = { readonly seconds: number } & (
 );
 export interface Measured {
   readonly perSecond: number;
-  /** Processor time of all threads for one operation. */
+  /** CPU time of all threads for one operation. */
   readonly cpuUs: number;
 }
 
@@ -120,11 +120,11 @@ async function measure(load: Load): Promise<Measured> {
 }
 
 /** Returns the number of keys that were read or written. */
-async function run(load: Load, goesOn: () => boolean): Promise<number> {
+async function run(load: Load, shouldContinue: () => boolean): Promise<number> {
   const randomKey = (keys = load.keys): string => keyOf(Math.floor(Math.random() * keys));
-  if (load.kind === "put") return inFlight(load.inFlight, goesOn, () => subject.put(randomKey()));
+  if (load.kind === "put") return inFlight(load.inFlight, shouldContinue, () => subject.put(randomKey()));
   let operations = 0;
-  for (; goesOn(); operations += PAGE) {
+  for (; shouldContinue(); operations += PAGE) {
     let found = 0;
     if (load.kind === "list") found = (await subject.list(randomKey(load.keys - PAGE))).length;
     else for (let at = 0; at < PAGE; at += 1) found += Number(subject.get(randomKey())?.length === VALUE.length);

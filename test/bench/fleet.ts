@@ -23,9 +23,9 @@ const startOperator = (): OperatorProcess => new OperatorProcess(fake, [], V8_OP
 
 const names = Array.from({ length: COUNT }, (_, at) => `c${at}`);
 const requests = () => fake.server.requests.length;
-function report(what: string, value: string, aim = ""): void {
-  process.stdout.write(`${what.padEnd(48)}${value.padEnd(16)}${aim}\n`);
-  if (aim.startsWith("MISSED")) process.exitCode = 1;
+function report(what: string, value: string, target = ""): void {
+  process.stdout.write(`${what.padEnd(48)}${value.padEnd(16)}${target}\n`);
+  if (target.startsWith("MISSED")) process.exitCode = 1;
 }
 
 async function untilAll(what: string, holds: (name: string) => boolean): Promise<number> {

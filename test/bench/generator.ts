@@ -1,20 +1,20 @@
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { type Border, type Load, type LoadResult, runLoad } from "./load.ts";
+import { type Boundary, type Load, type LoadResult, runLoad } from "./load.ts";
 
-type Report = Border | { readonly type: "result"; readonly result: LoadResult };
+type Report = Boundary | { readonly type: "result"; readonly result: LoadResult };
 
 /** Runs a load in a process of its own, so that the generator and its parent do not block each other. */
 export async function generate(
   load: Load,
-  onBorder: (border: Border, generatorPid: number) => void = () => undefined,
+  onBoundary: (boundary: Boundary, generatorPid: number) => void = () => undefined,
 ): Promise<LoadResult> {
   const child = fork(fileURLToPath(import.meta.url), [JSON.stringify(load)], { execArgv: [] });
   return new Promise<LoadResult>((resolve, reject) => {
     let result: LoadResult | undefined;
     child.on("message", (report: Report) => {
       if (report.type === "result") result = report.result;
-      else onBorder(report, child.pid ?? 0);
+      else onBoundary(report, child.pid ?? 0);
     });
     child.once("error", reject);
     child.once("exit", (code) => {

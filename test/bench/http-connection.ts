@@ -5,7 +5,7 @@ const HEAD_END = "\r\n\r\n";
 const CONTENT_LENGTH = /\r\ncontent-length: *(\d+)/i;
 const LAST_CHUNK = /\r\n0\r\n(?:.+\r\n)*\r\n$/;
 
-/** An HTTP/1.1 connection with one request at a time. Node's client would use more processor time than the servers. */
+/** An HTTP/1.1 connection with one request at a time. Node's client would use more CPU time than the servers. */
 export class HttpConnection {
   readonly #socket: Socket;
   readonly #headers: string;

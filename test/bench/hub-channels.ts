@@ -12,7 +12,7 @@ import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 // Measures sending and receiving through a WhatsApp account without rate limits.
 
 export const SETUPS = ["hub", "hub with an endpoint", "express"] as const;
-export const PROCESSOR_TIME = "processor time per message (µs)";
+export const PROCESSOR_TIME = "CPU time per message (µs)";
 export type Direction = "deliver" | "receive";
 
 const PEOPLE = 1000;
@@ -68,7 +68,7 @@ export async function traffic(
   const { channel, endpoint } = recipients.arrivals;
   // Without an endpoint, a received message has arrived when its hook gets the response.
   const isStoredOnly = direction === "receive" && setup === "hub";
-  const pendingMembers = setup === "hub with an endpoint" ? endpoint : channel;
+  const arrivals = setup === "hub with an endpoint" ? endpoint : channel;
 
   using client = new BareClient(server.port);
   let [count, shed] = [0, 0];
@@ -80,11 +80,11 @@ export async function traffic(
         : incoming(0, addressAt(index), index);
     const repeats = await client.postUntilAccepted(...request);
     shed += repeats;
-    if (isStoredOnly) pendingMembers.set(index, performance.now());
+    if (isStoredOnly) arrivals.set(index, performance.now());
   };
   const saturate = async (more: () => boolean): Promise<void> => {
     await inFlight(64, more, post);
-    await arrived(pendingMembers, count);
+    await arrived(arrivals, count);
   };
 
   // The warm-up creates every person, and lets the compiler optimize.
@@ -95,8 +95,8 @@ export async function traffic(
   shed = 0;
   // This phase is long enough to include garbage collections and new log segments at their usual rate.
   const steady = await openLoop(STEADY_PER_SECOND, 3 * seconds, post);
-  await arrived(pendingMembers, count);
-  const untilArrival = steady.map(({ dueMs }, at) => pendingMembers.get(first + at)! - dueMs);
+  await arrived(arrivals, count);
+  const untilArrival = steady.map(({ dueMs }, at) => arrivals.get(first + at)! - dueMs);
   const untilResponse = steady.map(({ dueMs, endMs }) => endMs - dueMs);
 
   const start = { count, server: cpuSecondsOf(server.pid), load: cpuSecondsOf(process.pid) };

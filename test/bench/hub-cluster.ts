@@ -26,7 +26,7 @@ export interface ClusterSizes {
   readonly people: number;
 }
 
-export const HUB_TIME = "sent: processor time of the hubs (µs)";
+export const HUB_TIME = "sent: CPU time of the hubs (µs)";
 
 const KINDS: Kind[] = ["sent", "received"];
 const ACTIVE_PEOPLE = 200;
@@ -37,7 +37,7 @@ const ROWS_IN_TXN = 400;
 type Services = Pick<DeploymentOptions, "members" | "kafka" | "flags">;
 const REPLICATED: Services = { members: 3, kafka: { brokers: 3 } };
 /**
- * Leaves processor time for several hubs. Each partition saves its position once a second, and with 256 at one hub
+ * Leaves CPU time for several hubs. Each partition saves its position once a second, and with 256 at one hub
  * that cost would hide the differences.
  */
 const SMALL: Services = { members: 1, kafka: { brokers: 1 }, flags: ["--partitions=16"] };
@@ -109,9 +109,9 @@ export async function clusterFollowers(directory: string, hubCount: number, expe
     "followers at each hub": count,
     "resident memory of a hub before (MB)": before.memory,
     "resident memory of a hub (MB)": after,
-    "memory for a follower (KB)": kilobytes,
+    "memory per follower (KB)": kilobytes,
     "at this rate, with 50,000 (MB)": before.memory + 50 * kilobytes,
-    "processor time to connect one (µs)": (1e6 * (processorSeconds() - before.seconds)) / count / hubCount,
+    "CPU time to connect one (µs)": (1e6 * (processorSeconds() - before.seconds)) / count / hubCount,
   };
 }
 
@@ -174,7 +174,7 @@ class Cluster implements AsyncDisposable {
     const { hubs, members } = this.deployment;
     const { seconds } = this.#sizes;
     const rate = this.#sizes.rate * hubs.length;
-    const figures: Figures = { "messages a second": rate };
+    const figures: Figures = { "messages per second": rate };
     for (const kind of KINDS) {
       let times: number[] = [];
       const run = async (): Promise<unknown> => (times = await this.traffic.steady(kind, rate, seconds, nextPerson));
@@ -198,7 +198,7 @@ class Cluster implements AsyncDisposable {
       const run = async (): Promise<unknown> =>
         (ms = await timed(() => this.traffic.saturate([kind], count, this.#nextActive)));
       Object.assign(figures, await this.#costs(`${kind} at full load`, count, run));
-      figures[`${kind} at full load: messages a second`] = (1000 * count) / ms;
+      figures[`${kind} at full load: messages per second`] = (1000 * count) / ms;
     }
     return figures;
   }
@@ -206,7 +206,7 @@ class Cluster implements AsyncDisposable {
   async flush(people: number): Promise<Figures> {
     let ms = 0;
     const costs = await this.#costs("flush", people, async () => (ms = await timed(() => this.traffic.flush())));
-    return { ...costs, "flush: people a second": (1000 * people) / ms };
+    return { ...costs, "flush: people per second": (1000 * people) / ms };
   }
 
   /** Adds keys with the names and size of people's keys. Their content is random, because no message goes to them. */
@@ -224,7 +224,7 @@ class Cluster implements AsyncDisposable {
     await this.deployment[Symbol.asyncDispose]();
   }
 
-  /** Returns the growth of each counter, divided by `count`. Reading the counters is outside the processor times. */
+  /** Returns the growth of each counter, divided by `count`. Reading the counters is outside the CPU times. */
   async #costs(label: string, count: number, work: () => Promise<unknown>): Promise<Figures> {
     const before = { ...(await this.#counters()), ...this.#processorTimes() };
     await work();
@@ -239,7 +239,7 @@ class Cluster implements AsyncDisposable {
     const groups = { hubs, members, brokers: kafka!.brokers, "load and mocks": [process] };
     return Object.fromEntries(
       Object.entries(groups).map(([name, group]) => [
-        `processor time of the ${name} (µs)`,
+        `CPU time of the ${name} (µs)`,
         1e6 * sum(group.map(({ pid }) => cpuSecondsOf(pid!))),
       ]),
     );

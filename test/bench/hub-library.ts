@@ -72,8 +72,8 @@ function throughput(job: Job): Promise<Figures> {
     const flush = process.cpuUsage(flushing);
     return {
       "64 appends in flight (messages/s)": (1000 * count) / ms,
-      "processor time for a message, with its flush (µs)": (user + system + flush.user + flush.system) / count,
-      "memory for a recent message (bytes)": Math.max(0, kept / count),
+      "CPU time per message, with its flush (µs)": (user + system + flush.user + flush.system) / count,
+      "memory per recent message (bytes)": Math.max(0, kept / count),
     };
   });
 }

@@ -62,7 +62,7 @@ export function post(dataDir: string, calls: number, seconds: number): Promise<F
       ...percentiles("POST until the response", posts, 50, 99),
       ...percentiles("GET the newest 50", lists, 50, 95),
       "64 POSTs in flight (messages/s)": (1000 * count) / ms,
-      "processor time of the hub for a message (µs)": (1e6 * (cpuSecondsOf(hub.pid) - cpu)) / count,
+      "CPU time of the hub per message (µs)": (1e6 * (cpuSecondsOf(hub.pid) - cpu)) / count,
     };
   });
 }
@@ -81,7 +81,7 @@ export function followers(dataDir: string, expected: number, protocol: Protocol)
       return {
         followers: count,
         "resident memory of the hub (MB)": after / MB,
-        "memory for a follower (KB)": (after - before) / count / 1000,
+        "memory per follower (KB)": (after - before) / count / 1000,
         ...percentiles("first POST until its event", deliveries, 50),
       };
     } finally {

@@ -60,10 +60,10 @@ export async function openLoop(
   return Promise.all(calls);
 }
 
-export async function arrived(pendingMembers: { readonly size: number }, count: number): Promise<void> {
-  for (let size = -1, sinceMs = 0; pendingMembers.size < count;) {
+export async function arrived(arrivals: { readonly size: number }, count: number): Promise<void> {
+  for (let size = -1, sinceMs = 0; arrivals.size < count;) {
     await delay(5);
-    if (pendingMembers.size !== size) [size, sinceMs] = [pendingMembers.size, performance.now()];
+    if (arrivals.size !== size) [size, sinceMs] = [arrivals.size, performance.now()];
     if (performance.now() - sinceMs > STALL_MS) throw new Error(`Only ${size} of ${count} messages have arrived`);
   }
 }

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 
 // The load and the mock channel share the cores with the hub. They use bare sockets, which take a fraction of the
-// processor time of `node:http`. Every message must have a Content-Length or no body.
+// CPU time of `node:http`. Every message must have a Content-Length or no body.
 
 function readMessages(socket: Socket, onMessage: (head: string, body: string) => void): void {
   let buffered = "";

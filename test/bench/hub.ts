@@ -49,8 +49,8 @@ interface Section {
 }
 
 const grows = (small: Figures, large: Figures, labels: string[]): Check[] =>
-  labels.map((label) => [`${label}, large against small`, large[label], 4, small[label]]);
-const PROCESSOR = "processor time for a message, with its flush (µs)";
+  labels.map((label) => [`${label}, large vs. small`, large[label], 4, small[label]]);
+const PROCESSOR = "CPU time per message, with its flush (µs)";
 const STEADY = ["newest 50, p50 (ms)", "append, p50 (ms)", "append with an id, p50 (ms)"];
 
 const channelSection = (direction: Direction): Section => ({
@@ -59,8 +59,8 @@ const channelSection = (direction: Direction): Section => ({
       inDirectory((directory) => traffic(directory, direction, setup, options.quick ? 1 : 10)),
     ),
   checks: (hub, withEndpoint, express) => [
-    ["processor time against that of express", hub[PROCESSOR_TIME], 8, express[PROCESSOR_TIME]],
-    ["processor time with an endpoint against that without", withEndpoint[PROCESSOR_TIME], 5, hub[PROCESSOR_TIME]],
+    ["CPU time vs. express", hub[PROCESSOR_TIME], 8, express[PROCESSOR_TIME]],
+    ["CPU time with an endpoint vs. without", withEndpoint[PROCESSOR_TIME], 5, hub[PROCESSOR_TIME]],
   ],
 });
 
@@ -68,7 +68,7 @@ const clusterSection = (measure: typeof growth, factor: number): Section => ({
   needsKafka: true,
   measure: () => inDirectory((directory) => measure(directory, SIZES.cluster)),
   checks: (first, ...others) =>
-    others.map((other) => ["processor time against the first column", other[HUB_TIME], factor, first[HUB_TIME]]),
+    others.map((other) => ["CPU time vs. the first column", other[HUB_TIME], factor, first[HUB_TIME]]),
 });
 
 const SECTIONS: Record<string, Section> = {
@@ -80,22 +80,22 @@ const SECTIONS: Record<string, Section> = {
         ...(await run(subject, ["throughput"])),
       })),
     checks: (ours, sqlite) => [
-      ["append against SQLite's", ours["append, p50 (ms)"], 10, (sqlite["append, p50 (ms)"] ?? NaN) + 0.2],
+      ["append vs. SQLite's", ours["append, p50 (ms)"], 10, (sqlite["append, p50 (ms)"] ?? NaN) + 0.2],
       [
-        "append without sync against SQLite's",
+        "append without sync vs. SQLite's",
         ours["append without sync, p50 (ms)"],
         10,
         sqlite["append without sync, p50 (ms)"],
       ],
-      ["processor time against SQLite's", ours[PROCESSOR], 15, sqlite[PROCESSOR]],
+      ["CPU time vs. SQLite's", ours[PROCESSOR], 15, sqlite[PROCESSOR]],
     ],
   },
   messages: {
     measure: () => scaled(SIZES.messages, (subject, messages) => run(subject, ["fill", "sql", "person"], { messages })),
     checks: (small, large, sqlite) => [
       ...grows(small, large, STEADY),
-      ["newest 50 against SQLite's", small["newest 50, p50 (ms)"], 30, sqlite["newest 50, p50 (ms)"]],
-      ["SQL after an append against the first", small["SQL after an append, p50 (ms)"], 0.25, small["SQL, first (ms)"]],
+      ["newest 50 vs. SQLite's", small["newest 50, p50 (ms)"], 30, sqlite["newest 50, p50 (ms)"]],
+      ["SQL after an append vs. the first", small["SQL after an append, p50 (ms)"], 0.25, small["SQL, first (ms)"]],
     ],
   },
   people: {
@@ -106,8 +106,8 @@ const SECTIONS: Record<string, Section> = {
     measure: async () => ({ hub: await inDirectory((directory) => post(directory, SIZES.calls, SIZES.seconds)) }),
     checks: (hub) => [
       [
-        "processor time of a POST against a GET",
-        (hub["processor time of the hub for a message (µs)"] ?? NaN) / 1000,
+        "CPU time of a POST vs. a GET",
+        (hub["CPU time of the hub per message (µs)"] ?? NaN) / 1000,
         5,
         hub["GET the newest 50, p50 (ms)"],
       ],
@@ -121,7 +121,7 @@ const SECTIONS: Record<string, Section> = {
     }),
     checks: (hub) => [
       [
-        "memory after a restart against that of an empty hub",
+        "memory after a restart vs. an empty hub",
         hub["resident memory after a restart (MB)"],
         2,
         hub["resident memory when empty (MB)"],
@@ -135,14 +135,14 @@ const SECTIONS: Record<string, Section> = {
       ),
     // With few followers, the growth of the heap's young generation is most of the figure.
     checks: (...protocols) =>
-      protocols.map((each) => ["KB for a follower against the target", each["memory for a follower (KB)"], 5, 20]),
+      protocols.map((each) => ["KB per follower vs. the target", each["memory per follower (KB)"], 5, 20]),
   },
   file: {
     measure: async () => ({
       [`${SIZES.mebibytes} MiB`]: await inDirectory((directory) => file(directory, SIZES.mebibytes)),
     }),
     checks: (hub) => [
-      ["memory against the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes],
+      ["memory vs. the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes],
     ],
   },
   growth: clusterSection(growth, 2),
@@ -158,10 +158,10 @@ const SECTIONS: Record<string, Section> = {
       ),
     checks: (one, four) => [
       [
-        "KB for a follower against a single hub",
-        four["memory for a follower (KB)"],
+        "KB per follower vs. a single hub",
+        four["memory per follower (KB)"],
         3,
-        one["memory for a follower (KB)"],
+        one["memory per follower (KB)"],
       ],
     ],
   },

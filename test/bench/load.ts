@@ -26,8 +26,8 @@ export interface LoadResult {
   readonly p99Ms: number;
 }
 
-/** The generator sends this to its parent, which then reads the processor time of the servers. */
-export interface Border {
+/** The generator sends this to its parent, which then reads the CPU time of the servers. */
+export interface Boundary {
   readonly type: "begin" | "end";
 }
 
@@ -44,7 +44,7 @@ export async function openMany<T>(count: number, open: () => Promise<T>): Promis
 }
 
 /** Keeps `inFlight` calls in flight. The calls use the connections in rotation if there are more connections. */
-export async function runLoad(load: Load, onBorder: (border: Border) => void): Promise<LoadResult> {
+export async function runLoad(load: Load, onBoundary: (boundary: Boundary) => void): Promise<LoadResult> {
   const open = OPEN_CALLER[load.api ?? "grpc"];
   const callers = await openMany(load.connections, async () => open(load.kind === "fill" ? "put" : load.kind, load));
   const run = new Run(load);
@@ -55,9 +55,9 @@ export async function runLoad(load: Load, onBorder: (border: Border) => void): P
     if (load.kind !== "fill") {
       await delay(load.warmUpMs);
       run.begin();
-      onBorder({ type: "begin" });
+      onBoundary({ type: "begin" });
       await delay(load.measureMs);
-      onBorder({ type: "end" });
+      onBoundary({ type: "end" });
       run.end();
     }
     await Promise.all(workers);

@@ -14,7 +14,7 @@ export interface Measurement {
   /** CPU time of all servers per operation. */
   readonly serverUs: number;
   /** Cores used by other work on this machine, rather than by the servers or the generator. */
-  readonly foreignCores: number;
+  readonly otherCores: number;
 }
 
 /** Puts every key once, so that gets find them. */
@@ -34,14 +34,14 @@ export async function measure(
   subject: Subject,
   load: Omit<Load, "host">,
   own: readonly number[],
-  onBorder: () => void = () => undefined,
+  onBoundary: () => void = () => undefined,
 ): Promise<Measurement> {
   let servers = 0;
   let foreign = 0;
   const result = await generate(
     { ...load, credentials: subject.credentials, host: await subject.leader() },
     ({ type }, generatorPid) => {
-      onBorder();
+      onBoundary();
       const sign = type === "end" ? 1 : -1;
       const ours = [...own, generatorPid, process.pid].reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
       servers += sign * subject.pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
@@ -55,7 +55,7 @@ export async function measure(
     p50Ms: result.p50Ms,
     p99Ms: result.p99Ms,
     serverUs: (servers * 1e6) / result.operations,
-    foreignCores: Math.max(0, foreign / result.seconds),
+    otherCores: Math.max(0, foreign / result.seconds),
   };
 }
 
@@ -95,13 +95,13 @@ async function sameCount(watchers: Watchers): Promise<number> {
     if (total > previous) [previous, progressMs] = [total, performance.now()];
     else if (performance.now() - progressMs > STALLED_MS)
       throw new Error(`Watchers of the same keys saw ${Math.min(...counts)} to ${Math.max(...counts)} changes`);
-    await delay(LOOK_MS);
+    await delay(POLL_MS);
   }
 }
 
 /** Thousands of loopback sockets can exhaust the kernel's TCP memory, and a retransmission then waits up to 120 seconds. */
 const STALLED_MS = 150_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 /** The medians of several rounds, with the lowest and highest rate. */
 export interface Median extends Measurement {
@@ -123,7 +123,7 @@ export function median(rounds: readonly Measurement[]): Median {
     p50Ms: of((round) => round.p50Ms),
     p99Ms: of((round) => round.p99Ms),
     serverUs: of((round) => round.serverUs),
-    foreignCores: of((round) => round.foreignCores),
+    otherCores: of((round) => round.otherCores),
   };
 }
 

@@ -10,7 +10,7 @@ const CONNECTIONS = 16;
 const FILL_IN_FLIGHT = 256;
 const TIMEOUT_MS = 300_000;
 const SETTLE_MS = 2_000;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 const ATTEMPT_MS = 1_000;
 
 /** One operation on all keys. */
@@ -93,7 +93,7 @@ async function remove(client: EtcdClient): Promise<void> {
   await client.deletePrefix(PREFIX, TIMEOUT_MS).catch(() => undefined);
   for (const deadline = performance.now() + TIMEOUT_MS; performance.now() < deadline;) {
     if ((await client.count(PREFIX, TIMEOUT_MS)) === 0) return;
-    await delay(LOOK_MS);
+    await delay(POLL_MS);
   }
   throw new Error(`Not everything was deleted within ${TIMEOUT_MS} ms`);
 }
@@ -109,7 +109,7 @@ async function restart(subject: Subject): Promise<Step> {
       const [written] = await Promise.allSettled([clients[attempt % clients.length]?.put("restarted", "", ATTEMPT_MS)]);
       if (written.status === "fulfilled")
         return { name: "restart of all members", seconds: (performance.now() - started) / 1000 };
-      await delay(LOOK_MS);
+      await delay(POLL_MS);
     }
     throw new Error(`${subject.name} did not accept a write within ${TIMEOUT_MS} ms`);
   } finally {

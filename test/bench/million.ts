@@ -9,11 +9,11 @@ import { startConcord, startEtcd, type Subject } from "./subjects.ts";
 const MEMBERS = 3;
 const VALUE_BYTES = 256;
 /** The memory target, as a fraction of etcd's. */
-const RESIDENT_AIM = 0.5;
-const STALL_AIM_MS = 50;
+const RESIDENT_TARGET = 0.5;
+const STALL_TARGET_MS = 50;
 /** A restart must meet one of these targets: a fraction of etcd's time, or an absolute time. */
-const RESTART_AIM = 0.3;
-const RESTART_AIM_SECONDS = 1.4;
+const RESTART_TARGET = 0.3;
+const RESTART_TARGET_SECONDS = 1.4;
 
 const { values } = parseArgs({
   options: {
@@ -37,16 +37,16 @@ const etcd = binary === undefined ? undefined : await measured(async () => start
 let missed = 0;
 print(`${keys} keys with values of ${VALUE_BYTES} B, ${MEMBERS} members each\n`);
 report("memory per key", `${figure(concord, etcd, ({ residentBytesPerKey }) => residentBytesPerKey)} B`, [
-  etcd === undefined || concord.residentBytesPerKey <= RESIDENT_AIM * etcd.residentBytesPerKey,
+  etcd === undefined || concord.residentBytesPerKey <= RESIDENT_TARGET * etcd.residentBytesPerKey,
 ]);
 report("after a restart", `${figure(concord, etcd, ({ restartedBytesPerKey }) => restartedBytesPerKey)} B`, [
-  etcd === undefined || concord.restartedBytesPerKey <= RESIDENT_AIM * etcd.restartedBytesPerKey,
+  etcd === undefined || concord.restartedBytesPerKey <= RESIDENT_TARGET * etcd.restartedBytesPerKey,
 ]);
 for (const [at, step] of concord.steps.entries()) {
   const other = etcd?.steps[at];
   const restart = step.name.startsWith("restart");
-  const quick = !restart || step.seconds <= Math.max(RESTART_AIM_SECONDS, RESTART_AIM * (other?.seconds ?? 0));
-  report(step.name, textOf(step, other), [quick, stallOf(step) <= STALL_AIM_MS]);
+  const quick = !restart || step.seconds <= Math.max(RESTART_TARGET_SECONDS, RESTART_TARGET * (other?.seconds ?? 0));
+  report(step.name, textOf(step, other), [quick, stallOf(step) <= STALL_TARGET_MS]);
 }
 process.exitCode = missed === 0 ? 0 : 1;
 

@@ -14,9 +14,9 @@ import { startConcord } from "./subjects.ts";
 // if a figure misses its target.
 
 const VALUE_BYTES = 256;
-const LOOK_MS = 250;
-const BEHIND_AIM_SECONDS = 5;
-const RESTORE_AIM_SECONDS = 30;
+const POLL_MS = 250;
+const BEHIND_TARGET_SECONDS = 5;
+const RESTORE_TARGET_SECONDS = 30;
 
 const { values } = parseArgs({ options: { keys: { type: "string", default: "1000000" } } });
 const keys = Number(values.keys);
@@ -37,7 +37,7 @@ try {
   const looking = (async () => {
     while (!filling.isOver) {
       behind.push(await metric("behind_seconds"));
-      await delay(LOOK_MS);
+      await delay(POLL_MS);
     }
   })();
   const load = { connections: 16, inFlight: 256, keys, valueBytes: VALUE_BYTES, warmUpMs: 0, measureMs: 0 };
@@ -49,7 +49,7 @@ try {
   behind.sort((a, b) => a - b);
   const [middle = 0, most = 0] = [behind[behind.length >> 1], behind.at(-1)];
   process.stdout.write(`${keys} keys with values of ${VALUE_BYTES} B, ${Math.round(keys / seconds)} puts/s\n`);
-  report("backup lag", `${middle.toFixed(1)} s, ${most.toFixed(1)} s at most`, most <= BEHIND_AIM_SECONDS);
+  report("backup lag", `${middle.toFixed(1)} s, ${most.toFixed(1)} s at most`, most <= BEHIND_TARGET_SECONDS);
 
   await until(async () => (await metric("revision")) > keys);
   await shipper.end("SIGTERM");
@@ -57,7 +57,7 @@ try {
   shipper = start("--whole-every", "1ms");
   await until(() => Promise.resolve(shipper.messages.includes("Whole backup taken")));
   await shipper.end("SIGTERM");
-  await restore("restore from a full backup", RESTORE_AIM_SECONDS);
+  await restore("restore from a full backup", RESTORE_TARGET_SECONDS);
 } finally {
   await shipper.end("SIGKILL");
   await subject.stop();
@@ -73,7 +73,7 @@ async function metric(name: string): Promise<number> {
   return value === undefined || value === "+Inf" ? Infinity : Number(value);
 }
 
-async function restore(what: string, aimSeconds: number): Promise<void> {
+async function restore(what: string, targetSeconds: number): Promise<void> {
   const dataDir = join(directory, "restored");
   const began = performance.now();
   const argv = [launcher, "snapshot", "restore", `${folder}/`, "--data-dir", dataDir, "-o", "json"];
@@ -81,12 +81,12 @@ async function restore(what: string, aimSeconds: number): Promise<void> {
   const seconds = (performance.now() - began) / 1000;
   const restored = (JSON.parse(stdout) as { readonly keys: number }).keys;
   if (restored < keys) throw new Error(`${restored} keys were restored, expected ${keys}`);
-  report(what, `${seconds.toFixed(1)} s`, seconds <= aimSeconds);
+  report(what, `${seconds.toFixed(1)} s`, seconds <= targetSeconds);
   rmSync(dataDir, { recursive: true });
 }
 
 async function until(isSo: () => Promise<boolean>): Promise<void> {
-  while (!(await isSo())) await delay(LOOK_MS);
+  while (!(await isSo())) await delay(POLL_MS);
 }
 
 function report(what: string, text: string, isGood: boolean): void {

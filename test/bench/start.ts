@@ -67,7 +67,7 @@ for (let round = 0; round < Number(values.rounds); round += 1) {
   }
 }
 const names = programs.map(({ name }) => name);
-print(["median (least to most)", ...names]);
+print(["median (min to max)", ...names]);
 for (const [what, row] of rows) print([what, ...names.map((name) => spread(row.get(name) ?? []))]);
 
 async function measureMembers(program: Program, size: number, add: (what: string, ms: number) => void): Promise<void> {
@@ -84,7 +84,7 @@ async function measureMembers(program: Program, size: number, add: (what: string
     add(`${who}: until the first write, ms`, performance.now() - from);
     if (size > 1) return;
     const [child] = children;
-    add("a member: processor time until then, ms", 1000 * cpuSecondsOf(child?.pid ?? 0));
+    add("a member: CPU time until then, ms", 1000 * cpuSecondsOf(child?.pid ?? 0));
     const put = program.put(members[0]?.clientUrl ?? "");
     add("first put, ms", await commandMs(put));
     add("next put, ms", await commandMs(put));

@@ -54,10 +54,10 @@ try {
   await fill(subject, load);
   const host = await subject.leader();
   const ended = new AbortController();
-  const borders = new EventEmitter();
-  const begun = once(borders, "begin");
+  const boundaries = new EventEmitter();
+  const begun = once(boundaries, "begin");
   const [{ perSecond, failed, p99Ms }] = await Promise.all([
-    generate({ ...load, kind: "put", host }, ({ type }) => borders.emit(type)).finally(() => ended.abort()),
+    generate({ ...load, kind: "put", host }, ({ type }) => boundaries.emit(type)).finally(() => ended.abort()),
     compactRegularly(host, ended.signal),
     begun.then(() => repeat(1000, ended.signal, sample)),
     begun.then(() => repeat(backupEveryMs, ended.signal, () => backUp(host))),
@@ -131,7 +131,7 @@ function report(perSecond: readonly number[], p99Ms: number): void {
   if (values.verbose)
     for (const [second, { memory, disk }] of samples.entries())
       console.log(`${second + 1} s: ${perSecond[second] ?? 0} puts, ${memory.toFixed(0)} MiB, ${disk.toFixed(0)} MiB`);
-  console.log(`${keys} keys, ${perSecond.length} s: median ${median} puts a second, p99 ${p99Ms.toFixed(1)} ms`);
+  console.log(`${keys} keys, ${perSecond.length} s: median ${median} puts per second, p99 ${p99Ms.toFixed(1)} ms`);
   console.log(`worst second: ${worst}, ${((100 * worst) / median).toFixed(0)} % of the median`);
   console.log(`seconds below ${100 * SHARE_MIN} % of the median: ${slow}`);
   console.log(`${backupSeconds.length} backups, the longest took ${Math.max(0, ...backupSeconds).toFixed(0)} s`);
@@ -145,7 +145,7 @@ function report(perSecond: readonly number[], p99Ms: number): void {
     [`${100 * SHARE_MIN} % of the median`]: perSecond.map(() => SHARE_MIN * median),
   };
   const use = { "resident memory": samples.map(({ memory }) => memory), disk: samples.map(({ disk }) => disk) };
-  writeFileSync(values.plot, plot([panel("Throughput", "puts a second", throughput), panel("One member", "MiB", use)]));
+  writeFileSync(values.plot, plot([panel("Throughput", "puts per second", throughput), panel("One member", "MiB", use)]));
   console.log(`The plot is in ${values.plot}`);
   process.exitCode = slow === 0 ? 0 : 1;
 }

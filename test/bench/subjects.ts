@@ -50,7 +50,7 @@ export async function startConcord(size: number): Promise<Subject> {
 }
 
 const LEADER_TIMEOUT_MS = 180_000;
-const LOOK_PERIOD_MS = 50;
+const POLL_MS = 50;
 
 /** @param binary - the path of etcd 3.7. It runs with its default settings. */
 export async function startEtcd(binary: string, size: number): Promise<Subject> {
@@ -135,7 +135,7 @@ async function leaderOf(members: readonly LocalMember[]): Promise<string> {
         const status = await client.status(1_000).catch(() => undefined);
         if (status !== undefined && status.leader === status.memberId) return host;
       }
-      await delay(LOOK_PERIOD_MS);
+      await delay(POLL_MS);
     }
     throw new Error(`No leader within ${LEADER_TIMEOUT_MS} ms`);
   } finally {
