@@ -60,7 +60,7 @@ function install(): void {
 
 function run(command: string, parameters: readonly string[]): void {
   const { status, error } = spawnSync(command, parameters, { stdio: "inherit" });
-  if (status !== 0) throw new Error(`${command} ended with ${status ?? error?.message ?? "a signal"}`);
+  if (status !== 0) throw new Error(`${command} exited with ${status ?? error?.message ?? "a signal"}`);
 }
 
 function startMember(clientUrl: string, directory: string, peerUrl: string): ChildProcess {
@@ -81,10 +81,10 @@ function startMember(clientUrl: string, directory: string, peerUrl: string): Chi
 async function ready(url: string, member: ChildProcess): Promise<void> {
   const startedAt = Date.now();
   while (Date.now() - startedAt < START_TIMEOUT_MS) {
-    if (member.exitCode !== null) throw new Error(`The member ended with ${member.exitCode}`);
+    if (member.exitCode !== null) throw new Error(`The member exited with ${member.exitCode}`);
     const response = await fetch(`${url}/readyz`).catch(() => undefined);
     if (response?.status === 200) return;
     await sleep(100);
   }
-  throw new Error("The member is not ready");
+  throw new Error("The member did not become ready");
 }

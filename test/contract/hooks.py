@@ -1,4 +1,4 @@
-"""What no description can say, for the contract test."""
+"""Schemathesis hooks for behavior that OpenAPI cannot describe."""
 
 from urllib.parse import urlsplit
 
@@ -9,7 +9,7 @@ send = HTTPAdapter.send
 
 
 def send_and_end_streams(self, request, **options):
-    """A stream of events, and that of the log, has no end of its own: what comes first is taken for the answer."""
+    """Event streams and the log stream never end, so their first message counts as the response."""
     response = send(self, request, **options)
     if response.headers.get("content-type") == "text/event-stream":
         lines = []
@@ -32,7 +32,7 @@ HTTPAdapter.send = send_and_end_streams
 
 @schemathesis.hook
 def map_body(context, body):
-    """Members to add are looked for on this machine alone, where none waits; and no lock or lead is waited for long."""
+    """Points new members at a closed loopback port, and limits the wait for locks and elections."""
     operation = context.operation.definition.raw.get("operationId")
     if operation in ("acquireLock", "campaign") and isinstance(body, dict) and isinstance(body.get("waitMs"), int):
         body = {**body, "waitMs": min(body["waitMs"], 100)}
@@ -44,7 +44,7 @@ def map_body(context, body):
 
 @schemathesis.hook
 def map_headers(context, headers):
-    """A revocation under a key that was used before is answered again, and takes no lease away that was granted anew."""
+    """Drops the idempotency key of a revocation, because a replayed one would not revoke a new lease."""
     if context.operation.definition.raw.get("operationId") == "revokeLease" and headers:
         return {name: value for name, value in headers.items() if name.lower() != "idempotency-key"}
     return headers
