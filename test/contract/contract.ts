@@ -8,8 +8,8 @@ import { fileURLToPath } from "node:url";
 import { freePort } from "../support/free-port.ts";
 
 /**
- * Holds a member to its own OpenAPI document: schemathesis reads it from a member that runs alone, sends what it describes
- * and what it forbids to every operation, and judges every answer. `npm run contract`.
+ * `npm run contract` checks a single member against its own OpenAPI document. Schemathesis sends valid and invalid
+ * requests to every operation, and validates every response.
  */
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -31,7 +31,7 @@ async function main(): Promise<number> {
     const checks = ["--checks", "all", "--max-time", SECONDS, "--no-color"];
     const env = { ...process.env, PYTHONPATH: HERE, SCHEMATHESIS_HOOKS: "hooks", PYTHONDONTWRITEBYTECODE: "1" };
     const { status } = spawnSync(program, [...options, ...checks], { stdio: "inherit", cwd: directory, env });
-    // Whatever was asked of it, it is there, and leads itself.
+    // The member must still be running and ready after all those requests.
     await ready(url, member);
     return status ?? 1;
   } finally {
@@ -42,7 +42,7 @@ async function main(): Promise<number> {
   }
 }
 
-/** The versions of requirements.txt, in an environment of their own. */
+/** Installs the versions in requirements.txt into a virtual environment. */
 function install(): void {
   const expected = readFileSync(join(HERE, "requirements.txt"), "utf8");
   const mark = join(VENV, "requirements.txt");
