@@ -113,7 +113,7 @@ export class ProcessCluster {
       if (leader !== "0" && all.every(agree) && (await this.#writable())) return;
       await delay(LOOK_PERIOD_MS);
     }
-    const last = JSON.stringify(all.map((status) => status ?? "no answer"));
+    const last = JSON.stringify(all.map((status) => status ?? "no response"));
     throw new Error(`Not healthy within ${HEALTHY_TIMEOUT_MS} ms: ${last}; logs in ${this.directory}`);
   }
 

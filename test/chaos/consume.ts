@@ -16,7 +16,7 @@ const { values } = parseArgs({
   options: { kills: { type: "string", default: "15" }, seed: { type: "string", default: "1" } },
 });
 const kills = Number(values.kills);
-assert(Number.isInteger(kills) && kills > 0, `--kills is "${values.kills}", expected a whole number above zero`);
+assert(Number.isInteger(kills) && kills > 0, `--kills is "${values.kills}", expected a positive integer`);
 
 const WAIT_MS = 120_000;
 const prng = new Prng(values.seed);
@@ -52,7 +52,7 @@ async function consumeUntil(isReached: (since: readonly string[]) => boolean, af
   try {
     const until = performance.now() + WAIT_MS;
     while (!isReached(lines().slice(before))) {
-      assert(performance.now() < until && child.exitCode === null, "The consumer does not get on");
+      assert(performance.now() < until && child.exitCode === null, "The consumer is making no progress");
       await delay(50);
     }
     await delay(afterMs);

@@ -75,16 +75,16 @@ export class EmbeddedMember implements WatchApi {
   }
 
   async *open(from: number): AsyncIterable<WatchMessage> {
-    if (this.#child?.connected !== true) throw new Error("The program that embeds the member does not run");
+    if (this.#child?.connected !== true) throw new Error("The program that embeds the member is not running");
     const watch = this.#watches++;
     const ended = new AbortController();
-    const end = (): void => ended.abort(new Error("The program that embeds the member ended"));
+    const end = (): void => ended.abort(new Error("The program that embeds the member exited"));
     this.#reports.once("end", end);
     try {
       const reports = on(this.#reports, String(watch), { signal: ended.signal });
       this.#send({ type: "watch", watch, from });
       for await (const [report] of reports as AsyncIterable<[EmbeddedReport]>) {
-        if (report.message === undefined) throw new Error(`The watch in process ended: ${report.failure ?? ""}`);
+        if (report.message === undefined) throw new Error(`The in-process watch ended: ${report.failure ?? ""}`);
         yield report.message;
         this.#send({ type: "next", watch });
       }

@@ -27,7 +27,7 @@ const { values } = parseArgs({
 const count = (name: "kills" | "terms" | "blackouts" | "keyed" | "clients"): number => {
   const number = Number(values[name]);
   if (Number.isInteger(number) && number >= 0) return number;
-  throw new Error(`--${name} is "${values[name]}", expected a whole number`);
+  throw new Error(`--${name} is "${values[name]}", expected a non-negative integer`);
 };
 
 let missed = 0;
@@ -49,12 +49,12 @@ function reportFaults(what: string, round: FaultRound, gapAimMs: number): void {
     lost.length === 0,
   );
   report(
-    `${what}, failed writes that happened`,
+    `${what}, failed writes that were applied`,
     `${resurrected.length} of ${failed} ${resurrected.slice(0, 5).join(" ")}`,
     resurrected.length === 0,
   );
   report(`${what}, write gap`, `p50 ${p50} ms, max ${max} ms`, max <= gapAimMs);
-  process.stdout.write(`        unknown writes: ${unknown}, of which ${unknownPresent} happened\n`);
+  process.stdout.write(`        unknown writes: ${unknown}, of which ${unknownPresent} were applied\n`);
   for (const [text, times] of round.errors) process.stdout.write(`        ${times} x ${text}\n`);
 }
 
@@ -66,11 +66,11 @@ function reportKeyed({ writes, retries, wrong, differing }: KeyedResult): void {
     wrong.length === 0,
   );
   report(
-    `${what} answered differently`,
+    `${what} with differing responses`,
     `${differing.length} ${differing.slice(0, 5).join(" ")}`,
     differing.length === 0,
   );
-  process.stdout.write(`        attempts beyond the first: ${retries}\n`);
+  process.stdout.write(`        retries: ${retries}\n`);
 }
 
 function reportTerms(round: TermRound): void {

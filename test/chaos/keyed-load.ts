@@ -43,7 +43,7 @@ export class KeyedLoad {
       if (this.#written.size >= target) return;
       await delay(5);
     }
-    throw new Error(`Fewer than ${count} writes were answered within ${timeoutMs} ms`);
+    throw new Error(`Fewer than ${count} writes succeeded within ${timeoutMs} ms`);
   }
 
   async stop(): Promise<void> {

@@ -84,7 +84,7 @@ export class GrpcKeeper implements LeaseKeeper {
     try {
       while (!this.#stopping) {
         // A member that says nothing for a whole period is left.
-        if (!responded) throw new Error("No renewal was answered");
+        if (!responded) throw new Error("No renewal got a response");
         responded = false;
         for (const { id } of leases) {
           sentMs.push(performance.now());

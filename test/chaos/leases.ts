@@ -20,7 +20,7 @@ const { values } = parseArgs({
 const count = (name: "leases" | "kills"): number => {
   const number = Number(values[name]);
   if (Number.isInteger(number) && number > 0) return number;
-  throw new Error(`--${name} is "${values[name]}", expected a whole number above zero`);
+  throw new Error(`--${name} is "${values[name]}", expected a positive integer`);
 };
 
 let missed = 0;
@@ -39,18 +39,18 @@ function quantiles(figures: readonly number[]): { readonly text: string; readonl
 
 function report({ kept, keptEnded, early, left, endless, gaps }: LeaseRound): void {
   const of = kept.map(({ door, leases, renewals }) => `${leases} over ${door} with ${renewals} renewals`).join(", ");
-  print("leases that ended before their time", `${early.length} ${early.slice(0, 5).join("; ")}`, early.length === 0);
-  print("kept leases that ended", `${keptEnded.length} of ${of}`, keptEnded.length === 0);
+  print("leases that expired early", `${early.length} ${early.slice(0, 5).join("; ")}`, early.length === 0);
+  print("renewed leases that expired", `${keptEnded.length} of ${of}`, keptEnded.length === 0);
   print(
-    "leases left alone that never ended",
+    "abandoned leases that never expired",
     `${endless.length} of ${left.length + endless.length}`,
     endless.length === 0,
   );
   const lateness = quantiles(left.map(({ lateMs }) => lateMs));
   const beyond = quantiles(left.map(({ beyondLeaderlessMs }) => beyondLeaderlessMs));
   process.stdout.write(`        time without a leader: ${quantiles(gaps).text}\n`);
-  process.stdout.write(`        ends of leases left alone, late by: ${lateness.text}\n`);
-  print("the same, beyond the time without a leader", beyond.text, beyond.p99 <= BEYOND_LEADERLESS_AIM_MS);
+  process.stdout.write(`        expiry delay of abandoned leases: ${lateness.text}\n`);
+  print("expiry delay beyond the time without a leader", beyond.text, beyond.p99 <= BEYOND_LEADERLESS_AIM_MS);
 }
 
 const cluster = await ProcessCluster.start();

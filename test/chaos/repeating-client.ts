@@ -55,7 +55,7 @@ export class NumberedClient implements RepeatingClient {
     }));
     const response = await outcome;
     if (response?.type === "answer") return String(response.revision);
-    throw response === undefined ? new Error("The connection ended") : errorOf(response);
+    throw response === undefined ? new Error("The connection was closed") : errorOf(response);
   }
 
   end(): void {

@@ -113,7 +113,7 @@ function send(agent: Agent, url: string, value: string): Promise<void> {
       });
       response.on("error", reject);
     });
-    sent.on("timeout", () => sent.destroy(new Error("No answer in time")));
+    sent.on("timeout", () => sent.destroy(new Error("The request timed out")));
     sent.on("error", reject);
     sent.end(value);
   });

@@ -123,7 +123,7 @@ function* etcdMessage<Bytes>(
 ): Generator<WatchMessage> {
   const { created = false, canceled = false, events = [] } = response;
   if (canceled && Number(response.compact_revision ?? 0) > 0) yield { type: "compacted" };
-  else if (canceled) throw new Error(`The watch was cancelled: ${response.cancel_reason ?? ""}`);
+  else if (canceled) throw new Error(`The watch was canceled: ${response.cancel_reason ?? ""}`);
   else if (events.length > 0) {
     const changes = events.map(({ type = "PUT", kv }) => ({
       revision: Number(kv.mod_revision),
@@ -170,7 +170,7 @@ async function* parts(
   try {
     call.end(body);
     const [answer] = (await once(call, "response")) as [IncomingMessage];
-    if (answer.statusCode !== 200) throw new Error(`${url} was answered with status ${answer.statusCode}`);
+    if (answer.statusCode !== 200) throw new Error(`${url} responded with status ${answer.statusCode}`);
     // What follows a reader that left is of no use to anybody.
     call.on("error", () => undefined);
     answer.setEncoding("utf8");

@@ -80,7 +80,7 @@ export class WatchHistory {
   add(writer: number, sequence: number, revision: number): void {
     const own = this.#revisions[writer];
     if (own?.length !== sequence || revision <= (own.at(-1) ?? 0))
-      throw new Error(`Txn ${sequence} of writer ${writer} was answered with revision ${revision}, out of order`);
+      throw new Error(`Txn ${sequence} of writer ${writer} got revision ${revision}, out of order`);
     own.push(revision);
     this.#events += eventCount(sequence);
     this.#newest = Math.max(this.#newest, revision);

@@ -32,7 +32,7 @@ async function resultOn(messages: readonly WatchMessage[]): Promise<WatchResult>
       opened += 1;
       if (opened === 1) yield* messages;
       finish();
-      throw new Error("Cut off");
+      throw new Error("Disconnected");
     },
   };
   const watcher = new Watcher(api, [], { attempt: 0 });
@@ -44,30 +44,30 @@ async function resultOn(messages: readonly WatchMessage[]): Promise<WatchResult>
 
 const GOOD = { gaps: 0, duplicates: 0, reorderings: 0, torn: 0, wrongLists: 0, revisions: TXNS };
 
-test("a door that keeps every promise", async () => {
+test("reports no faults for a correct watch", async () => {
   const messages = [changes(0), changes(1, 2), { type: "progress", revision: 4 } as const, changes(3, 4, 5)];
   expect(await resultOn(messages)).toMatchObject({ ...GOOD, examples: [] });
 });
 
-test("a revision that never comes", async () => {
+test("detects a missing revision", async () => {
   expect(await resultOn([changes(0, 1), changes(3, 4, 5)])).toMatchObject({ ...GOOD, gaps: 1, revisions: 5 });
 });
 
-test("a revision that comes again", async () => {
+test("detects a duplicate revision", async () => {
   const messages = [changes(0, 1, 2), changes(3), changes(2), changes(4, 5)];
   expect(await resultOn(messages)).toMatchObject({ ...GOOD, duplicates: 1, revisions: 7 });
 });
 
-test("a revision that comes too late", async () => {
+test("detects a revision that is out of order", async () => {
   expect(await resultOn([changes(0, 1, 3), changes(2), changes(4, 5)])).toMatchObject({ ...GOOD, reorderings: 1 });
 });
 
-test("progress that promises too much", async () => {
+test("detects a progress notification that is ahead of the events", async () => {
   const messages = [changes(0, 1), { type: "progress", revision: 4 } as const, changes(2), changes(3, 4, 5)];
   expect(await resultOn(messages)).toMatchObject({ ...GOOD, reorderings: 1 });
 });
 
-test("a txn in parts, and one without its last change", async () => {
+test("detects a txn that is split, or lacks its last change", async () => {
   const inParts = [changes(0, 1), part(2, 0, 3), part(2, 3), changes(3, 4, 5)];
   expect((await resultOn(inParts)).torn).toBeGreaterThan(0);
   expect(await resultOn([changes(0, 1), part(2, 0, -1), changes(3, 4, 5)])).toMatchObject({ torn: 1 });

@@ -116,7 +116,7 @@ export class Watcher {
       if (this.#lists.some(({ after, listing }) => revision > after && revision <= listing.revision)) skipped += 1;
       else {
         faults.gaps += 1;
-        this.#example(`revision ${revision} never came`);
+        this.#example(`revision ${revision} never arrived`);
       }
     }
     faults.wrongLists += this.#lists.filter(({ listing }) => !history.isState(listing)).length;
@@ -156,7 +156,7 @@ export class Watcher {
       messages += 1;
       if (messages % SLOW_MESSAGES === 0) await this.#dawdle();
     }
-    if (!this.#stopping) throw new Error("The watch ended without a word");
+    if (!this.#stopping) throw new Error("The watch ended without an error");
   }
 
   async #dawdle(): Promise<void> {
@@ -178,13 +178,13 @@ export class Watcher {
   #takeRevision(events: readonly WatchedEvent[]): void {
     const revision = events[0]?.revision ?? 0;
     this.#events += events.length;
-    if (revision === this.#lastRevision) this.#fault("torn", `revision ${revision} came in parts`);
-    else if (this.#seen.has(revision)) this.#fault("duplicates", `revision ${revision} came again`);
+    if (revision === this.#lastRevision) this.#fault("torn", `revision ${revision} was split`);
+    else if (this.#seen.has(revision)) this.#fault("duplicates", `revision ${revision} arrived twice`);
     else if (revision <= this.#position)
-      this.#fault("reorderings", `revision ${revision} came behind ${this.#position}`);
+      this.#fault("reorderings", `revision ${revision} arrived after ${this.#position}`);
     const txn = txnOf(events);
     if (txn === undefined)
-      this.#fault("torn", `revision ${revision} came with ${events.length} events of no whole txn`);
+      this.#fault("torn", `revision ${revision} has ${events.length} events that do not form a complete txn`);
     else this.#delivered.push({ revision, ...txn });
     this.#seen.add(revision);
     this.#position = Math.max(this.#position, revision);

@@ -18,7 +18,7 @@ const { values } = parseArgs({
 const count = (name: "events" | "kills"): number => {
   const number = Number(values[name]);
   if (Number.isInteger(number) && number > 0) return number;
-  throw new Error(`--${name} is "${values[name]}", expected a whole number above zero`);
+  throw new Error(`--${name} is "${values[name]}", expected a positive integer`);
 };
 
 const FAULTS = {
@@ -36,9 +36,9 @@ function report({ events, revisions, readers }: WatchRound, seconds: number): bo
     const faults = (Object.keys(FAULTS) as (keyof WatchFaults)[]).map((kind) => `${verdict[kind]} ${FAULTS[kind]}`);
     const kept = (Object.keys(FAULTS) as (keyof WatchFaults)[]).every((kind) => verdict[kind] === 0);
     good &&= kept;
-    const way = `resumed ${verdict.resumed} x, listed ${verdict.relisted} x past ${verdict.skipped} txns`;
+    const way = `${verdict.resumed} resumes, ${verdict.relisted} relists that skipped ${verdict.skipped} txns`;
     process.stdout.write(
-      `${kept ? "ok    " : "MISSED"}  ${door}, ${slow ? "slow" : "quick"}: ${verdict.events} changes in ` +
+      `${kept ? "ok    " : "MISSED"}  ${door}, ${slow ? "slow" : "fast"}: ${verdict.events} changes in ` +
         `${verdict.revisions} txns; ${way}; ${faults.join(", ")}\n`,
     );
     for (const example of verdict.examples) process.stdout.write(`        ${example}\n`);
