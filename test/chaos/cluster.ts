@@ -8,24 +8,24 @@ import { localMembers, type LocalMember, PORT_STEP, startMember } from "../../no
 import { reservePort } from "../support/free-port.ts";
 import { EtcdClient, type EndpointStatus } from "./etcd-client.ts";
 
-/** `fetch` refuses some ports below 7,000 and 10,080, as browsers do. */
+/** `fetch` blocks some ports below 7,000, and port 10,080, as browsers do. */
 const PORT_MIN = 7_000;
 const PORT_RANGE = 3_000;
 const PORT_TRIES = 20;
 const LOOK_PERIOD_MS = 20;
 const LOOK_TIMEOUT_MS = 1_000;
-/** For a whole cluster to answer: a limit for what hangs, also on a machine that is paused. */
+/** This only detects hangs, so it is long enough for a machine that is paused. */
 const HEALTHY_TIMEOUT_MS = 180_000;
 
-/** How a process ended. */
+/** How a process exited. */
 export interface Ended {
   readonly status: number | null;
   readonly signal: NodeJS.Signals | null;
-  /** From the signal to the end. */
+  /** Time from the signal to the exit. */
   readonly afterMs: number;
 }
 
-/** A cluster of `concord node` processes on this machine, each with a data directory and ports of its own. */
+/** A cluster of `concord node` processes on this machine, each with its own data directory and ports. */
 export class ProcessCluster {
   readonly directory: string;
   readonly members: readonly LocalMember[];
@@ -39,9 +39,9 @@ export class ProcessCluster {
   }
 
   /**
-   * Finds free ports and starts every member. They may not have formed a cluster yet: see `healthy`.
+   * Finds free ports and starts every member. Call `healthy` to wait until they have formed a cluster.
    *
-   * @param prepare - their data directories before
+   * @param prepare - prepares the data directories before the members start
    */
   static async start(
     size = 3,
@@ -70,7 +70,7 @@ export class ProcessCluster {
     return child;
   }
 
-  /** Sends a signal and waits for the end. */
+  /** Sends a signal and waits for the process to exit. */
   async end(member: LocalMember, signal: "SIGKILL" | "SIGTERM"): Promise<Ended> {
     const child = this.processOf(member);
     const at = performance.now();
@@ -89,7 +89,7 @@ export class ProcessCluster {
       .catch(() => undefined);
   }
 
-  /** The member that says of itself that it leads. */
+  /** Waits for a member that reports itself as the leader. */
   async leader(): Promise<LocalMember> {
     for (const deadline = performance.now() + HEALTHY_TIMEOUT_MS; performance.now() < deadline;) {
       for (const member of this.members) {
@@ -101,7 +101,7 @@ export class ProcessCluster {
     throw new Error(`No leader within ${HEALTHY_TIMEOUT_MS} ms; logs in ${this.directory}`);
   }
 
-  /** Waits until every member votes, follows the same leader, has caught up, and takes writes. */
+  /** Waits until every member votes, follows the same leader, has caught up, and accepts writes. */
   async healthy(): Promise<void> {
     let all: readonly (EndpointStatus | undefined)[] = [];
     for (const deadline = performance.now() + HEALTHY_TIMEOUT_MS; performance.now() < deadline;) {
@@ -122,7 +122,7 @@ export class ProcessCluster {
     return (await Promise.allSettled(writes)).every(({ status }) => status === "fulfilled");
   }
 
-  /** Ends every process and, when nothing is to be looked at any more, removes the data. */
+  /** Kills every process and, unless `keep` is set, removes the data. */
   async stop(keep = false): Promise<void> {
     for (const client of this.#clients.values()) client.close();
     await Promise.all(
@@ -132,7 +132,7 @@ export class ProcessCluster {
   }
 }
 
-/** Ports below what systems hand out by themselves; another process may hold some, so several places are tried. */
+/** Picks ports below the ephemeral range. Another process may hold some, so it tries several ranges. */
 export async function freeMembers(directory: string, size: number, portStep = PORT_STEP): Promise<LocalMember[]> {
   for (let tries = 1; ; tries += 1) {
     const port = PORT_MIN + 2 * Math.floor((Math.random() * PORT_RANGE) / 2);

@@ -9,8 +9,8 @@ import { connect, op } from "../../node/client/index.ts";
 import { Prng } from "../support/prng.ts";
 import { ProcessCluster } from "./cluster.ts";
 
-// Kills the process of a durable watch at random, while members are killed too. Exit status 1 if a change is missing or out
-// of order, or if it came again after its `done()`.
+// Kills the process of a durable watch at random, while members are killed too. The exit status is 1 if a change is
+// missing, out of order, or delivered again after its `done()`.
 
 const { values } = parseArgs({
   options: { kills: { type: "string", default: "15" }, seed: { type: "string", default: "1" } },
@@ -23,7 +23,7 @@ const prng = new Prng(values.seed);
 const cluster = await ProcessCluster.start();
 const file = join(cluster.directory, "consumed");
 const lines = (): string[] => readFileSync(file, "utf8").trimEnd().split("\n");
-/** What the consumers have to get, by the writer's own account. */
+/** The changes that the consumers must receive, as recorded by the writer. */
 const expected: string[] = [];
 const state = { isOver: false, isGood: false, memberKills: 0 };
 
@@ -42,7 +42,7 @@ try {
   process.exitCode = state.isGood ? 0 : 1;
 }
 
-/** Starts a consumer, and kills it a while after it has done what was awaited. */
+/** Starts a consumer, and kills it `afterMs` after its output satisfies `isReached`. */
 async function consumeUntil(isReached: (since: readonly string[]) => boolean, afterMs: number): Promise<void> {
   appendFileSync(file, "start\n");
   const before = lines().length;
@@ -108,7 +108,7 @@ function report(): boolean {
   const faults = { missing: 0, "out of order": 0, "never written": 0, "repeated after done()": 0, resyncs: 0 };
   const seen = new Set<number>();
   let [delivered, done] = [0, 0];
-  /** Undefined: a consumer has just started, and may go back. */
+  /** This is undefined when a consumer has just started, and may repeat earlier changes. */
   let last: number | undefined;
   for (const line of lines()) {
     const position = places.get(line);

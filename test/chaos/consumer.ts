@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { connect } from "../../node/client/connect.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
 
-// The program that `consume.ts` kills. Its work is to append each change to a file, and that takes a while.
+// `consume.ts` kills this program. It slowly appends each change to a file.
 
 const [file = "", transport, ...endpoints] = process.argv.slice(2);
 process.stdin.on("end", () => process.exit()).resume();
@@ -26,7 +26,7 @@ for (;;) {
     }
   } catch (error) {
     if (!ConcordError.is(error) || error.code !== "CONCORD_CONDITION_FAILED") throw error;
-    // Its lease has ended while members were down.
+    // Its lease expired while members were down.
     note("start");
   }
 }

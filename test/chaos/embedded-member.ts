@@ -13,14 +13,14 @@ const REQUEST_TIMEOUT_MS = 5_000;
 const JOIN_TIMEOUT_MS = 180_000;
 const PAUSE_MS = 50;
 
-/** What the program is told. */
+/** A message to the embedding program. */
 export type EmbeddedOrder =
   | { readonly type: "watch"; readonly watch: number; readonly from: number }
-  /** The last message was taken. */
+  /** Acknowledges the previous message. */
   | { readonly type: "next"; readonly watch: number }
   | { readonly type: "cancel"; readonly watch: number };
 
-/** What it says. Without a message: the watch ended. */
+/** A message from the embedding program. Without `message`, the watch has ended. */
 export interface EmbeddedReport {
   readonly watch: number;
   readonly message?: WatchMessage;
@@ -28,8 +28,8 @@ export interface EmbeddedReport {
 }
 
 /**
- * A program that embeds a member of the cluster, a learner, and watches in process. It is a process of its own, so that
- * it can be killed as the others are; what it sees comes here message by message, as fast as they are taken.
+ * A program that embeds a learner and watches in process. It has its own process, so that it can be killed like the
+ * other members. It forwards each watch message when the previous one has been consumed.
  */
 export class EmbeddedMember implements WatchApi {
   readonly name = "in process";
@@ -60,7 +60,7 @@ export class EmbeddedMember implements WatchApi {
     const program = fileURLToPath(new URL("./embedded-program.ts", import.meta.url));
     const child = fork(program, this.#arguments, { execArgv: [] });
     child.on("message", (report: EmbeddedReport) => this.#reports.emit(String(report.watch), report));
-    // An order to a process that was killed is lost, as it should be.
+    // A message to a killed process is lost, which is intended.
     child.on("error", () => undefined);
     child.once("exit", () => this.#reports.emit("end"));
     this.#child = child;
@@ -99,7 +99,7 @@ export class EmbeddedMember implements WatchApi {
   }
 }
 
-/** A cluster adds who answers it, which the program does once it has opened its member. */
+/** A cluster adds only a reachable member, so this retries until the program has opened its member. */
 async function added(endpoint: string, peerUrl: string): Promise<void> {
   const client = new EtcdClient(endpoint);
   try {

@@ -3,7 +3,7 @@ import { type Change, Concord, ConcordError } from "../../node/index.ts";
 import type { EmbeddedOrder, EmbeddedReport } from "./embedded-member.ts";
 import { WATCHED_PREFIX } from "./watch-history.ts";
 
-// A program with a member of its own, told what to watch by the process that started it.
+// This program embeds a member, and runs the watches that its parent process requests.
 
 interface Running {
   readonly abort: AbortController;
@@ -14,7 +14,7 @@ const running = new Map<number, Running>();
 const [, , dataDir = "", members = "[]"] = process.argv;
 
 process.on("disconnect", () => process.exit());
-// Orders that come before the member serves are carried out then.
+// Messages that arrive before the member is open are handled afterwards.
 const orders: EmbeddedOrder[] = [];
 process.on("message", (order: EmbeddedOrder) => orders.push(order));
 const store = await Concord.open({
@@ -56,7 +56,7 @@ async function watch(id: number, from: number, started: Running): Promise<void> 
       const first = await next;
       if (first.done === true) break;
       const together: Change[] = [first.value];
-      // What comes within one turn of the event loop has whole revisions only.
+      // The events of one event loop iteration always form complete revisions.
       const over = turn();
       for (next = changes.next(); ; next = changes.next()) {
         const result = await Promise.race([next, over]);
@@ -75,7 +75,7 @@ async function watch(id: number, from: number, started: Running): Promise<void> 
   }
 }
 
-/** Sends a message, and waits until it is taken. */
+/** Sends a message, and waits until the parent has consumed it. */
 async function report(started: Running, message: EmbeddedReport): Promise<void> {
   const taken = new Promise<void>((resolve) => {
     started.taken = resolve;

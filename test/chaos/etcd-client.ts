@@ -45,7 +45,7 @@ interface RangeResponse {
 
 export interface Page extends Pick<RangeResponse, "kvs"> {
   readonly revision: number;
-  /** Keys from the first one of this page to the end of the range, those of later pages too. */
+  /** The number of keys from the start of this page to the end of the range. */
   readonly count: number;
 }
 
@@ -58,7 +58,7 @@ interface StatusResponse {
 
 const PAGE_KEYS = 10_000;
 
-/** etcd's API at one endpoint, over a connection of its own. Retries nothing. */
+/** An etcd API client for one endpoint, with its own connection and no retries. */
 export class EtcdClient {
   readonly #client: Client;
 
@@ -83,12 +83,12 @@ export class EtcdClient {
     return (await this.unary<PutResponse>("KV", "Put", request, timeoutMs, metadata)).header.revision;
   }
 
-  /** Every key that begins with `prefix`, read linearizably, page by page. */
+  /** Reads every key that begins with `prefix`, linearizably and in pages. */
   async list(prefix: string, timeoutMs: number): Promise<readonly KeyValue[]> {
     return (await this.listing(prefix, timeoutMs)).rows;
   }
 
-  /** As `list`, with the revision that all pages are of. */
+  /** Like `list`, but also returns the revision of the pages. */
   async listing(prefix: string, timeoutMs: number): Promise<Listing> {
     const rows: KeyValue[] = [];
     let revision = 0;
@@ -100,7 +100,7 @@ export class EtcdClient {
     return { revision, rows };
   }
 
-  /** The pages of a listing, all of the revision of the first one. */
+  /** Yields the pages of a listing, all at the revision of the first. */
   async *pages(prefix: string, timeoutMs: number): AsyncGenerator<Page> {
     const end = prefixEnd(prefix);
     let revision = "0";
@@ -120,18 +120,18 @@ export class EtcdClient {
     return Number((await this.unary<RangeResponse>("KV", "Range", request, timeoutMs)).count);
   }
 
-  /** @returns how many there were */
+  /** @returns the number of deleted keys */
   async deletePrefix(prefix: string, timeoutMs: number): Promise<number> {
     const request = { key: Buffer.from(prefix), range_end: prefixEnd(prefix) };
     return Number((await this.unary<{ readonly deleted: string }>("KV", "DeleteRange", request, timeoutMs)).deleted);
   }
 
-  /** Of all keys with their history, at the newest revision. */
+  /** Hashes all keys and their history at the latest revision. */
   async hash(timeoutMs: number): Promise<number> {
     return (await this.unary<{ readonly hash: number }>("Maintenance", "HashKV", { revision: "0" }, timeoutMs)).hash;
   }
 
-  /** Reads a snapshot to its end. @returns its bytes */
+  /** Downloads a snapshot and returns its size in bytes. */
   async snapshot(): Promise<number> {
     const { path, requestSerialize, responseDeserialize } = definitionOf("Maintenance", "Snapshot");
     const deserialize = responseDeserialize as (bytes: Buffer) => { readonly blob: Buffer };
@@ -141,7 +141,7 @@ export class EtcdClient {
     return bytes;
   }
 
-  /** Operations that happen together. @returns their revision */
+  /** Runs the operations atomically and returns their revision. */
   async txn(
     operations: readonly TxnOperation[],
     timeoutMs: number,
@@ -161,7 +161,7 @@ export class EtcdClient {
     await this.unary("KV", "Compact", { revision: String(revision) }, timeoutMs);
   }
 
-  /** @returns the seconds that it is granted for */
+  /** @returns the granted TTL in seconds */
   async grantLease(id: bigint, ttlSeconds: number, timeoutMs: number): Promise<number> {
     const request = { ID: String(id), TTL: String(ttlSeconds) };
     return Number((await this.unary<{ readonly TTL: string }>("Lease", "LeaseGrant", request, timeoutMs)).TTL);
@@ -171,7 +171,7 @@ export class EtcdClient {
     await this.unary("Cluster", "MemberAdd", { peerURLs: [peerUrl], isLearner: true }, timeoutMs);
   }
 
-  /** A stream of messages both ways; ended by its caller, or with an error by the other side. */
+  /** Opens a bidirectional stream. */
   stream<Request, Response>(service: keyof typeof SERVICES, method: string): ClientDuplexStream<Request, Response> {
     const { path, requestSerialize, responseDeserialize } = definitionOf(service, method);
     return this.#client.makeBidiStreamRequest(
@@ -226,14 +226,14 @@ function definitionOf(service: keyof typeof SERVICES, method: string): MethodDef
   return definition;
 }
 
-/** The first key behind all that begin with `prefix`. */
+/** Returns the first key after all keys that begin with `prefix`. */
 export function prefixEnd(prefix: string): Buffer {
   const end = Buffer.from(prefix);
   end[end.length - 1] = (end.at(-1) ?? 0) + 1;
   return end;
 }
 
-/** Answers of a member that say, in etcd's words, that the write never happened and never will. */
+/** These etcd errors guarantee that the write was not applied and never will be. */
 const CERTAINLY_FAILED = [
   "etcdserver: no leader",
   "etcdserver: not leader",
@@ -242,10 +242,10 @@ const CERTAINLY_FAILED = [
   "etcdserver: too many requests",
 ];
 
-/** What a failed write means: `failed` it never happened; `unknown` it may have. */
+/** Classifies a write's error: `failed` means that it was not applied, and `unknown` that it may have been. */
 export function fateOf(error: unknown): "failed" | "unknown" {
   const { code, details } = error as ServiceError;
   if (CERTAINLY_FAILED.includes(details)) return "failed";
-  // No connection could be made, so no byte of the request left.
+  // No connection was established, so the request was never sent.
   return code === status.UNAVAILABLE && details.startsWith("No connection established") ? "failed" : "unknown";
 }

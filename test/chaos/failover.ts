@@ -4,8 +4,8 @@ import { etcdctlPut } from "./request-loop.ts";
 import type { KeyedResult } from "./keyed-load.ts";
 import { blackouts, type FaultRound, keyedWrites, killLeaders, terminateLeaders, type TermRound } from "./rounds.ts";
 
-// Ends real members of a real cluster in every way there is, while clients write, and says what the clients saw.
-// Exit status 1 when a figure misses its aim.
+// Kills and stops the members of a real cluster while clients write, and reports what the clients saw. The exit status
+// is 1 if a figure misses its target.
 
 const GAP_AIM_MS = 500;
 const EXIT_AIM_MS = 5_000;
@@ -15,11 +15,11 @@ const { values } = parseArgs({
     kills: { type: "string", default: "20" },
     terms: { type: "string", default: "20" },
     blackouts: { type: "string", default: "5" },
-    /** Leaders killed while every write is sent until it is answered: half with idempotency keys, half numbered. */
+    /** The number of leaders to kill while clients retry every write, half with idempotency keys and half numbered. */
     keyed: { type: "string", default: "5" },
     clients: { type: "string", default: "16" },
     etcdctl: { type: "string", default: "etcdctl" },
-    /** Leaves the data and the logs of the members where they are. */
+    /** Keeps the members' data and logs. */
     keep: { type: "boolean", default: false },
   },
 });
@@ -85,10 +85,10 @@ function reportTerms(round: TermRound): void {
 }
 
 const cluster = await ProcessCluster.start();
-// Whoever ends this program ends its members too.
+// Stopping this program must stop its members too.
 for (const signal of ["SIGINT", "SIGTERM"] as const)
   process.once(signal, () => void cluster.stop(values.keep).finally(() => process.exit(130)));
-/** What ends before its time is worth a look. */
+/** The data is kept for inspection if the run aborts. */
 let keep = true;
 try {
   await cluster.healthy();

@@ -4,22 +4,21 @@ import { KeyedClient, NumberedClient } from "./repeating-client.ts";
 
 const PAUSE_FAILED_MS = 25;
 const READ_TIMEOUT_MS = 60_000;
-/** One write of so many is sent again although it was answered. */
+/** One in this many writes is sent again although it succeeded. */
 const SENT_AGAIN = 20;
 
 export interface KeyedResult {
   readonly writes: number;
-  /** Attempts beyond the first of each write. */
   readonly retries: number;
-  /** Keys that were not written exactly once, or not with their value. */
+  /** Keys that were not written exactly once, or have the wrong value. */
   readonly wrong: readonly string[];
-  /** Repeated answers that named another revision than the first one. */
+  /** Writes whose repeated response reported a different revision than the first. */
   readonly differing: readonly string[];
 }
 
 /**
- * Clients that send every write until it is answered, each to a key of its own. Every other one gives its writes
- * idempotency keys, the others number them.
+ * Clients that retry every write until it succeeds, each write to a new key. Half of the clients use idempotency keys,
+ * and the others number their writes.
  */
 export class KeyedLoad {
   readonly #endpoints: readonly string[];
@@ -36,7 +35,7 @@ export class KeyedLoad {
     this.#clients = Array.from({ length: clients }, async (_, number) => this.#run(number));
   }
 
-  /** Waits until `count` more writes are answered. */
+  /** Waits until `count` more writes have succeeded. */
   async advance(count: number, timeoutMs: number): Promise<void> {
     const target = this.#written.size + count;
     for (const deadline = performance.now() + timeoutMs; performance.now() < deadline;) {

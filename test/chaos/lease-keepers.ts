@@ -6,13 +6,13 @@ import { EtcdClient } from "./etcd-client.ts";
 import type { LedgerLease, LeaseLedger } from "./lease-ledger.ts";
 
 const REQUEST_TIMEOUT_MS = 2_000;
-/** After a failure, so that clients do not take the processor from members that start. */
+/** Clients pause after a failure, so that they do not take CPU time from members that are starting. */
 const PAUSE_FAILED_MS = 50;
 
-/** Renews some leases, over and over, until it is stopped. */
+/** Renews some leases until it is stopped. */
 export interface LeaseKeeper {
   readonly door: string;
-  /** Renewals that were answered. */
+  /** The number of renewals that got a response. */
   readonly renewals: number;
   stop(): Promise<void>;
 }
@@ -22,7 +22,7 @@ export interface KeeperOptions {
   readonly leases: readonly LedgerLease[];
   readonly ledger: LeaseLedger;
   readonly periodMs: number;
-  /** Which member it begins at. */
+  /** Selects the first member to use. */
   readonly attempt: number;
 }
 
@@ -31,7 +31,7 @@ interface KeepAliveResponse {
   readonly TTL: string;
 }
 
-/** All leases over one stream of etcd's door; another stream, at the next member, when that ends. */
+/** Renews all leases over one gRPC stream, and moves to the next member when the stream ends. */
 export class GrpcKeeper implements LeaseKeeper {
   readonly door = "etcd gRPC stream";
   renewals = 0;
@@ -65,7 +65,7 @@ export class GrpcKeeper implements LeaseKeeper {
     const client = new EtcdClient(endpoints[this.#attempt % endpoints.length] ?? "");
     const stream = client.stream<object, KeepAliveResponse>("Lease", "LeaseKeepAlive");
     const byId = new Map(leases.map((lease) => [String(lease.id), lease]));
-    /** Answers come in the order of the requests. */
+    /** Responses arrive in the order of the requests. */
     const sentMs: number[] = [];
     let responded = true;
     const failed = new Promise<never>((_, reject) => {
@@ -83,7 +83,7 @@ export class GrpcKeeper implements LeaseKeeper {
     });
     try {
       while (!this.#stopping) {
-        // A member that says nothing for a whole period is left.
+        // The keeper leaves a member that is silent for a whole period.
         if (!responded) throw new Error("No renewal got a response");
         responded = false;
         for (const { id } of leases) {
@@ -100,7 +100,7 @@ export class GrpcKeeper implements LeaseKeeper {
   }
 }
 
-/** Each lease with requests of its own over REST. */
+/** Renews each lease with separate REST requests. */
 export class RestKeeper implements LeaseKeeper {
   readonly door = "REST";
   renewals = 0;
@@ -139,7 +139,7 @@ export class RestKeeper implements LeaseKeeper {
     }
   }
 
-  /** @returns whether it was answered */
+  /** @returns whether the member responded */
   async #renew(lease: LedgerLease): Promise<boolean> {
     const sentMs = performance.now();
     const path = `/api/v1/leases/${lease.id.toString(16).padStart(16, "0")}/keepalive`;

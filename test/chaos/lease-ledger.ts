@@ -1,17 +1,17 @@
-/** A lease with a key on it, whose deletion tells of its end. */
+/** A lease with an attached key, whose deletion signals the expiry. */
 export interface LedgerLease {
   readonly id: bigint;
   readonly key: string;
   readonly ttlSeconds: number;
-  /** Monotonic ms at which the grant was sent. */
+  /** The monotonic time at which the grant was sent. */
   readonly grantSentMs: number;
-  /** What the client was told at last: the lease stays until then, counted from when it asked. */
+  /** The lease is guaranteed until this time: the last reported TTL, counted from the request. */
   promisedUntilMs: number;
-  /** When the client first heard of the end. */
+  /** The time at which the client first learned of the expiry. */
   endedMs: number | undefined;
 }
 
-/** What the clients were promised, and when each lease ended. */
+/** Records until when each lease was guaranteed, and when it expired. */
 export class LeaseLedger {
   readonly #leases = new Map<string, LedgerLease>();
 
@@ -22,19 +22,19 @@ export class LeaseLedger {
     return added;
   }
 
-  /** A renewal that was sent at `sentMs` was answered with the whole time. */
+  /** Records a successful renewal that was sent at `sentMs`. */
   renewed(lease: LedgerLease, sentMs: number, ttlSeconds: number): void {
     lease.promisedUntilMs = Math.max(lease.promisedUntilMs, sentMs + ttlSeconds * 1000);
   }
 
-  /** Its key was deleted, or its renewal was told that it is gone. The first word of it counts. */
+  /** Records that the key was deleted, or that a renewal did not find the lease. The first report counts. */
   ended(key: string, atMs: number): void {
     const lease = this.#leases.get(key);
     if (lease !== undefined) lease.endedMs ??= atMs;
   }
 }
 
-/** How long before its promised time a lease ended, ms; 0 or less: not early. */
+/** Returns how early a lease expired. Zero or less means that it did not expire early. */
 export function earlyMs(lease: LedgerLease): number {
   return lease.endedMs === undefined ? 0 : lease.promisedUntilMs - lease.endedMs;
 }

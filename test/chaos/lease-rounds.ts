@@ -10,14 +10,16 @@ import { GrpcApi } from "./watch-apis.ts";
 const PREFIX = "leased/";
 const KEPT_TTL_SECONDS = 10;
 const KEEP_PERIOD_MS = 3_000;
-/** Leases of one keeper: one stream, or one set of connections. */
+/** Each keeper has one stream, or one set of connections. */
 const LEASES_PER_KEEPER = 50;
-/** Granted before each kill and left alone, for 2 to 4 s: some end before the next leader is there, and some under it. */
+/**
+ * These leases are granted before each kill and never renewed. Some expire before the next election, and some after.
+ */
 const LEFT_PER_ROUND = 30;
 const LEFT_TTL_SECONDS = [2, 3, 4] as const;
 const WRITERS = 2;
 const REQUEST_TIMEOUT_MS = 60_000;
-/** Status of gRPC: there is no such lease. */
+/** The gRPC status for a lease that does not exist. */
 const NOT_FOUND = 5;
 const UNAVAILABLE = 14;
 const RECOVERY_TIMEOUT_MS = 180_000;
@@ -26,22 +28,22 @@ const WRITES_BETWEEN = 50;
 const PAUSE_CUT_MS = 20;
 
 export interface LeftLease {
-  /** From the end that its client was promised to the first word of the deletion of its key, ms. */
+  /** Time from the guaranteed expiry to the first report that the lease's key was deleted. */
   readonly lateMs: number;
-  /** Of that, what is more than the time in which no leader took writes while the lease lived. */
+  /** The part of `lateMs` that exceeds the time without a leader during the lease's life. */
   readonly beyondLeaderlessMs: number;
 }
 
 export interface LeaseRound {
   readonly kept: readonly { readonly door: string; readonly leases: number; readonly renewals: number }[];
-  /** Kept ones that ended all the same. */
+  /** Leases that expired although they were renewed. */
   readonly keptEnded: readonly string[];
-  /** Any that ended before the time that their clients were told. */
+  /** Leases that expired before their guaranteed time. */
   readonly early: readonly string[];
   readonly left: readonly LeftLease[];
-  /** Left alone, and still there long after their time. */
+  /** Leases that were not renewed and still existed long after their TTL. */
   readonly endless: readonly string[];
-  /** Per kill: the longest time without an acknowledged write, ms. */
+  /** The longest time without an acknowledged write after each kill, in milliseconds. */
   readonly gaps: readonly number[];
 }
 
@@ -50,13 +52,13 @@ interface Leaderless {
   readonly forMs: number;
 }
 
-/** Keeps `leases` alive over etcd's door and REST while the leader is killed `kills` times, and leaves others alone. */
+/** Renews `leases` over gRPC and REST, and lets others expire, while the leader is killed `kills` times. */
 export async function leasesThroughKills(cluster: ProcessCluster, leases: number, kills: number): Promise<LeaseRound> {
   await cluster.healthy();
   const { endpoints } = cluster;
   const ledger = new LeaseLedger();
   const watching = new AbortController();
-  // At every member: whoever tells of an end first counts, wherever the leader was killed.
+  // Every member is watched, so that an expiry is noticed promptly whichever one is killed.
   const watches = endpoints.map(async (_, attempt) => watchEnds(endpoints, attempt, ledger, watching.signal));
   const kept = await grantAll(
     cluster,
@@ -75,7 +77,7 @@ export async function leasesThroughKills(cluster: ProcessCluster, leases: number
         (_, at) => LEFT_TTL_SECONDS[at % LEFT_TTL_SECONDS.length] ?? 2,
       );
       left.push(...(await grantAll(cluster, ledger, ttls)));
-      // Somewhere in the life of those.
+      // The kill falls at a random point in the life of those leases.
       await delay(randomInt(2_000));
       const leader = await cluster.leader();
       const fromMs = performance.now();
@@ -121,7 +123,7 @@ function latenessOf(lease: LedgerLease, endedMs: number, leaderless: readonly Le
   return { lateMs, beyondLeaderlessMs: lateMs - within.reduce((sum, { forMs }) => sum + forMs, 0) };
 }
 
-/** Grants leases at a healthy cluster, each with a key on it. Those that a busy machine let end before they had it are left out. */
+/** Grants leases and attaches a key to each. It omits those that expire first, as they can on a busy machine. */
 async function grantAll(cluster: ProcessCluster, ledger: LeaseLedger, ttls: readonly number[]): Promise<LedgerLease[]> {
   const client = new EtcdClient((await cluster.leader()).clientUrl);
   try {
@@ -155,7 +157,7 @@ async function grantAll(cluster: ProcessCluster, ledger: LeaseLedger, ttls: read
   }
 }
 
-/** A busy machine causes elections that no kill does. The attempt begins again, with another lease. */
+/** A busy machine causes elections even without a kill. The attempt then starts again with a new lease. */
 async function throughElections<T>(attempt: () => Promise<T>): Promise<T> {
   const deadline = performance.now() + RECOVERY_TIMEOUT_MS;
   for (;;) {
@@ -178,7 +180,7 @@ function keepersOf(kept: readonly LedgerLease[], endpoints: readonly string[], l
   return keepers;
 }
 
-/** Writes down every deletion that one member tells of, for as long as the members live. */
+/** Records every deletion that one member reports, until the signal aborts. */
 async function watchEnds(
   endpoints: readonly string[],
   attempt: number,

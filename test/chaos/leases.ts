@@ -2,17 +2,17 @@ import { parseArgs } from "node:util";
 import { ProcessCluster } from "./cluster.ts";
 import { leasesThroughKills, type LeaseRound } from "./lease-rounds.ts";
 
-// Keeps leases alive while one leader after the other is killed, leaves others alone, and says when each ended. Exit status
-// 1 when one ended before its time, or a figure misses its aim.
+// Renews some leases and abandons others while leaders are killed, and reports when each expired. The exit status is 1
+// if a lease expired early or a figure misses its target.
 
-/** A tick of the leader, the commit of the end, and the way of its news to the client. */
+/** This covers one leader tick, the commit of the expiry, and its delivery to the client. */
 const BEYOND_LEADERLESS_AIM_MS = 250;
 
 const { values } = parseArgs({
   options: {
     leases: { type: "string", default: "1000" },
     kills: { type: "string", default: "20" },
-    /** Leaves the data and the logs of the members where they are. */
+    /** Keeps the members' data and logs. */
     keep: { type: "boolean", default: false },
   },
 });

@@ -2,33 +2,33 @@ import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient, fateOf } from "./etcd-client.ts";
 
 const REQUEST_TIMEOUT_MS = 10_000;
-/** Between two writes of one client. */
+/** Pause between two writes of one client. */
 const PAUSE_MS = 4;
-/** After a failure, so that clients do not take the processor from members that start. */
+/** Clients pause after a failure, so that they do not take CPU time from members that are starting. */
 const PAUSE_FAILED_MS = 25;
 const READ_TIMEOUT_MS = 30_000;
 
-/** What the clients saw, and what is really there. */
+/** Compares the outcomes that the clients saw with the stored data. */
 export interface Result {
   readonly acknowledged: number;
   readonly failed: number;
   readonly unknown: number;
-  /** Unknown writes that are there. */
+  /** Writes with an unknown outcome that were applied. */
   readonly unknownPresent: number;
-  /** Acknowledged writes that are not there, or with another value. */
+  /** Acknowledged writes that are missing or have another value. */
   readonly lost: readonly string[];
-  /** Writes that failed for certain, and are there all the same. */
+  /** Writes that were reported as failed but were applied. */
   readonly resurrected: readonly string[];
 }
 
-/** Clients that write, each a key of its own with every write, until they are stopped. */
+/** Clients that write a new key with every request, until they are stopped. */
 export class WriteLoad {
   readonly #endpoints: readonly string[];
   readonly #prefix: string;
   readonly #acknowledged = new Map<string, string>();
   readonly #failed = new Set<string>();
   readonly #unknown = new Set<string>();
-  /** Monotonic ms of every acknowledged write. */
+  /** The monotonic time of every acknowledged write. */
   readonly #acknowledgedAt: number[] = [];
   readonly #errors = new Map<string, number>();
   readonly #clients: readonly Promise<void>[];
@@ -44,7 +44,7 @@ export class WriteLoad {
     return this.#acknowledged.size;
   }
 
-  /** How often each text came. */
+  /** The number of occurrences of each error message. */
   get errors(): ReadonlyMap<string, number> {
     return this.#errors;
   }
@@ -59,7 +59,7 @@ export class WriteLoad {
     throw new Error(`Fewer than ${count} writes were acknowledged within ${timeoutMs} ms`);
   }
 
-  /** The longest time without an acknowledged write of any client between two moments, ms. */
+  /** Returns the longest time between `fromMs` and `toMs` in which no client's write was acknowledged. */
   widestGap(fromMs: number, toMs: number): number {
     let previous = fromMs;
     let widest = 0;
@@ -95,7 +95,7 @@ export class WriteLoad {
     }
   }
 
-  /** One client: stays with an endpoint as long as that answers, and goes on to the next when it does not. */
+  /** Runs one client. It stays with an endpoint until a write fails, and then moves to the next. */
   async #run(number: number): Promise<void> {
     let endpoint = number % this.#endpoints.length;
     let client = new EtcdClient(this.#endpoints[endpoint] ?? "");

@@ -5,21 +5,21 @@ import { errorOf } from "../../node/client/session/member-connection.ts";
 import { WriteSession } from "../../node/client/session/write-session.ts";
 import { EtcdClient } from "./etcd-client.ts";
 
-/** Short, so that many attempts are given up while their write is still on its way. */
+/** This is short, so that many attempts time out while their write is still in flight. */
 const ATTEMPT_TIMEOUT_MS = 400;
 const CONNECTION = { tls: undefined, connectTimeoutMs: 1_000, silenceMs: 40_000 };
 
-/** Puts one key after the other, each with as many attempts as it takes, at whichever member. */
+/** Puts keys sequentially. The caller retries each put at any member until it succeeds. */
 export interface RepeatingClient {
-  /** One attempt at the put that is not over, or at the next one. @returns the revision of the answer. */
+  /** Makes one attempt at the current put, and returns the revision of the response. */
   attempt(endpoint: string, key: string, value: string): Promise<string>;
-  /** The put is over: the next attempt is at another one. */
+  /** Finishes the current put, so that the next attempt begins a new one. */
   end(): void;
-  /** Before it goes to another member. */
+  /** Closes the connection before the client moves to another member. */
   leave(): void;
 }
 
-/** Over gRPC: each put has an idempotency key of its own. */
+/** Puts over gRPC, each with its own idempotency key. */
 export class KeyedClient implements RepeatingClient {
   #client: EtcdClient | undefined;
 
@@ -29,7 +29,7 @@ export class KeyedClient implements RepeatingClient {
   }
 
   end(): void {
-    // Its key says all.
+    // The idempotency key identifies each put, so there is no state to reset.
   }
 
   leave(): void {
@@ -38,7 +38,7 @@ export class KeyedClient implements RepeatingClient {
   }
 }
 
-/** Over WebSocket: its puts are numbered. */
+/** Puts over a WebSocket session, with sequence numbers. */
 export class NumberedClient implements RepeatingClient {
   readonly #session = new WriteSession();
   #sequence = this.#session.begin();

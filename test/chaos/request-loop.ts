@@ -3,13 +3,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { EtcdClient, fateOf } from "./etcd-client.ts";
 
-/** For what hangs, also on a machine that is paused meanwhile. */
+/** This only detects hangs, so it is long enough for a machine that is paused. */
 const REQUEST_TIMEOUT_MS = 60_000;
 
-/** One request; throws when the user of the client would see a failure. */
+/** Makes one request, and throws if the client's user would see a failure. */
 export type Request = () => Promise<void>;
 
-/** Makes one request after the other and remembers every failure. */
+/** Makes sequential requests and records every failure. */
 export class RequestLoop {
   readonly failures: string[] = [];
   requests = 0;
@@ -21,7 +21,7 @@ export class RequestLoop {
     this.#running = this.#run(request);
   }
 
-  /** Waits until `count` more requests have ended. */
+  /** Waits until `count` more requests have finished. */
   async advance(count: number): Promise<void> {
     for (const target = this.requests + count; this.requests < target;) await delay(5);
   }
@@ -45,7 +45,7 @@ export class RequestLoop {
   }
 }
 
-/** `etcdctl put` as a script calls it: a new process, and so new connections, for every request. */
+/** Runs `etcdctl put` as a script does, with a new process and new connections for every request. */
 export function etcdctlPut(etcdctl: string, endpoints: readonly string[]): Request {
   const execute = promisify(execFile);
   return async () => {
@@ -56,8 +56,8 @@ export function etcdctlPut(etcdctl: string, endpoints: readonly string[]): Reque
 }
 
 /**
- * A gRPC client with connections that stay open: goes to the next endpoint only after an answer that says that nothing
- * was written, as etcd's balancer does.
+ * A gRPC client with persistent connections. Like etcd's balancer, it retries at the next endpoint only after an error
+ * that guarantees that nothing was written.
  */
 export function grpcPut(endpoints: readonly string[]): Request {
   const clients = endpoints.map((url) => new EtcdClient(url));

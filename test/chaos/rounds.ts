@@ -4,17 +4,17 @@ import { KeyedLoad, type KeyedResult } from "./keyed-load.ts";
 import { type Result, WriteLoad } from "./load.ts";
 import { type Request, RequestLoop } from "./request-loop.ts";
 
-/** A cluster that does not write again within this after a fault is broken. */
+/** A cluster that does not accept writes again within this time after a fault is broken. */
 const RECOVERY_TIMEOUT_MS = 180_000;
 /** Writes between two faults. */
 const WRITES_BETWEEN = 200;
 const REQUESTS_BETWEEN = 3;
-/** How long a fault is watched before the member comes back. */
+/** How long a killed member stays down, at least. */
 const WATCH_MS = 1_000;
 
 export interface FaultRound {
   readonly verdict: Result;
-  /** Per fault: the longest time without an acknowledged write, ms. */
+  /** The longest time without an acknowledged write after each fault, in milliseconds. */
   readonly gaps: readonly number[];
   readonly errors: ReadonlyMap<string, number>;
 }
@@ -26,7 +26,7 @@ export interface TermRound {
   readonly slowestMs: number;
 }
 
-/** Kills the leader, again and again, while clients write. */
+/** Repeatedly kills the leader while clients write. */
 export async function killLeaders(cluster: ProcessCluster, times: number, clients: number): Promise<FaultRound> {
   return underLoad(cluster, clients, "kill/", async (load) => {
     const gaps: number[] = [];
@@ -45,7 +45,7 @@ export async function killLeaders(cluster: ProcessCluster, times: number, client
   });
 }
 
-/** Kills the leader, again and again, while clients send every write until it is answered: by keys, and by numbers. */
+/** Repeatedly kills the leader while clients retry every write, with idempotency keys or sequence numbers. */
 export async function keyedWrites(cluster: ProcessCluster, times: number, clients: number): Promise<KeyedResult> {
   await cluster.healthy();
   const load = new KeyedLoad(cluster.endpoints, clients, "keyed/");
@@ -66,7 +66,7 @@ export async function keyedWrites(cluster: ProcessCluster, times: number, client
   return load.verify(cluster.endpoints[0] ?? "");
 }
 
-/** Kills all members at once, again and again, while clients write. */
+/** Repeatedly kills all members at once while clients write. */
 export async function blackouts(cluster: ProcessCluster, times: number, clients: number): Promise<FaultRound> {
   return underLoad(cluster, clients, "blackout/", async (load) => {
     const gaps: number[] = [];
@@ -83,7 +83,7 @@ export async function blackouts(cluster: ProcessCluster, times: number, clients:
   });
 }
 
-/** Asks the leader to end, again and again, while somebody makes one request after the other. */
+/** Repeatedly stops the leader with SIGTERM while a client makes sequential requests. */
 export async function terminateLeaders(cluster: ProcessCluster, times: number, request: Request): Promise<TermRound> {
   await cluster.healthy();
   const loop = new RequestLoop(request);

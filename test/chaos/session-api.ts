@@ -8,10 +8,10 @@ import type { WatchApi, WatchMessage } from "./watch-apis.ts";
 import { WATCHED_PREFIX } from "./watch-history.ts";
 
 const WATCH = 1;
-/** How often progress is asked for, in messages. */
+/** The watcher requests a progress notification after this many messages. */
 const PROGRESS_EVERY = 200;
 
-/** A watch in a session over WebSocket. Asks for progress on the way, which must never promise too much. */
+/** Watches over a WebSocket session. It also requests progress, which must never be ahead of the events. */
 export class SessionApi implements WatchApi {
   readonly name = "WebSocket session";
   readonly #endpoints: readonly string[];
@@ -72,7 +72,7 @@ function messageOf(message: ServerMessage): WatchMessage | undefined {
   }
 }
 
-/** Frames as they are taken: while none is, the socket is not read. */
+/** Yields frames with backpressure: the socket is read only while the consumer waits for one. */
 async function* framesOf(socket: WebSocket): AsyncGenerator<Uint8Array> {
   const waiting: Uint8Array[] = [];
   let wake: () => void = () => undefined;

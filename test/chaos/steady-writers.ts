@@ -5,15 +5,15 @@ import { Etcd3 } from "etcd3";
 import { loadEtcdServices } from "../../node/api/etcd/definition.ts";
 import { connect } from "../../node/client/connect.ts";
 
-/** One client of a cluster as its users have it, with its own balancing and retries and no others. */
+/** A cluster client as users run it, with only its own load balancing and retries. */
 export interface SteadyClient {
   readonly name: string;
-  /** Throws when its user would see a failure. */
+  /** Throws if its user would see a failure. */
   put(key: string, value: string): Promise<void>;
   close(): void;
 }
 
-/** For what hangs, also on a machine that is paused meanwhile. */
+/** This only detects hangs, so it is long enough for a machine that is paused. */
 const REQUEST_TIMEOUT_MS = 60_000;
 
 /** grpc-js with all members behind one channel. */
@@ -48,8 +48,8 @@ const ETCD3_TRIES = 200;
 const ETCD3_PAUSE_MS = 50;
 
 /**
- * The npm package etcd3. It tries members at random, four times in all, so a request may meet nobody but the member that is
- * away. It was not sent then, and is made again.
+ * The npm package etcd3. It makes four attempts at random members, so all of them may pick the member that is down. The
+ * request was then never sent, and is retried.
  */
 export function etcd3Client(endpoints: readonly string[]): SteadyClient {
   const client = new Etcd3({ hosts: [...endpoints] });
@@ -83,7 +83,7 @@ export async function sessionClient(endpoints: readonly string[]): Promise<Stead
   };
 }
 
-/** HTTP/1.1 with connections that stay open, to each member in turn. Only what cannot be connected with is passed over. */
+/** HTTP/1.1 with keep-alive connections, to each member in turn. It skips a member only if it cannot connect. */
 export function keepAliveClient(endpoints: readonly string[]): SteadyClient {
   const agent = new Agent({ keepAlive: true });
   let next = 0;
@@ -119,11 +119,11 @@ function send(agent: Agent, url: string, value: string): Promise<void> {
   });
 }
 
-/** A client that writes without a pause, several keys at a time and each once, and remembers all that it saw. */
+/** Writes new keys continuously in several lanes, and records every outcome. */
 export class SteadyWriter {
   readonly failures: string[] = [];
   readonly acknowledged = new Map<string, string>();
-  /** Monotonic ms of every acknowledged write. */
+  /** The monotonic time of every acknowledged write. */
   readonly acknowledgedAt: number[] = [];
   slowestMs = 0;
   readonly #client: SteadyClient;

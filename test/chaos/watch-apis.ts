@@ -4,7 +4,6 @@ import { setImmediate as turn } from "node:timers/promises";
 import { EtcdClient, prefixEnd } from "./etcd-client.ts";
 import { WATCHED_PREFIX, type WatchedEvent } from "./watch-history.ts";
 
-/** What one message of a watch says. */
 export type WatchMessage =
   | { readonly type: "changes"; readonly events: readonly WatchedEvent[] }
   /** Everything up to the revision was delivered. */
@@ -15,20 +14,20 @@ export type WatchMessage =
 export interface WatchApi {
   readonly name: string;
   /**
-   * Watches from a revision on, at one member of those there are; `attempt` chooses which. Throws when it is cut off.
-   * Whoever asks for no next message for a while is a slow reader to the member.
+   * Watches from a revision, at the member that `attempt` selects. Throws if the connection is lost. A consumer that
+   * pauses appears to the member as a slow reader.
    */
   open(from: number, attempt: number): AsyncIterable<WatchMessage>;
 }
 
-/** etcd's Watch over gRPC. Asks for progress on the way, which must never promise too much. */
+/** etcd's Watch over gRPC. It also requests progress, which must never be ahead of the events. */
 export class GrpcApi implements WatchApi {
   readonly name = "etcd gRPC";
   readonly #endpoints: readonly string[];
   readonly #prefix: string;
   readonly #fields: object;
 
-  /** @param fields - further ones of the request that creates the watch */
+  /** @param fields - additional fields of the create request */
   constructor(endpoints: readonly string[], prefix = WATCHED_PREFIX, fields: object = {}) {
     this.#fields = fields;
     this.#endpoints = endpoints;
@@ -54,7 +53,7 @@ export class GrpcApi implements WatchApi {
   }
 }
 
-/** etcd's JSON gateway: one line a response. */
+/** etcd's JSON gateway, which sends one response per line. */
 export class GatewayApi implements WatchApi {
   readonly name = "JSON gateway";
   readonly #endpoints: readonly string[];
@@ -79,7 +78,7 @@ export class GatewayApi implements WatchApi {
   }
 }
 
-/** Server-Sent Events of the REST door. */
+/** The REST API's Server-Sent Events. */
 export class RestApi implements WatchApi {
   readonly name = "REST events";
   readonly #endpoints: readonly string[];
@@ -98,7 +97,7 @@ export class RestApi implements WatchApi {
   }
 }
 
-/** How often a gRPC watcher asks how far it is, in messages. */
+/** A gRPC watcher requests a progress notification after this many messages. */
 const PROGRESS_EVERY = 200;
 
 interface EtcdWatchResponse<Bytes = Buffer> {
@@ -158,7 +157,7 @@ function endpointOf(endpoints: readonly string[], attempt: number): string {
   return endpoints[attempt % endpoints.length] ?? "";
 }
 
-/** An answer that does not end, cut at a separator. The connection is its own, and goes with the reader. */
+/** Splits a streaming response at a separator. Its connection is closed when the consumer stops. */
 async function* parts(
   method: "GET" | "POST",
   url: string,
@@ -171,18 +170,18 @@ async function* parts(
     call.end(body);
     const [answer] = (await once(call, "response")) as [IncomingMessage];
     if (answer.statusCode !== 200) throw new Error(`${url} responded with status ${answer.statusCode}`);
-    // What follows a reader that left is of no use to anybody.
+    // Errors after the consumer has stopped do not matter.
     call.on("error", () => undefined);
     answer.setEncoding("utf8");
     let pieces: string[] = [];
     for await (const chunk of answer as AsyncIterable<string>) {
       pieces.push(chunk);
-      // Joined only when something can end in it: a large part comes in many pieces.
+      // A large part arrives in many chunks, so they are joined only when a separator may have arrived.
       if (!chunk.includes("\n")) continue;
       const found = pieces.join("").split(separator);
       pieces = [found.pop() ?? ""];
       yield* found;
-      // Others have a turn, however much there is to read.
+      // Yielding to the event loop keeps a busy stream from starving the others.
       await turn();
     }
   } finally {

@@ -1,12 +1,12 @@
 import type { Listing, TxnOperation } from "./etcd-client.ts";
 
-/** All that the writers write begins with it. */
+/** The writers write only under this prefix. */
 export const WATCHED_PREFIX = "watched/";
 const VALUE_BYTES = 64;
-/** Most puts of one txn: with the rest of it, less than the 128 operations that a txn may have. */
+/** Together with its other operations, a txn stays below the limit of 128. */
 const PUTS_MAX = 100;
 
-/** One change, as every door tells of it. A delete has no value. */
+/** One change, in a form common to all APIs. A delete has no value. */
 export interface WatchedEvent {
   readonly revision: number;
   readonly key: string;
@@ -14,8 +14,8 @@ export interface WatchedEvent {
 }
 
 /**
- * What a writer's txn of a number does: says the number, takes away what the one before put, and puts keys of its own.
- * Nothing but the two numbers decides it, so whoever sees a txn's events, or the rows it left, knows whether they are whole.
+ * Returns the operations of a writer's nth txn: it records the sequence number, deletes the previous txn's keys, and
+ * puts its own. The two numbers determine all of that, so a reader can check that events or keys are complete.
  */
 export function operationsOf(writer: number, sequence: number): TxnOperation[] {
   const value = valueOf(sequence);
@@ -26,7 +26,7 @@ export function operationsOf(writer: number, sequence: number): TxnOperation[] {
   ];
 }
 
-/** The changes of the same txn, in the order in which a watch must tell of them. */
+/** Returns the events of the same txn, in the order in which a watch must deliver them. */
 export function eventsOf(writer: number, sequence: number): Omit<WatchedEvent, "revision">[] {
   const value = valueOf(sequence);
   const deleted = sequence === 0 ? [] : keysOf(writer, sequence - 1);
@@ -37,12 +37,11 @@ export function eventsOf(writer: number, sequence: number): Omit<WatchedEvent, "
   ];
 }
 
-/** How many changes those are. */
 export function eventCount(sequence: number): number {
   return 1 + (sequence === 0 ? 0 : putsOf(sequence - 1)) + putsOf(sequence);
 }
 
-/** Whose txn events belong to; undefined when they are not exactly all events of one. */
+/** Identifies the txn of some events. Returns undefined unless they are exactly the events of one txn. */
 export function txnOf(
   events: readonly WatchedEvent[],
 ): { readonly writer: number; readonly sequence: number } | undefined {
@@ -58,7 +57,7 @@ export function txnOf(
   return whole ? { writer, sequence } : undefined;
 }
 
-/** What really happened: which revision each writer's txns got, in their order. Nothing else writes under the prefix. */
+/** Records the revision of each writer's txns, in order. Nothing else writes under the prefix. */
 export class WatchHistory {
   readonly #revisions: readonly number[][];
   #events = 0;
@@ -68,7 +67,7 @@ export class WatchHistory {
     this.#revisions = Array.from({ length: writers }, () => []);
   }
 
-  /** Changes of all txns. */
+  /** The number of events of all txns. */
   get events(): number {
     return this.#events;
   }
@@ -90,12 +89,12 @@ export class WatchHistory {
     return this.#revisions[writer]?.[sequence];
   }
 
-  /** Of all txns, ascending. */
+  /** Returns the revisions of all txns in ascending order. */
   revisions(): number[] {
     return this.#revisions.flat().sort((a, b) => a - b);
   }
 
-  /** Whether rows are all that was there at a revision, and nothing else. */
+  /** Reports whether a listing is exactly the state at its revision. */
   isState({ revision, rows }: Listing): boolean {
     const expected = this.#revisions.flatMap((own, writer) => {
       const sequence = own.findLastIndex((each) => each <= revision);
@@ -110,7 +109,7 @@ function valueOf(sequence: number): string {
   return String(sequence).padEnd(VALUE_BYTES, ".");
 }
 
-/** Small ones mostly, and at times one that fills many messages. */
+/** Most txns are small, but every 50th is large. */
 function putsOf(sequence: number): number {
   return sequence % 50 === 49 ? PUTS_MAX : 1 + ((sequence * 7) % 17);
 }

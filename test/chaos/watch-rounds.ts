@@ -9,28 +9,28 @@ import { WatchWriters } from "./watch-writers.ts";
 import { Watcher, type WatchResult } from "./watcher.ts";
 
 const WRITERS = 8;
-/** A cluster that does not write that many changes within this after a fault is broken. */
+/** A cluster that does not write a round's changes within this time after a fault is broken. */
 const ROUND_TIMEOUT_MS = 180_000;
 const CAUGHT_UP_TIMEOUT_MS = 120_000;
 const COMPACT_TIMEOUT_MS = 5_000;
-/** How long a killed member stays away. */
+/** How long a killed member stays down. */
 const AWAY_MS = 300;
-/** Every so many rounds the member of the embedding program is killed, and every so many history goes up to the newest. */
+/** The numbers of rounds between kills of the embedded member, and between compactions of the whole history. */
 const EMBEDDED_EVERY = 3;
 const COMPACT_ALL_EVERY = 2;
-/** What the other compactions leave, revisions: less than slow readers are behind at times. */
+/** The other compactions keep this many revisions, which is sometimes less than the slow readers' lag. */
 const KEPT_REVISIONS = 1_500;
 
 export interface WatchRound {
-  /** Changes that were made, and the revisions that made them. */
+  /** The numbers of changes and of txns that were written. */
   readonly events: number;
   readonly revisions: number;
   readonly readers: readonly { readonly door: string; readonly slow: boolean; readonly verdict: WatchResult }[];
 }
 
 /**
- * Watchers of every door, a quick one and a slow one each, while writers make `events` changes and members are killed
- * `kills` times, the leader at every other one, and history is compacted, also under watches that are cut off.
+ * Runs a fast and a slow watcher on every API while writers make `events` changes. Members are killed `kills` times,
+ * every second time the leader, and history is compacted, also while watches are disconnected.
  */
 export async function watchThroughFaults(cluster: ProcessCluster, events: number, kills: number): Promise<WatchRound> {
   await cluster.healthy();
@@ -92,7 +92,7 @@ async function fault(cluster: ProcessCluster, embedded: EmbeddedMember, round: n
   if (withEmbedded) embedded.run();
 }
 
-/** At whichever member answers. Compacting again what is compacted is no failure here. */
+/** Compacts at the first member that succeeds. Errors, such as for an already compacted revision, are ignored. */
 async function compact(endpoints: readonly string[], revision: number): Promise<void> {
   if (revision <= 1) return;
   for (const endpoint of endpoints) {
@@ -101,7 +101,7 @@ async function compact(endpoints: readonly string[], revision: number): Promise<
       await client.compact(revision, COMPACT_TIMEOUT_MS);
       return;
     } catch {
-      // The next one.
+      // The loop tries the next member.
     } finally {
       client.close();
     }
@@ -114,5 +114,5 @@ async function caughtUp(readers: readonly { readonly watcher: Watcher }[], revis
     if (readers.every(({ watcher }) => watcher.position >= revision)) return;
     await delay(20);
   }
-  // Whoever did not come that far has gaps.
+  // A watcher that has not caught up is reported as having gaps.
 }

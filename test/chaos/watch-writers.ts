@@ -5,12 +5,12 @@ import { operationsOf, type WatchHistory } from "./watch-history.ts";
 const ATTEMPT_TIMEOUT_MS = 2_000;
 const PAUSE_FAILED_MS = 25;
 const PAUSE_WAITING_MS = 5;
-/** Writers wait for the readers that do not dawdle once these are so many revisions behind. */
+/** Writers pause when the fast readers are this many revisions behind. */
 const LEAD_MAX_REVISIONS = 1_000;
 
 /**
- * Writers of the watched keys. Each sends every txn until it is answered, with an idempotency key, so that the history
- * of what happened has no unknowns.
+ * Writes the watched keys. Each txn is retried with an idempotency key until it succeeds, so that the history has no
+ * unknown outcomes.
  */
 export class WatchWriters {
   readonly #endpoints: readonly string[];
@@ -20,7 +20,7 @@ export class WatchWriters {
   #eventsExpected = 0;
   #stopping = false;
 
-  /** @param position - how far those are that the writers must not leave behind, a revision */
+  /** @param position - returns the revision of the slowest reader that the writers must wait for */
   constructor(endpoints: readonly string[], history: WatchHistory, writers: number, position: () => number) {
     this.#endpoints = endpoints;
     this.#history = history;
@@ -28,12 +28,12 @@ export class WatchWriters {
     this.#writers = Array.from({ length: writers }, async (_, number) => this.#run(number));
   }
 
-  /** They write until there are so many changes in all. */
+  /** Lets the writers continue until they have made this many changes in total. */
   allow(events: number): void {
     this.#eventsExpected = events;
   }
 
-  /** Resolves when so many changes are made. */
+  /** Resolves when this many changes have been made. */
   async reached(events: number, timeoutMs: number): Promise<void> {
     for (const deadline = performance.now() + timeoutMs; this.#history.events < events;) {
       if (performance.now() > deadline) throw new Error(`Fewer than ${events} changes within ${timeoutMs} ms`);

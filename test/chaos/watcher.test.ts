@@ -3,7 +3,7 @@ import type { WatchMessage } from "./watch-apis.ts";
 import { eventsOf, type WatchedEvent, WatchHistory } from "./watch-history.ts";
 import { Watcher, type WatchResult } from "./watcher.ts";
 
-// What the watchers of `npm run chaos -- watches` must notice: doors that break each promise once.
+// These fake APIs each violate one guarantee, which the watchers of `npm run chaos -- watches` must detect.
 
 const TXNS = 6;
 /** Txn `n` of the only writer is revision `n + 2`. */
@@ -16,7 +16,7 @@ const part = (sequence: number, from: number, to?: number): WatchMessage => {
   return { type: "changes", events: message.events.slice(from, to) };
 };
 
-/** What a watcher finds at a door that says these messages and then nothing more. */
+/** Returns a watcher's result for an API that sends these messages and then nothing more. */
 async function resultOn(messages: readonly WatchMessage[]): Promise<WatchResult> {
   const history = new WatchHistory(1);
   for (let sequence = 0; sequence < TXNS; sequence += 1) history.add(0, sequence, sequence + 2);

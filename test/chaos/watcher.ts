@@ -6,23 +6,23 @@ import { txnOf, WATCHED_PREFIX, type WatchedEvent, type WatchHistory } from "./w
 const LIST_TIMEOUT_MS = 10_000;
 const PAUSE_CUT_MS = 50;
 /**
- * A slow reader takes so many messages, and then none until it is so many txns behind: member, sockets and all that lies
- * between fill up.
+ * A slow reader reads this many messages, and then pauses until it is `SLOW_REVISIONS` behind, so that all buffers
+ * between it and the member fill up.
  */
 const SLOW_MESSAGES = 100;
 const SLOW_REVISIONS = 1_200;
 const SLOW_LOOK_MS = 20;
 const EXAMPLES_MAX = 5;
 
-/** What a watcher was promised, and how often it was not kept. All zero is what every watch must give. */
+/** The number of violations of each watch guarantee. All must be zero. */
 export interface WatchFaults {
-  /** Revisions that never came. */
+  /** Revisions that never arrived. */
   gaps: number;
-  /** Revisions that came again. */
+  /** Revisions that arrived more than once. */
   duplicates: number;
-  /** Revisions that came behind later ones, or behind a promise that all up to them were delivered. */
+  /** Revisions that arrived after later ones, or after a progress notification that covered them. */
   reorderings: number;
-  /** Txns that came in parts, or with something of theirs missing, or from nowhere. */
+  /** Txns that were split, incomplete or never written. */
   torn: number;
   /** Lists that were not the state at their revision. */
   wrongLists: number;
@@ -31,12 +31,12 @@ export interface WatchFaults {
 export interface WatchResult extends WatchFaults {
   readonly events: number;
   readonly revisions: number;
-  /** Times that the watch went on after it was cut off. */
+  /** How often the watch resumed after a disconnect. */
   readonly resumed: number;
-  /** Times that it began anew from a list, and the revisions that it did not see for that. */
+  /** How often it restarted from a list, and how many revisions it skipped that way. */
   readonly relisted: number;
   readonly skipped: number;
-  /** Some of the faults, in words. */
+  /** Descriptions of the first few faults. */
   readonly examples: readonly string[];
 }
 
@@ -46,7 +46,7 @@ interface Delivered {
   readonly sequence: number;
 }
 
-/** One reader of a door, for as long as the writers write; goes on behind what it has, whatever happens to the members. */
+/** Watches through one API while the writers run, and resumes from its position after every failure. */
 export class Watcher {
   readonly #api: WatchApi;
   readonly #endpoints: readonly string[];
@@ -58,7 +58,7 @@ export class Watcher {
   readonly #examples: string[] = [];
   readonly #running: Promise<void>;
   #position = 0;
-  /** Of the last message with changes. */
+  /** The last revision of the previous message with changes. */
   #lastRevision = 0;
   #events = 0;
   #attempt: number;
@@ -67,8 +67,8 @@ export class Watcher {
   #stopping = false;
 
   /**
-   * @param options.attempt - which member it begins at
-   * @param options.newest - of a slow reader: the newest revision
+   * @param options.attempt - selects the first member to use
+   * @param options.newest - returns the latest revision, and makes this a slow reader
    */
   constructor(
     api: WatchApi,
@@ -82,7 +82,7 @@ export class Watcher {
     this.#running = this.#run();
   }
 
-  /** Revision up to which it knows everything. */
+  /** The revision up to which the watcher has seen everything. */
   get position(): number {
     return this.#position;
   }
@@ -92,7 +92,7 @@ export class Watcher {
     this.#hurrying = true;
   }
 
-  /** For when nothing more comes. It ends with the members, or with the next word from them. */
+  /** Stops the watcher. It finishes when the members exit or send their next message. */
   stop(): void {
     this.#hurrying = true;
     this.#stopping = true;
@@ -102,7 +102,7 @@ export class Watcher {
     await this.#running;
   }
 
-  /** Compares with what happened. Call it when nothing more comes. */
+  /** Compares the received events with the history. Call it after the last event. */
   verdict(history: WatchHistory): WatchResult {
     const faults = { ...this.#faults };
     for (const { revision, writer, sequence } of this.#delivered) {
@@ -174,7 +174,7 @@ export class Watcher {
     this.#lastRevision = message.events.at(-1)?.revision ?? this.#lastRevision;
   }
 
-  /** All events of one revision that came together. */
+  /** Checks the events of one revision that arrived in one message. */
   #takeRevision(events: readonly WatchedEvent[]): void {
     const revision = events[0]?.revision ?? 0;
     this.#events += events.length;
@@ -190,7 +190,7 @@ export class Watcher {
     this.#position = Math.max(this.#position, revision);
   }
 
-  /** History was discarded from under the watch: what is there now takes the place of what was missed. */
+  /** The watch's history was compacted, so a list of the current state replaces the missed events. */
   async #list(): Promise<void> {
     const client = new EtcdClient(this.#endpoints[this.#attempt % this.#endpoints.length] ?? "");
     try {

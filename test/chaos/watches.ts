@@ -3,14 +3,14 @@ import { ProcessCluster } from "./cluster.ts";
 import { watchThroughFaults, type WatchRound } from "./watch-rounds.ts";
 import type { WatchFaults } from "./watcher.ts";
 
-// Watches through every door while members are killed, history is compacted and readers dawdle, and says what each was
-// told. Exit status 1 when one of them was told anything but every change, once, in order, its txn whole.
+// Watches through every API while members are killed, history is compacted and some readers are slow. The exit status
+// is 1 unless every watcher received every change once, in order, and in complete txns.
 
 const { values } = parseArgs({
   options: {
     events: { type: "string", default: "1000000" },
     kills: { type: "string", default: "20" },
-    /** Leaves the data and the logs of the members where they are. */
+    /** Keeps the members' data and logs. */
     keep: { type: "boolean", default: false },
   },
 });
