@@ -12,8 +12,8 @@ import { EtcdClient, type EndpointStatus } from "./etcd-client.ts";
 const PORT_MIN = 7_000;
 const PORT_RANGE = 3_000;
 const PORT_TRIES = 20;
-const LOOK_PERIOD_MS = 20;
-const LOOK_TIMEOUT_MS = 1_000;
+const POLL_MS = 20;
+const POLL_TIMEOUT_MS = 1_000;
 /** This only detects hangs, so it is long enough for a machine that is paused. */
 const HEALTHY_TIMEOUT_MS = 180_000;
 
@@ -85,7 +85,7 @@ export class ProcessCluster {
   async status(member: LocalMember): Promise<EndpointStatus | undefined> {
     return this.#clients
       .get(member.name)
-      ?.status(LOOK_TIMEOUT_MS)
+      ?.status(POLL_TIMEOUT_MS)
       .catch(() => undefined);
   }
 
@@ -96,7 +96,7 @@ export class ProcessCluster {
         const status = await this.status(member);
         if (status !== undefined && status.leader === status.memberId) return member;
       }
-      await delay(LOOK_PERIOD_MS);
+      await delay(POLL_MS);
     }
     throw new Error(`No leader within ${HEALTHY_TIMEOUT_MS} ms; logs in ${this.directory}`);
   }
@@ -111,14 +111,14 @@ export class ProcessCluster {
       const agree = (status: EndpointStatus | undefined): boolean =>
         status !== undefined && status.leader === leader && !status.learner && status.appliedIndex > furthest - 5_000;
       if (leader !== "0" && all.every(agree) && (await this.#writable())) return;
-      await delay(LOOK_PERIOD_MS);
+      await delay(POLL_MS);
     }
     const last = JSON.stringify(all.map((status) => status ?? "no response"));
     throw new Error(`Not healthy within ${HEALTHY_TIMEOUT_MS} ms: ${last}; logs in ${this.directory}`);
   }
 
   async #writable(): Promise<boolean> {
-    const writes = [...this.#clients.values()].map(async (client) => client.put("healthy", "", LOOK_TIMEOUT_MS));
+    const writes = [...this.#clients.values()].map(async (client) => client.put("healthy", "", POLL_TIMEOUT_MS));
     return (await Promise.allSettled(writes)).every(({ status }) => status === "fulfilled");
   }
 

@@ -14,7 +14,7 @@ const JOIN_TIMEOUT_MS = 180_000;
 const PAUSE_MS = 50;
 
 /** A message to the embedding program. */
-export type EmbeddedOrder =
+export type EmbeddedCommand =
   | { readonly type: "watch"; readonly watch: number; readonly from: number }
   /** Acknowledges the previous message. */
   | { readonly type: "next"; readonly watch: number }
@@ -94,7 +94,7 @@ export class EmbeddedMember implements WatchApi {
     }
   }
 
-  #send(order: EmbeddedOrder): void {
+  #send(order: EmbeddedCommand): void {
     if (this.#child?.connected === true) this.#child.send(order, () => undefined);
   }
 }

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { type Change, Concord, ConcordError } from "../../node/index.ts";
-import type { EmbeddedOrder, EmbeddedReport } from "./embedded-member.ts";
+import type { EmbeddedCommand, EmbeddedReport } from "./embedded-member.ts";
 import { WATCHED_PREFIX } from "./watch-history.ts";
 
 // This program embeds a member, and runs the watches that its parent process requests.
@@ -15,8 +15,8 @@ const [, , dataDir = "", members = "[]"] = process.argv;
 
 process.on("disconnect", () => process.exit());
 // Messages that arrive before the member is open are handled afterwards.
-const orders: EmbeddedOrder[] = [];
-process.on("message", (order: EmbeddedOrder) => orders.push(order));
+const orders: EmbeddedCommand[] = [];
+process.on("message", (order: EmbeddedCommand) => orders.push(order));
 const store = await Concord.open({
   name: "embedded",
   dataDir,
@@ -31,10 +31,10 @@ void store.failed.then((error) => {
   process.exit(1);
 });
 process.removeAllListeners("message");
-process.on("message", carryOut);
-orders.forEach(carryOut);
+process.on("message", handle);
+orders.forEach(handle);
 
-function carryOut(order: EmbeddedOrder): void {
+function handle(order: EmbeddedCommand): void {
   if (order.type === "watch") {
     const started: Running = { abort: new AbortController(), taken: () => undefined };
     running.set(order.watch, started);

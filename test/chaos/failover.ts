@@ -7,8 +7,8 @@ import { blackouts, type FaultRound, keyedWrites, killLeaders, terminateLeaders,
 // Kills and stops the members of a real cluster while clients write, and reports what the clients saw. The exit status
 // is 1 if a figure misses its target.
 
-const GAP_AIM_MS = 500;
-const EXIT_AIM_MS = 5_000;
+const GAP_TARGET_MS = 500;
+const EXIT_TARGET_MS = 5_000;
 
 const { values } = parseArgs({
   options: {
@@ -37,7 +37,7 @@ function report(what: string, figure: string, good: boolean): void {
   process.stdout.write(`${good ? "ok    " : "MISSED"}  ${what}: ${figure}\n`);
 }
 
-function reportFaults(what: string, round: FaultRound, gapAimMs: number): void {
+function reportFaults(what: string, round: FaultRound, gapTargetMs: number): void {
   const { verdict, gaps } = round;
   const sorted = [...gaps].sort((a, b) => a - b);
   const p50 = Math.round(sorted[Math.floor((sorted.length - 1) / 2)] ?? 0);
@@ -53,7 +53,7 @@ function reportFaults(what: string, round: FaultRound, gapAimMs: number): void {
     `${resurrected.length} of ${failed} ${resurrected.slice(0, 5).join(" ")}`,
     resurrected.length === 0,
   );
-  report(`${what}, write gap`, `p50 ${p50} ms, max ${max} ms`, max <= gapAimMs);
+  report(`${what}, write gap`, `p50 ${p50} ms, max ${max} ms`, max <= gapTargetMs);
   process.stdout.write(`        unknown writes: ${unknown}, of which ${unknownPresent} were applied\n`);
   for (const [text, times] of round.errors) process.stdout.write(`        ${times} x ${text}\n`);
 }
@@ -78,7 +78,7 @@ function reportTerms(round: TermRound): void {
   const longest = Math.round(Math.max(0, ...ends.map(({ afterMs }) => afterMs)));
   const bad = ends.filter(({ status }) => status !== 0).map(({ status, signal }) => status ?? signal);
   report("SIGTERM of the leader, failed requests", `${failures.length} of ${requests}`, failures.length === 0);
-  report("SIGTERM of the leader, time to exit", `max ${longest} ms`, longest < EXIT_AIM_MS);
+  report("SIGTERM of the leader, time to exit", `max ${longest} ms`, longest < EXIT_TARGET_MS);
   report("SIGTERM of the leader, exit status", bad.length === 0 ? "0" : bad.join(", "), bad.length === 0);
   process.stdout.write(`        slowest request: ${Math.round(slowestMs)} ms\n`);
   for (const failure of failures.slice(0, 10)) process.stdout.write(`        ${failure}\n`);
@@ -93,7 +93,7 @@ let keep = true;
 try {
   await cluster.healthy();
   if (count("kills") > 0)
-    reportFaults("kill -9 of the leader", await killLeaders(cluster, count("kills"), count("clients")), GAP_AIM_MS);
+    reportFaults("kill -9 of the leader", await killLeaders(cluster, count("kills"), count("clients")), GAP_TARGET_MS);
   if (count("keyed") > 0) reportKeyed(await keyedWrites(cluster, count("keyed"), count("clients")));
   if (count("terms") > 0)
     reportTerms(await terminateLeaders(cluster, count("terms"), etcdctlPut(values.etcdctl, cluster.endpoints)));

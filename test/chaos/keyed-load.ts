@@ -59,11 +59,11 @@ export class KeyedLoad {
         const row = rows.get(key);
         return row?.value !== value || row.version !== 1;
       });
-      const unasked = [...rows.keys()].filter((key) => !this.#written.has(key));
+      const unexpected = [...rows.keys()].filter((key) => !this.#written.has(key));
       return {
         writes: this.#written.size,
         retries: this.#retries,
-        wrong: [...wrong.map(([key]) => key), ...unasked],
+        wrong: [...wrong.map(([key]) => key), ...unexpected],
         differing: this.#differing,
       };
     } finally {

@@ -6,7 +6,7 @@ import { leasesThroughKills, type LeaseRound } from "./lease-rounds.ts";
 // if a lease expired early or a figure misses its target.
 
 /** This covers one leader tick, the commit of the expiry, and its delivery to the client. */
-const BEYOND_LEADERLESS_AIM_MS = 250;
+const BEYOND_LEADERLESS_TARGET_MS = 250;
 
 const { values } = parseArgs({
   options: {
@@ -50,7 +50,7 @@ function report({ kept, keptEnded, early, left, endless, gaps }: LeaseRound): vo
   const beyond = quantiles(left.map(({ beyondLeaderlessMs }) => beyondLeaderlessMs));
   process.stdout.write(`        time without a leader: ${quantiles(gaps).text}\n`);
   process.stdout.write(`        expiry delay of abandoned leases: ${lateness.text}\n`);
-  print("expiry delay beyond the time without a leader", beyond.text, beyond.p99 <= BEYOND_LEADERLESS_AIM_MS);
+  print("expiry delay beyond the time without a leader", beyond.text, beyond.p99 <= BEYOND_LEADERLESS_TARGET_MS);
 }
 
 const cluster = await ProcessCluster.start();

@@ -11,7 +11,7 @@ const PAUSE_CUT_MS = 50;
  */
 const SLOW_MESSAGES = 100;
 const SLOW_REVISIONS = 1_200;
-const SLOW_LOOK_MS = 20;
+const SLOW_POLL_MS = 20;
 const EXAMPLES_MAX = 5;
 
 /** The number of violations of each watch guarantee. All must be zero. */
@@ -154,15 +154,15 @@ export class Watcher {
       }
       this.#take(message);
       messages += 1;
-      if (messages % SLOW_MESSAGES === 0) await this.#dawdle();
+      if (messages % SLOW_MESSAGES === 0) await this.#fallBehind();
     }
     if (!this.#stopping) throw new Error("The watch ended without an error");
   }
 
-  async #dawdle(): Promise<void> {
+  async #fallBehind(): Promise<void> {
     const newest = this.#newest;
     if (newest === undefined) return;
-    while (!this.#hurrying && newest() - this.#position < SLOW_REVISIONS) await delay(SLOW_LOOK_MS);
+    while (!this.#hurrying && newest() - this.#position < SLOW_REVISIONS) await delay(SLOW_POLL_MS);
   }
 
   #take(message: Exclude<WatchMessage, { type: "compacted" }>): void {
