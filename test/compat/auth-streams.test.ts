@@ -4,7 +4,7 @@ import { Side } from "./comparison.ts";
 
 const WAIT = { timeout: 30_000, interval: 20 };
 
-test("clientv3 resumes a watch and a keep-alive when auth is enabled and when its login ends, and only then", async () => {
+test("clientv3 resumes a watch and a keep-alive after auth is enabled or its login is invalidated, but not after losing its role", async () => {
   const concord = new Side(await startConcord(1));
   const end = new AbortController();
   onTestFinished(async () => {

@@ -45,7 +45,7 @@ export class Side {
 
   get #first(): LocalMember {
     const [first] = this.subject.members;
-    if (first === undefined) throw new Error("A cluster without members");
+    if (first === undefined) throw new Error("The cluster has no members");
     return first;
   }
 

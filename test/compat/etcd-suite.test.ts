@@ -48,7 +48,7 @@ afterAll(() => rmSync(programs, { recursive: true, force: true }));
 describe.each(PACKAGES)("etcd's tests/%s", (folder) => {
   for (const name of [...testsIn(join(sources, folder)), ...(MEMBERSHIP[folder] ?? [])]) {
     const failure = OTHERWISE[name];
-    test(failure === undefined ? name : `${name} fails, as is known`, async ({ skip }) => {
+    test(failure === undefined ? name : `${name} fails as expected`, async ({ skip }) => {
       const output = await run(folder, name);
       skip(output.includes(`--- SKIP: ${name} `), "etcd skips it");
       expect(/^--- (\w+)/m.exec(output)?.[1], output).toBe(failure === undefined ? "PASS" : "FAIL");

@@ -73,7 +73,7 @@ async function openWatches(): Promise<number> {
 }
 
 describe("keys", () => {
-  test("values, numbers, JSON and what is not there", async () => {
+  test("reads strings, numbers, JSON and missing keys", async () => {
     await etcd.put("kv/text").value("ä\u{1F511}");
     await etcd.put("kv/number").value(7);
     await etcd.put("kv/json").value('{"a":[1]}');
@@ -87,7 +87,7 @@ describe("keys", () => {
     expect(await etcd.get("kv/number").revision(previous.mod_revision).number()).toBe(7);
   });
 
-  test("ranges, pages, orders and deletes", async () => {
+  test("lists, limits, sorts and deletes ranges", async () => {
     for (const key of ["a", "b", "c", "d"]) await etcd.put(`range/${key}`).value(key);
     await etcd.put("range/a").value("z");
     expect(await etcd.getAll().prefix("range/").strings()).toEqual({
@@ -102,7 +102,7 @@ describe("keys", () => {
     expect((await etcd.delete().prefix("range/")).deleted).toBe("2");
   });
 
-  test("a namespace sees its own keys alone", async () => {
+  test("a namespace sees only its own keys", async () => {
     const [one, other] = [etcd.namespace("ns/1/"), etcd.namespace("ns/2/")];
     await one.put("key").value("one");
     await other.put("key").value("other");
@@ -112,7 +112,7 @@ describe("keys", () => {
     expect(await other.get("key").string()).toBe("other");
   });
 
-  test("compares decide which branch is taken", async () => {
+  test("comparisons decide which branch runs", async () => {
     const write = async (expected: string) =>
       etcd
         .if("if/a", "Value", "==", expected)
@@ -128,7 +128,7 @@ describe("keys", () => {
 });
 
 describe("while leaders are killed", () => {
-  test("a lease is kept alive, and its keys go with it", async () => {
+  test("a lease is kept alive, and its keys are deleted when it is revoked", async () => {
     await expect(etcd.put("lease/key").value("none").lease("4711").exec()).rejects.toThrow(EtcdLeaseInvalidError);
     const lease = etcd.lease(LEASE_SECONDS);
     const lost: unknown[] = [];
@@ -143,7 +143,7 @@ describe("while leaders are killed", () => {
     expect(await persist(async () => etcd.get("lease/key").string())).toBeNull();
   });
 
-  test("a watch sees every change that was answered, once and in order", async () => {
+  test("a watch sees every acknowledged change, once and in order", async () => {
     const watcher = await etcd.watch().prefix("watch/").create();
     const seen: { key: string; revision: number }[] = [];
     const note = (row: IKeyValue): number => seen.push({ key: row.key.toString(), revision: Number(row.mod_revision) });

@@ -35,7 +35,7 @@ const SCRIPTS = {
   "put and get": PUT_AND_GET,
   del: DELETE,
   txn: TXN,
-  "values that are large": LARGE,
+  "large values": LARGE,
   compaction: COMPACTION,
   watch: WATCH,
   lease: LEASES,
@@ -47,14 +47,14 @@ const SCRIPTS = {
   "move-leader": LEADERSHIP,
 };
 
-test.each(Object.entries(SCRIPTS))("etcdctl says of Concord what it says of etcd: %s", async (_name, script) => {
+test.each(Object.entries(SCRIPTS))("etcdctl prints the same for Concord as for etcd: %s", async (_name, script) => {
   compared.push(...(await compare(etcd, concord, script)));
   expect(compared.length).toBeGreaterThan(0);
 });
 
 const words = async (side: Side, line: string): Promise<string> => (await side.etcdctl(line)).stdout.toString();
 
-test.each(["etcd", "concord"])("etcdctl make-mirror copies out of %s", async (from) => {
+test.each(["etcd", "concord"])("etcdctl make-mirror copies from %s", async (from) => {
   const [source, target] = from === "etcd" ? [etcd, concord] : [concord, etcd];
   await source.etcdctl("put mirror/1 one");
   const ends = new AbortController();
@@ -71,7 +71,7 @@ test.each(["etcd", "concord"])("etcdctl make-mirror copies out of %s", async (fr
   await target.etcdctl("del copy/ --prefix");
 });
 
-test("etcdctl saves a snapshot of either, and etcdutl refuses the one that is not its own", async () => {
+test("etcdctl saves a snapshot of both, and etcdutl rejects Concord's", async () => {
   const directory = mkdtempSync(join(tmpdir(), "concord-compat-"));
   const file = (side: Side): string => join(directory, side.subject.name);
   const status = async (side: Side) => runCommand(etcdBinary("etcdutl"), ["snapshot", "status", file(side)]);

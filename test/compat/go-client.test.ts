@@ -8,7 +8,7 @@ import { runWithKills } from "./kills.ts";
 
 const SOURCES = fileURLToPath(new URL("./go", import.meta.url));
 
-test("etcd's Go client finds etcd's promises kept while leaders are killed", async () => {
+test("etcd's Go client observes etcd's guarantees while leaders are killed", async () => {
   const directory = mkdtempSync(join(tmpdir(), "concord-compat-"));
   const program = join(directory, "compat");
   try {

@@ -18,7 +18,7 @@ const OTHERWISE = [
   "Sends PRIORITY frame that depend on itself",
 ];
 
-test("h2spec finds HTTP/2 as its standard has it", async () => {
+test("the HTTP/2 server passes h2spec", async () => {
   const directory = mkdtempSync(join(tmpdir(), "concord-h2spec-"));
   const [program, report] = [join(directory, "h2spec"), join(directory, "report.xml")];
   const cluster = await ProcessCluster.start(1);

@@ -92,7 +92,7 @@ async function restored(size: number, ...flags: readonly string[]): Promise<stri
 const save = async (url: string, ...flags: readonly string[]) =>
   runCommand(["migrate", "save", file, "-o", "json", ...flags], { endpoints: url });
 
-test("a migrated cluster has the rows, revisions and leases of etcd, and its clients go on", async () => {
+test("a migrated cluster has etcd's keys, revisions and leases, and its clients continue", async () => {
   const { url } = await etcd();
   for (let at = 0; at < 300; at += 1) await etcdctl(url, `put app/${at % 120} value-${at}`);
   await etcdctl(url, "put empty ");
@@ -146,7 +146,7 @@ test("a migrated cluster has the rows, revisions and leases of etcd, and its cli
   await expect(etcdctl(concord, `watch a --rev=${old}`)).rejects.toThrow("compacted");
 });
 
-test("what is written while the keys are read comes along, up to the moment of Ctrl-C", async () => {
+test("includes writes that are made while the keys are read, until Ctrl-C", async () => {
   const { url } = await etcd();
   for (let at = 0; at < 50; at += 1) await etcdctl(url, `put k/${at} before`);
   const ctrlC = new AbortController();
@@ -165,7 +165,7 @@ test("what is written while the keys are read comes along, up to the moment of C
   expect(await rowsOf(await restored(1, "--revision-bump=0"))).toEqual(await rowsOf(url));
 });
 
-test("from an etcd that is compacted up to its newest revision, Concord begins two revisions later", async () => {
+test("starts two revisions later if etcd is compacted to its latest revision", async () => {
   const { url } = await etcd();
   for (const words of ["put a 1", "put b 1", "del a"]) await etcdctl(url, words);
   await etcdctl(url, "compact 4");
@@ -184,7 +184,7 @@ test("an empty etcd becomes an empty Concord", async () => {
   expect(await rowsOf(await restored(1))).toEqual(await rowsOf(url));
 });
 
-test("TLS with a client certificate, and a user with a password", async () => {
+test("connects with a TLS client certificate, and with a user and password", async () => {
   const ca = await createCa({ commonName: "etcd", days: 1 });
   const names = { commonName: "etcd", days: 1, ipAddresses: ["127.0.0.1"] };
   const { certificate, privateKey } = await issueCertificate(ca, {
@@ -231,7 +231,7 @@ test("TLS with a client certificate, and a user with a password", async () => {
   expect((await save(url, "--timeout=500")).err).toMatch(/^\{"code":"CONCORD_UNREACHABLE"/);
 });
 
-test("users and roles come along without passwords, and what is left out is named", async () => {
+test("migrates users and roles without passwords, and names what it skips", async () => {
   const { url } = await etcd();
   for (const words of [
     "put app/1 one",

@@ -60,7 +60,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-test("rows and history that the old release wrote are queried, indexed and reverted", async () => {
+test("keys and history that the old release wrote can be queried, indexed and reverted", async () => {
   await using store = await storeAt(a);
   const prefix = "old/";
   expect(await store.list({ prefix }, { where })).toMatchObject([{ key: "old/1" }]);
@@ -79,7 +79,7 @@ describe.each([
     await a.succeeds(`members transfer-leadership ${leader} --timeout ${PATIENT.timeoutMs}`);
   });
 
-  test.each(TRANSPORTS)("an old member refuses each filter and changes nothing: %s", async (transport) => {
+  test.each(TRANSPORTS)("an old member rejects each filter and changes nothing: %s", async (transport) => {
     await using store = await storeAt(b, transport);
     const prefix = `${leader}/${transport}/old/`;
     const key = `${prefix}1`;
@@ -107,7 +107,7 @@ describe.each([
     expect(await store.put(key, READY)).toMatchObject({ revision: revision + 1 });
   });
 
-  test.each(TRANSPORTS)("a new member honours each filter, and the old ones follow: %s", async (transport) => {
+  test.each(TRANSPORTS)("a new member applies each filter, and the old ones replicate the results: %s", async (transport) => {
     await using store = await storeAt(a, transport);
     const prefix = `${leader}/${transport}/new/`;
     const [ready, done] = [`${prefix}1`, `${prefix}2`];
@@ -135,7 +135,7 @@ describe.each([
   });
 });
 
-test.each(TRANSPORTS)("at machine version 1, update keeps a time to live and merge refuses: %s", async (transport) => {
+test.each(TRANSPORTS)("at machine version 1, update keeps a TTL and merge is rejected: %s", async (transport) => {
   for (const host of [a, b]) {
     await using store = await storeAt(host, transport);
     await store.put("expiring", READY, { ttlMs: 3_600_000 });
@@ -146,7 +146,7 @@ test.each(TRANSPORTS)("at machine version 1, update keeps a time to live and mer
   }
 });
 
-test("add is refused until the version is raised, and then works at every member", async () => {
+test("add is rejected until the version is raised, and then works at every member", async () => {
   for (const host of [b, c]) await host.run(today);
   await using upgraded = await storeAt(b);
   await expect(upgraded.add("counter", 1)).rejects.toThrow("concord raise-version");

@@ -28,7 +28,7 @@ beforeAll(() => {
 test.each([
   ["etcd3gw, OpenStack's client", "gateway_client.py", 4],
   ["Patroni's DCS class", "patroni_dcs.py", 6],
-])("%s works through a kill of the leader", async (_name, program, checks) => {
+])("%s keeps working when the leader is killed", async (_name, program, checks) => {
   const { output, status } = await runWithKills(PYTHON, (endpoints) => [join(SOURCES, program), ...endpoints]);
   console.log(output.join("\n"));
   expect(output.filter((line) => line.startsWith("ok"))).toHaveLength(checks);

@@ -100,7 +100,7 @@ async function upgradeAndRaise(all: readonly [Host, Host, Host], writers: Writer
     await expectNoWayBack(host);
     await install(today, [host], writers);
   }
-  await writers.endPhase("raise, rollback refused");
+  await writers.endPhase("raise, rollback rejected");
 }
 
 /** @returns the tokens of root and of the applications */
@@ -147,7 +147,7 @@ async function expectOldClientsRejected({ url }: Host): Promise<void> {
     await expect(put(transport)).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
 }
 
-test("no write fails or is lost on the way from 088451d to auth", { timeout: TIMEOUT_MS }, async () => {
+test("no write fails or is lost while upgrading from 088451d and enabling auth", { timeout: TIMEOUT_MS }, async () => {
   const all = await bootstrap(old, old, old);
   const [a] = all;
   const wouldDeny = async (): Promise<number> =>
@@ -312,13 +312,13 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
   await c.run(previous);
 });
 
-test("a founding with members of both releases begins at version 1", { timeout: TIMEOUT_MS }, async () => {
+test("a cluster that is bootstrapped by members of both releases starts at version 1", { timeout: TIMEOUT_MS }, async () => {
   for (const all of [await bootstrap(today, old, today), await bootstrap(old, today, today)])
     for (const host of all) expect(await host.version()).toBe(1);
 });
 
 test(
-  "the old release neither joins a new cluster nor opens its data or what is restored from it",
+  "the old release neither joins a new cluster nor opens its data or its restored backups",
   { timeout: TIMEOUT_MS },
   async () => {
     const [a, b, c] = await bootstrap(today, today, today);

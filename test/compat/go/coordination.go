@@ -26,7 +26,7 @@ func checkLease(ctx context.Context, c *cluster) error {
 		return err
 	}
 	if first := <-alive; first == nil || first.TTL != leaseSeconds {
-		return fmt.Errorf("the first renewal said %v", first)
+		return fmt.Errorf("the first renewal returned %v", first)
 	}
 	if err := c.killOnce(ctx, func() bool { return true }); err != nil {
 		return err
@@ -42,7 +42,7 @@ func checkLease(ctx context.Context, c *cluster) error {
 	}
 	left, err := c.TimeToLive(ctx, lease.ID, clientv3.WithAttachedKeys())
 	if err != nil || left.TTL <= 0 || len(left.Keys) != 1 {
-		return fmt.Errorf("the lease that is kept has %v, %v", left, err)
+		return fmt.Errorf("TimeToLive of the renewed lease returned %v, %v", left, err)
 	}
 	if _, err := c.Revoke(ctx, lease.ID); err != nil {
 		return err
@@ -75,7 +75,7 @@ func checkLeaseEnd(ctx context.Context, c *cluster) error {
 			return nil
 		}
 	}
-	return errors.New("a lease that nobody renews did not end")
+	return errors.New("a lease that was not renewed did not expire")
 }
 
 const (
@@ -116,7 +116,7 @@ func checkMutex(ctx context.Context, c *cluster) error {
 		return err
 	}
 	if string(count.Kvs[0].Value) != strconv.Itoa(lockers*rounds) || finished.Load() != lockers*rounds {
-		return fmt.Errorf("%d locked counts made %s", lockers*rounds, count.Kvs[0].Value)
+		return fmt.Errorf("%d increments under the lock gave %s", lockers*rounds, count.Kvs[0].Value)
 	}
 	return tryLock(ctx, c)
 }
@@ -140,7 +140,7 @@ func countLocked(ctx context.Context, c *cluster, holders *atomic.Int64) error {
 		return err
 	}
 	if holders.Add(1) != 1 {
-		return errors.New("two hold the lock")
+		return errors.New("two clients hold the lock")
 	}
 	var count int
 	err = retry(ctx, func() error {
@@ -188,7 +188,7 @@ func tryLock(ctx context.Context, c *cluster) error {
 		return err
 	}
 	if err := concurrency.NewMutex(other, "mutex/try").TryLock(ctx); !errors.Is(err, concurrency.ErrLocked) {
-		return fmt.Errorf("a lock that is held says %v", err)
+		return fmt.Errorf("TryLock on a held lock returned %v", err)
 	}
 	return held.Unlock(ctx)
 }
@@ -218,7 +218,7 @@ func checkElection(ctx context.Context, c *cluster) error {
 	}
 	// An observer gives up when a read fails, so it has its first look before the kill.
 	if value, open := <-observed; !open || value == "" {
-		return errors.New("the observer saw nobody")
+		return errors.New("the observer saw no leader")
 	}
 	if err := c.killOnce(ctx, func() bool { return leading.Load() > 0 }); err != nil {
 		return err
@@ -247,7 +247,7 @@ func lead(ctx context.Context, c *cluster, name string, killed <-chan struct{}, 
 		return err
 	}
 	if leading.Add(1) != 1 {
-		return errors.New("two lead")
+		return errors.New("two candidates lead at once")
 	}
 	<-killed
 	var current *clientv3.GetResponse
@@ -256,7 +256,7 @@ func lead(ctx context.Context, c *cluster, name string, killed <-chan struct{}, 
 		return err
 	}
 	if string(current.Kvs[0].Value) != name {
-		return fmt.Errorf("%s leads, and the election says %s", name, current.Kvs[0].Value)
+		return fmt.Errorf("%s leads, but the election reports %s", name, current.Kvs[0].Value)
 	}
 	time.Sleep(300 * time.Millisecond)
 	led.Add(1)
@@ -311,7 +311,7 @@ func checkTransfers(ctx context.Context, c *cluster) error {
 		return fmt.Errorf("the sum of the accounts is %d", sum)
 	}
 	if done.Load() == 0 {
-		return errors.New("no transfer went through")
+		return errors.New("no transfer succeeded")
 	}
 	fmt.Printf("   %d transfers\n", done.Load())
 	return nil

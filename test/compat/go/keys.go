@@ -32,7 +32,7 @@ func checkKeys(ctx context.Context, c *cluster) error {
 	}
 	old, err := c.Get(ctx, "kv/a", clientv3.WithRev(first.Header.Revision))
 	if err != nil || len(old.Kvs) != 1 || string(old.Kvs[0].Value) != "1" {
-		return fmt.Errorf("a read of the past gave %v, %v", old, err)
+		return fmt.Errorf("a read at an old revision returned %v, %v", old, err)
 	}
 	deleted, err := c.Delete(ctx, "kv/list/", clientv3.WithPrefix(), clientv3.WithPrevKV())
 	if err != nil || deleted.Deleted != 250 || len(deleted.PrevKvs) != 250 {
@@ -66,7 +66,7 @@ func checkRanges(ctx context.Context, c *cluster) error {
 		return err
 	}
 	if len(streamed.Kvs) != 250 || len(whole.Kvs) != 250 || streamed.Count != whole.Count {
-		return fmt.Errorf("250 keys are %d as a stream and %d as one answer", len(streamed.Kvs), len(whole.Kvs))
+		return fmt.Errorf("expected 250 keys, got %d streamed and %d in one response", len(streamed.Kvs), len(whole.Kvs))
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func checkErrors(ctx context.Context, c *cluster, compacted, current int64) erro
 		{txn(many...), rpctypes.ErrTooManyOps},
 	} {
 		if !errors.Is(each.got, each.wanted) {
-			return fmt.Errorf("got the error %v, wanted %v", each.got, each.wanted)
+			return fmt.Errorf("got the error %v, want %v", each.got, each.wanted)
 		}
 	}
 	return nil

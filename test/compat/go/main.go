@@ -29,15 +29,15 @@ type check struct {
 }
 
 var checks = []check{
-	{"http2: answers reach a client that leaves any room for their headers", checkHeaderTable},
-	{"restart: no write fails while every member is restarted in turn", checkRestart},
+	{"http2: responses reach a client with any header table size", checkHeaderTable},
+	{"restart: no write fails during a rolling restart", checkRestart},
 	{"keys: put, get, ranges, delete, compaction, errors by identity", checkKeys},
 	{"txn: compares, branches, nesting", checkTxn},
-	{"watch: every change once and in order, across the death of the leader", checkWatch},
-	{"lease: kept alive across the death of the leader, ends when it is not", checkLease},
-	{"mutex: one holder at a time, across the death of the leader", checkMutex},
-	{"election: one leader at a time, across the death of the leader", checkElection},
-	{"stm: transfers keep the sum, across the death of the leader", checkTransfers},
+	{"watch: every change once and in order, across a leader kill", checkWatch},
+	{"lease: kept alive across a leader kill, and expires otherwise", checkLease},
+	{"mutex: one holder at a time, across a leader kill", checkMutex},
+	{"election: one leader at a time, across a leader kill", checkElection},
+	{"stm: transfers keep the sum, across a leader kill", checkTransfers},
 }
 
 // A cluster whose leader can be killed.
@@ -50,7 +50,7 @@ type cluster struct {
 func (c *cluster) ask(what string) error {
 	fmt.Println(what)
 	if !c.answers.Scan() {
-		return fmt.Errorf("nobody answered to %s", what)
+		return fmt.Errorf("the harness did not respond to %s", what)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (c *cluster) ask(what string) error {
 func (c *cluster) killOnce(ctx context.Context, underWay func() bool) error {
 	for !underWay() {
 		if ctx.Err() != nil {
-			return fmt.Errorf("what the leader shall die under did not begin: %w", ctx.Err())
+			return fmt.Errorf("the work did not start, so the leader was not killed: %w", ctx.Err())
 		}
 		time.Sleep(time.Millisecond)
 	}

@@ -69,7 +69,7 @@ func checkRestart(ctx context.Context, c *cluster) error {
 		}
 		for _, event := range response.Events {
 			if key := string(event.Kv.Key); told[key] {
-				return fmt.Errorf("the watch told of %s twice", key)
+				return fmt.Errorf("the watch delivered %s twice", key)
 			} else {
 				told[key] = true
 			}
@@ -77,7 +77,7 @@ func checkRestart(ctx context.Context, c *cluster) error {
 	}
 	kept, err := c.Get(ctx, "restart/kept")
 	if err == nil && kept.Count != 1 {
-		err = fmt.Errorf("the lease ended although it was kept alive")
+		err = fmt.Errorf("the lease expired although it was kept alive")
 	}
 	return err
 }

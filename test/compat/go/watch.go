@@ -115,7 +115,7 @@ func compareChanges(ctx context.Context, c *cluster, from int64, all []change, t
 	at := make(map[int64]change, len(all))
 	for position, each := range all {
 		if position > 0 && each.revision <= all[position-1].revision {
-			return fmt.Errorf("the change at %d came behind that at %d", each.revision, all[position-1].revision)
+			return fmt.Errorf("the change at %d arrived after the one at %d", each.revision, all[position-1].revision)
 		}
 		at[each.revision] = each
 	}
@@ -123,7 +123,7 @@ func compareChanges(ctx context.Context, c *cluster, from int64, all []change, t
 	told.Range(func(_, value any) bool {
 		wanted := value.(change)
 		if at[wanted.revision] != wanted {
-			wrong = fmt.Errorf("the answer said %+v, the watch saw %+v", wanted, at[wanted.revision])
+			wrong = fmt.Errorf("the response reported %+v, but the watch saw %+v", wanted, at[wanted.revision])
 		}
 		return wrong == nil
 	})
@@ -137,16 +137,16 @@ func compareChanges(ctx context.Context, c *cluster, from int64, all []change, t
 	select {
 	case replayed := <-again:
 		if len(replayed) != len(all) {
-			return fmt.Errorf("%d changes were seen, and %d when looked at again", len(all), len(replayed))
+			return fmt.Errorf("%d changes were seen, but %d in the replay", len(all), len(replayed))
 		}
 		for position := range all {
 			if all[position] != replayed[position] {
-				return fmt.Errorf("%+v was seen, and %+v when looked at again", all[position], replayed[position])
+				return fmt.Errorf("%+v was seen, but %+v in the replay", all[position], replayed[position])
 			}
 		}
 	case err := <-failed:
 		return err
 	}
-	fmt.Printf("   %d changes seen, %d of them answered to their writers\n", len(all), answered(told))
+	fmt.Printf("   %d changes seen, %d of them acknowledged to their writers\n", len(all), answered(told))
 	return nil
 }

@@ -1,4 +1,4 @@
-"""What the programs here ask for: a line on the standard output, answered with one on the standard input."""
+"""Commands to the test harness: a line on standard output, confirmed by a line on standard input."""
 
 import sys
 import time
@@ -7,7 +7,7 @@ import time
 def ask(what: str) -> None:
     print(what, flush=True)
     if not sys.stdin.readline():
-        raise SystemExit(f"nobody answered to {what}")
+        raise SystemExit(f"the harness did not respond to {what}")
 
 
 def ok(what: str) -> None:
@@ -15,14 +15,14 @@ def ok(what: str) -> None:
 
 
 def until(what: str, holds, seconds: float = 60) -> None:
-    """Waits for a state. Errors of a cluster without a leader are waited out too."""
+    """Waits for a condition, and ignores errors, which a cluster without a leader causes."""
     deadline = time.monotonic() + seconds
     last = None
     while time.monotonic() < deadline:
         try:
             if holds():
                 return
-        except Exception as error:  # noqa: BLE001 - each client has errors of its own
+        except Exception as error:  # noqa: BLE001 - each client has its own error types
             last = error
         time.sleep(0.05)
-    raise AssertionError(f"it did not happen that {what}: {last!r}")
+    raise AssertionError(f"timed out waiting until {what}: {last!r}")

@@ -42,11 +42,11 @@ def locks(etcd) -> None:
     assert not other.acquire()
     assert one.refresh() == 30
     assert one.release() and other.acquire() and other.release()
-    ok("locks: acquire, refused, refresh, release")
+    ok("locks: acquire, rejected, refresh, release")
 
 
 def watches(etcd, others) -> None:
-    """A watch at a member that is not killed goes on through the election."""
+    """A watch at a member that is not killed survives the election."""
     events, cancel = etcd.watch_prefix("watch/")
     seen: list[tuple[int, bytes]] = []
 
@@ -59,23 +59,23 @@ def watches(etcd, others) -> None:
     until("the watch begins", lambda: len(seen) > 0 or not etcd.put("watch/0", "x"))
     ask("KILL")
     for at in range(20):
-        until("a write is taken", lambda: any(attempt(client, f"watch/{at}") for client in others))
+        until("a write is accepted", lambda: any(attempt(client, f"watch/{at}") for client in others))
     until("the watch sees all", lambda: {b"watch/%d" % at for at in range(20)} <= {key for _, key in seen})
     cancel()
     revisions = [revision for revision, _ in seen]
     assert revisions == sorted(set(revisions)), revisions
-    ok("watch: in order and without repetition, across the death of the leader")
+    ok("watch: in order and without duplicates, across a leader kill")
 
 
 def attempt(client, key: str) -> bool:
     try:
         return bool(client.put(key, "x"))
-    except Exception:  # noqa: BLE001 - another member is asked
+    except Exception:  # noqa: BLE001 - the caller tries another member
         return False
 
 
 def follower(urls: list[str]):
-    """A client of a member that does not lead."""
+    """Returns a client of a follower."""
     for url in urls:
         etcd = connect(url)
         status = etcd.status()

@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 from asking import ask, ok, until
 from patroni.dcs import get_dcs
 
-# Nothing here renews in the background, as Patroni's loop would.
+# The TTL is long because Patroni's loop, which would renew the lease, does not run here.
 TTL = 600
 
 
@@ -33,7 +33,7 @@ def acquire(one, other) -> None:
     until("the other sees the leader", lambda: other.get_cluster().leader.name == "one")
     assert one.update_leader(one.get_cluster(), 4711)
     until("the position is seen", lambda: other.get_cluster().status.last_lsn == 4711)
-    ok("leader key: acquired by one, refused to the other, kept alive")
+    ok("leader key: acquired by one, denied to the other, kept alive")
 
 
 def configure(one) -> None:
@@ -47,28 +47,28 @@ def configure(one) -> None:
 
 
 def survive(one, other) -> None:
-    """The leader of the store dies; the leader of PostgreSQL stays."""
+    """The store's leader is killed, and the PostgreSQL leader keeps its role."""
     ask("KILL")
     # update_leader succeeds although the position could not be written, and writes it the next time.
     until("the leader is kept, and the other sees it",
           lambda: one.update_leader(one.get_cluster(), 4712) and other.get_cluster().status.last_lsn == 4712)
     ask("HEALTHY")
     assert other.get_cluster().leader.name == "one" and not other.attempt_to_acquire_leader()
-    ok("leader key: kept across the death of the store's leader")
+    ok("leader key: kept when the store's leader is killed")
 
 
 def fail_over(one, other) -> None:
-    """The other is woken by its watch when the leader gives up, and takes over."""
+    """When the leader resigns, the other node's watch wakes it, and it takes over."""
     other.event.clear()
     woken = []
     version = other.get_cluster().leader.version
     watching = threading.Thread(target=lambda: woken.append(other.watch(version, 50)))
     watching.start()
-    until("the leader gives up", lambda: one.delete_leader(one.get_cluster().leader))
+    until("the leader resigns", lambda: one.delete_leader(one.get_cluster().leader))
     watching.join()
-    assert woken == [True], "the watch did not tell that the leader is gone"
+    assert woken == [True], "the watch did not report that the leader is gone"
     until("the other takes over", other.attempt_to_acquire_leader)
-    until("that is seen", lambda: one.get_cluster().leader.name == "other")
+    until("the new leader is seen", lambda: one.get_cluster().leader.name == "other")
     assert not one.update_leader(one.get_cluster(), 4713) or one.get_cluster().leader.name == "other"
     ok("failover: the watch wakes the other, which takes the key")
 

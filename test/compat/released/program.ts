@@ -102,7 +102,7 @@ export async function stopped(child: ChildProcess, signal: NodeJS.Signals): Prom
 export async function until(holds: () => Promise<boolean>): Promise<void> {
   const deadline = performance.now() + 120_000;
   while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`Waited in vain: ${String(holds)}`);
+    if (performance.now() > deadline) throw new Error(`Timed out waiting for ${String(holds)}`);
     await sleep(100);
   }
 }

@@ -36,7 +36,7 @@ const release = new Release(version);
 const commit = execFileSync("git", ["rev-parse", "HEAD"], { cwd: checkout, encoding: "utf8" }).trim();
 const recorded = existsSync(release.path("release.json")) ? release.json("release.json") : { commit };
 if ((recorded as { readonly commit: string }).commit !== commit)
-  throw new Error(`${version} is released already, and stays as it is: raise the version in ${checkout}/package.json`);
+  throw new Error(`${version} is already recorded and must not change. Raise the version in ${checkout}/package.json`);
 const work = mkdtempSync(join(tmpdir(), "concord-release-"));
 const recorder = new Recorder(release);
 for (const name of ["data", "backups", "doors"]) {
@@ -130,9 +130,9 @@ async function recordLibrary(): Promise<void> {
   for (const [at, [, code = ""]] of examples.entries()) {
     const { out, err } = await program.library(join(work, `program-${at}`), code);
     const expected = [...code.matchAll(/console\.log\(.*\); \/\/ (.+)$/gm)].map(([, line = ""]) => line);
-    if (out.trimEnd() !== expected.join("\n")) throw new Error(`program.md prints something else: ${out}${err}`);
+    if (out.trimEnd() !== expected.join("\n")) throw new Error(`A program in program.md printed unexpected output: ${out}${err}`);
   }
-  const title = `# What the library exported in ${version}\n\nIt compiles as long as all of it is there.\n`;
+  const title = `# Library exports in ${version}\n\nThis code compiles as long as all of them exist.\n`;
   const blocks = libraryNames(checkout).map((code) => `\n\`\`\`ts\n${code}\`\`\`\n`);
   writeFileSync(release.path("names.md"), title + blocks.join(""));
 }

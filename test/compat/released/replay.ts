@@ -88,7 +88,7 @@ const VARYING = new Set([
 const TTL_TOLERANCE = 0.01;
 
 /** What an answer lacks of the recorded one, or has otherwise. Fields may have been added. */
-export function differences(recorded: unknown, response: unknown, at = "answer"): readonly string[] {
+export function differences(recorded: unknown, response: unknown, at = "response"): readonly string[] {
   if (typeof recorded !== typeof response || Array.isArray(recorded) !== Array.isArray(response) || response === null)
     return recorded === response ? [] : [`${at} is ${JSON.stringify(response)}, was ${JSON.stringify(recorded)}`];
   const name = /[^.\]]*$/.exec(at)?.[0] ?? "";

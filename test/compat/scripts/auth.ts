@@ -51,7 +51,7 @@ export const USERS: readonly (Step | string)[] = [
   "get a --user=nobody:wrong",
   {
     line: "get a --user=job:wrong",
-    differs: { because: "a failed login does not tell that the user exists", says: /invalid user ID or password/ },
+    differs: { because: "a failed login does not reveal that the user exists", says: /invalid user ID or password/ },
   },
   ...as(
     "alice:first",

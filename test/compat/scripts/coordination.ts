@@ -35,7 +35,7 @@ export const WATCH: readonly (Step | string)[] = [
   {
     line: "watch w/1 --rev={rev+2} -w json",
     differs: {
-      because: "the answer that ends the watch says why, and at which revision",
+      because: "the response that cancels the watch includes the reason and the revision",
       says: /"CancelReason": "etcdserver: mvcc: required revision has been compacted"/,
     },
   },
