@@ -45,7 +45,7 @@ test("clientv3 resumes a watch and a keep-alive after auth is enabled or its log
   expect((await stranger.ended).stderr).toContain("user name is empty");
   expect(stranger.output()).not.toContain("enabled");
 
-  // Setting a password ends all logins, even if it is the same one.
+  // Setting a password invalidates all logins, even if the password is the same.
   await root("user passwd web --interactive=false", "secret\n");
   await goesOn("logged-out");
 

@@ -2,13 +2,12 @@ import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
 
 const { CONCORD_ETCD_BIN = "" } = process.env;
-// A member takes every variable of this prefix for a setting and refuses those that are none.
+// A member treats every `CONCORD_*` variable as a setting, and rejects unknown ones.
 delete process.env["CONCORD_ETCD_BIN"];
 
 /**
- * Path of a program of etcd 3.7: in `CONCORD_ETCD_BIN`, then in `PATH`.
- *
- * @throws Error when it is in neither: a comparison that did not take place must not look like one that went well.
+ * Finds an etcd 3.7 binary in `CONCORD_ETCD_BIN` or `PATH`. It throws if there is none, so that a comparison that did
+ * not run cannot look like one that passed.
  */
 export function etcdBinary(name: "etcd" | "etcdctl" | "etcdutl"): string {
   const { PATH = "" } = process.env;

@@ -1,32 +1,31 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 
-/** How a program is run. */
 export interface CommandOptions {
   readonly stdin?: string;
   /**
-   * Ends the program, as control-C does, as soon as its output has this; what comes behind it is left out, as it depends on
-   * the moment. Without it the program ends by itself.
+   * Interrupts the program as soon as its output matches. Later output depends on timing, so it is dropped. Without
+   * this, the program runs until it exits.
    */
   readonly until?: RegExp;
-  /** Written to the standard input once the output has `to`. */
+  /** Written to standard input once the output matches `to`. */
   readonly reply?: { readonly to: RegExp; readonly text: string };
-  /** Ends the program, as control-C does. */
+  /** Interrupts the program, as Ctrl-C does. */
   readonly signal?: AbortSignal;
-  /** Gets all output so far, whenever there is more. */
+  /** Called with all output so far, whenever more arrives. */
   readonly onOutput?: (text: string) => void;
 }
 
 export interface CommandResult {
   readonly stdout: Buffer;
   readonly stderr: string;
-  /** `null` for a program that was ended. */
+  /** `null` if the program was interrupted. */
   readonly status: number | null;
 }
 
 const TIMEOUT_MS = 60_000;
 
-/** Runs a program to its end. @throws Error when it takes longer than a minute. */
+/** Runs a program to completion. Throws if it takes longer than a minute. */
 export async function runCommand(
   path: string,
   args: readonly string[],
@@ -53,9 +52,9 @@ export async function runCommand(
     child.kill("SIGINT");
   });
   child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
-  // A program may end without having read what is written to it.
+  // A program may exit without reading its input.
   child.stdin.on("error", () => undefined);
-  // An interactive program ends with its input, so the input stays open while something is awaited from it.
+  // An interactive program exits when its input ends, so the input stays open while output is expected.
   if (options.until === undefined) child.stdin.end(options.stdin ?? "");
   else child.stdin.write(options.stdin ?? "");
   const [status, signal] = (await once(child, "close")) as [number | null, NodeJS.Signals | null];

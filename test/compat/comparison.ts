@@ -8,30 +8,30 @@ import { type CommandOptions, type CommandResult, runCommand } from "./command.t
 import { normal, type Normal } from "./normal.ts";
 
 /**
- * One command line of etcdctl. `{rev}` stands for the revision that the script began at, `{rev+2}` for a later one,
- * `{lease1}` for the first lease that the script was granted, `{n2}` for the id of a member, `{n2.client}` and `{n2.peer}`
- * for its URLs, `{endpoints}` for all client URLs.
+ * One etcdctl command line. It may contain placeholders: `{rev}` for the revision at which the script began, `{rev+2}`
+ * for a later one, `{lease1}` for the script's first lease, `{n2}` for a member's id, `{n2.client}` and `{n2.peer}` for
+ * its URLs, and `{endpoints}` for all client URLs.
  */
 export interface Step {
   readonly line: string;
   readonly stdin?: string;
   readonly until?: RegExp;
-  /** Written to the command's standard input once its output has `to`. */
+  /** Written to the command's standard input once its output matches `to`. */
   readonly reply?: NonNullable<CommandOptions["reply"]>;
-  /** Run while the command runs. */
+  /** Commands to run while this one runs. */
   readonly meanwhile?: readonly string[];
-  /** Its lines come in no order. */
+  /** The order of the output lines is unspecified. */
   readonly sorted?: boolean;
-  /** The method whose answer `-w protobuf` prints. */
+  /** The method whose response `-w protobuf` prints. */
   readonly prints?: readonly [keyof EtcdServices, string];
-  /** Concord says something else on purpose. */
+  /** Concord's output differs on purpose. */
   readonly differs?: { readonly because: string; readonly says: RegExp };
 }
 
 const TIMEOUT_MS = 10_000;
 const services = loadEtcdServices();
 
-/** A cluster under the same commands as another one. */
+/** One of the two clusters that get the same commands. */
 export class Side {
   readonly subject: Subject;
   readonly names = new Map<string, string>();
@@ -77,7 +77,7 @@ export class Side {
     this.#leases = 0;
   }
 
-  /** Writes what does not stay until the store is at this revision. */
+  /** Writes and deletes a temporary key until the store is at this revision. */
   async advanceTo(revision: number): Promise<void> {
     const client = new EtcdClient(this.#first.clientUrl);
     while (Number(await client.put("!", "", TIMEOUT_MS)) < revision - 1);
@@ -137,7 +137,7 @@ export class Side {
   }
 }
 
-/** Runs a script against both and compares what every command says. @returns one line for each command */
+/** Runs a script against both clusters and compares the output of every command. Returns one entry per command. */
 export async function compare(etcd: Side, concord: Side, script: readonly (Step | string)[]): Promise<Compared[]> {
   const revision = Math.max(await etcd.revision(), await concord.revision()) + 2;
   await Promise.all([etcd.advanceTo(revision), concord.advanceTo(revision)]);
@@ -165,11 +165,11 @@ export async function compare(etcd: Side, concord: Side, script: readonly (Step 
 
 export interface Compared {
   readonly line: string;
-  /** Why Concord is allowed to say something else. */
+  /** The reason why Concord's output may differ. */
   readonly differs: string | undefined;
 }
 
-/** Words of a command line; quotes keep blanks together. */
+/** Splits a command line into words, respecting quotes. */
 function words(line: string): string[] {
   return [...line.matchAll(/"([^"]*)"|'([^']*)'|(\S+)/g)].map(
     ([, double, single, plain]) => double ?? single ?? plain ?? "",

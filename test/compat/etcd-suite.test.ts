@@ -7,8 +7,8 @@ import { ETCD_API_VERSION } from "../../node/api/etcd/version.ts";
 import { packagePath } from "../../node/package.ts";
 import { etcdBinary } from "./binaries.ts";
 
-// etcd's own tests of auth, users, roles and membership, unchanged, with `concord node` in the place of the program `etcd`.
-// Go fetches them as a module. Their members listen on fixed ports from 20000 on, so only one run fits on a machine.
+// Runs etcd's own tests of auth, users, roles and membership, unchanged, with `concord node` in place of `etcd`. Go
+// fetches them as a module. Their members use fixed ports from 20000, so a machine can run only one copy at a time.
 
 const MODULE = "go.etcd.io/etcd/tests/v3";
 /** `integration` is missing because it links etcd's server into the tests. */
@@ -21,13 +21,13 @@ const MEMBERSHIP: Readonly<Record<string, readonly string[]>> = {
 const LINKER_FLAGS = `-ldflags=-s -X go.etcd.io/etcd/api/v3/version.Version=${ETCD_API_VERSION}`;
 const BUILD_TIMEOUT_MS = 900_000;
 
-/** The tests that are known to fail, each with the words of its failure, so that it cannot fail for another reason. */
+/** The known failures, each with its expected output, so that it cannot fail for another reason unnoticed. */
 const OTHERWISE: Readonly<Record<string, string>> = {
-  // It signs a token itself, with the key of `--auth-token`. That flag has no effect here.
+  // This test signs its own token with the key of `--auth-token`, a flag that Concord ignores.
   TestAuthJWTOnly: "Error: etcdserver: invalid auth token",
-  // Only its last check fails: a store that is still full raises the alarm again at once, not at the next write.
+  // Only its last check fails: a store that is still full raises the alarm again immediately, not at the next write.
   TestAuthAlarm: "expect no alarm after disarm",
-  // The user is refused and root gets the snapshot, but then etcdutl is asked to read it.
+  // The user is rejected and root gets the snapshot, but etcdutl cannot read Concord's format.
   TestCtlV3AuthSnapshot: "Error: invalid database",
   TestCtlV3AuthSnapshotJWT: "Error: invalid database",
 };
@@ -67,10 +67,10 @@ function testsIn(directory: string): string[] {
   return files.flatMap((name) => readFileSync(join(directory, name), "utf8").match(/(?<=^func )Test\w+/gm) ?? []);
 }
 
-/** Each in a process of its own, because a panic would end the others too. */
+/** Runs each test in its own process, because a panic would abort the others. */
 function run(folder: string, name: string): Promise<string> {
   const args = [`-bin-dir=${programs}`, `-test.run=^${name}$`, "-test.v", "-test.timeout=110s"];
-  // They log their whole environment, which may hold secrets.
+  // The tests log their whole environment, which may contain secrets.
   const env = { PATH: process.env["PATH"], TMPDIR: programs };
   const options = { cwd: join(sources, folder), env, maxBuffer: 1 << 28 };
   return new Promise((resolve) => {

@@ -5,13 +5,13 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 import { ProcessCluster } from "../chaos/cluster.ts";
 import { LeaderKills } from "./kills.ts";
 
-// The npm package etcd3 as its users have it, with its own retries.
+// Tests the npm package etcd3 as users run it, with its own retries.
 
 const WAIT = { timeout: 60_000, interval: 20 };
 const RETRY_MS = 50;
-/** Renewed after a third of it; the rest outlasts a pause of the machine and an election. */
+/** A lease is renewed after a third of this. The rest outlasts a pause of the machine and an election. */
 const LEASE_SECONDS = 24;
-/** Longer than any test: a lock is free because it was released. */
+/** This is longer than any test, so a lock becomes free only by being released. */
 const LOCK_SECONDS = 600;
 
 let cluster: ProcessCluster;
@@ -36,7 +36,7 @@ afterEach(() => {
   etcd.close();
 });
 
-/** Until it works: a cluster without a leader takes nothing for a while. */
+/** Retries until the attempt succeeds, because a cluster rejects requests while it has no leader. */
 async function persist<T>(attempt: () => PromiseLike<T>): Promise<T> {
   for (const deadline = performance.now() + WAIT.timeout; ;) {
     try {
@@ -49,8 +49,8 @@ async function persist<T>(attempt: () => PromiseLike<T>): Promise<T> {
 }
 
 /**
- * An `acquire` that fails without an answer may have taken the lock all the same. etcd3 then goes on renewing its lease,
- * and the lock stays taken until the caller releases it.
+ * An `acquire` that fails without a response may still have taken the lock. etcd3 then keeps renewing its lease, and
+ * the lock stays held until the caller releases it.
  */
 async function acquire(name: string): Promise<Lock> {
   const lock = etcd.lock(name).ttl(LOCK_SECONDS);
@@ -62,7 +62,7 @@ async function acquire(name: string): Promise<Lock> {
   }
 }
 
-/** At all members together. */
+/** Counts the open watches of all members. */
 async function openWatches(): Promise<number> {
   let count = 0;
   for (const url of cluster.endpoints) {
@@ -135,7 +135,7 @@ describe("while leaders are killed", () => {
     lease.on("lost", (error) => lost.push(error));
     await lease.put("lease/key").value("kept");
     await kills.kill();
-    // The first answer may be one of the old leader.
+    // The first response may still come from the old leader.
     for (let renewals = 0; renewals < 2; renewals += 1) await once(lease, "keepaliveSucceeded");
     expect(lost).toEqual([]);
     expect(await persist(async () => etcd.get("lease/key").string())).toBe("kept");
@@ -210,7 +210,7 @@ describe("while leaders are killed", () => {
     const second = election.campaign("second");
     const errors: unknown[] = [];
     for (const each of [first, second, observer]) each.on("error", (error: unknown) => errors.push(error));
-    // A campaign and an observer give up when a call fails. Only their watches outlive a leader.
+    // A campaign and an observer give up when a call fails. Only their watches survive a change of leader.
     await vi.waitFor(async () => expect(await openWatches()).toBe(2), WAIT);
     await kills.kill();
     await kills.healthy();
@@ -228,7 +228,7 @@ describe("while leaders are killed", () => {
     await etcd.put("stm").value("[]");
     const sides = ["a", "b", "c"].map((side) => Array.from({ length: 30 }, (_, round) => `${side}${round}`));
     let done = 0;
-    // A commit whose answer was lost may have happened, so a second run must change nothing.
+    // A commit whose response was lost may have been applied, so a second run must change nothing.
     const add = async (name: string): Promise<void> =>
       etcd.stm({ retries: 100 }).transact(async (tx) => {
         const names = (await tx.get("stm").json()) as string[];

@@ -1,4 +1,4 @@
-/** Member processes of today's program and of a release, side by side. */
+/** Runs member processes of the current program and of a release side by side. */
 import type { ChildProcess } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync } from "node:fs";
@@ -19,7 +19,7 @@ export const today = new ReleasedProgram(ROOT);
 /** The test file stops them, and removes `directory`. */
 export const hosts: Host[] = [];
 
-/** The addresses and the data of a member, for whichever program runs there. */
+/** The addresses and the data of a member, which any of the programs can run. */
 export class Host {
   readonly data = mkdtempSync(join(directory, "data-"));
   readonly name: string;
@@ -60,7 +60,7 @@ export class Host {
     return today.concord(argv, { url: this.url });
   }
 
-  /** @returns what the command has printed */
+  /** Runs a command that must succeed, and returns its output. */
   async succeeds(line: string): Promise<string> {
     const { status, out, err } = await this.concord(...line.split(" "));
     expect(status, err).toBe(0);
@@ -73,7 +73,7 @@ export class Host {
     return sum([...metrics.matchAll(new RegExp(`^${name}\\S* (\\d+)`, "gm"))].map((match) => Number(match[1])));
   }
 
-  /** Everything but the lock and who held it last. */
+  /** Returns the hashes of all data files except the lock files. */
   contents(): string[][] {
     const files = filesWith(this.data, /^(?!lock)/);
     return files.map((path) => [path, createHash("sha256").update(readFileSync(path)).digest("hex")]);

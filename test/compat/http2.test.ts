@@ -9,11 +9,11 @@ import { ProcessCluster } from "../chaos/cluster.ts";
 const MODULE = fileURLToPath(new URL("./h2spec", import.meta.url));
 const PROGRAM = "github.com/summerwind/h2spec/cmd/h2spec";
 
-/** What h2spec, which is of 2019, asks for and we do otherwise. */
+/** The cases in which Concord deliberately differs from h2spec, which dates from 2019. */
 const OTHERWISE = [
-  // The port speaks HTTP/1.1 as well, and answers in it.
+  // The port also serves HTTP/1.1, and responds in that protocol.
   "Sends invalid connection preface",
-  // RFC 9113, section 5.3.2, has done away with priorities.
+  // RFC 9113, section 5.3.2, deprecates priorities.
   "Sends HEADERS frame that depend on itself",
   "Sends PRIORITY frame that depend on itself",
 ];

@@ -2,13 +2,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { ProcessCluster } from "../chaos/cluster.ts";
-// Takes CONCORD_ETCD_BIN out of the environment, which members would refuse.
+// This import removes CONCORD_ETCD_BIN from the environment, because members would reject it.
 import "./binaries.ts";
 
-/**
- * Kills leaders when a client's test asks for it. Every member that was killed is started again at once, and the next
- * kill waits until the cluster is whole.
- */
+/** Kills leaders on request. A killed member restarts immediately, and the next kill waits for a healthy cluster. */
 export class LeaderKills {
   readonly #cluster: ProcessCluster;
   #whole: Promise<void>;
@@ -28,11 +25,11 @@ export class LeaderKills {
     await this.#cluster.end(leader, "SIGKILL");
     this.#cluster.run(leader);
     this.#whole = this.#cluster.healthy();
-    // Whoever asks next hears of a failure.
+    // The next caller gets the error.
     this.#whole.catch(() => undefined);
   }
 
-  /** Every member in turn, in order. */
+  /** Restarts every member gracefully, one at a time. */
   async restart(): Promise<void> {
     for (const member of this.#cluster.members) {
       await this.#whole;
@@ -45,11 +42,11 @@ export class LeaderKills {
 }
 
 /**
- * Runs a client's program against three members. It asks for what it needs with a line on its standard output, "HEALTHY"
- * for a cluster that is whole, "KILL" for the death of the leader and "RESTART" for a restart of every member in turn, and is
- * answered with a line on its standard input.
+ * Runs a client program against three members. The program sends commands on its standard output: "HEALTHY" waits for a
+ * healthy cluster, "KILL" kills the leader, and "RESTART" does a rolling restart. A line on its standard input confirms
+ * each.
  *
- * @returns its other lines, and how it ended
+ * @returns its other output lines and its exit status
  */
 export async function runWithKills(
   program: string,

@@ -10,7 +10,9 @@ import { etcdBinary } from "./binaries.ts";
 import { type CommandResult, runCommand } from "./command.ts";
 
 const LAUNCHER = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
-/** etcdctl's own limits are shorter than a pause of the machine, and a change that it gave up on cannot be repeated. */
+/**
+ * etcdctl's default timeouts are shorter than a pause of the machine, and a change that timed out cannot be retried.
+ */
 const PATIENT = ["--dial-timeout=30s", "--command-timeout=30s"];
 const WAIT = { timeout: 60_000, interval: 100 };
 
@@ -30,7 +32,7 @@ afterAll(async () => {
 const etcdctl = async (...args: string[]): Promise<CommandResult> =>
   runCommand(etcdBinary("etcdctl"), [`--endpoints=${cluster.endpoints.join(",")}`, ...PATIENT, ...args]);
 
-/** Until the command goes well. */
+/** Retries the command until it succeeds. */
 async function succeeds(...args: string[]): Promise<string> {
   return vi.waitFor(async () => {
     const { status, stdout, stderr } = await etcdctl(...args);
@@ -39,7 +41,7 @@ async function succeeds(...args: string[]): Promise<string> {
   }, WAIT);
 }
 
-/** As `member add` says a new member is to be started; it waits until it is added. */
+/** Starts a new member with the flags that `member add` prints. It waits until it is added. */
 function startAdded(member: LocalMember): ChildProcess {
   const log = openSync(member.logFile, "a");
   const flags = [...memberArguments(member, [...cluster.members, member]), "--initial-cluster-state=existing"];

@@ -12,7 +12,7 @@ import { freePort } from "../support/free-port.ts";
 import { etcdBinary } from "./binaries.ts";
 import { runCommand as runProgram } from "./command.ts";
 
-// From a running etcd to Concord: the same rows with the same revisions, and clients that go on where they were.
+// Migrates a running etcd to Concord. Keys keep their revisions, and clients continue where they were.
 
 const WAIT = { timeout: 60_000, interval: 50 };
 
@@ -53,7 +53,7 @@ interface Rows {
   readonly count?: number;
 }
 
-/** Everything that etcdctl shows of all keys. */
+/** Returns the revision, the count and all keys, as etcdctl prints them. */
 async function rowsOf(url: string): Promise<readonly unknown[]> {
   const { header, kvs, count } = JSON.parse(await etcdctl(url, "get  --from-key -w json")) as Rows;
   return [header.revision, count, kvs];
@@ -72,7 +72,7 @@ async function leasesOf(url: string): Promise<readonly Lease[]> {
   return (await Promise.all(all)).map((text) => JSON.parse(text) as Lease);
 }
 
-/** Concord, on one member or several, with what the file holds. */
+/** Starts a Concord cluster that is restored from the file. */
 async function restored(size: number, ...flags: readonly string[]): Promise<string> {
   const cluster = await ProcessCluster.start(size, async (members) => {
     const list = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
@@ -83,7 +83,7 @@ async function restored(size: number, ...flags: readonly string[]): Promise<stri
     }
   });
   open.push(cluster);
-  // Not `healthy`, whose writes would change the revision.
+  // `healthy` is not used, because its writes would change the revision.
   for (const url of cluster.endpoints)
     await vi.waitFor(async () => expect((await fetch(`${url}/readyz`)).status).toBe(200), WAIT);
   return cluster.members[0]!.clientUrl;
@@ -116,7 +116,7 @@ test("a migrated cluster has etcd's keys, revisions and leases, and its clients 
   const concord = await restored(3, "--revision-bump=0");
   expect(await rowsOf(concord)).toEqual(await rowsOf(url));
   const [before, after] = [await leasesOf(url), await leasesOf(concord)];
-  // etcd tells the keys of a lease in any order.
+  // etcd lists the keys of a lease in no particular order.
   const lasting = (all: readonly Lease[]) =>
     all.map(({ id, "granted-ttl": granted, keys: held }) => [id, granted, held?.toSorted()]);
   expect(lasting(after)).toEqual(lasting(before));
@@ -130,7 +130,7 @@ test("a migrated cluster has etcd's keys, revisions and leases, and its clients 
       out: `The same: ${keys} keys at revision ${revision}\n`,
     });
 
-  // Whoever watched until now goes on without a gap; whoever is further behind is told to list again.
+  // An up-to-date watcher resumes without a gap. One that is further behind gets a compaction error.
   const watch = async (from: number) => {
     const args = [`--endpoints=${concord}`, "watch", "", "--prefix", `--rev=${from}`];
     return runProgram(etcdBinary("etcdctl"), args, { until: /next\n|compacted/ });
@@ -174,7 +174,7 @@ test("starts two revisions later if etcd is compacted to its latest revision", a
   expect((await rowsOf(concord))[2]).toEqual((await rowsOf(url))[2]);
   for (const endpoints of [url, concord])
     expect(await runCommand(["migrate", "check", file], { endpoints })).toMatchObject({ status: 0 });
-  // What was deleted at revision 4 is not known any more, so nobody is let on from there.
+  // The deletion at revision 4 is no longer known, so a watch cannot start there.
   await expect(etcdctl(concord, "watch a --rev=4")).rejects.toThrow("compacted");
 });
 
@@ -212,7 +212,7 @@ test("connects with a TLS client certificate, and with a user and password", asy
   open.push({ stop });
   const tls = Object.keys(files).map((name) => `--${name}=${join(directory, name)}`);
   await vi.waitFor(async () => etcdctl(url, `${tls.join(" ")} endpoint health`), WAIT);
-  // Where there are no users yet, a name does no harm, as with etcdctl.
+  // A user name is ignored while auth is off, as with etcdctl.
   expect(await save(url, ...tls, "--user=root:se:cret")).toMatchObject({ status: 0 });
   await etcdctl(url, `${tls.join(" ")} put k v`);
   await etcdctl(url, `${tls.join(" ")} user add root:se:cret`);

@@ -8,7 +8,7 @@ import { checkOut } from "./released/checkout.ts";
 import { ReleasedProgram, until } from "./released/program.ts";
 import { Release } from "./released/release.ts";
 
-// One cluster goes from the real 0.1.0 to today's program. On the way, each filter is honoured or refused, never ignored.
+// Upgrades one cluster from the real 0.1.0 to the current program. Each filter is applied or rejected, never ignored.
 
 const TRANSPORTS = ["session", "rest"] as const;
 const REJECTED = { code: "CONCORD_UNIMPLEMENTED", outcome: "failed" };

@@ -1,9 +1,9 @@
 import type { CommandResult } from "./command.ts";
 
-/** What a text may hold that no two clusters have in common, and the name it gets instead. */
+/** Maps strings that differ between clusters to their placeholders. */
 export type Names = ReadonlyMap<string, string>;
 
-/** What a command did, as far as two clusters can agree about it. */
+/** A command's result, normalized so that two clusters can be compared. */
 export interface Normal {
   readonly status: number | null;
   readonly stdout: readonly string[];
@@ -12,7 +12,7 @@ export interface Normal {
 
 const TABLE_LINE = /^[+|├┌└│]/;
 
-/** @param decode - of a command that prints a message of protobuf */
+/** @param options.decode - decodes the output of a command that prints a protobuf message */
 export function normal(
   result: CommandResult,
   names: Names,
@@ -41,7 +41,7 @@ function jsonLines(text: string, names: Names): string[] {
     .split("\n")
     .filter((line) => line !== "")
     .map((line) => {
-      // Ids are beyond what JSON.parse keeps apart.
+      // Ids are too large for JSON.parse to represent exactly.
       const quoted = line.replace(/(?<=[:[,]\s*)\d{16,20}(?=\s*[,}\]])/g, (id) =>
         JSON.stringify(names.get(id) ?? "<id>"),
       );
@@ -49,14 +49,14 @@ function jsonLines(text: string, names: Names): string[] {
     });
 }
 
-/** Members and endpoints come in the order of ids, which no two clusters have in common. */
+/** Members and endpoints are sorted by id, and ids differ between clusters. */
 function inOrder(_key: string, value: unknown): unknown {
   if (!Array.isArray(value)) return value;
   const known = value.every((each: object) => typeof each === "object" && ("name" in each || "Endpoint" in each));
   return known ? value.toSorted((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1)) : value;
 }
 
-/** Names instead of ids, addresses, times, sizes and versions. */
+/** Replaces ids, addresses, times, sizes and versions with placeholders. */
 function plainText(text: string, names: Names): string {
   let plain = text;
   for (const [found, name] of names) plain = plain.replaceAll(found, name);
@@ -71,7 +71,7 @@ function plainText(text: string, names: Names): string {
       .replace(/\b\d+(\.\d+)? ?(B|kB|MB|GB)\b/g, "<size>")
       .replace(/(?<="ttl"\s*:\s*)\d{3,}/gi, "0")
       .replace(/\b\d+%/g, "<share>")
-      // Term and indexes in the line and in the table of `endpoint status`; a hash in that of `endpoint hashkv`.
+      // These match the term and indexes of `endpoint status`, and the hash of `endpoint hashkv`.
       .replace(/(?<=true|false), \d+, \d+, \d+(?=,)/g, ", <raft>")
       .replace(/(?<=true|false)( │ +\d+){3} │/g, " │ <raft> │")
       .replace(/(?<=, )\d{5,10}(?=, \d)/g, "<hash>")
@@ -82,8 +82,8 @@ function plainText(text: string, names: Names): string {
 }
 
 /**
- * Of a program's complaints those that it ends with. The client logs its attempts too, whose number is a matter of luck;
- * of a failed command the last one shows the status that the server gave.
+ * Returns a program's final errors. The client also logs its retries, whose number varies. For a failed command, the
+ * last one shows the status that the server returned.
  */
 function failures(stderr: string, status: number | null): string {
   const all = stderr.split("\n").filter((line) => line !== "");

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { beforeAll, expect, test } from "vitest";
 import { runWithKills } from "./kills.ts";
 
-// Clients of the JSON gateway, from an environment that is made once for each list of requirements.
+// Runs Python clients of the JSON gateway, in a virtual environment that is cached for each list of requirements.
 
 const SOURCES = fileURLToPath(new URL("./python", import.meta.url));
 const REQUIREMENTS = join(SOURCES, "requirements.txt");

@@ -44,7 +44,7 @@ async function expectNoWayBack(host: Host): Promise<void> {
 
 const credentialsOf = (token: string | undefined) => (token === undefined ? {} : { credentials: { token } });
 
-/** Applications that write until they are disposed of: one for each transport and each member to begin with. */
+/** Starts applications that write until they are disposed of: one for each transport and initial member. */
 async function applications(writers: Writers, open: typeof connect, token?: string): Promise<AsyncDisposableStack> {
   await using stack = new AsyncDisposableStack();
   const urls = hosts.map(({ url }) => url);
@@ -74,7 +74,7 @@ async function upgradeWithRollback(
   token?: string,
 ): Promise<void> {
   await install(today, all, writers);
-  // So much log that each member writes a checkpoint, which the old release must read.
+  // These writes make each member write a checkpoint, which the old release must then read.
   await using store = await connect({ endpoints: all.map(({ url }) => url), ...credentialsOf(token), ...PATIENT });
   for (let count = 0; count < 40; count += 1) await store.put(`large/${count}`, randomBytes(1_000_000));
   await writers.endPhase("upgrade");
@@ -113,7 +113,7 @@ async function createUsers(host: Host): Promise<{ readonly root: string; readonl
   return { root, token: await host.succeeds("token create app") };
 }
 
-/** Acknowledged writes that this member lacks, and those that it has applied more than once. */
+/** Counts the acknowledged writes that this member lacks, and those that it has applied more than once. */
 async function damageAt({ url }: Host, token: string, writers: Writers): Promise<{ lost: number; repeated: number }> {
   await using store = await connect({ endpoints: [url], credentials: { token }, ...PATIENT });
   const lost = new Set(writers.acknowledged);
@@ -137,7 +137,7 @@ async function expectNoDamage(release: string, token: string, writers: Writers):
   expect({ failures, lost, repeated }).toEqual({ failures: [], lost: 0, repeated: 0 });
 }
 
-/** A client of the old release cannot send a token, so it must at least learn why it is refused. */
+/** A client of the old release cannot send a token, so it must at least learn why it is rejected. */
 async function expectOldClientsRejected({ url }: Host): Promise<void> {
   const put = async (transport: (typeof TRANSPORTS)[number]): Promise<void> => {
     await using store = await oldClient.connect({ endpoints: [url], transport });
@@ -158,7 +158,7 @@ test("no write fails or is lost while upgrading from 088451d and enabling auth",
   await upgradeWithRollback(old, all, writers);
   await upgradeAndRaise(all, writers);
 
-  // The steps of docs/secure/enabling-auth.md.
+  // These are the steps in docs/secure/enabling-auth.md.
   const { token } = await createUsers(a);
   await writers.endPhase("users created");
   await a.succeeds("auth observe");
@@ -269,7 +269,7 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
   const release = commit === "088451d" ? old : previous;
   const [a, b, c] = await bootstrap(release, release, release);
   await using store = await connect({ endpoints: [a.url, b.url], ...PATIENT });
-  /** Writes more log than a leader retains, so that a stopped member needs a snapshot. @returns the revision before */
+  /** Writes more log than a leader retains, so that a stopped member needs a snapshot. Returns the prior revision. */
   const outrun = async (): Promise<number> => {
     const { revision } = await store.page({ key: "long" }, { keysOnly: true });
     for (let count = 0; count < 80; count += 1) await store.put(`other/${count}`, randomBytes(1_000_000));
@@ -279,11 +279,11 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
   await c.stop("SIGTERM");
   let revision = await outrun();
   const history = await historyAt(a, revision);
-  // An older leader sends the page whole.
+  // An older leader sends the page unsplit.
   await catchUp(c, today);
   expect(await historyAt(c, revision)).toEqual(history);
 
-  // An upgraded member finds it whole in its checkpoint, and an upgraded leader sends it to an older member.
+  // An upgraded member loads the unsplit page from its checkpoint, and an upgraded leader sends it to an older member.
   await b.run(today);
   expect(await historyAt(b, revision)).toEqual(history);
   await a.stop("SIGTERM");
@@ -292,7 +292,7 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
   await catchUp(a, release);
   expect(await historyAt(a, revision)).toEqual(await historyAt(b, revision));
 
-  // The release rejects a checkpoint with parts, and leaves it intact.
+  // The release rejects a checkpoint with split pages, and leaves it intact.
   if (release === old) await expectNoWayBack(c);
   else {
     await c.stop("SIGTERM");
@@ -338,7 +338,7 @@ test(
       `--initial-advertise-peer-urls=${restored.peerUrl}`,
     ];
     expect(await a.concord("snapshot", "restore", backup, ...into)).toMatchObject({ status: 0 });
-    // The founder, one that began with a snapshot, and one that never ran.
+    // These are the first member, one that started from a snapshot, and one that never ran.
     for (const host of [a, b, restored]) await expectNoWayBack(host);
   },
 );

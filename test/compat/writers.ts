@@ -3,19 +3,19 @@ import { until } from "./released/program.ts";
 /** Rejects if the application would see the write fail. */
 export type Put = (key: string, value: string) => Promise<unknown>;
 
-/** Applications that each put one new key after the other, and note what they were told. */
+/** Applications that each put new keys sequentially, and record the outcomes. */
 export class Writers {
   static readonly PREFIX = "load/";
-  /** The value of each is the key itself. */
+  /** The acknowledged keys. Each key's value is the key itself. */
   readonly acknowledged: string[] = [];
   readonly failures: unknown[] = [];
-  /** What each phase has added. */
+  /** The figures of each finished phase. */
   readonly phases: { phase: string; acknowledged: number; failed: number; slowestMs: number }[] = [];
   readonly #running = new Set<{ count: number }>();
   #current = { acknowledged: 0, failed: 0, slowestMs: 0 };
   #nextKey = 0;
 
-  /** Starts a writer for each. Disposing of the result stops them once their last writes are answered. */
+  /** Starts a writer for each function. Disposing of the result stops them after their current writes. */
   start(puts: readonly Put[]): AsyncDisposable {
     const end = new AbortController();
     const ended = Promise.all(puts.map((put) => this.#write(put, end.signal)));
@@ -27,7 +27,7 @@ export class Writers {
     };
   }
 
-  /** Waits for twenty more answers to every writer, so that none sits out a state of the cluster. */
+  /** Waits for twenty more responses for every writer, so that each one exercises the cluster's current state. */
   async progress(): Promise<void> {
     const goals = [...this.#running].map((writer) => ({ writer, goal: writer.count + 20 }));
     await until(() => Promise.resolve(goals.every(({ writer, goal }) => writer.count >= goal)));
@@ -50,7 +50,7 @@ export class Writers {
       } catch (error) {
         this.failures.push(error);
         this.#current.failed += 1;
-        // One failure decides the test, and a client that fails at once would never let it go on.
+        // One failure fails the test, and a client that fails immediately would otherwise starve the event loop.
         writer.count = Infinity;
         break;
       }

@@ -31,7 +31,7 @@ func checkLease(ctx context.Context, c *cluster) error {
 	if err := c.killOnce(ctx, func() bool { return true }); err != nil {
 		return err
 	}
-	// The first answer may be one of the old leader.
+	// The first response may still come from the old leader.
 	for range 2 {
 		if answer := <-alive; answer == nil {
 			return errors.New("the lease was lost although it was kept alive")
@@ -48,7 +48,7 @@ func checkLease(ctx context.Context, c *cluster) error {
 		return err
 	}
 	for range alive {
-		// Ends when the lease is known to be gone.
+		// The channel closes when the client learns that the lease is gone.
 	}
 	if kept, err := c.Get(ctx, "lease/kept"); err != nil || kept.Count != 0 {
 		return fmt.Errorf("a key outlived its lease: %v", err)
@@ -56,10 +56,10 @@ func checkLease(ctx context.Context, c *cluster) error {
 	return checkLeaseEnd(ctx, c)
 }
 
-// checkLeaseEnd leaves a lease alone and waits for its key to go.
+// checkLeaseEnd lets a lease expire and waits until its key is deleted.
 func checkLeaseEnd(ctx context.Context, c *cluster) error {
 	var put *clientv3.PutResponse
-	// On a slow machine the lease may end before its key is written.
+	// On a slow machine the lease may expire before its key is written.
 	err := retry(ctx, func() error {
 		lease, err := c.Grant(ctx, 1)
 		if err == nil {
@@ -83,7 +83,7 @@ const (
 	rounds  = 5
 )
 
-// checkMutex counts under a lock, each locker with a session of its own. Two at once would lose a count.
+// checkMutex increments a counter under a lock, with one session per locker. Two holders would lose an increment.
 func checkMutex(ctx context.Context, c *cluster) error {
 	var group sync.WaitGroup
 	failures := make(chan error, lockers)
@@ -157,7 +157,7 @@ func countLocked(ctx context.Context, c *cluster, holders *atomic.Int64) error {
 	if err != nil {
 		return err
 	}
-	// The same value again is the same: it may be tried again, as long as the lock is held.
+	// Writing the same value is idempotent, so it may be retried while the lock is held.
 	written := func() error {
 		put, err := c.Txn(ctx).If(mutex.IsOwner()).Then(clientv3.OpPut("mutex/count", strconv.Itoa(count+1))).Commit()
 		if err == nil && !put.Succeeded {
@@ -193,7 +193,7 @@ func tryLock(ctx context.Context, c *cluster) error {
 	return held.Unlock(ctx)
 }
 
-// checkElection lets three campaign, one after the other lead, and an observer look.
+// checkElection runs three candidates, which lead one after another, and an observer.
 func checkElection(ctx context.Context, c *cluster) error {
 	const candidates = 3
 	observed := make(chan string, 16)
@@ -216,7 +216,7 @@ func checkElection(ctx context.Context, c *cluster) error {
 	for candidate := range candidates {
 		go func() { failures <- lead(ctx, c, strconv.Itoa(candidate), killed, &leading, &led) }()
 	}
-	// An observer gives up when a read fails, so it has its first look before the kill.
+	// An observer gives up when a read fails, so it must see the first leader before the kill.
 	if value, open := <-observed; !open || value == "" {
 		return errors.New("the observer saw no leader")
 	}
@@ -235,7 +235,7 @@ func checkElection(ctx context.Context, c *cluster) error {
 	return nil
 }
 
-// lead campaigns, and stays in office until the leader of the cluster has been killed.
+// lead campaigns, and keeps the leadership until the cluster's leader has been killed.
 func lead(ctx context.Context, c *cluster, name string, killed <-chan struct{}, leading, led *atomic.Int64) error {
 	session, err := openSession(ctx, c)
 	if err != nil {
@@ -272,7 +272,7 @@ const (
 	transfers = 100
 )
 
-// checkTransfers moves money between accounts from four sides; an STM that reads what was half written loses some.
+// checkTransfers moves money between accounts from four goroutines. A non-atomic STM would change the sum.
 func checkTransfers(ctx context.Context, c *cluster) error {
 	for account := range accounts {
 		if _, err := c.Put(ctx, fmt.Sprint("stm/", account), "100"); err != nil {

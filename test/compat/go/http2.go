@@ -12,10 +12,10 @@ import (
 	"golang.org/x/net/http2"
 )
 
-// An empty message with its prefix: the request of Maintenance.Status.
+// emptyMessage is an empty gRPC message with its prefix, the request of Maintenance.Status.
 var emptyMessage = make([]byte, 5)
 
-// checkHeaderTable calls with every room that a client may leave for the headers of answers.
+// checkHeaderTable makes calls with several sizes of the client's HPACK dynamic table.
 func checkHeaderTable(ctx context.Context, c *cluster) error {
 	for _, bytesMax := range []uint32{1, 1024, 4096, 65536} {
 		transport := &http2.Transport{

@@ -1,8 +1,8 @@
-// Program compat proves with etcd's own Go client that a cluster keeps etcd's promises while its leader is killed.
+// Program compat uses etcd's own Go client to check that a cluster keeps etcd's guarantees while its leader is killed.
 //
-// It is told the client URLs of a cluster. It asks for what it needs with a line on its standard output, "HEALTHY" for a
-// cluster that is whole, "KILL" for the death of the leader and "RESTART" for a restart of every member in turn, and goes on
-// with the next line of its standard input. It prints what it has checked, and ends with status 1 on the first violation.
+// Its argument lists the cluster's client URLs. It controls the test harness with lines on standard output: "HEALTHY"
+// waits for a healthy cluster, "KILL" kills the leader, and "RESTART" does a rolling restart. It continues after the
+// next line on standard input. It prints each check, and exits with status 1 on the first violation.
 package main
 
 import (
@@ -17,10 +17,10 @@ import (
 	"go.uber.org/zap"
 )
 
-// For one check, on a loaded machine.
+// timeout limits one check, and allows for a loaded machine.
 const patience = 120 * time.Second
 
-// Renewed after a third of it; the rest outlasts a pause of the machine and an election.
+// A lease is renewed after a third of leaseSeconds. The rest outlasts a pause of the machine and an election.
 const leaseSeconds = 24
 
 type check struct {
@@ -40,7 +40,7 @@ var checks = []check{
 	{"stm: transfers keep the sum, across a leader kill", checkTransfers},
 }
 
-// A cluster whose leader can be killed.
+// cluster is a cluster whose leader can be killed.
 type cluster struct {
 	*clientv3.Client
 	endpoints []string
@@ -55,7 +55,7 @@ func (c *cluster) ask(what string) error {
 	return nil
 }
 
-// killOnce has the leader killed as soon as what it shall disturb is under way.
+// killOnce kills the leader as soon as the work to be disturbed has started.
 func (c *cluster) killOnce(ctx context.Context, underWay func() bool) error {
 	for !underWay() {
 		if ctx.Err() != nil {
@@ -66,7 +66,7 @@ func (c *cluster) killOnce(ctx context.Context, underWay func() bool) error {
 	return c.ask("KILL")
 }
 
-// recovered waits until the cluster is whole again, and calls need no retries.
+// recovered waits until the cluster is healthy again, so that calls need no retries.
 func (c *cluster) recovered() error {
 	return c.ask("HEALTHY")
 }
@@ -110,7 +110,7 @@ func main() {
 	}
 }
 
-// retry calls until the cluster answers; a cluster without a leader does not for a while.
+// retry repeats a call until it succeeds, because a cluster rejects requests while it has no leader.
 func retry(ctx context.Context, call func() error) error {
 	for {
 		err := call()

@@ -11,8 +11,8 @@ import (
 
 const restartWriters = 8
 
-// checkRestart writes without a pause, and without retries but the client's own, while every member is told to stop and
-// started again. A lease that is kept alive and a watch outlive it.
+// checkRestart writes continuously during a rolling restart, with no retries except the client's own. A renewed lease
+// and a watch must survive it.
 func checkRestart(ctx context.Context, c *cluster) error {
 	lease, err := c.Grant(ctx, leaseSeconds)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// A change as a watch or the store tells it.
+// change is one write, as a watch or a response reports it.
 type change struct {
 	revision int64
 	key      string
@@ -19,8 +19,8 @@ type change struct {
 
 const changes = 1500
 
-// checkWatch writes from four sides while a watch looks and the leader is killed. What a writer was told happened must be
-// seen once, at its revision, and revisions rise.
+// checkWatch writes from four goroutines while a watch runs and the leader is killed. The watch must deliver every
+// acknowledged write once, at its revision, and in order.
 func checkWatch(ctx context.Context, c *cluster) error {
 	started, err := c.Put(ctx, "watch/start", "")
 	if err != nil {
@@ -81,7 +81,7 @@ func write(ctx context.Context, c *cluster, writer int, told *sync.Map) {
 	}
 }
 
-// watch reports all changes up to the end. A watch that ends for want of a leader is begun again behind what it has seen.
+// watch collects all changes up to the end marker. A watch that is canceled for lack of a leader is resumed.
 func watch(ctx context.Context, c *cluster, from int64, seen chan<- []change, failed chan<- error) {
 	var all []change
 	next := from + 1
@@ -130,7 +130,7 @@ func compareChanges(ctx context.Context, c *cluster, from int64, all []change, t
 	if wrong != nil {
 		return wrong
 	}
-	// A second look at the same history, after the fact, has to be the same.
+	// Watching the same history again must give the same changes.
 	again := make(chan []change, 1)
 	failed := make(chan error, 1)
 	watch(ctx, c, from, again, failed)

@@ -25,7 +25,11 @@ const service = (name: string, env: string): HttpRequest =>
   put(`services/${name}`, JSON.stringify({ env, name }), { "content-type": "application/json" });
 const where = (filter: object): string => `where=${encodeURIComponent(JSON.stringify(filter))}`;
 
-/** Written before the checkpoint. @param key - the issuer's public key */
+/**
+ * Returns the writes before the checkpoint.
+ *
+ * @param key - the issuer's public key
+ */
 export const accessSetup = (key: object): readonly HttpRequest[] => [
   admin("issuers/ci", { url: ISSUER_URL, audiences: ["concord"], algorithms: ["EdDSA"], keys: [key] }),
   admin("tenants/shop", { prefix: "shop/", limits: { keys: 2, bytes: 10_000, requestsPerSecond: 5000 } }),
@@ -70,7 +74,7 @@ export const consumerOf = (url: string): string => `
   }`;
 export const CONSUMED = { where: { "/env": "prod" }, keepSeconds: 30 * DAY };
 
-/** Written after the checkpoint, so only the log has them. */
+/** These writes follow the checkpoint, so only the log has them. */
 export const accessChanges = ({ root, web, shop }: Secrets): readonly HttpRequest[] => [
   sentWith(root, admin("users/former", { roles: ["read"], disabled: true })),
   sentWith(root, add("counter", "-2")),

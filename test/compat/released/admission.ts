@@ -1,7 +1,7 @@
 import { runInNewContext } from "node:vm";
 import { Ajv } from "ajv";
 
-// What the API server of Kubernetes does with a custom resource before it stores it: defaults, the schema, and its rules.
+// Imitates how the Kubernetes API server admits a custom resource: defaults, schema validation and CEL rules.
 
 interface Schema {
   readonly properties?: Readonly<Record<string, Schema>>;
@@ -12,7 +12,7 @@ interface Schema {
 
 const ajv = new Ajv({ strict: false, validateFormats: false, useDefaults: true, allErrors: true });
 
-/** Fills in the defaults. @returns why the object would be refused, also when it takes the place of an equal one */
+/** Fills in the defaults, and returns the errors of creating the object or of updating it without changes. */
 export function admit(object: unknown, schema: object): readonly string[] {
   const errors = ajv.validate(schema, object) ? [] : (ajv.errors ?? []);
   return [
@@ -35,7 +35,7 @@ function brokenRules(value: unknown, schema: Schema, path: string): readonly str
   ];
 }
 
-/** Rules are in CEL, which is JavaScript but for these forms and functions. An object is compared with itself as it was. */
+/** Evaluates a CEL rule by translating the forms in use to JavaScript. `oldSelf` is the same as `self`. */
 function holds(rule: string, self: unknown): boolean {
   const script = rule
     .replace(/\br"([^"]*)"/g, (_, text: string) => JSON.stringify(text))

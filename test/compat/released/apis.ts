@@ -4,14 +4,14 @@ import { loadSync, type PackageDefinition } from "@grpc/proto-loader";
 import { WebSocket } from "ws";
 import { readRecords, type SessionRecord } from "./session-records.ts";
 
-// How the sessions of a release are recorded, and replayed: plain clients that add nothing of their own.
+// Plain clients that record and replay the exchanges with a release, and add no behavior of their own.
 
 export interface HttpRequest {
   readonly method: string;
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** The answer has no end: so many of its messages are waited for. */
+  /** The number of messages to wait for, if the response is an endless stream. */
   readonly messages?: number;
 }
 
@@ -21,11 +21,11 @@ export interface HttpResponse {
   readonly body: unknown;
 }
 
-/** Of the connection or for browsers, not of the answer. */
+/** These headers concern the connection or browsers, and are not recorded. */
 const OTHER_HEADERS =
   /^(cache-control|connection|content-length|date|keep-alive|transfer-encoding|x-content-type-options)$/;
 
-/** REST, the admin API and etcd's JSON gateway. */
+/** Sends a request to the REST API, the admin API or etcd's JSON gateway. */
 export async function sendHttp(url: string, request: HttpRequest): Promise<HttpResponse> {
   const { method, path, headers = {}, body = null, messages } = request;
   const cancel = new AbortController();
@@ -40,7 +40,7 @@ export async function sendHttp(url: string, request: HttpRequest): Promise<HttpR
   };
 }
 
-/** Messages of a stream are JSON, in Server-Sent Events behind `data:`. */
+/** Stream messages are JSON. In Server-Sent Events they follow `data:`. */
 function readLine(line: string): unknown {
   const message = /^(?:data: )?(\{.*\})$/.exec(line)?.[1];
   return message === undefined ? line : { message: JSON.parse(message) as unknown };
@@ -58,12 +58,12 @@ async function firstMessages({ body }: Response, count: number): Promise<string>
 }
 
 export interface EtcdRequest {
-  /** As in `etcdserverpb.KV`. */
+  /** The full name, such as `etcdserverpb.KV`. */
   readonly service: string;
   readonly method: string;
   readonly metadata?: Readonly<Record<string, string>>;
   readonly messages: readonly object[];
-  /** The call has no end: so many answers are waited for. */
+  /** The number of responses to wait for, if the call is an endless stream. */
   readonly answers?: number;
 }
 
@@ -73,7 +73,7 @@ export interface EtcdResponse {
   readonly messages: readonly unknown[];
 }
 
-/** A gRPC client made of the definitions that a release gave its users. Bytes are base64 in requests and answers. */
+/** A gRPC client built from the proto files of a release. Bytes are base64 in requests and responses. */
 export class EtcdClient implements Disposable {
   readonly #definitions: PackageDefinition;
   readonly #client: Client;
@@ -113,11 +113,11 @@ export class EtcdClient implements Disposable {
 export interface SessionStep {
   /** A frame, in hex. */
   readonly frame: string;
-  /** Records that come because of it. */
+  /** The number of records that the server sends in response. */
   readonly records: number;
 }
 
-/** One session (WebSocket), frame by frame. */
+/** Drives one WebSocket session frame by frame. */
 export class SessionClient implements Disposable {
   readonly #socket: WebSocket;
   #received: SessionRecord[] = [];
@@ -130,7 +130,7 @@ export class SessionClient implements Disposable {
     });
   }
 
-  /** In the order of their ids: answers come as they are ready. */
+  /** Returns the records sorted by id, because responses arrive in any order. */
   async ask({ frame, records }: SessionStep): Promise<readonly SessionRecord[]> {
     if (this.#socket.readyState === WebSocket.CONNECTING) await once(this.#socket, "open");
     this.#socket.send(Buffer.from(frame, "hex"));

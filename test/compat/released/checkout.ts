@@ -5,7 +5,7 @@ import type { Release } from "./release.ts";
 
 export const ROOT = join(import.meta.dirname, "../../..");
 
-/** The sources of a release, from the history of this repository, with its packages. */
+/** Extracts a release's sources from this repository's history, and installs its dependencies. */
 export function checkOut(release: Release, directory: string): string {
   const { commit } = release.json("release.json") as { readonly commit: string };
   mkdirSync(directory);

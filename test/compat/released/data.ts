@@ -1,15 +1,15 @@
 import type { HttpRequest } from "./apis.ts";
 import { base64, get, json, post, put, remove } from "./http-requests.ts";
 
-// What a release writes into its data, so that everything the format knows is in it. Times to live are long: the time of a
-// cluster stands still while it is stopped, and what is left is compared.
+// The writes that make a release store every kind of data that its format has. TTLs are long, because cluster time
+// stops while a cluster is down, and the remaining time is compared.
 
 const DAY = 86_400;
 const LEASE = "00000000000a1ea5";
 const EMPTY_LEASE = "7fffffffffffffff";
 const SESSION = Buffer.from("write-session-id").toString("base64");
 
-/** Writes that are recognised when they come again: each is tried again on whatever opens the data. */
+/** Idempotent writes. Each is retried against the program that opens the data, which must recognize it. */
 const repeated = (round: number): readonly HttpRequest[] => [
   put(`once/put-${round}`, "written once", { "idempotency-key": `put-${round}` }),
   post("/api/v1/txn", TXN, { "idempotency-key": `txn-${round}` }),
@@ -28,7 +28,7 @@ const TXN = {
   ],
 };
 
-/** @param round - 1 for what a checkpoint holds in the end, 2 for what only the log behind it has */
+/** @param round - 1 for data that ends up in a checkpoint, and 2 for data that only the log has */
 export function writesOf(round: 1 | 2): readonly HttpRequest[] {
   const many = Array.from({ length: 60 }, (_, at) => ({
     ...{ keyText: `many/${round}/${String(at).padStart(3, "0")}`, valueText: `${round} ${at * at}` },
@@ -83,7 +83,7 @@ export const FILLER: HttpRequest = post("/api/v1/txn?compress=false", {
 
 export const compactAt = (revision: number): HttpRequest => post("/api/v1/compact", { revision });
 
-/** Everything that a client can ask about the data. */
+/** Returns the reads that cover all of the data. */
 export function questionsAbout(round: 1 | 2, compactRevision: number, revision: number): readonly HttpRequest[] {
   const histories = ["history/a", `history/deleted-${round}`, "json", "many/1/000", "scheduler/7fffffffffffffff"];
   return [
@@ -102,7 +102,7 @@ export function questionsAbout(round: 1 | 2, compactRevision: number, revision: 
   ];
 }
 
-/** Asked of those that remember what was written: a backup leaves that behind. */
+/** These requests need the idempotency records, so they do not apply to a restored backup, which has none. */
 export const attemptsOf = (round: 1 | 2): readonly HttpRequest[] => [
   get("/api/v1/status"),
   ...["put", "txn", "delete", "lease"].map((name) => get(`/api/v1/idempotency/${name}-${round}`)),

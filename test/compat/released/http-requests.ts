@@ -11,11 +11,11 @@ export const post = (path: string, body?: object, headers: Headers = {}): HttpRe
 
 export const json = (method: string, path: string, body?: object, headers: Headers = {}): HttpRequest => ({
   ...{ method, path, headers: { ...(body === undefined ? {} : { "content-type": "application/json" }), ...headers } },
-  // A number that is only known when it is sent.
+  // The placeholder stands for a number that is known only when the request is sent.
   ...(body === undefined ? {} : { body: JSON.stringify(body).replaceAll('"<revision>"', "<revision>") }),
 });
 
-/** @param key - percent-encoded, and what follows it in the path */
+/** @param key - the percent-encoded key, and optionally a query string */
 export const put = (key: string, body: string, headers: Headers = {}): HttpRequest => ({
   ...{ method: "PUT", path: `/api/v1/kv/${key}`, headers, body },
 });

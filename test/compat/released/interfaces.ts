@@ -1,4 +1,4 @@
-// The names that programs of others use, as sorted lists: what is in the list of a release has to be in that of today.
+// Extracts public names as sorted lists. Every name in a release's list must still be in the current one.
 
 interface Schema {
   readonly $ref?: string;
@@ -10,7 +10,7 @@ interface Schema {
   readonly anyOf?: readonly Schema[];
 }
 
-/** Fields in a schema, and the values of those that have a choice. */
+/** Lists the fields of a schema, and the values of its enums. */
 function fieldsOf(
   schema: Schema,
   at: string,
@@ -51,7 +51,7 @@ interface Path {
   readonly parameters?: Parameters;
 }
 
-/** Routes with their parameters and the fields of their bodies, from `/api/openapi.json`. */
+/** Lists the routes in `/api/openapi.json`, with their parameters and body fields. */
 export function httpNames(document: object): readonly string[] {
   const resolve = <T>(given: T & { readonly $ref?: string }): T => {
     const path = given.$ref?.slice(2).split("/");
@@ -84,7 +84,7 @@ export function httpNames(document: object): readonly string[] {
   );
 }
 
-/** Fields of custom resources, from their definitions. */
+/** Lists the fields of custom resource definitions. */
 export const resourceNames = (definitions: readonly ResourceDefinition[]): readonly string[] =>
   sorted(
     definitions.flatMap(({ spec: { names, versions } }) =>
@@ -99,7 +99,7 @@ export interface ResourceDefinition {
   };
 }
 
-/** Commands with their flags, from `concord completion bash`. */
+/** Lists the commands and flags in the output of `concord completion bash`. */
 export const commandNames = (completion: string): readonly string[] =>
   sorted(
     [...completion.matchAll(/^ +"(.*)"\) words="(.*)" ;;$/gm)].flatMap(([, command = "", words = ""]) =>
@@ -107,9 +107,9 @@ export const commandNames = (completion: string): readonly string[] =>
     ),
   );
 
-/** Flags, from the help of a command. */
+/** Lists the flags in a command's help. */
 export const flagNames = (help: string): readonly string[] => sorted(help.match(/(?<=^ +(?:-\w, )?)--[a-z-]+/gm) ?? []);
 
-/** Metrics with their types, from `/metrics`. */
+/** Lists the metrics and their types in `/metrics`. */
 export const metricNames = (lines: readonly string[]): readonly string[] =>
   sorted(lines.flatMap((line) => /^# TYPE (.*)$/.exec(line)?.[1] ?? []));

@@ -2,11 +2,11 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import ts from "typescript";
 
-/** Entry points of the package, by the name a program imports, with their types in a checkout in which it was built. */
+/** The package's entry points by import name, with their type declarations in a built checkout. */
 const ENTRIES = { "concord-kv": "dist/node/index.d.ts", "concord-kv/client": "dist/node/client/index.d.ts" };
 
 /**
- * A program for each entry point that names everything it exports, with all members: it compiles as long as they are there.
+ * Generates a program for each entry point that names every export and member, and compiles only while they all exist.
  */
 export function libraryNames(checkout: string): readonly string[] {
   const files = Object.values(ENTRIES).map((path) => join(checkout, path));
@@ -42,14 +42,14 @@ export function libraryNames(checkout: string): readonly string[] {
   });
 }
 
-/** Its members are those of its arguments: that it is imported has to do. */
+/** The members of a generic type depend on its arguments, so only its import is checked. */
 const isGeneric = ({ declarations = [] }: ts.Symbol): boolean =>
   declarations.some((each) => ts.isTypeAliasDeclaration(each) && each.typeParameters !== undefined);
 
 const has = (type: string, members: readonly string[]): string =>
   members.length === 0 ? type : `Has<${type}, ${members.map((name) => JSON.stringify(name)).join(" | ")}>`;
 
-/** The public ones that the package declares, and not its language. */
+/** Returns the public members that the package declares, without the built-in ones. */
 function membersOf(type: ts.Type): readonly string[] {
   const types = type.isUnion() ? type.types : [type];
   const names = types

@@ -11,7 +11,7 @@ export interface Result {
   readonly err: string;
 }
 
-/** The executable and the library of a release, from a checkout in which it was built. */
+/** The executable and the library of a release, from a built checkout. */
 export class ReleasedProgram {
   readonly checkout: string;
 
@@ -19,7 +19,7 @@ export class ReleasedProgram {
     this.checkout = checkout;
   }
 
-  /** Runs `concord` to its end. */
+  /** Runs `concord` to completion. */
   concord(argv: readonly string[], options: { readonly url?: string; readonly stdin?: string } = {}): Promise<Result> {
     const env = { ...process.env, NO_COLOR: "1", CONCORD_ENDPOINTS: options.url ?? "" };
     return run([this.#executable, ...argv], { env, stdin: options.stdin ?? "" });
@@ -37,7 +37,7 @@ export class ReleasedProgram {
     return child;
   }
 
-  /** Runs a program of somebody who has installed the package. */
+  /** Runs a program that imports the package, as a user's would. */
   library(directory: string, code: string): Promise<Result> {
     mkdirSync(join(directory, "node_modules"), { recursive: true });
     symlinkSync(this.checkout, join(directory, "node_modules/concord-kv"));
@@ -59,7 +59,7 @@ function run(argv: readonly string[], { env, stdin }: { env: NodeJS.ProcessEnv; 
   });
 }
 
-/** A member alone, in a process of its own. */
+/** A single member in a process of its own. */
 export class ReleasedMember {
   readonly url: string;
   readonly #child: ChildProcess;
@@ -87,7 +87,6 @@ export class ReleasedMember {
     return new ReleasedMember(client, child);
   }
 
-  /** SIGTERM: properly. SIGKILL: as it stands. */
   async stop(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     await stopped(this.#child, signal);
   }

@@ -24,8 +24,8 @@ import { ADMIN, responseOfCommand, COMMANDS, ETCD, GATEWAY, REST, SESSION } from
 
 // node test/compat/released/record.ts <checkout> [name]
 //
-// Writes the folder of a release: data, backups, answers and names, all by the program in that checkout, in which it was built.
-// See "For maintainers" in docs/operate/upgrading.md.
+// Records a release's data, backups, responses and public names, using the program that is built in that checkout. See
+// README.md.
 
 const checkout = resolve(process.argv[2] ?? "");
 if (!existsSync(join(checkout, "dist/program"))) throw new Error(`Nothing is built in ${checkout}: npm run build`);
@@ -44,7 +44,7 @@ for (const name of ["data", "backups", "doors"]) {
   mkdirSync(release.path(name), { recursive: true });
 }
 
-/** What people write for a release is that of the last one, until they add what is new. */
+/** Copies a hand-written file from the previous release, as a starting point. */
 function takeOver(name: string): void {
   const last = Release.all()
     .filter((each) => each.version !== version && existsSync(each.path(name)))
@@ -52,7 +52,7 @@ function takeOver(name: string): void {
   if (!existsSync(release.path(name)) && last !== undefined) cpSync(last.path(name), release.path(name));
 }
 
-/** The data directories of a member that was stopped, and of the same one when it was killed later, and backups. */
+/** Records a member's data directory after a graceful stop and after a later kill, and its backups. */
 async function recordData(): Promise<void> {
   const directory = join(work, "data");
   const describe = async (url: string, name: string, round: 1 | 2, since: number): Promise<void> => {
@@ -88,7 +88,7 @@ async function recordData(): Promise<void> {
   writeFileSync(release.path("data/revisions.json"), `${JSON.stringify({ stopped: stoppedAt, killed: revision })}\n`);
 }
 
-/** Records the responses of each API. @returns the machine version of a new cluster */
+/** Records the responses of each API, and returns the machine version of a new cluster. */
 async function recordApis(): Promise<number> {
   const member = await ReleasedMember.start(program, join(work, "doors"));
   const { url } = member;
@@ -124,7 +124,7 @@ async function recordApis(): Promise<number> {
   return machineVersion;
 }
 
-/** The programs of `program.md` do what they say, and everything that the library exports is in `names.md`. */
+/** Checks the output of the programs in `program.md`, and lists all of the library's exports in `names.md`. */
 async function recordLibrary(): Promise<void> {
   const examples = [...release.text("program.md").matchAll(/^```ts\n([\s\S]*?)^```$/gm)];
   for (const [at, [, code = ""]] of examples.entries()) {
@@ -137,7 +137,7 @@ async function recordLibrary(): Promise<void> {
   writeFileSync(release.path("names.md"), title + blocks.join(""));
 }
 
-/** What the operator made of the clusters in `resources.yaml`: other operators leave their pods alone. */
+/** Records the operator's StatefulSets for `resources.yaml`. Later operators must not restart those pods. */
 async function recordOperator(): Promise<void> {
   const fake = await FakeCluster.open({ port: 2379 });
   writeFileSync(join(work, "kubeconfig"), fake.kubeconfig);

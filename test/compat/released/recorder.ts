@@ -82,8 +82,8 @@ export async function moveIntoCheckpoint(url: string, directory: string, headers
 /**
  * Starts a continuous backup.
  *
- * @param keyFlags - for a sealed one
- * @returns a function that stops it once it has reached a revision
+ * @param keyFlags - the flags for an encrypted backup
+ * @returns a function that stops the backup once it has reached a revision
  */
 export async function ship(
   program: ReleasedProgram,

@@ -1,16 +1,15 @@
 import { sendHttp } from "./apis.ts";
 import { get, type Headers } from "./http-requests.ts";
 
-/** A request with the answer of the release, a line of a `.jsonl` file. */
+/** A request and the release's response: one line of a `.jsonl` file. */
 export interface Exchange<Request, Reply> {
   readonly request: Request;
   readonly answer: Reply;
 }
 
-/** What is named otherwise wherever it is asked: in files stands a placeholder. */
+/** Replaces values that differ between runs with placeholders in the files, and back. */
 export class Names {
   readonly #url: string;
-  /** What they stand for comes first. */
   readonly #placeholders: readonly (readonly [name: string, placeholder: string])[];
 
   private constructor(url: string, placeholders: readonly (readonly [string, string])[]) {
@@ -50,9 +49,9 @@ export class Names {
 }
 
 /**
- * Asks again what a release was asked.
+ * Replays a release's requests.
  *
- * @returns what is missing in the answers, or different
+ * @returns the parts of the responses that are missing or different
  */
 export async function changesSince<Request, Reply>(
   exchanges: readonly Exchange<Request, Reply>[],
@@ -77,17 +76,17 @@ interface MemberStatus {
   readonly members: readonly { readonly peerUrls: readonly string[] }[];
 }
 
-/** Fields that say how a member is at the moment, and what is written for people: they are there, and of the same type. */
+/** These fields describe a member's momentary state or are text for people, so only their type is compared. */
 const VARYING = new Set([
   ...["term", "raft_term", "raftTerm", "concord-term", "lastLogTerm", "stalenessMs", "concord-staleness-ms"],
   ...["commitIndex", "appliedIndex", "matchIndex", "lastLogIndex", "raftIndex", "raftAppliedIndex", "machineVersion"],
   ...["databaseBytes", "databaseBytesInUse", "dbSize", "dbSizeInUse", "dbSizeQuota", "hash"],
   ...["health", "pendingWrites", "timeMs", "detail", "next"],
 ]);
-/** What is left of a time to live may differ by so much of it. */
+/** A remaining TTL may differ by this fraction. */
 const TTL_TOLERANCE = 0.01;
 
-/** What an answer lacks of the recorded one, or has otherwise. Fields may have been added. */
+/** Lists the recorded fields that a response lacks or has changed. Added fields are allowed. */
 export function differences(recorded: unknown, response: unknown, at = "response"): readonly string[] {
   if (typeof recorded !== typeof response || Array.isArray(recorded) !== Array.isArray(response) || response === null)
     return recorded === response ? [] : [`${at} is ${JSON.stringify(response)}, was ${JSON.stringify(recorded)}`];

@@ -1,6 +1,6 @@
-// The session protocol as PROTOCOL.md has it, and no more of it than a comparison of answers needs.
+// An independent, minimal implementation of the session protocol in PROTOCOL.md, for comparing responses.
 
-/** A field by its tag: hex, or the fields in it; a list where it came more than once or may. */
+/** Fields by tag. A value is hex or nested fields, and a repeatable field is a list. */
 export type Fields = Readonly<Record<string, unknown>>;
 
 export interface SessionRecord {
@@ -9,7 +9,7 @@ export interface SessionRecord {
   readonly fields: Fields;
 }
 
-/** What a tag holds that is more than bytes, by the kind of the record. `names` are of fields that no two sessions have alike. */
+/** Describes the structured fields of a record kind. `names` lists the fields that differ between sessions. */
 interface Shape {
   readonly names?: Readonly<Record<number, string>>;
   readonly lists?: Readonly<Record<number, Shape | "operation" | "bytes">>;
@@ -31,7 +31,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   a3: { lists: { 3: CHANGE } },
 };
 
-/** A frame's records. */
+/** Decodes the records of a frame. */
 export function readRecords(frame: Uint8Array): SessionRecord[] {
   const bytes = Buffer.from(frame);
   const records: SessionRecord[] = [];
@@ -69,7 +69,7 @@ function readContent(content: Buffer, shape: Shape | "operation" | "bytes"): unk
 
 const numberOf = (content: Buffer): number => (content.length === 0 ? 0 : Number(`0x${content.toString("hex")}`));
 
-/** A varint, and where it ends. */
+/** Reads a varint, and returns it with its end offset. */
 function readNumber(bytes: Buffer, at: number): { readonly value: number; readonly end: number } {
   const byte = bytes[at] ?? 0;
   if (byte < 0x80) return { value: byte, end: at + 1 };
@@ -77,7 +77,7 @@ function readNumber(bytes: Buffer, at: number): { readonly value: number; readon
   return { value: (byte & 0x7f) + 128 * rest.value, end: rest.end };
 }
 
-/** A frame with one record. Contents are text, bytes, or the fields in them. */
+/** Encodes a frame with one record, as hex. */
 export function frameOf(kind: number, id: number, ...fields: readonly (readonly [tag: number, Content])[]): string {
   const body = fieldsOf(fields);
   return Buffer.concat([Buffer.of(kind), varint(id), varint(body.length), body]).toString("hex");
@@ -85,7 +85,7 @@ export function frameOf(kind: number, id: number, ...fields: readonly (readonly 
 
 type Content = string | Uint8Array | number | bigint;
 
-/** Fields, such as those in another field. */
+/** Encodes fields, which may be nested in another field. */
 export function fieldsOf(fields: readonly (readonly [tag: number, Content])[]): Buffer {
   return Buffer.concat(
     fields.flatMap(([tag, content]) => {
@@ -95,7 +95,7 @@ export function fieldsOf(fields: readonly (readonly [tag: number, Content])[]): 
   );
 }
 
-/** Numbers are as short as they can be, ids have eight bytes. */
+/** Numbers use as few bytes as possible, and ids use eight. */
 function bytesOf(content: Content): Buffer {
   if (typeof content === "string") return Buffer.from(content);
   if (typeof content === "bigint") return Buffer.from(content.toString(16).padStart(16, "0"), "hex");

@@ -3,8 +3,8 @@ import { get, json, post, put, remove } from "./http-requests.ts";
 import type { Result } from "./program.ts";
 import { fieldsOf, frameOf } from "./session-records.ts";
 
-// What a release is asked at each door, one after the other, at a member that is alone and new. `<member>`, `<cluster>` and
-// `<revision>`, that of the store, are filled in.
+// The requests that are sent in order to each API of a new single member. `<member>`, `<cluster>` and `<revision>` (the
+// store's current one) are placeholders.
 
 const DAY = 86_400;
 const LEASE = "00000000000a1ea5";
@@ -226,7 +226,7 @@ const RANGE = [
 
 export const SESSION: readonly SessionStep[] = [
   one(frameOf(0x40, 0, [1, 1])),
-  // A watch, and what it tells of the put that comes in the same frame.
+  // This frame creates a watch and makes a put, which the watch reports.
   {
     frame: frameOf(0x20, 9, ...RANGE, [4, ""]) + frameOf(0x02, 1, [1, "s/a"], [3, "v1"], [9, "text/plain"]),
     records: 3,
@@ -298,7 +298,7 @@ const run = (line: string, stdin?: string): CommandLine => ({
   ...(stdin === undefined ? {} : { stdin }),
 });
 
-/** Of `concord`. What is written for people may change: those that are read by scripts are asked for JSON. */
+/** Human-readable output may change, so commands that scripts would parse are run with `-o json`. */
 export const COMMANDS: readonly CommandLine[] = [
   run("put c/a one"),
   run("put c/a --if-revision 1 two"),
@@ -339,7 +339,7 @@ export const COMMANDS: readonly CommandLine[] = [
   run("get c/a --consistency strange"),
 ];
 
-/** Of a failure, the code is for programs and the rest for people. */
+/** Only an error's code is recorded, because its text may change. */
 export const responseOfCommand = ({ status, out, err }: Result): object => ({
   ...{ status, code: /\bCONCORD_[A-Z_]+\b/.exec(err)?.[0] ?? "" },
   out: out.split("\n").map((line) => (/^[{[]/.test(line) ? (JSON.parse(line) as unknown) : line)),

@@ -7,7 +7,7 @@ import { SILENT_LOGGER } from "../../../node/observability/log.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { freePort } from "../../support/free-port.ts";
 
-/** A member of today in this process, as `concord node` runs it, alone with its data. */
+/** A single member of the current version in this process, as `concord node` runs it. */
 export class TodaysMember implements AsyncDisposable {
   readonly url: string;
   readonly #server: NodeServer;
@@ -19,7 +19,7 @@ export class TodaysMember implements AsyncDisposable {
     this.#server = server;
   }
 
-  /** @param fill - puts data where it is to be, when there shall be some */
+  /** @param fill - populates the data directory before the start */
   static async start(fill: (dataDirectory: string) => unknown = () => undefined): Promise<TodaysMember> {
     const directory = mkdtempSync(join(tmpdir(), "concord-released-"));
     await fill(join(directory, "data"));

@@ -2,7 +2,9 @@ import type { Step } from "../comparison.ts";
 
 const as = (user: string, ...lines: readonly string[]): string[] => lines.map((line) => `${line} --user=${user}`);
 
-/** Ends with auth off. `auth status` shows the auth revision, and so which of the commands before it changed something. */
+/**
+ * The script ends with auth off. `auth status` prints the auth revision, which shows which commands changed something.
+ */
 export const USERS: readonly (Step | string)[] = [
   "user list",
   "role list",
