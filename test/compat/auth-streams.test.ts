@@ -27,9 +27,9 @@ test("clientv3 resumes a watch and a keep-alive after auth is enabled or its log
   const [, lease] = (await root("lease grant 18")).split(" ");
   const renewals = start(`lease keep-alive ${lease} --user=web:secret`);
   const watch = start("watch k --rev=1 --user=web:secret");
-  const stranger = start("watch k --rev=1");
+  const anonymous = start("watch k --rev=1");
   let events = "";
-  const goesOn = async (value: string): Promise<void> => {
+  const expectResumed = async (value: string): Promise<void> => {
     const renewed = renewals.output();
     await root(`put k ${value}`);
     events += `PUT\nk\n${value}\n`;
@@ -37,17 +37,17 @@ test("clientv3 resumes a watch and a keep-alive after auth is enabled or its log
     if (value !== "open")
       await vi.waitFor(() => expect(renewals.output().slice(renewed.length)).toContain("keepalived"), WAIT);
   };
-  await goesOn("open");
-  for (const each of [stranger, renewals]) await vi.waitFor(() => expect(each.output()).not.toBe(""), WAIT);
+  await expectResumed("open");
+  for (const each of [anonymous, renewals]) await vi.waitFor(() => expect(each.output()).not.toBe(""), WAIT);
 
   await root("auth enable");
-  await goesOn("enabled");
-  expect((await stranger.ended).stderr).toContain("user name is empty");
-  expect(stranger.output()).not.toContain("enabled");
+  await expectResumed("enabled");
+  expect((await anonymous.ended).stderr).toContain("user name is empty");
+  expect(anonymous.output()).not.toContain("enabled");
 
   // Setting a password invalidates all logins, even if the password is the same.
   await root("user passwd web --interactive=false", "secret\n");
-  await goesOn("logged-out");
+  await expectResumed("logged-out");
 
   await root("user revoke-role web web");
   expect((await watch.ended).stderr).toContain("watch is canceled by the server");

@@ -22,7 +22,7 @@ const LINKER_FLAGS = `-ldflags=-s -X go.etcd.io/etcd/api/v3/version.Version=${ET
 const BUILD_TIMEOUT_MS = 900_000;
 
 /** The known failures, each with its expected output, so that it cannot fail for another reason unnoticed. */
-const OTHERWISE: Readonly<Record<string, string>> = {
+const KNOWN_FAILURES: Readonly<Record<string, string>> = {
   // This test signs its own token with the key of `--auth-token`, a flag that Concord ignores.
   TestAuthJWTOnly: "Error: etcdserver: invalid auth token",
   // Only its last check fails: a store that is still full raises the alarm again immediately, not at the next write.
@@ -47,7 +47,7 @@ afterAll(() => rmSync(programs, { recursive: true, force: true }));
 
 describe.each(PACKAGES)("etcd's tests/%s", (folder) => {
   for (const name of [...testsIn(join(sources, folder)), ...(MEMBERSHIP[folder] ?? [])]) {
-    const failure = OTHERWISE[name];
+    const failure = KNOWN_FAILURES[name];
     test(failure === undefined ? name : `${name} fails as expected`, async ({ skip }) => {
       const output = await run(folder, name);
       skip(output.includes(`--- SKIP: ${name} `), "etcd skips it");

@@ -37,7 +37,7 @@ afterEach(() => {
 });
 
 /** Retries until the attempt succeeds, because a cluster rejects requests while it has no leader. */
-async function persist<T>(attempt: () => PromiseLike<T>): Promise<T> {
+async function retry<T>(attempt: () => PromiseLike<T>): Promise<T> {
   for (const deadline = performance.now() + WAIT.timeout; ;) {
     try {
       return await attempt();
@@ -57,7 +57,7 @@ async function acquire(name: string): Promise<Lock> {
   try {
     return await lock.acquire();
   } catch (error) {
-    await persist(async () => lock.release());
+    await retry(async () => lock.release());
     throw error;
   }
 }
@@ -138,9 +138,9 @@ describe("while leaders are killed", () => {
     // The first response may still come from the old leader.
     for (let renewals = 0; renewals < 2; renewals += 1) await once(lease, "keepaliveSucceeded");
     expect(lost).toEqual([]);
-    expect(await persist(async () => etcd.get("lease/key").string())).toBe("kept");
-    await persist(async () => lease.revoke());
-    expect(await persist(async () => etcd.get("lease/key").string())).toBeNull();
+    expect(await retry(async () => etcd.get("lease/key").string())).toBe("kept");
+    await retry(async () => lease.revoke());
+    expect(await retry(async () => etcd.get("lease/key").string())).toBeNull();
   });
 
   test("a watch sees every acknowledged change, once and in order", async () => {
@@ -157,10 +157,10 @@ describe("while leaders are killed", () => {
     let killing: Promise<void> | undefined;
     for (let at = 0; at < 500; at += 1) {
       if (at === 100) killing = kills.kill();
-      await persist(async () => write(at));
+      await retry(async () => write(at));
     }
     await killing;
-    await persist(async () => etcd.put("watch/end").value("").exec());
+    await retry(async () => etcd.put("watch/end").value("").exec());
     await vi.waitFor(() => expect(seen.at(-1)?.key).toBe("watch/end"), WAIT);
     await watcher.cancel();
     const revisions = seen.map(({ revision }) => revision);
@@ -173,11 +173,11 @@ describe("while leaders are killed", () => {
     let holders = 0;
     let counted = 0;
     const count = async (): Promise<void> => {
-      const lock = await persist(async () => acquire("lock"));
+      const lock = await retry(async () => acquire("lock"));
       holders += 1;
       expect(holders).toBe(1);
-      const before = (await persist(async () => etcd.get("locked").number())) ?? 0;
-      await persist(async () =>
+      const before = (await retry(async () => etcd.get("locked").number())) ?? 0;
+      await retry(async () =>
         etcd
           .put("locked")
           .value(before + 1)
@@ -185,7 +185,7 @@ describe("while leaders are killed", () => {
       );
       holders -= 1;
       counted += 1;
-      await persist(async () => lock.release());
+      await retry(async () => lock.release());
     };
     const all = Promise.all(
       Array.from({ length: 4 }, async () => {
@@ -195,10 +195,10 @@ describe("while leaders are killed", () => {
     await vi.waitFor(() => expect(counted).toBeGreaterThan(1), WAIT);
     await kills.kill();
     await all;
-    expect(await persist(async () => etcd.get("locked").number())).toBe(20);
-    const held = await persist(async () => acquire("held"));
+    expect(await retry(async () => etcd.get("locked").number())).toBe(20);
+    const held = await retry(async () => acquire("held"));
     await vi.waitFor(async () => expect(acquire("held")).rejects.toThrow(EtcdLockFailedError), WAIT);
-    await persist(async () => held.release());
+    await retry(async () => held.release());
   });
 
   test("an election has one leader, and hands over", async () => {
@@ -214,7 +214,7 @@ describe("while leaders are killed", () => {
     await vi.waitFor(async () => expect(await openWatches()).toBe(2), WAIT);
     await kills.kill();
     await kills.healthy();
-    await persist(async () => first.proclaim("still the first"));
+    await retry(async () => first.proclaim("still the first"));
     await vi.waitFor(() => expect(observer.leader()).toBe("still the first"), WAIT);
     await first.resign();
     await vi.waitFor(async () => expect(await election.leader()).toBe("second"), WAIT);
@@ -237,7 +237,7 @@ describe("while leaders are killed", () => {
     const all = Promise.all(
       sides.map(async (names) => {
         for (const name of names) {
-          await persist(async () => add(name));
+          await retry(async () => add(name));
           done += 1;
         }
       }),
@@ -245,7 +245,7 @@ describe("while leaders are killed", () => {
     await vi.waitFor(() => expect(done).toBeGreaterThan(10), WAIT);
     await kills.kill();
     await all;
-    const added = (await persist(async () => etcd.get("stm").json())) as string[];
+    const added = (await retry(async () => etcd.get("stm").json())) as string[];
     expect(added.toSorted()).toEqual(sides.flat().toSorted());
   });
 });

@@ -13,7 +13,7 @@ import { sum } from "../support/quantile.ts";
 import { ROOT } from "./released/checkout.ts";
 import { ReleasedProgram, type Result, stopped, until } from "./released/program.ts";
 
-export const PATIENT = { timeoutMs: 60_000 };
+export const LONG_TIMEOUT = { timeoutMs: 60_000 };
 export const directory = mkdtempSync(join(tmpdir(), "concord-upgrade-"));
 export const today = new ReleasedProgram(ROOT);
 /** The test file stops them, and removes `directory`. */
@@ -53,7 +53,7 @@ export class Host {
 
   async raiseVersion(): Promise<void> {
     const admin = new AdminClient(this.url);
-    await admin.raiseVersion(PATIENT).finally(() => admin.close());
+    await admin.raiseVersion(LONG_TIMEOUT).finally(() => admin.close());
   }
 
   concord(...argv: string[]): Promise<Result> {

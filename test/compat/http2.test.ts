@@ -10,7 +10,7 @@ const MODULE = fileURLToPath(new URL("./h2spec", import.meta.url));
 const PROGRAM = "github.com/summerwind/h2spec/cmd/h2spec";
 
 /** The cases in which Concord deliberately differs from h2spec, which dates from 2019. */
-const OTHERWISE = [
+const KNOWN_FAILURES = [
   // The port also serves HTTP/1.1, and responds in that protocol.
   "Sends invalid connection preface",
   // RFC 9113, section 5.3.2, deprecates priorities.
@@ -35,7 +35,7 @@ test("the HTTP/2 server passes h2spec", async () => {
     const named = (mark: string): string[] =>
       cases.filter((each) => each.includes(mark)).map((each) => /classname="([^"]*)"/.exec(each)?.[1] ?? each);
     expect(cases.length).toBeGreaterThan(140);
-    expect(named("<error")).toEqual(OTHERWISE);
+    expect(named("<error")).toEqual(KNOWN_FAILURES);
     expect(named("<skipped")).toEqual([]);
   } finally {
     await cluster.stop();

@@ -8,36 +8,36 @@ import "./binaries.ts";
 /** Kills leaders on request. A killed member restarts immediately, and the next kill waits for a healthy cluster. */
 export class LeaderKills {
   readonly #cluster: ProcessCluster;
-  #whole: Promise<void>;
+  #healthy: Promise<void>;
 
   constructor(cluster: ProcessCluster) {
     this.#cluster = cluster;
-    this.#whole = cluster.healthy();
+    this.#healthy = cluster.healthy();
   }
 
   async healthy(): Promise<void> {
-    await this.#whole;
+    await this.#healthy;
   }
 
   async kill(): Promise<void> {
-    await this.#whole;
+    await this.#healthy;
     const leader = await this.#cluster.leader();
     await this.#cluster.end(leader, "SIGKILL");
     this.#cluster.run(leader);
-    this.#whole = this.#cluster.healthy();
+    this.#healthy = this.#cluster.healthy();
     // The next caller gets the error.
-    this.#whole.catch(() => undefined);
+    this.#healthy.catch(() => undefined);
   }
 
   /** Restarts every member gracefully, one at a time. */
   async restart(): Promise<void> {
     for (const member of this.#cluster.members) {
-      await this.#whole;
+      await this.#healthy;
       await this.#cluster.end(member, "SIGTERM");
       this.#cluster.run(member);
-      this.#whole = this.#cluster.healthy();
+      this.#healthy = this.#cluster.healthy();
     }
-    await this.#whole;
+    await this.#healthy;
   }
 }
 

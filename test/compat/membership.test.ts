@@ -13,7 +13,7 @@ const LAUNCHER = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.
 /**
  * etcdctl's default timeouts are shorter than a pause of the machine, and a change that timed out cannot be retried.
  */
-const PATIENT = ["--dial-timeout=30s", "--command-timeout=30s"];
+const LONG_TIMEOUT = ["--dial-timeout=30s", "--command-timeout=30s"];
 const WAIT = { timeout: 60_000, interval: 100 };
 
 let cluster: ProcessCluster;
@@ -30,7 +30,7 @@ afterAll(async () => {
 });
 
 const etcdctl = async (...args: string[]): Promise<CommandResult> =>
-  runCommand(etcdBinary("etcdctl"), [`--endpoints=${cluster.endpoints.join(",")}`, ...PATIENT, ...args]);
+  runCommand(etcdBinary("etcdctl"), [`--endpoints=${cluster.endpoints.join(",")}`, ...LONG_TIMEOUT, ...args]);
 
 /** Retries the command until it succeeds. */
 async function succeeds(...args: string[]): Promise<string> {

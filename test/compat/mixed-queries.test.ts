@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Client, connect } from "../../node/client/connect.ts";
 import { op, when } from "../../node/client/store/index.ts";
-import { directory, bootstrap, type Host, hosts, PATIENT, today } from "./hosts.ts";
+import { directory, bootstrap, type Host, hosts, LONG_TIMEOUT, today } from "./hosts.ts";
 import { checkOut } from "./released/checkout.ts";
 import { ReleasedProgram, until } from "./released/program.ts";
 import { Release } from "./released/release.ts";
@@ -18,7 +18,7 @@ let a: Host, b: Host, c: Host;
 let oldRevision: number;
 
 const storeAt = ({ url }: Host, transport: (typeof TRANSPORTS)[number] = "session"): Promise<Client> =>
-  connect({ endpoints: [url], transport, ...PATIENT });
+  connect({ endpoints: [url], transport, ...LONG_TIMEOUT });
 
 async function fill(store: Client, prefix: string): Promise<number> {
   await store.put(`${prefix}1`, READY);
@@ -76,7 +76,7 @@ describe.each([
   ["a new", "a"],
 ])("with %s leader", (_, leader) => {
   beforeAll(async () => {
-    await a.succeeds(`members transfer-leadership ${leader} --timeout ${PATIENT.timeoutMs}`);
+    await a.succeeds(`members transfer-leadership ${leader} --timeout ${LONG_TIMEOUT.timeoutMs}`);
   });
 
   test.each(TRANSPORTS)("an old member rejects each filter and changes nothing: %s", async (transport) => {

@@ -6,7 +6,7 @@ import { memberId } from "../../node/cli/commands/cluster.ts";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { sum } from "../support/quantile.ts";
-import { directory, bootstrap, type Host, hosts, listOf, newHost, PATIENT, today } from "./hosts.ts";
+import { directory, bootstrap, type Host, hosts, listOf, newHost, LONG_TIMEOUT, today } from "./hosts.ts";
 import { checkOut } from "./released/checkout.ts";
 import { ReleasedProgram, until } from "./released/program.ts";
 import { Release } from "./released/release.ts";
@@ -33,7 +33,7 @@ beforeAll(async () => {
 afterEach(() => Promise.all(hosts.splice(0).map((host) => host.stop("SIGKILL"))));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-async function expectNoWayBack(host: Host): Promise<void> {
+async function expectNoDowngrade(host: Host): Promise<void> {
   await host.stop("SIGTERM");
   const before = host.contents();
   const { status, out, err } = await old.concord(host.argv);
@@ -52,7 +52,7 @@ async function applications(writers: Writers, open: typeof connect, token?: stri
   for (const transport of TRANSPORTS) {
     for (const first of urls) {
       const endpoints = [first, ...urls.filter((url) => url !== first)];
-      const store = stack.use(await open({ endpoints, transport, ...credentialsOf(token), ...PATIENT }));
+      const store = stack.use(await open({ endpoints, transport, ...credentialsOf(token), ...LONG_TIMEOUT }));
       puts.push((key, value) => store.put(key, value));
     }
   }
@@ -75,7 +75,7 @@ async function upgradeWithRollback(
 ): Promise<void> {
   await install(today, all, writers);
   // These writes make each member write a checkpoint, which the old release must then read.
-  await using store = await connect({ endpoints: all.map(({ url }) => url), ...credentialsOf(token), ...PATIENT });
+  await using store = await connect({ endpoints: all.map(({ url }) => url), ...credentialsOf(token), ...LONG_TIMEOUT });
   for (let count = 0; count < 40; count += 1) await store.put(`large/${count}`, randomBytes(1_000_000));
   await writers.endPhase("upgrade");
 
@@ -97,7 +97,7 @@ async function upgradeAndRaise(all: readonly [Host, Host, Host], writers: Writer
   await c.raiseVersion();
   for (const host of all) {
     await until(async () => (await host.version()) === 2);
-    await expectNoWayBack(host);
+    await expectNoDowngrade(host);
     await install(today, [host], writers);
   }
   await writers.endPhase("raise, rollback rejected");
@@ -115,7 +115,7 @@ async function createUsers(host: Host): Promise<{ readonly root: string; readonl
 
 /** Counts the acknowledged writes that this member lacks, and those that it has applied more than once. */
 async function damageAt({ url }: Host, token: string, writers: Writers): Promise<{ lost: number; repeated: number }> {
-  await using store = await connect({ endpoints: [url], credentials: { token }, ...PATIENT });
+  await using store = await connect({ endpoints: [url], credentials: { token }, ...LONG_TIMEOUT });
   const lost = new Set(writers.acknowledged);
   let repeated = 0;
   for (const row of await store.list({ prefix: Writers.PREFIX })) {
@@ -190,7 +190,7 @@ test("no write fails or is lost in an upgrade from fb79ad9 with auth on", { time
   await upgradeWithRollback(previous, all, writers, root);
 
   await install(today, [a, b], writers);
-  await using admin = new AdminClient(a.url, { ...credentialsOf(root), ...PATIENT });
+  await using admin = new AdminClient(a.url, { ...credentialsOf(root), ...LONG_TIMEOUT });
   for (const leader of [b, c, a]) {
     await admin.transfer(memberId(await admin.status(), leader.name));
     await writers.progress();
@@ -209,18 +209,18 @@ test(
     const [a, b, c] = await bootstrap(previous, previous, previous);
     await c.succeeds("tenant add shop shop/");
     await a.run(today);
-    await using admin = new AdminClient(a.url, PATIENT);
+    await using admin = new AdminClient(a.url, LONG_TIMEOUT);
     await admin.transfer(memberId(await admin.status(), a.name));
     await expect(c.succeeds("tenant limit shop --history-bytes 1KiB")).rejects.toThrow("too old");
     await a.succeeds("tenant limit shop --history-bytes 1KiB");
-    await using store = await previousClient.connect({ endpoints: [c.url], ...PATIENT });
+    await using store = await previousClient.connect({ endpoints: [c.url], ...LONG_TIMEOUT });
     for (let count = 0; count < 2; count += 1) await store.put("shop/k", randomBytes(1024));
     await expect(store.put("shop/k", "")).rejects.toMatchObject({ code: "CONCORD_TENANT_FULL" });
     await store.put("shop.txt", "");
     await store.delete("shop/k");
     const stateAt = async ({ url }: Host): Promise<unknown> => {
-      await using reader = await connect({ endpoints: [url], ...PATIENT });
-      await using member = new AdminClient(url, PATIENT);
+      await using reader = await connect({ endpoints: [url], ...LONG_TIMEOUT });
+      await using member = new AdminClient(url, LONG_TIMEOUT);
       const { revision, rows } = await reader.page({ prefix: "shop" });
       const { usage, epoch } = await member.access.tenant("shop");
       return { revision, keys: rows.map(({ key }) => key), bytes: usage.bytes, epoch };
@@ -243,13 +243,13 @@ test(
 );
 
 async function rewrite({ url }: Host, megabytes: number): Promise<void> {
-  await using store = await connect({ endpoints: [url], ...PATIENT });
+  await using store = await connect({ endpoints: [url], ...LONG_TIMEOUT });
   for (let count = 0; count < megabytes; count += 1) await store.put("long", randomBytes(1_000_000));
 }
 
 /** Reads the history from the member's own state. */
 async function historyAt({ url }: Host, revision: number): Promise<string[]> {
-  await using store = await connect({ endpoints: [url], ...PATIENT });
+  await using store = await connect({ endpoints: [url], ...LONG_TIMEOUT });
   const digests = [];
   for (let at = revision - 11; at <= revision; at += 1) {
     const row = await store.get("long", { revision: at });
@@ -268,7 +268,7 @@ async function catchUp(host: Host, program: ReleasedProgram): Promise<void> {
 test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeout: TIMEOUT_MS }, async (commit) => {
   const release = commit === "088451d" ? old : previous;
   const [a, b, c] = await bootstrap(release, release, release);
-  await using store = await connect({ endpoints: [a.url, b.url], ...PATIENT });
+  await using store = await connect({ endpoints: [a.url, b.url], ...LONG_TIMEOUT });
   /** Writes more log than a leader retains, so that a stopped member needs a snapshot. Returns the prior revision. */
   const outrun = async (): Promise<number> => {
     const { revision } = await store.page({ key: "long" }, { keysOnly: true });
@@ -293,7 +293,7 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
   expect(await historyAt(a, revision)).toEqual(await historyAt(b, revision));
 
   // The release rejects a checkpoint with split pages, and leaves it intact.
-  if (release === old) await expectNoWayBack(c);
+  if (release === old) await expectNoDowngrade(c);
   else {
     await c.stop("SIGTERM");
     expect(await previous.concord(c.argv)).toMatchObject({ status: 78 });
@@ -339,6 +339,6 @@ test(
     ];
     expect(await a.concord("snapshot", "restore", backup, ...into)).toMatchObject({ status: 0 });
     // These are the first member, one that started from a snapshot, and one that never ran.
-    for (const host of [a, b, restored]) await expectNoWayBack(host);
+    for (const host of [a, b, restored]) await expectNoDowngrade(host);
   },
 );

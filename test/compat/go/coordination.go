@@ -33,7 +33,7 @@ func checkLease(ctx context.Context, c *cluster) error {
 	}
 	// The first response may still come from the old leader.
 	for range 2 {
-		if answer := <-alive; answer == nil {
+		if response := <-alive; response == nil {
 			return errors.New("the lease was lost although it was kept alive")
 		}
 	}

@@ -89,7 +89,7 @@ func checkErrors(ctx context.Context, c *cluster, compacted, current int64) erro
 	for at := range many {
 		many[at] = clientv3.OpPut(fmt.Sprint("kv/", at), "x")
 	}
-	for _, each := range []struct{ got, wanted error }{
+	for _, each := range []struct{ got, want error }{
 		{get(compacted), rpctypes.ErrCompacted},
 		{get(current + 1000), rpctypes.ErrFutureRev},
 		{noKey, rpctypes.ErrEmptyKey},
@@ -100,8 +100,8 @@ func checkErrors(ctx context.Context, c *cluster, compacted, current int64) erro
 		{txn(clientv3.OpPut("kv/a", "1"), clientv3.OpPut("kv/a", "2")), rpctypes.ErrDuplicateKey},
 		{txn(many...), rpctypes.ErrTooManyOps},
 	} {
-		if !errors.Is(each.got, each.wanted) {
-			return fmt.Errorf("got the error %v, want %v", each.got, each.wanted)
+		if !errors.Is(each.got, each.want) {
+			return fmt.Errorf("got the error %v, want %v", each.got, each.want)
 		}
 	}
 	return nil

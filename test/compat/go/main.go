@@ -18,7 +18,7 @@ import (
 )
 
 // timeout limits one check, and allows for a loaded machine.
-const patience = 120 * time.Second
+const timeout = 120 * time.Second
 
 // A lease is renewed after a third of leaseSeconds. The rest outlasts a pause of the machine and an election.
 const leaseSeconds = 24
@@ -44,12 +44,12 @@ var checks = []check{
 type cluster struct {
 	*clientv3.Client
 	endpoints []string
-	answers   *bufio.Scanner
+	replies   *bufio.Scanner
 }
 
-func (c *cluster) ask(what string) error {
+func (c *cluster) request(what string) error {
 	fmt.Println(what)
-	if !c.answers.Scan() {
+	if !c.replies.Scan() {
 		return fmt.Errorf("the harness did not respond to %s", what)
 	}
 	return nil
@@ -63,18 +63,18 @@ func (c *cluster) killOnce(ctx context.Context, underWay func() bool) error {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	return c.ask("KILL")
+	return c.request("KILL")
 }
 
 // recovered waits until the cluster is healthy again, so that calls need no retries.
 func (c *cluster) recovered() error {
-	return c.ask("HEALTHY")
+	return c.request("HEALTHY")
 }
 
 func (c *cluster) connect() (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{
 		Endpoints:            c.endpoints,
-		DialTimeout:          patience,
+		DialTimeout:          timeout,
 		DialKeepAliveTime:    2 * time.Second,
 		DialKeepAliveTimeout: 2 * time.Second,
 		Logger:               zap.NewNop(),
@@ -86,7 +86,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: compat URL,URL,...")
 		os.Exit(2)
 	}
-	c := &cluster{endpoints: strings.Split(os.Args[1], ","), answers: bufio.NewScanner(os.Stdin)}
+	c := &cluster{endpoints: strings.Split(os.Args[1], ","), replies: bufio.NewScanner(os.Stdin)}
 	client, err := c.connect()
 	if err != nil {
 		fmt.Println("FAILED connect:", err)
@@ -99,7 +99,7 @@ func main() {
 			fmt.Println("FAILED", err)
 			os.Exit(1)
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		err := each.run(ctx, c)
 		cancel()
 		if err != nil {

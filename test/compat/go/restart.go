@@ -51,7 +51,7 @@ func checkRestart(ctx context.Context, c *cluster) error {
 			}
 		})
 	}
-	err = c.ask("RESTART")
+	err = c.request("RESTART")
 	stopping.Store(true)
 	writers.Wait()
 	close(failures)
@@ -61,17 +61,17 @@ func checkRestart(ctx context.Context, c *cluster) error {
 	for err := range failures {
 		return err
 	}
-	told := map[string]bool{}
-	for int64(len(told)) < written.Load() {
+	reported := map[string]bool{}
+	for int64(len(reported)) < written.Load() {
 		response, ok := <-seen
 		if !ok || response.Err() != nil {
 			return fmt.Errorf("the watch ended: %w", response.Err())
 		}
 		for _, event := range response.Events {
-			if key := string(event.Kv.Key); told[key] {
+			if key := string(event.Kv.Key); reported[key] {
 				return fmt.Errorf("the watch delivered %s twice", key)
 			} else {
-				told[key] = true
+				reported[key] = true
 			}
 		}
 	}

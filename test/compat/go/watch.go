@@ -32,12 +32,12 @@ func checkWatch(ctx context.Context, c *cluster) error {
 	watching := clientv3.WithRequireLeader(ctx)
 	go watch(watching, c, from, seen, failed)
 
-	var told sync.Map
+	var reported sync.Map
 	var writers sync.WaitGroup
 	for writer := range 4 {
-		writers.Go(func() { write(ctx, c, writer, &told) })
+		writers.Go(func() { write(ctx, c, writer, &reported) })
 	}
-	if err := c.killOnce(ctx, func() bool { return answered(&told) > changes/10 }); err != nil {
+	if err := c.killOnce(ctx, func() bool { return acknowledged(&reported) > changes/10 }); err != nil {
 		return err
 	}
 	writers.Wait()
@@ -52,29 +52,29 @@ func checkWatch(ctx context.Context, c *cluster) error {
 	case <-ctx.Done():
 		return fmt.Errorf("the watch did not see the end: %w", ctx.Err())
 	}
-	return compareChanges(ctx, c, from, all, &told)
+	return compareChanges(ctx, c, from, all, &reported)
 }
 
-func answered(told *sync.Map) int {
+func acknowledged(reported *sync.Map) int {
 	count := 0
-	told.Range(func(_, _ any) bool {
+	reported.Range(func(_, _ any) bool {
 		count++
 		return true
 	})
 	return count
 }
 
-func write(ctx context.Context, c *cluster, writer int, told *sync.Map) {
+func write(ctx context.Context, c *cluster, writer int, reported *sync.Map) {
 	for at := range changes / 4 {
 		key := fmt.Sprintf("watch/%d/%d", writer, at%7)
 		if at%5 == 4 {
 			if deleted, err := c.Delete(ctx, key); err == nil && deleted.Deleted == 1 {
-				told.Store(deleted.Header.Revision, change{deleted.Header.Revision, key, true})
+				reported.Store(deleted.Header.Revision, change{deleted.Header.Revision, key, true})
 			}
 			continue
 		}
 		if put, err := c.Put(ctx, key, fmt.Sprint(at)); err == nil {
-			told.Store(put.Header.Revision, change{put.Header.Revision, key, false})
+			reported.Store(put.Header.Revision, change{put.Header.Revision, key, false})
 		} else {
 			time.Sleep(20 * time.Millisecond)
 		}
@@ -111,7 +111,7 @@ func watch(ctx context.Context, c *cluster, from int64, seen chan<- []change, fa
 	}
 }
 
-func compareChanges(ctx context.Context, c *cluster, from int64, all []change, told *sync.Map) error {
+func compareChanges(ctx context.Context, c *cluster, from int64, all []change, reported *sync.Map) error {
 	at := make(map[int64]change, len(all))
 	for position, each := range all {
 		if position > 0 && each.revision <= all[position-1].revision {
@@ -120,10 +120,10 @@ func compareChanges(ctx context.Context, c *cluster, from int64, all []change, t
 		at[each.revision] = each
 	}
 	var wrong error
-	told.Range(func(_, value any) bool {
-		wanted := value.(change)
-		if at[wanted.revision] != wanted {
-			wrong = fmt.Errorf("the response reported %+v, but the watch saw %+v", wanted, at[wanted.revision])
+	reported.Range(func(_, value any) bool {
+		want := value.(change)
+		if at[want.revision] != want {
+			wrong = fmt.Errorf("the response reported %+v, but the watch saw %+v", want, at[want.revision])
 		}
 		return wrong == nil
 	})
@@ -147,6 +147,6 @@ func compareChanges(ctx context.Context, c *cluster, from int64, all []change, t
 	case err := <-failed:
 		return err
 	}
-	fmt.Printf("   %d changes seen, %d of them acknowledged to their writers\n", len(all), answered(told))
+	fmt.Printf("   %d changes seen, %d of them acknowledged to their writers\n", len(all), acknowledged(reported))
 	return nil
 }

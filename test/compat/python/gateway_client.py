@@ -5,7 +5,7 @@ import threading
 from urllib.parse import urlsplit
 
 import etcd3gw
-from asking import ask, ok, until
+from harness import ok, request, until
 
 
 def connect(url: str):
@@ -57,7 +57,7 @@ def watches(etcd, others) -> None:
     threading.Thread(target=follow, daemon=True).start()
     etcd.put("watch/0", "x")
     until("the watch begins", lambda: len(seen) > 0 or not etcd.put("watch/0", "x"))
-    ask("KILL")
+    request("KILL")
     for at in range(20):
         until("a write is accepted", lambda: any(attempt(client, f"watch/{at}") for client in others))
     until("the watch sees all", lambda: {b"watch/%d" % at for at in range(20)} <= {key for _, key in seen})
@@ -86,7 +86,7 @@ def follower(urls: list[str]):
 
 if __name__ == "__main__":
     members = sys.argv[1:]
-    ask("HEALTHY")
+    request("HEALTHY")
     client = connect(members[0])
     keys(client)
     leases(client)

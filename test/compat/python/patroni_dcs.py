@@ -5,7 +5,7 @@ import sys
 import threading
 from urllib.parse import urlsplit
 
-from asking import ask, ok, until
+from harness import ok, request, until
 from patroni.dcs import get_dcs
 
 # The TTL is long because Patroni's loop, which would renew the lease, does not run here.
@@ -48,11 +48,11 @@ def configure(one) -> None:
 
 def survive(one, other) -> None:
     """The store's leader is killed, and the PostgreSQL leader keeps its role."""
-    ask("KILL")
+    request("KILL")
     # update_leader succeeds although the position could not be written, and writes it the next time.
     until("the leader is kept, and the other sees it",
           lambda: one.update_leader(one.get_cluster(), 4712) and other.get_cluster().status.last_lsn == 4712)
-    ask("HEALTHY")
+    request("HEALTHY")
     assert other.get_cluster().leader.name == "one" and not other.attempt_to_acquire_leader()
     ok("leader key: kept when the store's leader is killed")
 
@@ -76,7 +76,7 @@ def fail_over(one, other) -> None:
 if __name__ == "__main__":
     logging.disable(logging.CRITICAL)
     members = sys.argv[1:]
-    ask("HEALTHY")
+    request("HEALTHY")
     first, second = node("one", members), node("other", members)
     initialise(first, second)
     acquire(first, second)

@@ -4,7 +4,7 @@ import sys
 import time
 
 
-def ask(what: str) -> None:
+def request(what: str) -> None:
     print(what, flush=True)
     if not sys.stdin.readline():
         raise SystemExit(f"the harness did not respond to {what}")
