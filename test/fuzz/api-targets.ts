@@ -117,7 +117,7 @@ const HTTP2_FRAMES = [
 
 export const API_TARGETS: readonly FuzzTarget[] = [
   {
-    name: "etcd's KV requests and what they do",
+    name: "etcd KV requests and their execution",
     seeds: NAMES.flatMap((name, at) =>
       (REQUESTS[name] ?? []).map((request) =>
         Buffer.concat([Buffer.of(at), (KV[name] as MethodDefinition).requestSerialize(request)]),
@@ -144,7 +144,7 @@ export const API_TARGETS: readonly FuzzTarget[] = [
     },
   },
   {
-    name: "frames of gRPC, and its time limit",
+    name: "gRPC frames and timeouts",
     seeds: [
       frameMessage(Buffer.from("hello")),
       Buffer.from("500m"),
@@ -160,7 +160,7 @@ export const API_TARGETS: readonly FuzzTarget[] = [
     },
   },
   {
-    name: "frames of HTTP/2, and their headers",
+    name: "HTTP/2 frames and headers",
     seeds: [Buffer.concat([PREFACE, ...HTTP2_FRAMES]), Buffer.concat([PREFACE, ...HTTP2_FRAMES.toReversed()])],
     words: HTTP2_FRAMES.map((frame) => frame.toString("latin1")),
     run: (input) => {
@@ -187,11 +187,11 @@ export const API_TARGETS: readonly FuzzTarget[] = [
       socket.emit("data", Buffer.from(input.subarray(0, middle)));
       socket.emit("data", Buffer.from(input.subarray(middle)));
       connection.destroy();
-      if (open.size > 0) throw new Error("A stream is still open on a connection that has ended");
+      if (open.size > 0) throw new Error("A stream is still open on a closed connection");
     },
   },
   {
-    name: "JSON of the gateway",
+    name: "gateway JSON",
     seeds: routes.map(([, route], at) => {
       const fields = [...route.request.byName.keys()].slice(0, 3).map((name) => `"${name}":"MQ=="`);
       return Buffer.concat([Buffer.of(at), Buffer.from(`{${fields.join(",")}}`)]);
@@ -226,7 +226,7 @@ export const API_TARGETS: readonly FuzzTarget[] = [
     },
   },
   {
-    name: "frames of sessions, and what they do",
+    name: "session frames and their execution",
     seeds: [
       encodeClientMessages([
         { type: "hello", id: 0, version: 1 },

@@ -19,11 +19,11 @@ export const BACKUP_TARGETS: readonly FuzzTarget[] = [
     run: (bytes) => {
       const opener = new Opener("it", { file: { keys } });
       const opened = rejecting(() => [...opener.push(bytes), ...opener.finish()]);
-      if (opened !== undefined && !ENCRYPTED.some((seed) => seed.equals(bytes))) throw new Error("A changed one opens");
+      if (opened !== undefined && !ENCRYPTED.some((seed) => seed.equals(bytes))) throw new Error("A modified backup was decrypted");
     },
   },
   {
-    name: "seal-keys",
+    name: "encryption-keys",
     seeds: [Buffer.from(KEY_FILE), Buffer.from(`\uFEFF${KEY_FILE}`, "utf16le")],
     run: (bytes) => void rejecting(() => parseKeys(bytes, "The file")),
   },

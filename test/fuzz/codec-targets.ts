@@ -169,7 +169,7 @@ const entrySeeds = MESSAGES.flatMap((message) =>
 );
 
 const frames: FuzzTarget = {
-  name: "frames and messages of members",
+  name: "peer frames and messages",
   seeds: MESSAGES.map((message) => Buffer.concat(encodeMessage(0, message))),
   run: (input) => {
     rejecting(() => decodeMessage(input));
@@ -187,13 +187,13 @@ const frames: FuzzTarget = {
 function again(command: Command): void {
   const encoded = encodeCommand(command);
   if (!Buffer.from(encoded).equals(encodeCommand(decodeCommand(encoded))))
-    throw new Error("A command is another one when it is read again");
+    throw new Error("A command changed in a round trip");
 }
 
 export const CODEC_TARGETS: readonly FuzzTarget[] = [
   frames,
   {
-    name: "commands and what they do",
+    name: "commands and their execution",
     seeds: COMMANDS.map(encodeCommand),
     run: (input) => {
       const command = rejecting(() => decodeCommand(input));
@@ -207,7 +207,7 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
     },
   },
   {
-    name: "commands of users",
+    name: "access commands",
     seeds: [...ACCESS_COMMANDS, ...COMMANDS].map(encodeCommand),
     run: (input) => {
       const command = rejecting(() => decodeCommand(input));
@@ -298,7 +298,7 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
       if (input.length <= PLAIN_LENGTH_BYTES) return;
       const value = decompressValue(input);
       if (value !== undefined && value.length !== plainLength(input))
-        throw new Error(`A value has ${value.length} bytes, and says ${plainLength(input)}`);
+        throw new Error(`A value has ${value.length} bytes, but its header says ${plainLength(input)}`);
     },
   },
   {

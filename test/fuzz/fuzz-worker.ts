@@ -6,7 +6,7 @@ const { target, seed, seconds, current } = workerData as FuzzOrder;
 const counters = new Uint32Array(current, 0, 2);
 const input = new Uint8Array(current, 8);
 const found = TARGETS.find(({ name }) => name === target);
-if (found === undefined) throw new Error(`There is no target "${target}"`);
+if (found === undefined) throw new Error(`Unknown target "${target}"`);
 const began = performance.now();
 const onInput = (bytes: Uint8Array): void => {
   input.set(bytes.subarray(0, input.length));

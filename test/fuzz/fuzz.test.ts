@@ -21,9 +21,9 @@ test.each(TARGETS.map((target) => ({ name: target.name, target })))("$name", asy
   expect(inputs).toBeGreaterThanOrEqual(INPUTS);
 });
 
-test("a decoder that throws anything else than a refusal is found", async () => {
+test("detects a decoder that throws an unexpected error", async () => {
   const run = (bytes: Uint8Array): void => {
-    if (bytes[0] === 1 && bytes.length > 3) throw new TypeError("Not a refusal");
+    if (bytes[0] === 1 && bytes.length > 3) throw new TypeError("Not a decoding error");
   };
   const target = { name: "canary", seeds: [Buffer.of(1, 2)], run };
   const { defect } = await fuzz(target, { seed: SEED, inputs: 5_000, guided: false });
@@ -31,7 +31,7 @@ test("a decoder that throws anything else than a refusal is found", async () => 
   expect(defect?.input[0]).toBe(1);
 });
 
-test("inputs that reach new code are kept, and others are made of them", async () => {
+test("keeps inputs that reach new code, and mutates them further", async () => {
   const [target] = TARGETS;
   const workerData: FuzzOrder = {
     target: target?.name ?? "",
@@ -47,7 +47,7 @@ test("inputs that reach new code are kept, and others are made of them", async (
   await worker.terminate();
 });
 
-describe("a port that both HTTP/1.1 and HTTP/2 come to", () => {
+describe("a port that serves both HTTP/1.1 and HTTP/2", () => {
   const CONNECTIONS = 150;
   const GET = Buffer.from("GET /health HTTP/1.1\r\nhost: a\r\ncontent-length: 3\r\n\r\nabc");
   const POST = Buffer.from(
@@ -57,7 +57,7 @@ describe("a port that both HTTP/1.1 and HTTP/2 come to", () => {
 
   const server = serverForAll();
 
-  test("answers or hangs up whatever the bytes, and serves the next", async () => {
+  test("responds to any bytes or closes the connection, and keeps serving", async () => {
     const corpus = [GET, POST, SETTINGS, Buffer.concat([SETTINGS, Buffer.alloc(40, 1)]), Buffer.from("PRI")];
     const mutator = { random: new Prng(SEED), corpus, words: [GET, SETTINGS], bytesMax: 2048 };
     for (let left = CONNECTIONS; left > 0; left -= 1) {

@@ -22,7 +22,7 @@ const { values } = parseArgs({
 });
 
 const seconds = Number(values.seconds);
-if (!(seconds > 0)) throw new Error(`--seconds is "${values.seconds}", expected a number above zero`);
+if (!(seconds > 0)) throw new Error(`--seconds is "${values.seconds}", expected a positive number`);
 const chosen = TARGETS.filter(({ name }) => name.includes(values.target));
 if (chosen.length === 0) throw new Error(`No target has "${values.target}" in its name`);
 process.stdout.write(`--seed ${values.seed}\n`);
@@ -53,7 +53,7 @@ async function run(target: string): Promise<FuzzReport> {
       };
       watchdog = setInterval(() => {
         const count = Atomics.load(counters, 0);
-        if (count > 0 && count === seen) broken(`It does not end within ${HANG_MS / 1000} s`);
+        if (count > 0 && count === seen) broken(`The input did not finish within ${HANG_MS / 1000} s`);
         seen = count;
       }, HANG_MS);
       worker.once("message", resolve);

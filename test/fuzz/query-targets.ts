@@ -128,13 +128,13 @@ function checkWhere(bytes: Uint8Array): void {
   const text = Buffer.from(bytes).toString();
   const where = rejecting(() => parseWhere(text));
   if (where === undefined || text === "") return;
-  assert.ok(isObject(parsed(bytesOf(text))), "A where is accepted that is no JSON object");
+  assert.ok(isObject(parsed(bytesOf(text))), "A where that is not a JSON object was accepted");
   for (const subject of VALUES.map(subjectOf)) {
     if (where.test(subject) === false) continue;
     for (const { path, intervals } of where.bounds) {
       const { scalars, isIncomplete } = subject.at(parsePointer(path, "path"));
       const isProposed = scalars.some((scalar) => intervals.some((interval) => isWithin(scalar, interval)));
-      assert.ok(isProposed || isIncomplete, `An index on "${path}" would miss a row`);
+      assert.ok(isProposed || isIncomplete, `An index on "${path}" would miss a key`);
     }
   }
 }
@@ -146,7 +146,7 @@ function checkPattern(bytes: Uint8Array): void {
   const pattern = compilePattern(source);
   if (typeof pattern === "string") return;
   const { instructions } = pattern;
-  assert.ok(instructions <= INSTRUCTIONS_PER_SIZE * (size + 1), `Size ${size} makes ${instructions} instructions`);
+  assert.ok(instructions <= INSTRUCTIONS_PER_SIZE * (size + 1), `Size ${size} compiles to ${instructions} instructions`);
   const where = rejecting(() => parseWhere(JSON.stringify({ value: { matches: source } })));
   for (const value of [bytes, LONG_TEXT]) where?.test(subjectOf(value));
 }
@@ -204,7 +204,7 @@ function checkMerges(patchBytes: Uint8Array, values: readonly (Uint8Array | unde
   const patch = rejecting(() => parsePatch(patchBytes));
   if (patch === undefined) return;
   const change = parsed(patchBytes);
-  assert.ok(change !== undefined, "A patch is accepted that is not JSON");
+  assert.ok(change !== undefined, "A patch that is not JSON was accepted");
   for (const value of values) {
     const before = value === undefined ? null : parsed(value);
     if (before === undefined) assert.throws(() => applyPatch(value, patch), { code: "CONCORD_CONDITION_FAILED" });

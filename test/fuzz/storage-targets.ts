@@ -65,7 +65,7 @@ const SNAPSHOT = { index: 3, term: 1, configuration: { voters: [IDENTITY.memberI
 
 export const STORAGE_TARGETS: readonly FuzzTarget[] = [
   {
-    name: "records and segments of the log",
+    name: "log records and segments",
     seeds: [
       segment(),
       ...RECORDS.map((record) => {
@@ -89,7 +89,7 @@ export const STORAGE_TARGETS: readonly FuzzTarget[] = [
     },
   },
   {
-    name: "pages of a state",
+    name: "state machine pages",
     // The first byte says which page it takes the place of.
     seeds: [
       ...pages.map(({ bytes }, at) => Buffer.concat([Buffer.of(at), bytes])),
@@ -106,7 +106,7 @@ export const STORAGE_TARGETS: readonly FuzzTarget[] = [
     },
   },
   {
-    name: "rows of a checkpoint",
+    name: "checkpoint rows",
     seeds: [
       Buffer.concat([pageKey(3, 1), pageValue(0, pageKey(3, 1), Buffer.from("page")).value]),
       metaValue(0, {
