@@ -35,7 +35,7 @@ import type { Command, ReadOperation } from "../../node/machine/commands.ts";
 import { Fixture, BOOTSTRAP_NEWEST, OPTIONS, put, range, remove, txn } from "../model/machine-fixture.ts";
 import { type FuzzTarget, rejecting } from "./target.ts";
 
-// What clients send.
+// These targets decode the input of clients.
 
 const OPERATIONS_MAX = 128;
 const MESSAGE_BYTES_MAX = 1 << 20;
@@ -78,7 +78,7 @@ function operationOf(name: string, request: object): Command {
   }
 }
 
-/** A request as a member carries it out: through the log, or as a read. */
+/** Executes a request as a member does: through the log, or as a read. */
 function carryOut(command: Command): void {
   const fixture = new Fixture(OPTIONS, BOOTSTRAP_NEWEST);
   fixture.apply(put("a", "1"));
@@ -90,7 +90,7 @@ function carryOut(command: Command): void {
   }
 }
 
-/** The first byte chooses among so many. */
+/** Picks an element by the first byte of the input. */
 function chosen<T>(from: readonly T[], input: Uint8Array): T {
   return from[(input[0] ?? 0) % from.length] as T;
 }
@@ -219,7 +219,7 @@ export const API_TARGETS: readonly FuzzTarget[] = [
         const json = rejecting(() => parseJson(text));
         const message = json === undefined ? undefined : rejecting(() => decodeMessage(route.request, json));
         if (message === undefined) continue;
-        // What was read is written for the same door that takes it from gRPC.
+        // The gateway re-encodes the message for the handler that gRPC also uses.
         const bytes = route.serialize(message);
         definitions.get(route.method)?.decode(bytes);
       }
@@ -258,7 +258,7 @@ export const API_TARGETS: readonly FuzzTarget[] = [
   },
 ];
 
-/** The library's way to refuse bytes; the door answers each of them with one status. */
+/** The protobuf library rejects input with plain errors, which the server maps to one status. */
 function decoded<T>(decode: () => T): T | undefined {
   try {
     return decode();

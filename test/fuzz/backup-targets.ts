@@ -2,7 +2,7 @@ import { parseKeys } from "../../node/backup/encryption-keys.ts";
 import { Opener, Encryptor } from "../../node/backup/encryption.ts";
 import { type FuzzTarget, rejecting } from "./target.ts";
 
-// What lies in a bucket that others can write to, and the file with its keys.
+// These targets decode backups from a bucket that others can write to, and the file with their keys.
 
 const KEY_FILE = `# keys\r\n${"a1".repeat(32)}\n\n${Buffer.alloc(32, 0xfb).toString("base64")}\n`;
 const keys = parseKeys(Buffer.from(KEY_FILE), "The file");

@@ -33,7 +33,7 @@ import {
 } from "../model/machine-fixture.ts";
 import { type FuzzTarget, rejecting } from "./target.ts";
 
-// What members say to each other, and what their logs hold.
+// These targets decode the messages between members, and the content of their logs.
 
 const FRAME_BYTES_MAX = 1 << 20;
 const A = "00000000000000a1";
@@ -176,14 +176,14 @@ const frames: FuzzTarget = {
     const payloads: Uint8Array[] = [];
     const decoder = new FrameDecoder(0, FRAME_BYTES_MAX, (_, payload) => payloads.push(payload));
     rejecting(() => decoder.push(input));
-    // Whole frames, so that checksums hold nothing up.
+    // A valid frame around the input gets it past the checksum.
     const whole = new FrameDecoder(0, FRAME_BYTES_MAX, (_, payload) => payloads.push(payload));
     whole.push(Buffer.concat([frameHeader("message", 0, [input]), input]));
     for (const payload of payloads) rejecting(() => decodeMessage(payload));
   },
 };
 
-/** A command that is understood, written again and read again, is the same. */
+/** Checks that a decoded command survives encoding and decoding unchanged. */
 function again(command: Command): void {
   const encoded = encodeCommand(command);
   if (!Buffer.from(encoded).equals(encodeCommand(decodeCommand(encoded))))

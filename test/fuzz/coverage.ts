@@ -1,13 +1,13 @@
 import { type Profiler, Session } from "node:inspector";
 
 /**
- * Which code of the product ran, as V8 counts it, block by block. What it costs is per look, not per input: so inputs are
- * looked at by the hundred, and one by one only where a hundred of them found something.
+ * Measures V8's block coverage of the product. Each measurement is expensive, so inputs are measured in batches of a
+ * hundred, and individually only if a batch reached new code.
  */
 export class Coverage implements Disposable {
   readonly #session = new Session();
   readonly #included: (url: string) => boolean;
-  /** Per script a byte for each character of its source: 1 when it ran. */
+  /** One byte for each source character of each script, which is 1 if it has run. */
   readonly #seen = new Map<string, Uint8Array>();
 
   constructor(included: (url: string) => boolean) {
@@ -18,7 +18,7 @@ export class Coverage implements Disposable {
     this.take({ remember: true });
   }
 
-  /** Characters of code that ran since the last look, and are not remembered from one before it. */
+  /** Returns how many source characters ran since the last call and were not already remembered. */
   take(options: { readonly remember: boolean }): number {
     let found = 0;
     this.#session.post("Profiler.takePreciseCoverage", (error, { result }) => {
@@ -41,7 +41,7 @@ export class Coverage implements Disposable {
     for (const { ranges } of functions) {
       const [whole] = ranges;
       if (whole === undefined || whole.count === 0) continue;
-      // Ranges inside a range say it more exactly, and come behind it.
+      // Nested ranges follow their parent range, and override it.
       const ran = new Uint8Array(whole.endOffset - whole.startOffset).fill(1);
       for (const { startOffset, endOffset, count } of ranges.slice(1))
         ran.fill(Number(count > 0), startOffset - whole.startOffset, endOffset - whole.startOffset);

@@ -15,7 +15,7 @@ const onInput = (bytes: Uint8Array): void => {
 };
 const untilMs = (part: number): number => began + part * seconds * 1000;
 const shared = { inputs: Number.POSITIVE_INFINITY, onInput };
-// First what leads to new code, which is slow to look at; then many of the kind.
+// The slow, guided half builds a corpus, and the fast, unguided half mutates it.
 const guided = await fuzz(found, { ...shared, seed, guided: true, untilMs: untilMs(0.5) });
 const { corpus } = guided;
 const blind = await fuzz(

@@ -10,7 +10,7 @@ import { mutate } from "./mutator.ts";
 import { TARGETS } from "./targets.ts";
 import { sized } from "../support/depth.ts";
 
-// A small `npm run fuzz`: always the same inputs.
+// This is a short `npm run fuzz` with fixed inputs.
 
 const SEED = 1;
 const INPUTS = sized(300, 600);
@@ -42,7 +42,7 @@ test("keeps inputs that reach new code, and mutates them further", async () => {
   const worker = new Worker(new URL("./fuzz-worker.ts", import.meta.url), { workerData });
   const [{ corpus, defect }] = (await once(worker, "message")) as [FuzzReport];
   expect(defect).toBeUndefined();
-  // The seeds, the empty input, and what was found.
+  // The corpus has the seeds, the empty input, and the new inputs.
   expect(corpus).toBeGreaterThan((target?.seeds.length ?? 0) + 1);
   await worker.terminate();
 });
@@ -66,7 +66,7 @@ describe("a port that serves both HTTP/1.1 and HTTP/2", () => {
       const closed = once(socket, "close");
       socket.end(mutate(mutator));
       socket.resume();
-      // One side ended: an answer that is still expected would wait for the limit of a slow request.
+      // A response is enough, because waiting for the close could take until the slow-request timeout.
       const responded = once(socket, "data").catch(() => undefined);
       await Promise.race([closed, responded]);
       socket.destroy();

@@ -3,17 +3,17 @@ import { Worker } from "node:worker_threads";
 import { errorText, type FuzzOrder, type FuzzReport } from "./fuzzer.ts";
 import { TARGETS } from "./targets.ts";
 
-// Feeds every decoder of bytes from outside with what no honest peer sends, led by the code that inputs reach. A decoder
-// refuses; when it throws anything else, does not end, or takes the memory, exit status 1.
+// Feeds malformed input to every decoder of external bytes, guided by coverage. The exit status is 1 if a decoder
+// throws an unexpected error, hangs, or runs out of memory.
 
 const INPUT_BYTES_MAX = 8192;
-/** An input that takes so long does not end: the longest take milliseconds. */
+/** An input that takes this long is a hang, since the slowest take milliseconds. */
 const HANG_MS = 20_000;
 const MEMORY_MB = 512;
 
 const { values } = parseArgs({
   options: {
-    /** Of each target. */
+    /** The time for each target. */
     seconds: { type: "string", default: "10" },
     /** Part of a target's name. @default all */
     target: { type: "string", default: "" },
@@ -34,7 +34,7 @@ for (const { name } of chosen) {
   process.exitCode = 1;
 }
 
-/** In a thread of its own, which can be ended when the decoder never does. */
+/** Runs a target in its own thread, which can be terminated if the decoder hangs. */
 async function run(target: string): Promise<FuzzReport> {
   const current = new SharedArrayBuffer(8 + INPUT_BYTES_MAX);
   const counters = new Uint32Array(current, 0, 2);

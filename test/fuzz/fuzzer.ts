@@ -9,41 +9,41 @@ const INPUTS_PER_LOOK = 100;
 
 export interface FuzzOptions {
   readonly seed: number | string;
-  /** How many inputs, at most. */
+  /** Maximum number of inputs. */
   readonly inputs: number;
-  /** By the code that inputs reach. Costs time, and V8 does not count the same at every run. */
+  /** Uses coverage to keep inputs. This is slow, and V8's counts vary between runs. */
   readonly guided: boolean;
-  /** Monotonic ms at which it ends all the same. @default never */
+  /** The monotonic time at which to stop. @default never */
   readonly untilMs?: number;
-  /** Told of every input before it runs, so that somebody else knows it when it does not end. */
+  /** Called before each input runs, so that another thread can report it if it hangs. */
   readonly onInput?: (bytes: Uint8Array) => void;
 }
 
 export interface FuzzResult {
   readonly inputs: number;
-  /** The seeds, and inputs that ran code which none before them ran. */
+  /** The seeds, and the inputs that reached new code. */
   readonly corpus: readonly Uint8Array[];
   readonly defect: { readonly input: Uint8Array; readonly error: unknown } | undefined;
 }
 
-/** What a thread is told: which target, and where it writes down every input before it runs it. */
+/** A worker's job: the target, and the buffer in which it records each input before running it. */
 export interface FuzzOrder {
   readonly target: string;
   readonly seed: string;
   readonly seconds: number;
-  /** A count of inputs (u32), the length of the one that runs (u32), and its bytes. */
+  /** The number of inputs (u32), the length of the current one (u32), and its bytes. */
   readonly current: SharedArrayBuffer;
 }
 
 export interface FuzzReport {
   readonly inputs: number;
-  /** Inputs that were kept, the seeds among them. */
+  /** The size of the corpus, including the seeds. */
   readonly corpus: number;
-  /** Hexadecimal, and what was thrown. */
+  /** The input in hex, and the error that it caused. */
   readonly defect: { readonly input: string; readonly error: string } | undefined;
 }
 
-/** Feeds a decoder with inputs, keeps those that reach new code, and makes the next ones of them. Ends at the first defect. */
+/** Feeds a decoder with mutations of its corpus, and adds those that reach new code. Stops at the first defect. */
 export async function fuzz(target: FuzzTarget, options: FuzzOptions): Promise<FuzzResult> {
   const { inputs: inputsMax, untilMs = Number.POSITIVE_INFINITY, onInput = () => undefined } = options;
   const random = new Prng(`${target.name}/${options.seed}`);
@@ -69,7 +69,7 @@ export async function fuzz(target: FuzzTarget, options: FuzzOptions): Promise<Fu
   }
   coverage?.take({ remember: true });
   while (inputs < inputsMax && performance.now() < untilMs) {
-    // What inputs leave for later is a part of what they do, and holds memory until then.
+    // Deferred work belongs to the inputs that scheduled it, and holds memory until it runs.
     await nextTurn();
     const made = Array.from({ length: INPUTS_PER_LOOK }, () =>
       mutate({ random, corpus, words, bytesMax: INPUT_BYTES_MAX }),
@@ -83,7 +83,7 @@ export async function fuzz(target: FuzzTarget, options: FuzzOptions): Promise<Fu
   return { inputs, corpus, defect: undefined };
 }
 
-/** Those that reach new code. Which of them it were shows when they run again, one by one. */
+/** Finds the inputs that reach new code by running them again, one at a time. */
 function reaching(target: FuzzTarget, inputs: readonly Uint8Array[], coverage: Coverage): Uint8Array[] {
   const found: Uint8Array[] = [];
   let left = coverage.take({ remember: false });

@@ -1,6 +1,6 @@
 import type { Prng } from "../support/prng.ts";
 
-/** Values at which lengths, counts and flags change their meaning. */
+/** Boundary values of lengths, counts and flags. */
 const EDGES = [0, 1, 2, 0x7f, 0x80, 0xff, 0x7fff, 0x8000, 0xffff, 0x7fff_ffff, 0x8000_0000, 0xffff_ffff];
 const CHANGES_MAX = 6;
 
@@ -8,11 +8,11 @@ export interface Mutator {
   readonly random: Prng;
   readonly corpus: readonly Uint8Array[];
   readonly words: readonly Uint8Array[];
-  /** Of an input. */
+  /** Maximum length of an input. */
   readonly bytesMax: number;
 }
 
-/** Another input, made of one or two that there are. */
+/** Returns a new input, derived from the corpus. */
 export function mutate(mutator: Mutator): Uint8Array {
   const { random, corpus, bytesMax } = mutator;
   let bytes: Buffer = Buffer.from(random.pick(corpus));
@@ -33,7 +33,7 @@ function change(bytes: Buffer, { random, corpus, words }: Mutator): Buffer {
     case 2:
       return withInserted(random.bytes(random.between(1, 8)));
     case 3:
-      // A part of it twice.
+      // This duplicates a slice.
       return withInserted(bytes.subarray(at, at + length));
     case 4:
       return words.length === 0 ? bytes : withInserted(random.pick(words));
@@ -50,7 +50,7 @@ function change(bytes: Buffer, { random, corpus, words }: Mutator): Buffer {
   }
 }
 
-/** An edge in place of a field of 1, 2, 4 or 8 bytes, of either order. */
+/** Overwrites 1, 2, 4 or 8 bytes with a boundary value, in either byte order. */
 function written(bytes: Buffer, at: number, random: Prng): Buffer {
   const field = Buffer.alloc(8);
   field.writeBigUInt64LE(BigInt.asUintN(64, BigInt(random.pick(EDGES)) - BigInt(random.below(2))));

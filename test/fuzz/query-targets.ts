@@ -6,7 +6,7 @@ import { parsePointer } from "../../node/query/pointer.ts";
 import { parseWhere, Subject } from "../../node/query/where.ts";
 import { type FuzzTarget, rejecting } from "./target.ts";
 
-// Filters, patterns and patches of clients, and the values that they meet.
+// These targets parse clients' filters, patterns and patches, and the values that those are applied to.
 
 type Json = Scalar | Json[] | JsonObject;
 interface JsonObject {
@@ -101,12 +101,12 @@ const PATTERN_WORDS = [
   "\\E",
   "\\p{Greek}",
 ];
-/** A part of a pattern may compile to a few instructions, and every program has a few of its own. */
+/** Each part of a pattern may compile to a few instructions, and every program has a few more. */
 const INSTRUCTIONS_PER_SIZE = 4;
-/** The longest that is searched. It would keep a backtracking search for the first two patterns busy for ever. */
+/** This is the longest text that is searched. A backtracking engine would never finish the first two patterns on it. */
 const LONG_TEXT = bytesOf(`${"a".repeat(4095)}!`);
 
-/** Of a value. Each costs a walk through it. */
+/** Maximum number of paths to check in a value, since each costs a traversal. */
 const PATHS_MAX = 30;
 
 export const QUERY_TARGETS: readonly FuzzTarget[] = [
@@ -212,7 +212,7 @@ function checkMerges(patchBytes: Uint8Array, values: readonly (Uint8Array | unde
   }
 }
 
-/** RFC 7396, section 2. */
+/** Applies a merge patch (RFC 7396, section 2). */
 function merged(target: Json | undefined, patch: Json): Json {
   if (!isObject(patch)) return patch;
   const members = new Map(isObject(target) ? Object.entries(target) : []);
@@ -222,7 +222,7 @@ function merged(target: Json | undefined, patch: Json): Json {
   return Object.fromEntries(members);
 }
 
-/** Undefined: not JSON in UTF-8. */
+/** Returns undefined unless the bytes are JSON in UTF-8. */
 function parsed(bytes: Uint8Array): Json | undefined {
   try {
     return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes)) as Json;

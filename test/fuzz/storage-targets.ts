@@ -9,7 +9,7 @@ import { Fixture, load, named, pagesOf, remove } from "../model/machine-fixture.
 import { ACCESS_COMMANDS, COMMANDS } from "./codec-targets.ts";
 import { type FuzzTarget, rejecting } from "./target.ts";
 
-// What stands on a disk that may have changed it.
+// These targets decode data that the disk may have corrupted.
 
 const GENERATION = 5;
 const IDENTITY = { groupId: 0, clusterId: "00000000000000c1", memberId: "00000000000000a1", memberName: "alpha" };
@@ -77,7 +77,7 @@ export const STORAGE_TARGETS: readonly FuzzTarget[] = [
     run: (input) => {
       rejecting(() => readRecords(new ByteReader(input)));
       scanSegment(segmentName(GENERATION), GENERATION, input, { groupId: 0 });
-      // A payload that its checksums do not keep from being read.
+      // This decodes the input as a payload directly, bypassing its checksums.
       const place = { groupId: 0, generation: GENERATION, offset: 0 };
       const group = Buffer.alloc(Math.ceil((input.length + 512) / SECTOR_BYTES) * SECTOR_BYTES);
       const { bytes } = new GroupEncoder().encode({ ...place, previousCrc: 0 }, "data", 1, []);
@@ -90,7 +90,7 @@ export const STORAGE_TARGETS: readonly FuzzTarget[] = [
   },
   {
     name: "state machine pages",
-    // The first byte says which page it takes the place of.
+    // The first byte selects the page that the input replaces.
     seeds: [
       ...pages.map(({ bytes }, at) => Buffer.concat([Buffer.of(at), bytes])),
       Buffer.concat([Buffer.of(255), meta]),

@@ -3,18 +3,18 @@ import { WireError } from "../../node/contract/wire/fields.ts";
 import { CodecError } from "../../node/codec/bytes.ts";
 import { CorruptPageError } from "../../node/machine/pages/page-bytes.ts";
 
-/** A decoder of bytes from outside. */
+/** A decoder of external bytes. */
 export interface FuzzTarget {
   readonly name: string;
-  /** Valid ones, to begin with. */
+  /** Valid inputs to start from. */
   readonly seeds: readonly Uint8Array[];
-  /** Parts that inputs are put together from, besides bytes. */
+  /** A dictionary of fragments to insert into inputs. */
   readonly words?: readonly string[];
-  /** Throws what is no refusal. */
+  /** Throws only on a defect. */
   readonly run: (bytes: Uint8Array) => void;
 }
 
-/** Runs a decoder. That the bytes are at fault is a good answer; anything else that is thrown is a defect. */
+/** Runs a decoder, and returns undefined if it rejects the input. Any other exception is a defect. */
 export function rejecting<T>(decode: () => T): T | undefined {
   try {
     return decode();
