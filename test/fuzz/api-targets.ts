@@ -79,7 +79,7 @@ function operationOf(name: string, request: object): Command {
 }
 
 /** Executes a request as a member does: through the log, or as a read. */
-function carryOut(command: Command): void {
+function execute(command: Command): void {
   const fixture = new Fixture(OPTIONS, BOOTSTRAP_NEWEST);
   fixture.apply(put("a", "1"));
   if (fixture.machine.check(command) !== undefined) return;
@@ -129,7 +129,7 @@ export const API_TARGETS: readonly FuzzTarget[] = [
       const request = decoded(() => decode(Buffer.from(input.subarray(1))));
       if (request === undefined) return;
       const command = rejecting(() => operationOf(name, request));
-      if (command !== undefined) carryOut(command);
+      if (command !== undefined) execute(command);
     },
   },
   {
@@ -252,7 +252,7 @@ export const API_TARGETS: readonly FuzzTarget[] = [
       for (const message of rejecting(() => decodeClientMessages(input)) ?? []) {
         if (message.type !== "request") continue;
         const { request } = message;
-        if (["put", "range", "delete", "touch", "txn"].includes(request.type)) carryOut(request as Operation);
+        if (["put", "range", "delete", "touch", "txn"].includes(request.type)) execute(request as Operation);
       }
     },
   },

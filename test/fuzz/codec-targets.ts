@@ -184,7 +184,7 @@ const frames: FuzzTarget = {
 };
 
 /** Checks that a decoded command survives encoding and decoding unchanged. */
-function again(command: Command): void {
+function checkRoundTrip(command: Command): void {
   const encoded = encodeCommand(command);
   if (!Buffer.from(encoded).equals(encodeCommand(decodeCommand(encoded))))
     throw new Error("A command changed in a round trip");
@@ -198,7 +198,7 @@ export const CODEC_TARGETS: readonly FuzzTarget[] = [
     run: (input) => {
       const command = rejecting(() => decodeCommand(input));
       if (command === undefined) return;
-      again(command);
+      checkRoundTrip(command);
       const fixture = new Fixture(OPTIONS, BOOTSTRAP_NEWEST);
       for (const before of COMMANDS.slice(0, 2)) fixture.apply(before);
       if (fixture.machine.check(command) !== undefined) return;

@@ -1,8 +1,8 @@
 import { parentPort, workerData } from "node:worker_threads";
-import { errorText, fuzz, type FuzzOrder, type FuzzReport } from "./fuzzer.ts";
+import { errorText, fuzz, type FuzzJob, type FuzzReport } from "./fuzzer.ts";
 import { TARGETS } from "./targets.ts";
 
-const { target, seed, seconds, current } = workerData as FuzzOrder;
+const { target, seed, seconds, current } = workerData as FuzzJob;
 const counters = new Uint32Array(current, 0, 2);
 const input = new Uint8Array(current, 8);
 const found = TARGETS.find(({ name }) => name === target);

@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { Prng } from "../support/prng.ts";
 import { RestTester } from "../support/rest-tester.ts";
 import { serverForAll } from "../support/server-fixture.ts";
-import { fuzz, type FuzzOrder, type FuzzReport } from "./fuzzer.ts";
+import { fuzz, type FuzzJob, type FuzzReport } from "./fuzzer.ts";
 import { mutate } from "./mutator.ts";
 import { TARGETS } from "./targets.ts";
 import { sized } from "../support/depth.ts";
@@ -33,7 +33,7 @@ test("detects a decoder that throws an unexpected error", async () => {
 
 test("keeps inputs that reach new code, and mutates them further", async () => {
   const [target] = TARGETS;
-  const workerData: FuzzOrder = {
+  const workerData: FuzzJob = {
     target: target?.name ?? "",
     seed: String(SEED),
     seconds: sized(1, 5),

@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
 import { Worker } from "node:worker_threads";
-import { errorText, type FuzzOrder, type FuzzReport } from "./fuzzer.ts";
+import { errorText, type FuzzJob, type FuzzReport } from "./fuzzer.ts";
 import { TARGETS } from "./targets.ts";
 
 // Feeds malformed input to every decoder of external bytes, guided by coverage. The exit status is 1 if a decoder
@@ -38,7 +38,7 @@ for (const { name } of chosen) {
 async function run(target: string): Promise<FuzzReport> {
   const current = new SharedArrayBuffer(8 + INPUT_BYTES_MAX);
   const counters = new Uint32Array(current, 0, 2);
-  const workerData: FuzzOrder = { target, seed: values.seed, seconds, current };
+  const workerData: FuzzJob = { target, seed: values.seed, seconds, current };
   const worker = new Worker(new URL("./fuzz-worker.ts", import.meta.url), {
     workerData,
     resourceLimits: { maxOldGenerationSizeMb: MEMORY_MB },

@@ -5,7 +5,7 @@ import { mutate } from "./mutator.ts";
 import type { FuzzTarget } from "./target.ts";
 
 const INPUT_BYTES_MAX = 4096;
-const INPUTS_PER_LOOK = 100;
+const BATCH_SIZE = 100;
 
 export interface FuzzOptions {
   readonly seed: number | string;
@@ -27,7 +27,7 @@ export interface FuzzResult {
 }
 
 /** A worker's job: the target, and the buffer in which it records each input before running it. */
-export interface FuzzOrder {
+export interface FuzzJob {
   readonly target: string;
   readonly seed: string;
   readonly seconds: number;
@@ -71,7 +71,7 @@ export async function fuzz(target: FuzzTarget, options: FuzzOptions): Promise<Fu
   while (inputs < inputsMax && performance.now() < untilMs) {
     // Deferred work belongs to the inputs that scheduled it, and holds memory until it runs.
     await nextTurn();
-    const made = Array.from({ length: INPUTS_PER_LOOK }, () =>
+    const made = Array.from({ length: BATCH_SIZE }, () =>
       mutate({ random, corpus, words, bytesMax: INPUT_BYTES_MAX }),
     );
     for (const input of made) {
