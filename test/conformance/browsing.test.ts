@@ -31,7 +31,7 @@ describe.each(["embedded", "session", "rest"] as const)("browsing: %s", (api) =>
     await server?.close();
   });
 
-  test("a folder has its keys, its sub-folders and its size", async () => {
+  test("a folder lists its keys, its subfolders and its size", async () => {
     const folder = await store.folder("f/", { consistency: "eventual" });
     expect(names(folder)).toEqual(["f/", "f//", "f/a", "f/a/", "f/b+ c"]);
     expect(folder).toMatchObject({ keys: 6, bytes: 45, consistency: "eventual" });
@@ -41,7 +41,7 @@ describe.each(["embedded", "session", "rest"] as const)("browsing: %s", (api) =>
     expect(names(await store.folder("", { separator: "/a", startAt: "f/a", limit: 1 }))).toEqual(["f/a"]);
   });
 
-  test("pages begin at startAt and go on with the cursor", async () => {
+  test("pages start at startAt and continue with the cursor", async () => {
     const first = await store.folder("f/", { startAt: "a", limit: 2 });
     const second = await store.folder("f/", { startAt: "a", cursor: first.cursor });
     expect([names(first), names(second), second.keys]).toEqual([["f/a", "f/a/"], ["f/b+ c"], 6]);
@@ -56,7 +56,7 @@ describe.each(["embedded", "session", "rest"] as const)("browsing: %s", (api) =>
       await expect(store.folder("f/", options)).rejects.toMatchObject(INVALID);
   });
 
-  test("a key of a folder has all but its value, and names need not be text", async () => {
+  test("a folder entry has a key's metadata but not its value, and names may be binary", async () => {
     const { id: lease } = await store.lease(3600);
     const { revision } = await store.put("r/k", LONG, { lease, contentType: "a/b", compress: true });
     await store.put("r/t", "", { ttlMs: 3_600_000 });
@@ -79,7 +79,7 @@ describe.each(["embedded", "session", "rest"] as const)("browsing: %s", (api) =>
     ["plain", LONG, false],
     ["compressed", LONG, true],
     ["small and compressed", "0,1,".repeat(100), true],
-  ])("reads and watches cut a value that is %s", async (key, value, compress) => {
+  ])("reads and watches truncate a value that is %s", async (key, value, compress) => {
     const { revision } = await store.put(key, value, { compress });
     await store.put(key, value, { compress });
     for (const valueBytesMax of [0, 5, 200_000]) {
@@ -108,7 +108,7 @@ describe.each(["embedded", "session", "rest"] as const)("browsing: %s", (api) =>
     await expect(store.read(key, { valueBytesMax: -1 })).rejects.toMatchObject(INVALID);
   });
 
-  test("a search for names tells how many keys it has looked at", async () => {
+  test("a search by name reports how many keys it examined", async () => {
     const page = await store.page({ prefix: "f/" }, { keysOnly: true, where: { key: { contains: "/b" } } });
     expect([page.rows.map(({ key }) => key), page.looked]).toEqual([["f/a/b/2", "f/b+ c"], 6]);
   });

@@ -45,7 +45,7 @@ function loadAll(directories: readonly string[]): (Outcome | "aborted")[] {
   return outcomes;
 }
 
-describe("checkpoint files that something damaged", () => {
+describe("a checkpoint with damaged files", () => {
   const root = mkdtempSync(join(tmpdir(), "concord-damage-"));
   const original = join(root, "original");
   let intact: Outcome;
@@ -102,7 +102,7 @@ describe("checkpoint files that something damaged", () => {
     }
     if (kind === 8) {
       writeFileSync(path, bytes.subarray(0, at));
-      return { what: `${file} cut at byte ${at}`, directory };
+      return { what: `${file} truncated at byte ${at}`, directory };
     }
     rmSync(path);
     return { what: `${file} removed`, directory };
@@ -110,7 +110,7 @@ describe("checkpoint files that something damaged", () => {
 
   const isIntact = (outcome: Outcome): boolean => JSON.stringify(outcome) === JSON.stringify(intact);
 
-  it("is whole or damaged, never silently something else", () => {
+  it("loads intact or is reported as damaged, and never silently differs", () => {
     expect(intact).toMatchObject({ type: "loaded", index: 3 });
     const random = new Prng(SEED + 1);
     const files = filesOf(original);
@@ -143,7 +143,7 @@ describe("checkpoint files that something damaged", () => {
     expect(results.intact).toBeGreaterThan(0);
   });
 
-  it("notices LevelDB files of an earlier commit, and none at all", () => {
+  it("detects LevelDB files that are outdated or missing", () => {
     const replaced = copy("replaced");
     rmSync(join(replaced, "checkpoint-1", "db"), { recursive: true });
     cpSync(join(older, "checkpoint-1", "db"), join(replaced, "checkpoint-1", "db"), { recursive: true });
@@ -157,7 +157,7 @@ describe("checkpoint files that something damaged", () => {
     expect(outcomes[2]).toContain("CURRENT is missing");
   });
 
-  it("does not open files on which the process died several times", async () => {
+  it("is not opened again after it has crashed the process several times", async () => {
     const directory = copy("crashing");
     const marker = join(directory, "checkpoint-1", "opening");
     writeFileSync(marker, `${OPEN_ATTEMPTS_MAX}\n`);

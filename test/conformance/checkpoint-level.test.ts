@@ -30,7 +30,7 @@ describe("checkpoints in LevelDB", () => {
   const key = (number: number, generation: number): string =>
     `70${number.toString(16).padStart(16, "0")}${generation.toString(16).padStart(16, "0")}`;
 
-  it("leaves one row for each page, however many were replaced, removed and given up", async () => {
+  it("keeps one row for each page after pages were replaced, removed and aborted", async () => {
     const store = await openStore();
     const all = Array.from({ length: 2500 }, (_, number) => number);
     const pages = (text: string) => all.map((number) => page(number, text));
@@ -47,7 +47,7 @@ describe("checkpoints in LevelDB", () => {
     expect(await rows()).toEqual(["6d", key(0, 2), key(1, 2), key(2, 2)]);
   });
 
-  it("removes what a crash left, with the next write", async () => {
+  it("removes the leftovers of a crash with the next write", async () => {
     const crashed = await openStore();
     await write(crashed, 1, new Map([[1, "one"]]));
     await put(crashed.begin(), [page(1, "changed"), page(2, "two")]);
@@ -59,7 +59,7 @@ describe("checkpoints in LevelDB", () => {
     expect(await rows()).toEqual(["6d", key(1, 1), key(3, 2)]);
   });
 
-  it("finds out what is true after a commit that failed half-way", async () => {
+  it("recovers the actual state after a commit that failed halfway", async () => {
     const store = await openStore();
     await write(store, 1, new Map([[1, "one"]]));
     const witness = join(root, DIRECTORY, "witness");
@@ -84,7 +84,7 @@ describe("checkpoints in LevelDB", () => {
     expect(await rows()).toEqual(["6d", key(1, 1), key(2, 2), key(4, 3)]);
   });
 
-  it("refuses the checkpoint of another group", async () => {
+  it("rejects the checkpoint of another group", async () => {
     const store = await openStore();
     await write(store, 1, new Map([[1, "one"]]));
     await close(store);
@@ -95,7 +95,7 @@ describe("checkpoints in LevelDB", () => {
     await close(other);
   });
 
-  it("says who holds the files", async () => {
+  it("reports that the files are locked while they are open", async () => {
     const store = await openStore();
     const error = await openStore().catch((caught: unknown) => caught);
     expect(ConcordError.is(error) && error.code).toBe("CONCORD_DATA_DIR_LOCKED");
@@ -103,7 +103,7 @@ describe("checkpoints in LevelDB", () => {
     await close(await openStore());
   });
 
-  it("refuses names that are no checkpoint directory", () => {
+  it("rejects a name that is not a checkpoint directory", () => {
     expect(() => new LevelCheckpoints(root).open("../elsewhere", () => undefined)).toThrow("checkpoint-<n>");
   });
 });

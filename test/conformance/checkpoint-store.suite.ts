@@ -51,7 +51,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       expect(store.bytes()).toBe(0);
     });
 
-    it("gives back pages and meta after close and open, and counts bytes", async () => {
+    it("returns pages and metadata after a reopen, and counts bytes", async () => {
       const contents = new Map([
         [0, ""],
         [1, "one"],
@@ -65,7 +65,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       expect(store.bytes()).toBe(7);
     });
 
-    it("takes a write without a load before it, and commits without pages", async () => {
+    it("accepts a write without a prior load, and a commit without pages", async () => {
       await commit(store.begin(), metaAt(1));
       await write(store, 2, new Map([[5, "five"]]));
       await commit(store.begin(), metaAt(3));
@@ -75,7 +75,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       });
     });
 
-    it("replaces and removes pages; the last word on a page counts", async () => {
+    it("replaces and removes pages, and the last change to a page wins", async () => {
       await write(store, 1, new Map([1, 2, 3, 4].map((number) => [number, `old ${number}`])));
       const writer = store.begin();
       await put(writer, [page(2, "new 2"), page(5, "new 5"), page(6, "new 6")]);
@@ -93,7 +93,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       expect(await load(await reopen())).toEqual({ result: { type: "loaded", meta: metaAt(2) }, contents });
     });
 
-    it("shows nothing of a write before its commit, and nothing of it after a kill", async () => {
+    it("hides an uncommitted write, also after a kill", async () => {
       const contents = new Map([
         [1, "one"],
         [2, "two"],
@@ -109,7 +109,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       expect((await load(await reopen())).contents).toEqual(new Map([...contents, [9, "nine"]]));
     });
 
-    it("is empty after a kill in its first write", async () => {
+    it("is empty after a kill during its first write", async () => {
       await put(store.begin(), [page(1, "one")]);
       await world.kill();
       expect(await load(await reopen())).toEqual({ result: { type: "empty" }, contents: new Map() });
@@ -132,7 +132,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       expect((await load(await reopen())).contents).toEqual(contents);
     });
 
-    it("takes an abort while a call is under way", async () => {
+    it("accepts an abort while a call is in flight", async () => {
       const writer = store.begin();
       const putting = put(writer, [page(1, "one")]);
       writer.abort();
@@ -140,7 +140,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       expect((await load(store)).result).toEqual({ type: "empty" });
     });
 
-    it("verifies what was committed, and a closed store takes no more", async () => {
+    it("verifies what was committed, and rejects writes after it is closed", async () => {
       await write(store, 4, new Map([[1, "one"]]));
       expect(await verify(store)).toEqual({ type: "loaded", meta: metaAt(4) });
       const writer = store.begin();
@@ -151,7 +151,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       expect((await load(await reopen())).contents).toEqual(new Map([[1, "one"]]));
     });
 
-    it("reports damage and refuses writes; set aside it is kept, and comes back when it is opened", async () => {
+    it("reports damage and rejects writes, and keeps a checkpoint that is set aside until it is opened again", async () => {
       await write(store, 1, new Map(Array.from({ length: 50 }, (_, i) => [i, `page ${i} `.repeat(20)])));
       await verify(store);
       await close(store);
@@ -176,7 +176,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       expect(world.factory().list()).toEqual([]);
     });
 
-    it("holds its caller to one writer, one call at a time, and none after the end", async () => {
+    it("allows only one writer, one call at a time, and no calls after the commit", async () => {
       const writer = store.begin();
       expect(() => store.begin()).toThrow(InvariantError);
       expect(() => store.verify(() => undefined)).toThrow(InvariantError);
@@ -187,7 +187,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       expect(() => writer.put([], () => undefined)).toThrow(InvariantError);
     });
 
-    it("does not keep or give away the memory of others", async () => {
+    it("does not share buffers with its caller", async () => {
       const mine = page(1, "mine");
       const writer = store.begin();
       await put(writer, [mine]);
@@ -204,7 +204,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       expect((await load(store)).contents).toEqual(new Map([[1, "mine"]]));
     });
 
-    it("opens a directory once, lists by number, destroys what is closed", async () => {
+    it("opens a directory only once, lists directories by number, and destroys only closed ones", async () => {
       const factory = world.factory();
       const error = await open(factory, DIRECTORY).catch((caught: unknown) => caught);
       expect(ConcordError.is(error) && error.code).toBe("CONCORD_DATA_DIR_LOCKED");

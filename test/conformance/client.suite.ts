@@ -19,7 +19,7 @@ const rules = (rows: readonly Row[]): readonly Rule[] =>
 const PUT = rules([
   [
     "PUT1",
-    "a put raises the revision by one, and answers with it",
+    "a put raises the revision by one, and returns it",
     async (t) => {
       const before = await t.revision();
       await t.put("k", "1");
@@ -29,7 +29,7 @@ const PUT = rules([
   ],
   [
     "PUT2",
-    "a put of an equal value is a change like any other",
+    "a put of the same value still counts as a change",
     async (t) => {
       await t.put("k", "1");
       const before = await t.revision();
@@ -39,7 +39,7 @@ const PUT = rules([
   ],
   [
     "PUT3",
-    "the create revision stays while the key is there, the version counts its changes",
+    "the create revision stays while the key exists, and the version counts its changes",
     async (t) => {
       await t.put("k", "1");
       const created = (await t.get("k"))!.modRevision;
@@ -50,7 +50,7 @@ const PUT = rules([
   ],
   [
     "PUT4",
-    "after a delete a key begins anew, with version 1",
+    "a key that is created again after a delete starts at version 1",
     async (t) => {
       await t.put("k", "1");
       await t.put("k", "2");
@@ -62,7 +62,7 @@ const PUT = rules([
   ],
   [
     "PUT5",
-    "a put returns the row before when it is asked to, and none for a new key",
+    "a put returns the previous entry on request, and none for a new key",
     async (t) => {
       expect((await t.put("k", "1", { previous: true })).reply.previous).toBeUndefined();
       const { previous } = (await t.put("k", "2", { previous: true })).reply;
@@ -71,7 +71,7 @@ const PUT = rules([
   ],
   [
     "PUT6",
-    "values are bytes: empty ones, zero bytes and what is no UTF-8 come back as they were",
+    "values are bytes: empty values, zero bytes and invalid UTF-8 are returned unchanged",
     async (t) => {
       const all = Uint8Array.from({ length: 256 }, (_, at) => at);
       for (const value of [new Uint8Array(0), Uint8Array.of(0), Uint8Array.of(0xff, 0xfe), all]) {
@@ -82,7 +82,7 @@ const PUT = rules([
   ],
   [
     "PUT7",
-    "keys are bytes too, and names of JavaScript are ordinary ones",
+    "keys are bytes too, and JavaScript's special names are ordinary keys",
     async (t) => {
       for (const name of ["__proto__", "constructor", "toString", "a\0b", "\n", "é", "e\u0301", "%2e/../x", " "]) {
         await t.put(name, name);
@@ -93,14 +93,14 @@ const PUT = rules([
   ],
   [
     "PUT8",
-    "an empty key is refused",
+    "an empty key is rejected",
     async (t) => {
       await t.refuses("CONCORD_KEY_EMPTY", t.ask("put", { ...t.putOf("", "v"), key: utf8("") }));
     },
   ],
   [
     "PUT9",
-    "a key of 1024 bytes is taken, one of 1025 refused",
+    "a key of 1024 bytes is accepted, and one of 1025 is rejected",
     async (t) => {
       const key = (length: number): Uint8Array => Buffer.concat([t.key(""), Buffer.alloc(length, "k")], length);
       await t.ask("put", { ...t.putOf("", "v"), key: key(1024) });
@@ -110,7 +110,7 @@ const PUT = rules([
   ],
   [
     "PUT10",
-    "a value of 1.5 MiB less its frame is taken, one above 1.5 MiB refused",
+    "a value just below 1.5 MiB is accepted, and one above it is rejected",
     async (t) => {
       await t.put("k", new Uint8Array(1_500_000));
       expect((await t.get("k"))?.value.length).toBe(1_500_000);
@@ -120,7 +120,7 @@ const PUT = rules([
   ],
   [
     "PUT11",
-    "a put on a lease that is not there is refused, and nothing is written",
+    "a put with a missing lease is rejected, and nothing is written",
     async (t) => {
       const before = await t.revision();
       await t.refuses("CONCORD_LEASE_NOT_FOUND", t.put("k", "v", { lease: 0x7000_0000_0000_0001n }));
@@ -129,7 +129,7 @@ const PUT = rules([
   ],
   [
     "PUT12",
-    "a put that names no lease takes the key off the one it was on",
+    "a put without a lease detaches the key from its lease",
     async (t) => {
       const lease = await t.lease();
       await t.put("k", "1", { lease });
@@ -140,7 +140,7 @@ const PUT = rules([
   ],
   [
     "PUT13",
-    "a put may keep the value, or the lease, of the key",
+    "a put may keep the key's value or its lease",
     async (t) => {
       const lease = await t.lease();
       await t.put("k", "1", { lease });
@@ -153,7 +153,7 @@ const PUT = rules([
   ],
   [
     "PUT14",
-    "keeping the value of a key that is not there, or beside a value, is refused",
+    "keeping the value of a missing key, or both keeping and setting a value or lease, is rejected",
     async (t) => {
       await t.refuses("CONCORD_KEY_NOT_FOUND", t.put("k", "", { ignoreValue: true }));
       await t.refuses("CONCORD_VALUE_PROVIDED", t.put("k", "v", { ignoreValue: true }));
@@ -164,7 +164,7 @@ const PUT = rules([
   ],
   [
     "PUT15",
-    "the media type that a put names comes back with the row, and goes with the next put",
+    "a put's content type is returned with the key, and cleared by the next put",
     async (t) => {
       await t.put("k", "{}", { contentType: "application/json" });
       expect((await t.get("k"))?.contentType).toBe("application/json");
@@ -183,7 +183,7 @@ const COMPRESS = { compress: true };
 const COMPRESSION = rules([
   [
     "ZIP1",
-    "a value that the store keeps compressed is read as it was put, long or short, by whatever way",
+    "a compressed value of any length is read back unchanged",
     async (t) => {
       const noise = Uint8Array.from({ length: 5000 }, (_, at) => (at * at * 2_654_435_761) >>> 24);
       for (const value of [utf8(LONG), utf8(LONG.repeat(50)), new Uint8Array(1_000_000), noise, utf8("v"), utf8("")]) {
@@ -203,7 +203,7 @@ const COMPRESSION = rules([
   ],
   [
     "ZIP2",
-    "so is the row before it, and what a txn reads and returns",
+    "previous values and the results of a txn are decompressed too",
     async (t) => {
       await t.put("k", `${LONG}1`, {}, COMPRESS);
       const { previous } = (await t.put("k", `${LONG}2`, { previous: true }, COMPRESS)).reply;
@@ -226,7 +226,7 @@ const COMPRESSION = rules([
   ],
   [
     "ZIP3",
-    "it is compared as it was put, with values that are compressed and with others",
+    "comparisons use the original value, whether or not the operand is compressed",
     async (t) => {
       await t.put("k", `${LONG}2`, {}, COMPRESS);
       const held: boolean[] = [];
@@ -239,7 +239,7 @@ const COMPRESSION = rules([
   ],
   [
     "ZIP4",
-    "it is sorted as it was put",
+    "sorting uses the original value",
     async (t) => {
       for (const [at, end] of ["3", "1", "4", "2"].entries())
         await t.put(end, LONG + end, {}, { compress: at % 2 === 0 });
@@ -255,7 +255,7 @@ const COMPRESSION = rules([
   ],
   [
     "ZIP5",
-    "a watch tells of it as it was put, in the order of the changes",
+    "a watch delivers the original values, in the order of the changes",
     async (t) => {
       const base = await t.revision();
       const watch = await t.watch(t.all, { previous: true });
@@ -274,7 +274,7 @@ const COMPRESSION = rules([
   ],
   [
     "ZIP6",
-    "the history of a key has its values as they were put",
+    "the history of a key has the original values",
     async (t) => {
       for (const value of [`${LONG}1`, `${LONG}2`]) await t.put("k", value, {}, COMPRESS);
       const history = { type: "history", key: t.key("k"), fromRevision: 0, toRevision: 0, limit: 0 } as const;
@@ -285,7 +285,7 @@ const COMPRESSION = rules([
   ],
   [
     "ZIP7",
-    "a write under an idempotency key is the same write whether or not its attempts want it compressed",
+    "retries with an idempotency key match even if they differ in compression",
     async (t) => {
       const idempotencyKey = t.key("key");
       const write = (compress: boolean | undefined) =>
@@ -307,7 +307,7 @@ const COMPRESSION = rules([
 const DELETE = rules([
   [
     "DEL1",
-    "a delete counts what it deleted, and raises the revision by one",
+    "a delete counts the deleted keys, and raises the revision by one",
     async (t) => {
       for (const name of ["a", "b", "c"]) await t.put(name, name);
       const before = await t.revision();
@@ -317,7 +317,7 @@ const DELETE = rules([
   ],
   [
     "DEL2",
-    "a delete of nothing raises nothing",
+    "a delete that matches nothing does not raise the revision",
     async (t) => {
       const before = await t.revision();
       expect((await t.delete(t.all)).reply).toMatchObject({ deleted: 0, previous: [] });
@@ -326,7 +326,7 @@ const DELETE = rules([
   ],
   [
     "DEL3",
-    "a delete returns the rows, in the order of their keys, when it is asked to",
+    "a delete returns the deleted entries on request, in key order",
     async (t) => {
       for (const name of ["b", "a"]) await t.put(name, name.toUpperCase());
       const { previous } = (await t.delete(t.all, true)).reply;
@@ -343,7 +343,7 @@ const DELETE = rules([
   ],
   [
     "DEL5",
-    "the end of a range does not belong to it",
+    "the end of a range is exclusive",
     async (t) => {
       for (const name of ["a", "b", "c"]) await t.put(name, name);
       await t.delete({ key: t.key("a"), rangeEnd: t.key("c") });
@@ -352,7 +352,7 @@ const DELETE = rules([
   ],
   [
     "DEL6",
-    "an empty key is refused",
+    "an empty key is rejected",
     async (t) => {
       await t.refuses("CONCORD_KEY_EMPTY", t.delete({ key: utf8(""), rangeEnd: utf8("") }));
     },
@@ -362,14 +362,14 @@ const DELETE = rules([
 const RANGE = rules([
   [
     "RNG1",
-    "a key that is not there gives no row, and no error",
+    "a missing key gives an empty result, not an error",
     async (t) => {
       expect((await t.range(t.one("k"))).reply).toMatchObject({ rows: [], count: 0, more: false });
     },
   ],
   [
     "RNG2",
-    "rows come in the order of their keys' bytes",
+    "entries are returned in the byte order of their keys",
     async (t) => {
       for (const name of ["b", "a\u00ff", "aa", "a", "\u{1f600}", "Z"]) await t.put(name, "v");
       expect(t.names((await t.range(t.all)).reply.rows)).toEqual(["Z", "a", "aa", "aÿ", "b", "😀"]);
@@ -377,7 +377,7 @@ const RANGE = rules([
   ],
   [
     "RNG3",
-    "the count is of all keys of the range, the limit of what is returned, and more tells of the rest",
+    "count covers the whole range, limit bounds the results, and more reports that some remain",
     async (t) => {
       for (const name of ["a", "b", "c"]) await t.put(name, name);
       const { rows, count, more } = (await t.range(t.all, { limit: 2 })).reply;
@@ -387,7 +387,7 @@ const RANGE = rules([
   ],
   [
     "RNG4",
-    "a range of keys alone has no values",
+    "a keys-only range has no values",
     async (t) => {
       await t.put("a", "1");
       const [row] = (await t.range(t.all, { keysOnly: true })).reply.rows;
@@ -396,7 +396,7 @@ const RANGE = rules([
   ],
   [
     "RNG5",
-    "one zero byte as the end is everything from the key on",
+    "a range end of one zero byte selects everything from the key on",
     async (t) => {
       for (const name of ["a", "b"]) await t.put(name, name);
       const { rows } = (await t.range({ key: t.key("b"), rangeEnd: Uint8Array.of(0) }, { limit: 1 })).reply;
@@ -405,7 +405,7 @@ const RANGE = rules([
   ],
   [
     "RNG6",
-    "pages of one revision leave nothing out, whatever is written meanwhile",
+    "pages at one revision are complete despite concurrent writes",
     async (t) => {
       for (const name of ["a", "b", "c", "d"]) await t.put(name, name);
       const revision = await t.revision();
@@ -423,7 +423,7 @@ const RANGE = rules([
   ],
   [
     "RNG7",
-    "sorting comes before the limit, by whatever it is",
+    "sorting applies before the limit, for every sort target",
     async (t) => {
       await t.put("a", "2");
       await t.put("b", "3");
@@ -442,7 +442,7 @@ const RANGE = rules([
   ],
   [
     "RNG8",
-    "what is sorted by something else than the key without an order is in ascending order",
+    "the default order is ascending when the sort target is not the key",
     async (t) => {
       for (const [name, value] of [
         ["a", "3"],
@@ -457,7 +457,7 @@ const RANGE = rules([
   ],
   [
     "RNG9",
-    "rows may be chosen by their revisions, and the count does not mind",
+    "revision filters select entries, but do not affect the count",
     async (t) => {
       for (const name of ["a", "b", "c"]) await t.put(name, name);
       const b = (await t.get("b"))!.modRevision;
@@ -474,7 +474,7 @@ const RANGE = rules([
   ],
   [
     "RNG10",
-    "a range may be counted alone",
+    "a range can return only its count",
     async (t) => {
       for (const name of ["a", "b", "c"]) await t.put(name, name);
       expect((await t.range(t.all, { countOnly: true, limit: 1 })).reply).toMatchObject({ rows: [], count: 3 });
@@ -483,7 +483,7 @@ const RANGE = rules([
   ],
   [
     "RNG11",
-    "an empty key is refused",
+    "an empty key is rejected",
     async (t) => {
       await t.refuses("CONCORD_KEY_EMPTY", t.range({ key: utf8(""), rangeEnd: utf8("") }));
     },
@@ -493,7 +493,7 @@ const RANGE = rules([
 const HISTORY = rules([
   [
     "HIS1",
-    "a read as of an earlier revision shows the store as it was",
+    "a read at an earlier revision shows the store as it was",
     async (t) => {
       await t.put("a", "1");
       const then = await t.revision();
@@ -507,14 +507,14 @@ const HISTORY = rules([
   ],
   [
     "HIS2",
-    "a read of a revision to come is refused",
+    "a read at a future revision is rejected",
     async (t) => {
       await t.refuses("CONCORD_FUTURE_REVISION", t.range(t.all, { revision: (await t.revision()) + 1000 }));
     },
   ],
   [
     "HIS3",
-    "after a compaction what is before it is refused, and says where history begins; what is at it is not",
+    "after a compaction, reads before its revision are rejected, and reads at it succeed",
     async (t) => {
       await t.put("a", "1");
       await t.put("a", "2");
@@ -528,7 +528,7 @@ const HISTORY = rules([
   ],
   [
     "HIS4",
-    "a compaction keeps the newest row of every key that is there, and drops what was deleted before it",
+    "a compaction keeps the latest value of every existing key, and drops deleted keys",
     async (t) => {
       await t.put("a", "1");
       await t.put("b", "1");
@@ -540,7 +540,7 @@ const HISTORY = rules([
   ],
   [
     "HIS5",
-    "a compaction of the future, or of what is compacted, is refused",
+    "a compaction at a future or already compacted revision is rejected",
     async (t) => {
       await t.put("a", "1");
       const at = await t.revision();
@@ -552,7 +552,7 @@ const HISTORY = rules([
   ],
   [
     "HIS6",
-    "the history of a key is its changes, newest first, deletes among them",
+    "the history of a key lists its changes, including deletes, newest first",
     async (t) => {
       await t.put("k", "1");
       await t.put("k", "2");
@@ -574,7 +574,7 @@ const HISTORY = rules([
 const TXN = rules([
   [
     "TXN1",
-    "a txn does all of one branch, at one revision",
+    "a txn applies all of one branch at one revision",
     async (t) => {
       const before = await t.revision();
       const response = await t.txn([], [t.putOf("a", "1"), t.putOf("b", "2")], [t.putOf("c", "3")]);
@@ -585,7 +585,7 @@ const TXN = rules([
   ],
   [
     "TXN2",
-    "the other branch is done when a compare does not hold",
+    "the failure branch runs when a comparison fails",
     async (t) => {
       await t.put("a", "1");
       const absent = { ...t.one("a"), target: "create", result: "equal", operand: 0 } as const;
@@ -597,7 +597,7 @@ const TXN = rules([
   ],
   [
     "TXN3",
-    "a txn that writes nothing raises nothing",
+    "a txn that writes nothing does not raise the revision",
     async (t) => {
       const before = await t.revision();
       const never = { ...t.one("a"), target: "version", result: "greater", operand: 5 } as const;
@@ -609,7 +609,7 @@ const TXN = rules([
   ],
   [
     "TXN4",
-    "compares see the store before the txn, reads what its writes did so far",
+    "comparisons see the state before the txn, and reads see its earlier writes",
     async (t) => {
       const absent = { ...t.one("a"), target: "version", result: "equal", operand: 0 } as const;
       const response = await t.txn([absent], [t.putOf("a", "1"), t.rangeOf(t.one("a")), t.putOf("b", "2")]);
@@ -618,7 +618,7 @@ const TXN = rules([
   ],
   [
     "TXN5",
-    "compares of a txn inside a txn see the store before the whole",
+    "comparisons of a nested txn see the state before the outer txn",
     async (t) => {
       const inner = {
         type: "txn",
@@ -633,7 +633,7 @@ const TXN = rules([
   ],
   [
     "TXN6",
-    "a key that is put twice, or put and deleted, in one branch is refused",
+    "a branch that puts a key twice, or puts and deletes it, is rejected",
     async (t) => {
       await t.refuses("CONCORD_DUPLICATE_KEY", t.txn([], [t.putOf("a", "1"), t.putOf("a", "2")]));
       await t.refuses("CONCORD_DUPLICATE_KEY", t.txn([], [t.putOf("a", "1"), t.deleteOf(t.all)]));
@@ -651,7 +651,7 @@ const TXN = rules([
   ],
   [
     "TXN8",
-    "an operation that cannot be done undoes the whole, what is before it too",
+    "an operation that fails rolls back the whole txn",
     async (t) => {
       const before = await t.revision();
       await t.refuses("CONCORD_LEASE_NOT_FOUND", t.txn([], [t.putOf("a", "1"), t.putOf("b", "2", { lease: 99n })]));
@@ -662,7 +662,7 @@ const TXN = rules([
   ],
   [
     "TXN9",
-    "the branch that is not taken may hold what could not be done",
+    "the branch that does not run may contain an operation that would fail",
     async (t) => {
       const response = await t.txn([], [t.putOf("a", "1")], [t.putOf("b", "2", { lease: 99n })]);
       expect(response.reply.succeeded).toBe(true);
@@ -670,7 +670,7 @@ const TXN = rules([
   ],
   [
     "TXN10",
-    "128 operations in a branch are taken",
+    "a branch with 128 operations is accepted",
     async (t) => {
       const before = await t.revision();
       await t.txn(
@@ -682,7 +682,7 @@ const TXN = rules([
   ],
   [
     "TXN11",
-    "changes of one txn are told in its order, before another revision is",
+    "a watch delivers all changes of a txn before those of the next revision",
     async (t) => {
       const watch = await t.watch(t.all);
       const base = await t.revision();
@@ -694,7 +694,7 @@ const TXN = rules([
   ],
   [
     "TXN12",
-    "a delete inside a txn counts and returns as one outside does",
+    "a delete inside a txn returns the same count and entries as one outside",
     async (t) => {
       await t.put("a", "1");
       const response = await t.txn([], [t.deleteOf(t.one("a"), true), t.putOf("b", "2", { previous: true })]);
@@ -704,7 +704,7 @@ const TXN = rules([
   ],
   [
     "TXN13",
-    "an empty key in a compare is refused",
+    "an empty key in a comparison is rejected",
     async (t) => {
       const compare = { key: utf8(""), rangeEnd: utf8(""), target: "version", result: "equal", operand: 0 } as const;
       await t.refuses("CONCORD_KEY_EMPTY", t.txn([compare], []));
@@ -729,7 +729,7 @@ const TARGETS: readonly Target[] = ["version", "create", "mod", "value", "lease"
 const COMPARE: readonly Rule[] = [
   ...TARGETS.map((target, at) => ({
     id: `CMP${at + 1}`,
-    rule: `the ${target} of a row is compared by equal, not equal, greater and less`,
+    rule: `the ${target} of a key can be compared with equal, not equal, greater and less`,
     run: async (t: Trial) => {
       await t.put("k", "1");
       await t.put("k", "2", { lease: await t.lease(60, 0x5000_0000_0000_0000n + BigInt(at)) });
@@ -749,7 +749,7 @@ const COMPARE: readonly Rule[] = [
   ...rules([
     [
       "CMP6",
-      "a row that is not there has version and revisions 0",
+      "a missing key has version and revisions 0",
       async (t) => {
         for (const target of ["version", "create", "mod"] as const) {
           expect(await t.holds({ ...t.one("k"), target, result: "equal", operand: 0 })).toBe(true);
@@ -761,7 +761,7 @@ const COMPARE: readonly Rule[] = [
     ],
     [
       "CMP7",
-      "the value of a row that is not there holds against nothing, not even unequal to it",
+      "every comparison with the value of a missing key fails, even not equal",
       async (t) => {
         for (const result of ["equal", "notEqual", "greater", "less"] as const)
           expect(await t.holds({ ...t.one("k"), target: "value", result, operand: utf8("") })).toBe(false);
@@ -782,7 +782,7 @@ const COMPARE: readonly Rule[] = [
     ],
     [
       "CMP9",
-      "a compare of a range holds when it holds for each of its rows",
+      "a comparison of a range holds if it holds for each of its keys",
       async (t) => {
         await t.put("a", "x");
         await t.put("b", "x");
@@ -795,7 +795,7 @@ const COMPARE: readonly Rule[] = [
     ],
     [
       "CMP10",
-      "all compares of a txn must hold",
+      "all comparisons of a txn must hold",
       async (t) => {
         await t.put("a", "1");
         const yes = { ...t.one("a"), target: "version", result: "equal", operand: 1 } as const;
@@ -810,7 +810,7 @@ const COMPARE: readonly Rule[] = [
 const LEASE = rules([
   [
     "LEA1",
-    "a lease has an id of the store's choice, or of the caller's",
+    "a lease's id is chosen by the store or by the caller",
     async (t) => {
       const chosen = await t.lease();
       expect(chosen).toBeGreaterThan(0n);
@@ -821,7 +821,7 @@ const LEASE = rules([
   ],
   [
     "LEA2",
-    "an id that is taken is refused",
+    "an id that is in use is rejected",
     async (t) => {
       const id = await t.lease();
       await t.refuses("CONCORD_LEASE_EXISTS", t.lease(60, id));
@@ -829,7 +829,7 @@ const LEASE = rules([
   ],
   [
     "LEA3",
-    "a time too short is raised to 2 seconds, one too long refused",
+    "a TTL that is too short is raised to 2 seconds, and one that is too long is rejected",
     async (t) => {
       expect((await t.ask("leaseGrant", { type: "leaseGrant", id: 0n, ttlSeconds: 1 })).reply.ttlSeconds).toBe(2);
       await t.refuses("CONCORD_LEASE_TTL_TOO_LARGE", t.lease(9_000_000_001));
@@ -837,7 +837,7 @@ const LEASE = rules([
   ],
   [
     "LEA4",
-    "the end of a lease deletes its keys, all at one revision, in the order of their bytes",
+    "revoking a lease deletes its keys at one revision, in key order",
     async (t) => {
       const lease = await t.lease();
       await t.put("b", "1", { lease });
@@ -853,7 +853,7 @@ const LEASE = rules([
   ],
   [
     "LEA5",
-    "a revoke tells how many keys went with it",
+    "a revocation reports how many keys it deleted",
     async (t) => {
       const lease = await t.lease();
       await t.put("a", "1", { lease });
@@ -863,7 +863,7 @@ const LEASE = rules([
   ],
   [
     "LEA6",
-    "a revoke of a lease without keys raises nothing",
+    "revoking a lease without keys does not raise the revision",
     async (t) => {
       const lease = await t.lease();
       const before = await t.revision();
@@ -873,14 +873,14 @@ const LEASE = rules([
   ],
   [
     "LEA7",
-    "a revoke of a lease that is not there is refused",
+    "revoking a missing lease is rejected",
     async (t) => {
       await t.refuses("CONCORD_LEASE_NOT_FOUND", t.ask("leaseRevoke", { type: "leaseRevoke", id: 77n }));
     },
   ],
   [
     "LEA8",
-    "a renewal of a lease that is not there is no error, and no renewal",
+    "renewing a missing lease returns a TTL of 0, not an error",
     async (t) => {
       const lease = await t.lease();
       expect((await t.ask("leaseKeepAlive", { type: "leaseKeepAlive", id: lease })).reply.ttlSeconds).toBeGreaterThan(
@@ -892,7 +892,7 @@ const LEASE = rules([
   ],
   [
     "LEA9",
-    "a lease tells what it was granted for, what it has left, and its keys in order",
+    "a lease reports its granted TTL, its remaining TTL, and its keys in order",
     async (t) => {
       const lease = await t.lease(1000);
       for (const name of ["b", "a"]) await t.put(name, "1", { lease });
@@ -905,7 +905,7 @@ const LEASE = rules([
   ],
   [
     "LEA10",
-    "a lease that is not there has no time to live",
+    "a missing lease has no TTL",
     async (t) => {
       const { reply } = await t.ask("leaseTimeToLive", { type: "leaseTimeToLive", id: 77n, keys: false });
       expect(reply.ttlSeconds).toBeUndefined();
@@ -913,7 +913,7 @@ const LEASE = rules([
   ],
   [
     "LEA11",
-    "a lease that nobody renews ends by itself, and its keys go",
+    "a lease that is not renewed expires, and its keys are deleted",
     async (t) => {
       const watch = await t.watch(t.all);
       await t.put("k", "1", { lease: await t.lease(1) });
@@ -924,7 +924,7 @@ const LEASE = rules([
   ],
   [
     "LEA12",
-    "a key that moved to another lease survives the end of the first",
+    "a key that moved to another lease survives the revocation of the first",
     async (t) => {
       const [first, second] = [await t.lease(), await t.lease()];
       await t.put("k", "1", { lease: first });
@@ -938,7 +938,7 @@ const LEASE = rules([
 const TTL = rules([
   [
     "TTL1",
-    "a row with a time to live tells what is left of it, and is deleted when it is over",
+    "a key with a TTL reports the remaining time, and is deleted when it expires",
     async (t) => {
       const watch = await t.watch(t.all);
       await t.put("k", "1", { ttlMs: 2_000_000 });
@@ -953,7 +953,7 @@ const TTL = rules([
   ],
   [
     "TTL2",
-    "a put that names no time takes the end away",
+    "a put without a TTL removes the expiry",
     async (t) => {
       await t.put("k", "1", { ttlMs: 100_000 });
       await t.put("k", "2");
@@ -963,7 +963,7 @@ const TTL = rules([
   ],
   [
     "TTL3",
-    "a touch sets the time anew, without a revision and without a change",
+    "a touch resets the TTL without creating a revision or a version",
     async (t) => {
       await t.put("k", "1", { ttlMs: 1_000_000 });
       const before = await t.get("k");
@@ -978,7 +978,7 @@ const TTL = rules([
   ],
   [
     "TTL4",
-    "a touch for no time lets the row stay for ever",
+    "a touch with a TTL of 0 removes the expiry",
     async (t) => {
       await t.put("k", "1", { ttlMs: 1_000_000 });
       await t.ask("touch", { type: "touch", key: t.key("k"), ttlMs: 0 });
@@ -988,7 +988,7 @@ const TTL = rules([
   ],
   [
     "TTL5",
-    "a touch of a row that is not there touches nothing",
+    "a touch of a missing key has no effect",
     async (t) => {
       expect((await t.ask("touch", { type: "touch", key: t.key("k"), ttlMs: 1000 })).reply.touched).toBe(false);
       expect(await t.get("k")).toBeUndefined();
@@ -997,7 +997,7 @@ const TTL = rules([
   ],
   [
     "TTL6",
-    "a time of nothing is refused",
+    "a put with a TTL of 0 is rejected",
     async (t) => {
       await t.refuses("CONCORD_INVALID_ARGUMENT", t.put("k", "1", { ttlMs: 0 }));
       expect(await t.get("k")).toBeUndefined();
@@ -1009,7 +1009,7 @@ const TTL = rules([
 const WATCH = rules([
   [
     "WAT1",
-    "a watch tells of every change after it began, in order",
+    "a watch delivers every change after its start, in order",
     async (t) => {
       await t.put("k", "0");
       const base = await t.revision();
@@ -1023,7 +1023,7 @@ const WATCH = rules([
   ],
   [
     "WAT2",
-    "a watch from an earlier revision tells of what happened since, each change once",
+    "a watch from an earlier revision delivers each change since then once",
     async (t) => {
       const base = await t.revision();
       for (const value of ["1", "2", "3"]) await t.put("k", value);
@@ -1035,7 +1035,7 @@ const WATCH = rules([
   ],
   [
     "WAT3",
-    "a watch that goes on where another one stopped leaves nothing out",
+    "a watch that resumes where another one stopped misses nothing",
     async (t) => {
       const base = await t.revision();
       const first = await t.watch(t.all);
@@ -1050,7 +1050,7 @@ const WATCH = rules([
   ],
   [
     "WAT4",
-    "a watch of a prefix hears of its keys alone",
+    "a watch of a prefix delivers only its keys",
     async (t) => {
       const base = await t.revision();
       const watch = await t.watch({ key: t.key("in/"), rangeEnd: t.key("in0") });
@@ -1064,7 +1064,7 @@ const WATCH = rules([
   ],
   [
     "WAT5",
-    "a watch tells what was there before when it is asked to, and nothing for a new key",
+    "a watch includes the previous value on request, and none for a new key",
     async (t) => {
       const base = await t.revision();
       const watch = await t.watch(t.all, { previous: true });
@@ -1078,7 +1078,7 @@ const WATCH = rules([
   ],
   [
     "WAT6",
-    "puts or deletes may be left out",
+    "puts or deletes can be filtered out",
     async (t) => {
       const base = await t.revision();
       const deletes = await t.watch(t.all, { filterPut: true });
@@ -1094,7 +1094,7 @@ const WATCH = rules([
   ],
   [
     "WAT7",
-    "a watch from the future gets nothing earlier",
+    "a watch from a future revision delivers nothing earlier",
     async (t) => {
       const base = await t.revision();
       const watch = await t.watch(t.all, { startRevision: base + 3 });
@@ -1105,7 +1105,7 @@ const WATCH = rules([
   ],
   [
     "WAT8",
-    "a watch below the compaction says so, with where history begins; one from there goes on",
+    "a watch from before the compaction fails with the compaction revision, and one from there succeeds",
     async (t) => {
       await t.put("k", "1");
       await t.put("k", "2");
@@ -1122,7 +1122,7 @@ const WATCH = rules([
   ],
   [
     "WAT9",
-    "a change has the row as it is after it, revisions and version too",
+    "a change has the entry's new revisions and version",
     async (t) => {
       const watch = await t.watch(t.all);
       const base = await t.revision();
@@ -1135,7 +1135,7 @@ const WATCH = rules([
   ],
   [
     "WAT10",
-    "a delete of many keys is one revision, told in the order of the keys",
+    "a delete of many keys has one revision, and is delivered in key order",
     async (t) => {
       for (const name of ["c", "a", "b"]) await t.put(name, "1");
       const base = await t.revision();
@@ -1147,7 +1147,7 @@ const WATCH = rules([
   ],
   [
     "WAT11",
-    "two hundred changes come without a gap and without one twice",
+    "two hundred changes arrive without gaps or duplicates",
     async (t) => {
       const base = await t.revision();
       const watch = await t.watch(t.all);
@@ -1162,7 +1162,7 @@ const WATCH = rules([
 const IDEMPOTENCY = rules([
   [
     "IDE1",
-    "a write under an idempotency key is applied once, and answered alike each time",
+    "a write with an idempotency key is applied once, and always gets the same response",
     async (t) => {
       const settings = { idempotencyKey: t.key("key") };
       const before = await t.revision();
@@ -1174,7 +1174,7 @@ const IDEMPOTENCY = rules([
   ],
   [
     "IDE2",
-    "it answers alike although the store went on",
+    "a retry gets the same response even after other writes",
     async (t) => {
       const settings = { idempotencyKey: t.key("key") };
       const absent = { ...t.one("k"), target: "version", result: "equal", operand: 0 } as const;
@@ -1188,7 +1188,7 @@ const IDEMPOTENCY = rules([
   ],
   [
     "IDE3",
-    "another request under the same key is refused",
+    "a different request with the same idempotency key is rejected",
     async (t) => {
       const settings = { idempotencyKey: t.key("key") };
       await t.put("k", "1", {}, settings);
@@ -1198,7 +1198,7 @@ const IDEMPOTENCY = rules([
   ],
   [
     "IDE4",
-    "a delete is counted alike each time",
+    "a retried delete returns the same count",
     async (t) => {
       await t.put("k", "1");
       const settings = { idempotencyKey: t.key("key") };
@@ -1208,7 +1208,7 @@ const IDEMPOTENCY = rules([
   ],
   [
     "IDE5",
-    "an answer that is repeated says so",
+    "a replayed response is marked as replayed",
     async (t) => {
       const settings = { idempotencyKey: t.key("key") };
       expect((await t.put("k", "1", {}, settings)).replayed ?? false).toBe(false);
@@ -1218,7 +1218,7 @@ const IDEMPOTENCY = rules([
   ],
   [
     "IDE6",
-    "what became of a write can be asked for by its key",
+    "the outcome of a write can be looked up by its idempotency key",
     async (t) => {
       const key = t.key("key");
       expect((await t.ask("writeRevision", { type: "writeRevision", key })).reply.writtenAt).toBeUndefined();
@@ -1230,7 +1230,7 @@ const IDEMPOTENCY = rules([
   ],
   [
     "IDE7",
-    "a write that was refused leaves its key free",
+    "a rejected write does not use up its idempotency key",
     async (t) => {
       const settings = { idempotencyKey: t.key("key") };
       await t.refuses("CONCORD_LEASE_NOT_FOUND", t.put("k", "1", { lease: 99n }, settings));
@@ -1240,7 +1240,7 @@ const IDEMPOTENCY = rules([
   ],
   [
     "IDE8",
-    "a key of more than 255 bytes is refused",
+    "an idempotency key of more than 255 bytes is rejected",
     async (t) => {
       await t.refuses(
         "CONCORD_INVALID_ARGUMENT",
@@ -1254,7 +1254,7 @@ const IDEMPOTENCY = rules([
 const READ = rules([
   [
     "REA1",
-    "a read sees every write that was acknowledged before it, at each level that is linearizable",
+    "a read at each linearizable level sees every write that was acknowledged before it",
     async (t) => {
       for (const level of ["strong", "leader"] as const) {
         await t.put("k", level);
@@ -1264,7 +1264,7 @@ const READ = rules([
   ],
   [
     "REA2",
-    "an answer says the level it was read at, the term, and how old it may be",
+    "a response reports its consistency level and term",
     async (t) => {
       for (const level of ["strong", "leader", "eventual"] as const) {
         const { freshness } = await t.range(t.one("k"), {}, { level });
@@ -1277,7 +1277,7 @@ const READ = rules([
   ],
   [
     "REA3",
-    "an eventual read keeps to the least revision that it is asked for",
+    "an eventual read honors the requested minimum revision",
     async (t) => {
       await t.put("k", "1");
       const minRevision = await t.revision();
@@ -1289,7 +1289,7 @@ const READ = rules([
   ],
   [
     "REA4",
-    "a least revision that does not exist yet is refused",
+    "a minimum revision in the future is rejected",
     async (t) => {
       const minRevision = (await t.revision()) + 1000;
       await t.refuses("CONCORD_FUTURE_REVISION", t.range(t.one("k"), {}, { level: "eventual", minRevision }));

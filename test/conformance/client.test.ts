@@ -43,44 +43,44 @@ afterAll(() => {
   );
 });
 
-test("rules have ids of their own", () => {
+test("rule ids are unique", () => {
   expect(new Set(RULES.map(({ id }) => id)).size).toBe(RULES.length);
 });
 
 /** Doors that do not keep to a rule, and the rule that finds it. */
 const LIES: readonly (readonly [lie: string, ruleId: string, change: (api: Api) => Partial<Api>])[] = [
   [
-    "counts a row too many",
+    "counts one key too many",
     "DEL1",
     (api) => responding(api, "delete", (reply) => ({ ...reply, deleted: reply.deleted + 1 })),
   ],
-  ["forgets the row before", "PUT5", (api) => responding(api, "put", (reply) => ({ ...reply, previous: undefined }))],
-  ["gives rows in another order", "RNG2", (api) => respondingGet(api, (rows) => rows.toReversed())],
-  ["leaves a row out", "RNG6", (api) => respondingGet(api, (rows) => rows.filter(({ key }) => key.at(-1) !== 0x62))],
+  ["drops the previous entry", "PUT5", (api) => responding(api, "put", (reply) => ({ ...reply, previous: undefined }))],
+  ["returns keys in the wrong order", "RNG2", (api) => respondingGet(api, (rows) => rows.toReversed())],
+  ["omits a key", "RNG6", (api) => respondingGet(api, (rows) => rows.filter(({ key }) => key.at(-1) !== 0x62))],
   [
-    "takes the other branch",
+    "reports the wrong branch",
     "TXN2",
     (api) => responding(api, "txn", (reply) => ({ ...reply, succeeded: !reply.succeeded })),
   ],
   [
-    "does a write again that comes again",
+    "applies a retried write again",
     "IDE1",
     (api) => ({
       carryOut: (request, settings) => api.carryOut(request, { ...settings, idempotencyKey: undefined }),
     }),
   ],
   [
-    "takes a write although its lease is not there",
+    "accepts a write with a missing lease",
     "PUT11",
     (api) => ({
       carryOut: (request, settings) =>
         api.carryOut(request.type === "put" ? { ...request, lease: 0n } : request, settings),
     }),
   ],
-  ["leaves every seventh change out", "WAT11", (api) => watching(api, (at) => (at % 7 === 6 ? 0 : 1))],
-  ["tells of a change twice", "WAT11", (api) => watching(api, (at) => (at === 100 ? 2 : 1))],
+  ["drops every seventh change", "WAT11", (api) => watching(api, (at) => (at % 7 === 6 ? 0 : 1))],
+  ["delivers a change twice", "WAT11", (api) => watching(api, (at) => (at === 100 ? 2 : 1))],
   [
-    "lets everybody lead",
+    "lets every candidate lead",
     "ELE2",
     (api) => ({
       carryOut: (request, settings) =>
@@ -91,7 +91,7 @@ const LIES: readonly (readonly [lie: string, ruleId: string, change: (api: Api) 
     }),
   ],
   [
-    "tells a watch from the past of the present alone",
+    "ignores the start revision of a watch",
     "WAT2",
     (api) => ({ watch: (request) => api.watch({ ...request, startRevision: 0 }) }),
   ],
@@ -129,7 +129,7 @@ function watching(api: Api, times: (at: number) => number): Partial<Api> {
   };
 }
 
-describe("a door that does not keep to a rule is found", () => {
+describe("the rules detect a faulty API", () => {
   let api: Api;
   // A rule that was given up may still write: it must not disturb the next one.
   beforeEach(async () => {
@@ -137,7 +137,7 @@ describe("a door that does not keep to a rule is found", () => {
   }, RULE_TIMEOUT_MS);
   afterEach(async () => api.close());
 
-  test.each(LIES)("it %s: [%s]", async (lie, ruleId, change) => {
+  test.each(LIES)("that %s: [%s]", async (lie, ruleId, change) => {
     const { run } = RULES.find(({ id }) => id === ruleId)!;
     await run(new Trial(api, `true ${lie}`));
     await expect(withinOneSecond(run(new Trial({ ...api, ...change(api) }, `false ${lie}`)))).rejects.toThrow();
@@ -146,7 +146,7 @@ describe("a door that does not keep to a rule is found", () => {
 
 /** A rule that waits for a change that never comes is broken too. */
 async function withinOneSecond(work: Promise<void>): Promise<void> {
-  await Promise.race([work, pause(1000).then(() => Promise.reject(new Error("The rule waits")))]);
+  await Promise.race([work, pause(1000).then(() => Promise.reject(new Error("The rule timed out")))]);
 }
 
 describe.each(APIS)("%s", (name, open) => {

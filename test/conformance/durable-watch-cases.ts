@@ -25,7 +25,7 @@ async function begun(batches: Batches): Promise<Batches> {
 
 /** Each case uses the watch `name` and the keys below it. They need no test runner, so mutants run them too. */
 export const CASES = {
-  async "the next holder waits, and gets all since the last done()"(store, name) {
+  async "the next holder waits, and gets all changes since the last done()"(store, name) {
     const first = await begun(open(store, name));
     await using second = open(store, name);
     const taken = next(second);
@@ -41,7 +41,7 @@ export const CASES = {
     await assert.rejects(done, { code: "CONCORD_CONDITION_FAILED" });
   },
 
-  async "a batch has whole revisions"(store, name) {
+  async "a batch contains only complete revisions"(store, name) {
     for (const part of "abc")
       await store.txn({ then: Array.from({ length: 400 }, (_, n) => op.put(`${name}/${part}${n}`, "1")) }, PATIENT);
     await using batches = await begun(open(store, name));
@@ -49,7 +49,7 @@ export const CASES = {
     assert.equal((await next(batches)).changes.length, 1200);
   },
 
-  async "resyncs after a compaction, with another where, and from a damaged position"(store, name) {
+  async "resyncs after a compaction, a changed where, or a corrupt position"(store, name) {
     await (await begun(open(store, name))).return();
     await store.compact((await store.put(`${name}/a`, "1")).revision);
     await (await begun(open(store, name))).return();
@@ -59,7 +59,7 @@ export const CASES = {
     await (await begun(open(store, name, { where: {} }))).return();
   },
 
-  async "a watch on all keys does not see its own rows, and ends with its signal"(store, name) {
+  async "a watch on all keys does not see its own keys, and ends when its signal aborts"(store, name) {
     const stop = new AbortController();
     const batches = await begun(store.consume(name, { prefix: "" }, { ...OPTIONS, where: {}, signal: stop.signal }));
     await store.put(name, "1");
@@ -73,7 +73,7 @@ export const CASES = {
     assert.equal(await store.count({ prefix: `.concord/watch-lock/${name}/` }), 0);
   },
 
-  async "refuses a wrong name, where or option before the first batch"(store, name) {
+  async "rejects an invalid name, where or option before the first batch"(store, name) {
     for (const batches of [
       open(store, "a/b"),
       open(store, name, { where: "[]" }),

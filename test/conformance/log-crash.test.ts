@@ -51,8 +51,8 @@ function openAndCheck(
     }
     opened.begin();
     const place = history.place(opened.recovered);
-    expect(place, "what is found was there at some time, and whole").toBeGreaterThanOrEqual(0);
-    expect(place, "what was acknowledged is there").toBeGreaterThanOrEqual(least);
+    expect(place, "the recovered log matches a state in the history").toBeGreaterThanOrEqual(0);
+    expect(place, "every acknowledged group is recovered").toBeGreaterThanOrEqual(least);
     return { place };
   } catch (error) {
     if (error instanceof SimulatedCrash) return "crashed";
@@ -89,7 +89,7 @@ function stepsOf(seed: string): number {
 }
 
 describe.each(SEEDS)("crash, history %s", (seed) => {
-  it("acknowledges everything, crosses and recycles segments when nothing fails", () => {
+  it("acknowledges everything and recycles segments when nothing fails", () => {
     const { disk, history } = runUntil(seed, Infinity, OPERATIONS);
     expect(history.acknowledged).toBe(history.states.length - 1);
     disk.kill();
@@ -97,7 +97,7 @@ describe.each(SEEDS)("crash, history %s", (seed) => {
     expect(openAndCheck(disk, history, history.acknowledged, true)).toEqual({ place: history.states.length - 1 });
   });
 
-  it("loses nothing to a kill, or to a loss of power, at any step", () => {
+  it("loses nothing to a kill or a power loss at any step", () => {
     const steps = stepsOf(seed);
     for (let step = 0; step <= steps; step += STRIDE) {
       const { disk, history } = runUntil(seed, step, OPERATIONS);

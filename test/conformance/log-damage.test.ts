@@ -79,7 +79,7 @@ function isFound(from: Image, what: () => string): boolean {
   }
   if (result.type === "empty") throw new Error(`Empty: ${what()}`);
   const position = from.history.place(result.log);
-  if (position < from.least) throw new Error(`Found ${position}, wanted at least ${from.least}: ${what()}`);
+  if (position < from.least) throw new Error(`Found ${position}, expected at least ${from.least}: ${what()}`);
   return false;
 }
 
@@ -107,7 +107,7 @@ function usedSectors(bytes: Uint8Array): number[] {
 
 function recovered(from: Image): Extract<RecoverResult, { type: "recovered" }> {
   const result = recover(from);
-  if (result.type !== "recovered") throw new Error("The image is whole");
+  if (result.type !== "recovered") throw new Error("Expected an intact log");
   return result;
 }
 
@@ -128,7 +128,7 @@ describe.each([
     expect(isFound(whole, () => "nothing")).toBe(false);
   });
 
-  it("finds every flipped bit that was acknowledged", () => {
+  it("detects every flipped bit in acknowledged data", () => {
     // No flip looks like a torn write: even the last group is never given up for one.
     const strict = { ...whole, least: whole.history.acknowledged };
     const prng = new Prng("flips");
@@ -138,7 +138,7 @@ describe.each([
           flip(strict, path, offset, prng.below(8));
   });
 
-  it("finds zeroed ranges", () => {
+  it("detects zeroed ranges", () => {
     let found = 0;
     for (const path of whole.disk.paths())
       for (const sector of usedSectors(whole.disk.read(path)))
@@ -153,22 +153,22 @@ describe.each([
     expect(found).toBeGreaterThan(100);
   });
 
-  it("finds segments that are cut, longer, or gone", () => {
+  it("detects segments that are truncated, extended or missing", () => {
     for (const path of live) {
       const { length } = whole.disk.read(path);
       for (const size of [0, 1, 511, 512, 4096, 5000, length - SECTOR, length - 1])
-        expect(withDamage(whole, path, `cut at ${size}`, (bytes) => bytes.slice(0, size))).toBe(true);
+        expect(withDamage(whole, path, `truncated at ${size}`, (bytes) => bytes.slice(0, size))).toBe(true);
       expect(withDamage(whole, path, "longer", (bytes) => Buffer.concat([bytes, new Uint8Array(1)]))).toBe(true);
     }
     for (const path of whole.disk.paths()) {
       const before = whole.disk.read(path);
       whole.disk.erase(path);
-      isFound(whole, () => `${path} is gone`);
+      isFound(whole, () => `${path} is missing`);
       whole.disk.corrupt(path, () => before);
     }
   });
 
-  it("finds segments and sectors that changed places", () => {
+  it("detects segments and sectors in the wrong position", () => {
     const prng = new Prng("places");
     for (const path of live) {
       for (const other of live) {
@@ -185,7 +185,7 @@ describe.each([
     }
   });
 
-  it("finds segments of another member", () => {
+  it("detects segments of another member", () => {
     const { identity } = recovered(whole).log;
     for (const path of live) {
       const bytes = whole.disk.read(path);
@@ -198,7 +198,7 @@ describe.each([
     }
   });
 
-  it("finds old copies of segments that were followed by others", () => {
+  it("detects old copies of all segments but the last", () => {
     // An old copy of the whole last segment is a log as it once was: only the other members know better.
     let found = 0;
     for (const path of live.slice(0, -1))
@@ -209,7 +209,7 @@ describe.each([
     expect(found).toBeGreaterThan(5);
   });
 
-  it("finds old sectors that came back", () => {
+  it("detects sectors that reverted to old content", () => {
     const prng = new Prng("sectors");
     for (const path of live)
       for (const moment of whole.past) {
@@ -224,7 +224,7 @@ describe.each([
       }
   });
 
-  it("takes lengths that lie for damage", () => {
+  it("treats invalid length fields as damage", () => {
     for (const path of live)
       for (const length of [0, 1, 0x7fff_ffff, 0x8000_0000, 0xffff_ffff])
         for (const field of [28, 32])
@@ -242,8 +242,8 @@ describe.each([
   });
 });
 
-describe("damage", () => {
-  it("is any flipped byte of a small log, but for the sectors that only add a check", () => {
+describe("log recovery", () => {
+  it("detects any flipped byte of a small log, except in the sector that only adds a check", () => {
     const small = image("small", true, 6);
     const [path, ...others] = livePaths(small);
     expect(others).toEqual([]);
@@ -254,7 +254,7 @@ describe("damage", () => {
     expect([...missed]).toEqual([SECTOR]);
   });
 
-  it("names segment, offset, identity and the last good entry, and leaves the log as it is", () => {
+  it("reports the segment, offset, identity and last good entry, and leaves the log unchanged", () => {
     const whole = image("named", true);
     const path = livePaths(whole).at(-1)!;
     const offset = usedSectors(whole.disk.read(path)).at(-1)!;
@@ -272,20 +272,20 @@ describe("damage", () => {
     expect(whole.disk.paths().map((each) => [each, whole.disk.read(each)])).toEqual(before);
   });
 
-  it("is a segment that the device cannot read", () => {
+  it("treats an unreadable segment as damage", () => {
     const whole = image("unreadable", true);
     whole.disk.faults.readFails = 1;
     const opened = openLog(whole.disk.mount(), LOG_DIRECTORY, OPTIONS);
     expect(opened).toMatchObject({ type: "damaged", damage: { reason: "Segment cannot be read: input/output error" } });
   });
 
-  it("is a log of another Raft group", () => {
+  it("treats the log of another Raft group as damage", () => {
     const whole = image("group", true);
     const opened = openLog(whole.disk.mount(), LOG_DIRECTORY, { ...OPTIONS, groupId: 7 });
     expect(opened.type).toBe("damaged");
   });
 
-  it("is not a newer format: that is refused and left alone", () => {
+  it("rejects a newer format without treating it as damage or changing it", () => {
     const whole = image("newer", true);
     const path = livePaths(whole).at(-1)!;
     whole.disk.corrupt(path, (bytes) => {
@@ -300,7 +300,7 @@ describe("damage", () => {
     expect(whole.disk.paths().map((each) => [each, whole.disk.read(each)])).toEqual(before);
   });
 
-  it("is the loss of a segment whose entries are in no checkpoint", () => {
+  it("detects the loss of a segment whose entries are not in a checkpoint", () => {
     const whole = withoutCheckpoint();
     const [oldest, ...others] = livePaths(whole);
     expect(others.length).toBeGreaterThan(0);
@@ -311,7 +311,7 @@ describe("damage", () => {
     });
   });
 
-  it("is a segment that another one does not follow, though it ends at the right place", () => {
+  it("detects a segment that is not its successor's predecessor, although it ends at the right offset", () => {
     const whole = withoutCheckpoint();
     const other = withoutCheckpoint(9);
     const [path] = livePaths(whole);
@@ -323,7 +323,7 @@ describe("damage", () => {
     });
   });
 
-  it("is the loss of the fresh segment of an opening", () => {
+  it("detects the loss of the segment that an open has just created", () => {
     const whole = image("fresh", true);
     const opened = openLog(whole.disk.mount(), LOG_DIRECTORY, OPTIONS);
     if (opened.type !== "opened") throw new Error(`Not opened: ${JSON.stringify(opened)}`);

@@ -58,7 +58,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
     });
     afterEach(() => location.tearDown());
 
-    it("completes in order, and never inside the call", async () => {
+    it("completes appends in order, and never synchronously", async () => {
       const completed: number[] = [];
       let inside = false;
       const wait = Array.from({ length: 20 }, (_, at) =>
@@ -78,24 +78,24 @@ export function describeLogStore(implementation: LogStoreCase): void {
       await close(store);
     });
 
-    it("refuses groups that cannot follow, and goes on as if they had not been given", async () => {
+    it("rejects invalid groups, and continues as if they had not been submitted", async () => {
       await append(store, { ...TERM_ONE, entries: [normal(1, 1), normal(2, 1)] });
       await append(store, { checkpoint: pointer(1, 1) });
       await append(store, { hardState: { term: 2, vote: "", commit: 2 }, entries: [normal(3, 1)] });
       const wrong: [string, LogGroup][] = [
         ["a gap", { entries: [normal(5, 1)] }],
         ["a gap inside", { entries: [normal(4, 1), normal(6, 1)] }],
-        ["a term of the future", { entries: [normal(4, 3)] }],
-        ["a term that goes back", { hardState: { term: 1, vote: "", commit: 2 } }],
-        ["a commit index that goes back", { hardState: { term: 2, vote: "", commit: 1 } }],
+        ["a future term", { entries: [normal(4, 3)] }],
+        ["a term that decreases", { hardState: { term: 1, vote: "", commit: 2 } }],
+        ["a commit index that decreases", { hardState: { term: 2, vote: "", commit: 1 } }],
         ["a commit index beyond the log", { hardState: { term: 2, vote: "", commit: 4 } }],
-        ["a commit of what comes with it", { hardState: { term: 2, vote: "", commit: 4 }, entries: [normal(4, 2)] }],
+        ["a commit of entries in the same group", { hardState: { term: 2, vote: "", commit: 4 }, entries: [normal(4, 2)] }],
         ["terms out of order", { hardState: { term: 4, vote: "", commit: 2 }, entries: [normal(4, 4), normal(5, 3)] }],
         ["an overwritten commit", { entries: [normal(2, 2)] }],
         ["an overwritten checkpoint", { entries: [normal(1, 1)] }],
         ["a checkpoint beyond the log", { checkpoint: pointer(9, 1) }],
-        ["a checkpoint that goes back", { checkpoint: pointer(0, 0) }],
-        ["a reset to nothing", { resetLog: true }],
+        ["a checkpoint that moves backwards", { checkpoint: pointer(0, 0) }],
+        ["a reset without a checkpoint", { resetLog: true }],
       ];
       for (const [what, group] of wrong)
         expect(() => store.append(group, () => expect.unreachable(what)), what).toThrow(InvariantError);
@@ -106,7 +106,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
       await close(store);
     });
 
-    it("takes entries that overwrite the end, and those behind a reset", async () => {
+    it("accepts entries that overwrite the tail, and entries after a reset", async () => {
       await append(store, { ...TERM_ONE, entries: [normal(1, 1), normal(2, 1), normal(3, 1)] });
       await append(store, { hardState: { term: 2, vote: "", commit: 0 }, entries: [normal(2, 2)] });
       expect(() => store.append({ entries: [normal(4, 2)] }, () => undefined)).toThrow(InvariantError);
@@ -125,7 +125,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
       await close(store);
     });
 
-    it("completes what was appended before it closes, and takes nothing afterwards", async () => {
+    it("completes pending appends before it closes, and rejects later ones", async () => {
       const order: string[] = [];
       const appended = append(store, TERM_ONE).then(() => order.push("appended"));
       const closed = close(store).then(() => order.push("closed"));
@@ -134,9 +134,9 @@ export function describeLogStore(implementation: LogStoreCase): void {
       expect(order).toEqual(["appended", "closed"]);
     });
 
-    it("gives back what it was given", async ({ skip }) => {
+    it("recovers everything that was appended", async ({ skip }) => {
       const { open } = location;
-      if (open === undefined) skip("keeps nothing");
+      if (open === undefined) skip("not persistent");
       const model = new LogModel();
       const give = async (group: LogGroup): Promise<void> => {
         model.apply({ type: "append", group });
@@ -164,9 +164,9 @@ export function describeLogStore(implementation: LogStoreCase): void {
       }
     });
 
-    it("begins behind the checkpoint of a reset", async ({ skip }) => {
+    it("starts after the checkpoint of a reset", async ({ skip }) => {
       const { open } = location;
-      if (open === undefined) skip("keeps nothing");
+      if (open === undefined) skip("not persistent");
       await append(store, { ...TERM_ONE, entries: [normal(1, 1), normal(2, 1)] });
       await append(store, { checkpoint: pointer(100, 1), resetLog: true, entries: [normal(101, 1)] });
       await close(store);
@@ -177,9 +177,9 @@ export function describeLogStore(implementation: LogStoreCase): void {
       await close(opened.begin());
     });
 
-    it("is empty before its first group: identity, no term, no checkpoint", async ({ skip }) => {
+    it("has an identity, but no term or checkpoint, before its first group", async ({ skip }) => {
       const { open } = location;
-      if (open === undefined) skip("keeps nothing");
+      if (open === undefined) skip("not persistent");
       await close(store);
       const opened = open!();
       if (opened.type !== "opened") throw new Error(`Not opened: ${JSON.stringify(opened)}`);
@@ -192,9 +192,9 @@ export function describeLogStore(implementation: LogStoreCase): void {
       await close(opened.begin());
     });
 
-    it("takes no more room after many starts, and keeps what is behind the checkpoint", async ({ skip }) => {
+    it("does not grow over many restarts, and keeps the entries after the checkpoint", async ({ skip }) => {
       const { open } = location;
-      if (open === undefined) skip("keeps nothing");
+      if (open === undefined) skip("not persistent");
       await append(store, TERM_ONE);
       await append(store, { entries: [normal(1, 1), normal(2, 1)] });
       await append(store, { hardState: { ...TERM_ONE.hardState, commit: 2 }, checkpoint: pointer(1, 1) });
@@ -215,9 +215,9 @@ export function describeLogStore(implementation: LogStoreCase): void {
       await close(store);
     });
 
-    it("gives space back once entries are in a checkpoint and released", async ({ skip }) => {
+    it("frees space once entries are in a checkpoint and released", async ({ skip }) => {
       const { open } = location;
-      if (open === undefined) skip("keeps nothing");
+      if (open === undefined) skip("not persistent");
       const grow = async (from: number): Promise<void> => {
         for (let at = from; at < from + 60; at += 1)
           await append(store, { entries: [normal(at, 1, new Uint8Array(900).fill(1))] });

@@ -77,7 +77,7 @@ function appendMany(store: LogStore, count: number, bytes = 600): (Error | undef
 }
 
 describe("write-ahead log", () => {
-  it("lets everything that arrives during a sync share the next one", () => {
+  it("batches all appends that arrive during a sync into the next one", () => {
     const { schedule, store } = simulated();
     const before = store.stats();
     const results = appendMany(store, 12, 100);
@@ -87,7 +87,7 @@ describe("write-ahead log", () => {
     expect(store.stats().syncs - before.syncs).toBe(2);
   });
 
-  it("fails for good when a sync fails, and never tries again", async () => {
+  it("fails permanently when a sync fails, and never retries", async () => {
     const { disk, schedule, store } = simulated();
     disk.faults.syncFails = 1;
     const results = appendMany(store, 3);
@@ -102,7 +102,7 @@ describe("write-ahead log", () => {
     expect(disk.steps).toBe(steps);
   });
 
-  it("fails for good when a write fails", () => {
+  it("fails permanently when a write fails", () => {
     const { disk, schedule, store } = simulated();
     disk.faults.writeFails = 1;
     const results = appendMany(store, 1);
@@ -110,7 +110,7 @@ describe("write-ahead log", () => {
     expect(results).toEqual([expect.objectContaining({ code: "CONCORD_STORAGE_FAILED" })]);
   });
 
-  it("goes on in its segment while the disk is full, and fails when it needs another", () => {
+  it("keeps writing to its segment while the disk is full, and fails when it needs another", () => {
     const { disk, schedule, store } = simulated();
     disk.faults.spaceBytes = 0;
     const results = appendMany(store, 80);
@@ -121,7 +121,7 @@ describe("write-ahead log", () => {
     for (const error of results.slice(failed)) expect(error?.message).toContain("ENOSPC");
   });
 
-  it("does not mind a disk that was full for a while", () => {
+  it("tolerates a disk that was temporarily full", () => {
     const schedule = new ManualSchedule();
     const disk = new SimDisk(new Prng("full"), schedule.schedule);
     const store = createLog(disk.mount(), LOG_DIRECTORY, IDENTITY, SMALL_LOG);
@@ -133,7 +133,7 @@ describe("write-ahead log", () => {
     expect(results).toEqual(Array.from({ length: 80 }, () => undefined));
   });
 
-  it("cuts a torn group, and says where", () => {
+  it("truncates a torn group, and reports where", () => {
     const { disk, schedule, store } = simulated();
     const results = appendMany(store, 1);
     schedule.drain();
@@ -150,13 +150,13 @@ describe("write-ahead log", () => {
     expect(opened.recovered.tail).toMatchObject({ type: "torn", segment: "0000000000000001.wal" });
   });
 
-  it("is not created where one is, and not found where none is", () => {
+  it("is not created over an existing log, and is empty in a missing directory", () => {
     const { disk } = simulated();
     expect(() => createLog(disk.mount(), LOG_DIRECTORY, IDENTITY, SMALL_LOG)).toThrow("it holds one already");
     expect(openLog(disk.mount(), "/elsewhere/log", SMALL_LOG)).toEqual({ type: "empty" });
   });
 
-  it("says that the disk failed when it cannot be opened", () => {
+  it("reports a disk failure when it cannot be opened", () => {
     const { disk } = simulated();
     disk.faults.syncFails = 1;
     const opened = openLog(disk.mount(), LOG_DIRECTORY, SMALL_LOG);
@@ -165,10 +165,10 @@ describe("write-ahead log", () => {
   });
 });
 
-describe("the room of a log", () => {
+describe("the size limit of a log", () => {
   const SEGMENT_BYTES = SMALL_LOG.segmentBytes ?? 0;
 
-  it("is kept: what does not fit waits for a checkpoint, which goes first", () => {
+  it("makes excess entries wait for a checkpoint, which is written first", () => {
     const { disk, schedule } = simulated();
     const store = createLog(disk.mount(), "/small/log", IDENTITY, { ...SMALL_LOG, bytesMax: 5 * SEGMENT_BYTES });
     const done: string[] = [];
@@ -212,7 +212,7 @@ describe("the room of a log", () => {
     expect(opened.recovered.entries.at(-1)?.index).toBe(index);
   });
 
-  it("has a segment for an entry that is larger than one", () => {
+  it("allows an entry that is larger than a segment", () => {
     const { disk, schedule } = simulated();
     const store = createLog(disk.mount(), "/large/log", IDENTITY, SMALL_LOG);
     const done: unknown[] = [];
@@ -233,7 +233,7 @@ describe("the room of a log", () => {
 
 describe("the format of a log", () => {
   it.each([0, 3, 6, 9, 12, 15])(
-    "raised after %i steps is durable before the next group, and never goes back",
+    "that is raised after %i steps is durable before the next group, and never decreases",
     (steps) => {
       const { disk, schedule, store } = simulated();
       appendMany(store, 6, 3000);
@@ -258,7 +258,7 @@ describe("the format of a log", () => {
     },
   );
 
-  it("is raised while the log is full: the checkpoint that makes room waits for it", () => {
+  it("can be raised while the log is full, because the checkpoint that frees space waits for it", () => {
     const { disk, schedule } = simulated();
     const store = createLog(disk.mount(), "/small/log", IDENTITY, { ...SMALL_LOG, bytesMax: 5 * 16_384 });
     const results = appendMany(store, 60, 2000);

@@ -67,7 +67,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(await store.count(all, { where: filter })).toBe(expected.length);
   });
 
-  test("one key, a range, keys only, the past and an eventual read", async () => {
+  test("queries a single key, a range, keys only, a past revision and an eventual read", async () => {
     const { revision } = await store.delete(key("c"));
     expect(names(await store.list({ key: key("a") }, { where }))).toBe("a");
     expect(await store.list({ key: key("b") }, { where })).toEqual([]);
@@ -87,7 +87,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     [{ where, sortOrder: "descend" }, "dca"],
     [{}, "abcd"],
     [{ sortOrder: "descend" }, "dcba"],
-  ])("pages of %j show the revision of the first", async (options, expected) => {
+  ])("all pages of %j use the revision of the first", async (options, expected) => {
     let seen = "";
     let cursor: string | undefined;
     do {
@@ -100,7 +100,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(seen).toBe(expected);
   });
 
-  test("sorting by a path, by a field and by the whole value", async () => {
+  test("sorts by a path, by a field and by the whole value", async () => {
     expect(await listed({ sortBy: "/port" })).toBe("bcad");
     const page = await store.page(all, { where, sortBy: "/port", sortOrder: "descend", limit: 2 });
     expect([names(page.rows), page.count, page.more, page.cursor]).toEqual(["da", 3, true, undefined]);
@@ -109,7 +109,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(await listed({ sortBy: "", limit: 2 })).toBe("yx");
   });
 
-  test("a row that cannot be judged is counted, and neither returned nor changed", async () => {
+  test("a key that cannot be evaluated is counted, and neither returned nor changed", async () => {
     await store.put(key("e"), JSON.stringify({ port: Array<number>(10_001).fill(10_000) }));
     const high = { where: { "/port": { gt: 9999 } } };
     expect(await store.page(all, { ...high, explain: true })).toMatchObject({
@@ -132,7 +132,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(await listed()).toBe("abcd");
   });
 
-  test("watches of one range each get what a change means for their own where", async () => {
+  test("watches of one range each get the match events of their own where", async () => {
     const expected: readonly (readonly [Where | undefined, string])[] = [
       [where, "put b enter, put a change, put c leave, delete d leave"],
       [{ "/env": "test" }, "put b leave, put c enter"],
@@ -151,7 +151,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     }
   });
 
-  test("a watch with a where from the past, with previous rows and only deletes", async () => {
+  test("a filtered watch can start in the past, include previous values and select only deletes", async () => {
     await store.delete({ from: key("b"), to: key("d") });
     const watch = store.watch(all, { where, fromRevision: filled, previous: true, only: "delete" });
     expect((await watch.next()).value).toMatchObject({
@@ -163,7 +163,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     await watch.return?.();
   });
 
-  test("put writes only a row that fits, and once under an idempotency key", async () => {
+  test("put writes only a matching key, and only once with an idempotency key", async () => {
     const options = { where, contentType: "text/plain", idempotencyKey: key("once") };
     expect(await store.put(key("a"), "1", options)).toEqual(await store.put(key("a"), "1", options));
     expect(await store.read(key("a"))).toMatchObject({ version: 2, contentType: "text/plain" });
@@ -172,7 +172,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(await listed({ where: { "": 1 } })).toBe("a");
   });
 
-  test("merge changes, removes and creates, and copies large numbers", async () => {
+  test("merge changes, removes and creates fields, and preserves large numbers", async () => {
     await store.merge(key("a"), { tags: null, spec: { n: 1 } }, { where });
     expect(await json("a")).toEqual({ env: "prod", port: 8443, spec: { n: 1 } });
     await store.merge(key("e"), '{"id":9007199254740993}', { ttlMs: HOUR_MS + 1 });
@@ -183,7 +183,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     await expect(store.merge(key("f"), { n: 1 })).rejects.toMatchObject(UNFIT);
   });
 
-  test("of several who claim a row, one gets it", async () => {
+  test("only one of several concurrent claims on a key succeeds", async () => {
     const claims = await Promise.allSettled(
       [0, 1, 2].map((by) => store.merge(key("a"), { env: "taken", by }, { where })),
     );
@@ -198,12 +198,12 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(await json("n")).toBe(7);
   });
 
-  test("update keeps a time to live that the row got meanwhile", async () => {
+  test("update keeps a TTL that was set concurrently", async () => {
     await store.update(key("a"), async () => String(await store.touch(key("a"), HOUR_MS)));
     expect((await store.read(key("a")))?.ttlMs).toBeGreaterThan(0);
   });
 
-  test("merge, update and add keep lease, content type and time to live", async () => {
+  test("merge, update and add keep the lease, content type and TTL", async () => {
     const { id: lease } = await store.lease(3600);
     await store.put(key("x"), "1", { lease, contentType: "text/plain" });
     await store.put(key("y"), "1", { ttlMs: HOUR_MS });
@@ -221,7 +221,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect((await store.read(key("y")))?.ttlMs).toBeGreaterThan(0);
   });
 
-  test("add counts in 64 bits, and once under an idempotency key", async () => {
+  test("add counts in 64 bits, and only once with an idempotency key", async () => {
     const once = { idempotencyKey: key("once") };
     expect(await store.add(key("n"), -2, once)).toEqual({ revision: filled + 1, sum: -2n });
     expect((await store.add(key("n"), 2n ** 63n - 1n)).sum).toBe(2n ** 63n - 3n);
@@ -235,14 +235,14 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(await store.txn(txn)).toMatchObject({ succeeded: false });
   });
 
-  test("delete takes only rows that fit", async () => {
+  test("delete removes only matching keys", async () => {
     expect(await store.delete(key("b"), { where })).toEqual({ revision: filled, deleted: 0, unread: 0 });
     expect(await store.delete(key("a"), { where })).toMatchObject({ deleted: 1 });
     expect(await store.delete(all, { where })).toEqual({ revision: filled + 2, deleted: 2, unread: 0 });
     expect(await listed()).toBe("b");
   });
 
-  test("diff shows both rows of what differs", async () => {
+  test("diff returns both versions of each key that differs", async () => {
     const toRevision = await fill({ a: 1, c: SERVICES.c, e: 2 });
     const { revision } = await store.delete(key("b"));
     const diff = await store.diff(all, filled);
@@ -256,7 +256,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(names((await store.diff(all, filled, { where })).differences)).toBe("a");
   });
 
-  test("revert spares rows that are newer than until or alive", async () => {
+  test("revert skips keys that changed after until or have a TTL", async () => {
     await store.put(key("f"), "1", { ttlMs: HOUR_MS });
     const until = await fill({ a: 1, b: 1, e: 1 });
     const revision = (await fill({ b: 2 })) + 1;
@@ -275,14 +275,14 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(await json("b")).toEqual(SERVICES.b);
   });
 
-  test("revert does not bring back the position of a durable watch, which would hold the history for ever", async () => {
+  test("revert does not restore the position of a durable watch, which would retain the history forever", async () => {
     const position = { key: `.concord/watch/gone-${tests}` };
     const { revision } = await store.put(position.key, "{}", { ttlMs: HOUR_MS });
     await store.delete(position.key);
     expect(await store.revert(position, revision)).toMatchObject({ reverted: 0, skippedAlive: 1 });
   });
 
-  test("delete and revert go through all pages, and a sort does not drop rows silently", async () => {
+  test("delete and revert cover all pages, and a sort does not drop keys silently", async () => {
     let full = 0;
     for (const part of "vwxyz")
       full = await fill(Object.fromEntries(Array.from({ length: 401 }, (_, at) => [`${part}${at}`, 1])));
@@ -308,13 +308,13 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
   test.each<[string, unknown, string]>([
     ["a path without a slash", { env: "prod" }, "env"],
     ["an unknown operator", { "/port": { $gt: 1 } }, "$gt"],
-    ["a wrong pattern", { key: { matches: "(" } }, "matches"],
+    ["an invalid pattern", { key: { matches: "(" } }, "matches"],
     ["a wrong type", { "/port": { in: 80 } }, "port"],
     ["a number that is too large", { "/port": 2 ** 53 }, "port"],
     ["a missing value", { "/env": undefined }, "env"],
-    ["broken JSON", "{", "where"],
+    ["invalid JSON", "{", "where"],
     ["too many bytes", { value: "x".repeat(4096) }, "where"],
-  ])("every method refuses a where with %s, and says where", async (_what, wrong, place) => {
+  ])("every method rejects a where with %s, and names the location", async (_what, wrong, place) => {
     const options = { where: wrong as Where };
     for (const call of [
       () => store.list(all, options),
@@ -334,7 +334,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
   });
 
   test.each<[string, () => Promise<unknown>]>([
-    ["a cursor that is none", () => store.page(all, { cursor: "a" })],
+    ["a malformed cursor", () => store.page(all, { cursor: "a" })],
     [
       "a cursor of another range",
       async () => store.page({ prefix: "z" }, { cursor: (await store.page(all, { limit: 1 })).cursor }),
@@ -343,7 +343,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
       "a cursor with another revision",
       async () => store.page(all, { revision: 1, cursor: (await store.page(all, { limit: 1 })).cursor }),
     ],
-    ["a wrong path to sort by", () => store.list(all, { sortBy: "/~" })],
+    ["an invalid path to sort by", () => store.list(all, { sortBy: "/~" })],
     ["a patch that is not JSON", () => store.merge(key("a"), "{")],
     ["a patch with a date", () => store.merge(key("a"), { at: new Date(0) })],
     ["a merge into a key that is too long", () => store.merge("k".repeat(1025), {})],
@@ -353,13 +353,13 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     ["a where in a txn", () => store.txn({ then: [Object.assign(op.delete(all), { where })] })],
     ["a revert to revision 0", () => store.revert(all, 0)],
     ["an index without a name", () => store.createIndex("", { ...all, path: "/env" })],
-    ["an index with a wrong path", () => store.createIndex("i", { ...all, path: "/~" })],
-  ])("%s is refused", async (_what, call) => {
+    ["an index with an invalid path", () => store.createIndex("i", { ...all, path: "/~" })],
+  ])("%s is rejected", async (_what, call) => {
     await expect(call()).rejects.toMatchObject(INVALID);
     expect((await store.page(all)).revision).toBe(filled);
   });
 
-  test("revisions outside the history are refused", async () => {
+  test("revisions outside the history are rejected", async () => {
     const { cursor } = await store.page(all, { where, limit: 1 });
     for (const call of [() => store.diff(all, filled + 1), () => store.revert(all, filled + 1)])
       await expect(call()).rejects.toMatchObject({ code: "CONCORD_FUTURE_REVISION" });

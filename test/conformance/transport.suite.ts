@@ -73,7 +73,7 @@ export const peerOf = (member: Member) => ({ id: member.id, name: member.name, u
 export const probe = (from: Transport, urls: readonly string[]): Promise<ProbeResponse> =>
   new Promise((resolve, reject) => {
     from.probe(urls, (error, response) => {
-      if (response === undefined) reject(error ?? new Error("neither error nor answer"));
+      if (response === undefined) reject(error ?? new Error("neither error nor response"));
       else resolve(response);
     });
   });
@@ -121,7 +121,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
     };
 
     describe("frames", () => {
-      it("arrive in order, in both directions, as they were when they were sent", async () => {
+      it("arrive in order and unchanged, in both directions", async () => {
         const [a, b] = [await start(identity(1)), await start(identity(2))];
         a.transport.setPeers([peerOf(a), peerOf(b)]);
         b.transport.setPeers([peerOf(a), peerOf(b)]);
@@ -137,7 +137,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         expect(b.recorder.frames).toEqual(expected.map((frame) => `${a.id}:${frame}`));
       });
 
-      it("of several megabytes arrive whole", async () => {
+      it("of several megabytes arrive intact", async () => {
         const [a, b] = [await start(identity(1)), await start(identity(2))];
         a.transport.setPeers([peerOf(b)]);
         await connected(a, b);
@@ -147,7 +147,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         expect(b.recorder.frames[1] === `${a.id}:${large}`).toBe(true);
       });
 
-      it("to a member that cannot be reached are dropped, and the handler is told once for many", async () => {
+      it("to an unreachable member are dropped, with one notification for many frames", async () => {
         const a = await start(identity(1));
         a.transport.setPeers([{ id: idOf(2), name: "m2", urls: [] }]);
         for (let count = 0; count < 10; count += 1) expect(a.transport.send(idOf(2), text("x"))).toBe(false);
@@ -159,17 +159,17 @@ export function transportSuite(title: string, kind: TransportKind): void {
 
     describe("sessions", () => {
       it.each([
-        ["of another cluster", { clusterId: "00000000000000bb" }],
-        ["of another name", { memberName: "somebody" }],
-        ["of another id (its data was lost)", { memberId: idOf(7) }],
-      ])("are not made with a member %s [C108] [C113]", async (_, fields) => {
+        ["from another cluster", { clusterId: "00000000000000bb" }],
+        ["that has another name", { memberName: "somebody" }],
+        ["that has another id (its data was lost)", { memberId: idOf(7) }],
+      ])("are not established with a member %s [C108] [C113]", async (_, fields) => {
         const [a, b] = [await start(identity(1)), await start(identity(2, fields))];
         a.transport.setPeers([{ id: idOf(2), name: "m2", urls: b.urls }]);
         await expectNoSession(a, { ...b, id: idOf(2) });
         expect(b.recorder.adoptions).toEqual([]);
       });
 
-      it("end with one notice when the other side closes, and come back when it does", async () => {
+      it("end with one notification when the peer closes, and resume when it returns", async () => {
         const [a, b] = [await start(identity(1)), await start(identity(2))];
         a.transport.setPeers([peerOf(b)]);
         b.transport.setPeers([peerOf(a)]);
@@ -184,7 +184,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         expect(a.recorder.lost).toEqual([b.id]);
       });
 
-      it("survive that the peers are set again", async () => {
+      it("survive an update of the peer list", async () => {
         const [a, b] = [await start(identity(1)), await start(identity(2))];
         a.transport.setPeers([peerOf(b)]);
         await connected(a, b);
@@ -195,7 +195,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         await vi.waitFor(() => expect(b.recorder.frames).toContain(`${a.id}:still`), WAIT);
       });
 
-      it("are refused to a removed member, which is told so [C110]", async () => {
+      it("are denied to a removed member, which is notified [C110]", async () => {
         const [a, b] = [await start(identity(1)), await start(identity(2))];
         a.transport.setPeers([peerOf(b)]);
         b.transport.setPeers([peerOf(a)]);
@@ -212,7 +212,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
     describe("a waiting member", () => {
       const waiting = (fields: Partial<TransportIdentity> = {}) => identity(2, { clusterId: "", ...fields });
 
-      it("is adopted by the first member that it takes, and hears it from then on", async () => {
+      it("is adopted by the first member that it accepts, and then receives its frames", async () => {
         const [a, b] = [await start(identity(1)), await start(waiting())];
         b.recorder.adopt = (clusterId) => {
           b.transport.setIdentity(waiting({ clusterId }));
@@ -236,9 +236,9 @@ export function transportSuite(title: string, kind: TransportKind): void {
 
       it.each([
         ["with another token", { token: "another" }, {}],
-        ["that wants another member", {}, { id: idOf(8) }],
-        ["that waits itself", { clusterId: "" }, {}],
-      ])("is not even asked by a member %s [C115]", async (_, fields, peer) => {
+        ["that expects another member", {}, { id: idOf(8) }],
+        ["that is also waiting", { clusterId: "" }, {}],
+      ])("gets no adoption request from a member %s [C115]", async (_, fields, peer) => {
         const [a, b] = [await start(identity(1, fields)), await start(waiting())];
         a.transport.setPeers([{ ...peerOf(b), ...peer }]);
         await expectNoSession(a, { ...b, ...peer });
@@ -249,7 +249,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
     describe("probes", () => {
       const list = (value: string) => ({ clusterId: "", initialCluster: value });
 
-      it("tell an empty member from one that belongs to a cluster", async () => {
+      it("distinguish an empty member from one that belongs to a cluster", async () => {
         const [a, b, c] = [
           await start(identity(1, list("l"))),
           await start(identity(2, list("l"))),
@@ -279,18 +279,18 @@ export function transportSuite(title: string, kind: TransportKind): void {
 
       it.each([
         ["another token", { ...list("l"), token: "another" }, "cluster token mismatch"],
-        ["another founding list", list("other"), "initial cluster mismatch: the founding lists differ"],
-      ])("are refused to a member with %s [C115]", async (_, fields, reason) => {
+        ["another initial cluster list", list("other"), "initial cluster mismatch: the founding lists differ"],
+      ])("are rejected for a member with %s [C115]", async (_, fields, reason) => {
         const [a, b] = [await start(identity(1, fields)), await start(identity(2, list("l")))];
         expect(await probe(a.transport, b.urls)).toMatchObject({ state: "refused", reason, memberId: b.id });
       });
 
-      it("of a founded cluster do not compare founding lists", async () => {
+      it("of a bootstrapped cluster do not compare initial cluster lists", async () => {
         const [a, b] = [await start(identity(1, list("l"))), await start(identity(2, { initialCluster: "other" }))];
         expect(await probe(a.transport, b.urls)).toMatchObject({ state: "member" });
       });
 
-      it("try the URLs in turn, and fail when nobody answers", async () => {
+      it("try the URLs in turn, and fail when none responds", async () => {
         const [a, b, gone] = [await start(identity(1)), await start(identity(2)), await start(identity(3))];
         await close(gone.transport);
         expect(await probe(a.transport, [...gone.urls, ...b.urls])).toMatchObject({ memberId: b.id });
@@ -305,12 +305,12 @@ export function transportSuite(title: string, kind: TransportKind): void {
       expect(() => a.transport.setIdentity(identity(1, { groupId: 1 }))).toThrow("keeps its group and its member id");
     });
 
-    it("does not start where another one listens", async () => {
+    it("does not start on an address that is in use", async () => {
       const a = await start(identity(1));
       await expect(start(identity(2), a.urls[0])).rejects.toThrow(Error);
     });
 
-    it("says nothing after it was closed", async () => {
+    it("makes no callbacks after it was closed", async () => {
       const [a, b] = [await start(identity(1)), await start(identity(2))];
       a.transport.setPeers([peerOf(b)]);
       await connected(a, b);

@@ -133,7 +133,7 @@ export class Trial {
 
   observe(name: string): Observer {
     const observer = this.#api.observe?.(name);
-    if (observer === undefined) throw new Error("The door has no observers");
+    if (observer === undefined) throw new Error("The API has no observers");
     return observer;
   }
 

@@ -48,7 +48,7 @@ async function queued(t: Trial, count: number): Promise<void> {
 export const ACQUIRE: readonly Rule[] = [
   {
     id: "LOC1",
-    rule: "a lock has one holder; who waits gets it when it is released, with a greater fencing token",
+    rule: "a lock has one holder, and a waiter gets it on release, with a greater fencing token",
     async run(t) {
       const [first, second] = [await t.lease(), await t.lease()];
       const held = await lock(t, first);
@@ -61,7 +61,7 @@ export const ACQUIRE: readonly Rule[] = [
   },
   {
     id: "LOC2",
-    rule: "the holder may ask again, and keeps its fencing token",
+    rule: "the holder may acquire it again, and keeps its fencing token",
     async run(t) {
       const lease = await t.lease();
       expect(await lock(t, lease)).toEqual(await lock(t, lease));
@@ -69,7 +69,7 @@ export const ACQUIRE: readonly Rule[] = [
   },
   {
     id: "LOC3",
-    rule: "whoever does not wait is told that another has it, and leaves nothing behind",
+    rule: "a caller that does not wait learns that the lock is held, and leaves nothing behind",
     needs: ["timed wait"],
     async run(t) {
       await lock(t, await t.lease());
@@ -79,7 +79,7 @@ export const ACQUIRE: readonly Rule[] = [
   },
   {
     id: "LOC4",
-    rule: "a lock ends with the lease that it is held on",
+    rule: "a lock is released when its lease is revoked",
     async run(t) {
       const [first, second] = [await t.lease(), await t.lease()];
       await lock(t, first);
@@ -89,7 +89,7 @@ export const ACQUIRE: readonly Rule[] = [
   },
   {
     id: "ELE1",
-    rule: "whoever campaigns first leads, and everybody sees with what value",
+    rule: "the first candidate leads, and everyone can read its value",
     async run(t) {
       expect(await leader(t)).toBeUndefined();
       const lease = await t.lease();
@@ -99,7 +99,7 @@ export const ACQUIRE: readonly Rule[] = [
   },
   {
     id: "ELE2",
-    rule: "the next one leads when the first resigns, with a greater fencing token",
+    rule: "the next candidate leads when the first resigns, with a greater fencing token",
     async run(t) {
       const first = await campaign(t, await t.lease(), "ann");
       const waiting = campaign(t, await t.lease(), "bob", LONG_MS);
@@ -112,7 +112,7 @@ export const ACQUIRE: readonly Rule[] = [
   },
   {
     id: "ELE3",
-    rule: "a leader proclaims another value; one that resigned cannot",
+    rule: "a leader can proclaim a new value, but not after it has resigned",
     async run(t) {
       const won = await campaign(t, await t.lease(), "ann");
       const proclaim = (value: string) =>
@@ -126,7 +126,7 @@ export const ACQUIRE: readonly Rule[] = [
   },
   {
     id: "ELE4",
-    rule: "the lead ends with the lease that it is held on",
+    rule: "a leadership ends when its lease is revoked",
     async run(t) {
       const lease = await t.lease();
       await campaign(t, lease, "ann");
@@ -136,7 +136,7 @@ export const ACQUIRE: readonly Rule[] = [
   },
   {
     id: "ELE5",
-    rule: "whoever does not wait is told that another leads, and leaves nothing behind",
+    rule: "a candidate that does not wait learns that another leads, and leaves nothing behind",
     needs: ["timed wait"],
     async run(t) {
       await campaign(t, await t.lease(), "ann");
@@ -146,7 +146,7 @@ export const ACQUIRE: readonly Rule[] = [
   },
   {
     id: "ELE6",
-    rule: "an observer hears of every leader and every proclamation, from the present one on",
+    rule: "an observer sees every leader and proclamation, starting with the current one",
     needs: ["observers"],
     async run(t) {
       const first = await campaign(t, await t.lease(), "ann");

@@ -7,16 +7,16 @@ import { type Api, errorOfText } from "./api.ts";
 import { openServer } from "./member.ts";
 
 const LACKS: Api["lacks"] = {
-  "row ttl": "etcd's rows have no time of their own",
+  "row ttl": "etcd has no per-key TTL",
   history: "etcd has no such method",
-  "content type": "etcd's rows have none",
-  "what an answer is worth": "etcd's header has no place for it",
-  "minimum revision": "it is metadata of a call, tested with the door",
-  "said to be replayed": "etcd's answers have no place for it",
+  "content type": "etcd's keys have none",
+  "what an answer is worth": "etcd's header has no field for it",
+  "minimum revision": "it is call metadata, which the etcd API's own tests cover",
+  "said to be replayed": "etcd's responses have no field for it",
   "key length": "etcd's keys may be as long as a request",
-  progress: "a stream's progress is of all its watches, tested with the door",
-  "count of revoked keys": "etcd's answer does not tell",
-  "timed wait": "etcd's clients wait until they have it, or give up themselves",
+  progress: "progress covers a whole stream, which the etcd API's own tests cover",
+  "count of revoked keys": "etcd's response does not include it",
+  "timed wait": "etcd's clients wait until they acquire it or cancel the call",
 };
 
 /** etcd's gRPC, through a plain client over the wire definition. */
@@ -169,7 +169,7 @@ async function carryOut(
       return at({ type: "leader", row: kv && keyValue(kv) });
     }
     default:
-      throw new Error(`The suite asks for no ${request.type}`);
+      throw new Error(`The suite does not support ${request.type}`);
   }
 }
 
@@ -239,7 +239,7 @@ function branchMessage(operation: Operation): object {
 }
 
 function compareMessage(compare: Compare): object {
-  if (compare.target === "count") throw new Error("etcd compares no count");
+  if (compare.target === "count") throw new Error("etcd cannot compare a count");
   const field = { version: "version", create: "create_revision", mod: "mod_revision", value: "value", lease: "lease" };
   return {
     key: compare.key,

@@ -15,8 +15,8 @@ import { type Api, errorOfText } from "./api.ts";
 import { openServer } from "./member.ts";
 
 const LACKS: Api["lacks"] = {
-  progress: "SSE has events of its own for it",
-  observers: "the leader is asked for, and its key watched, as the client does it",
+  progress: "SSE has its own events for it",
+  observers: "a client reads the leader and watches its key instead",
 };
 
 /** REST, with JSON bodies. */
@@ -71,7 +71,7 @@ async function send(
   const { code, detail, message, compactRevision } = parsed;
   // The JSON gateway speaks as etcd does.
   if (typeof message === "string") throw errorOfText(message);
-  if (!isErrorCode(code)) throw new Error(`${method} ${path} gave ${response.status} without a code`);
+  if (!isErrorCode(code)) throw new Error(`${method} ${path} returned ${response.status} without a code`);
   throw new ConcordError(code, String(detail), { details: { compactRevision } });
 }
 
@@ -140,7 +140,7 @@ async function carryOut(url: string, request: SessionRequest, settings: RequestS
       case "leader":
         return send(url, "GET", `/api/v1/elections/${encodeURIComponent(request.name)}`);
       default:
-        throw new Error(`The suite asks for no ${request.type}`);
+        throw new Error(`The suite does not support ${request.type}`);
     }
   })().catch((error: unknown): Reply => {
     // What REST says by a status, the others say by an answer.
@@ -244,7 +244,7 @@ function operationJson(operation: Operation): object {
     case "touch":
       return { touch: { key: base64(operation.key), ttlSeconds: operation.ttlMs / 1000 } };
     case "add":
-      throw new Error("The suite asks for no add");
+      throw new Error("The suite does not support add");
     case "txn":
       return { txn: txnJson(operation.compares, operation.success, operation.failure) };
   }

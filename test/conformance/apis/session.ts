@@ -9,7 +9,7 @@ export async function sessionApi(): Promise<Api> {
   const session = await SessionTester.connect(server.url);
   return {
     name: "session",
-    lacks: { observers: "the leader is asked for, and its key watched, as the client does it" },
+    lacks: { observers: "a client reads the leader and watches its key instead" },
     async carryOut(request, settings = {}) {
       const response = await session.request(request, settings);
       if (response.type === "answer") return response;

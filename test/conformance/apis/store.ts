@@ -11,8 +11,8 @@ import type { Api } from "./api.ts";
 import { openServer } from "./member.ts";
 
 const LACKS: Api["lacks"] = {
-  "said to be replayed": "the methods return the outcome of the first attempt, and no more",
-  progress: "an iteration of changes has no marks between them",
+  "said to be replayed": "the methods return only the outcome of the first attempt",
+  progress: "the iterator yields only changes",
 };
 
 /** `Concord.open` of the library. */
@@ -172,7 +172,7 @@ async function carryOut(
       return at({ type: "leader", row: leader && keyValue(leader) });
     }
     default:
-      throw new Error(`The suite asks for no ${request.type}`);
+      throw new Error(`The suite does not support ${request.type}`);
   }
 }
 
