@@ -3,7 +3,7 @@ import { connect } from "../../node/client/connect.ts";
 import { Concord, type Folder, type KeyValueStore, op, type Row } from "../../node/index.ts";
 import { openServer } from "./apis/member.ts";
 
-// Folders and cut values: the same calls of the library at every native door.
+// Tests folders and truncated values with the same library calls over every native API.
 
 const INVALID = { code: "CONCORD_INVALID_ARGUMENT" };
 const LONG = Array.from({ length: 100_000 }, (_, at) => at).join();

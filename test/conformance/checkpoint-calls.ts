@@ -7,7 +7,7 @@ import type {
   Page,
 } from "../../node/storage/checkpoint-store.ts";
 
-/** Text of pages by number. */
+/** Page contents by page number. */
 export type Contents = ReadonlyMap<number, string>;
 
 export const page = (number: number, text: string): Page => ({ number, bytes: new TextEncoder().encode(text) });
@@ -46,7 +46,7 @@ export const commit = (writer: CheckpointWriter, meta: CheckpointMeta): Promise<
 export const verify = (store: CheckpointStore): Promise<LoadedCheckpoint> =>
   new Promise((resolve) => store.verify(resolve));
 
-/** Loads and checks that no page comes twice. */
+/** Loads a checkpoint, and checks that its pages arrive in ascending order. */
 export async function load(store: CheckpointStore): Promise<{ result: LoadedCheckpoint; contents: Contents }> {
   const contents = new Map<number, string>();
   let last = -1;

@@ -1,6 +1,6 @@
 /**
- * Opens and loads `checkpoint-1` of each data directory given and prints one line of JSON for each. A process of its own,
- * because LevelDB may abort it.
+ * Loads `checkpoint-1` of each given data directory, and prints one line of JSON for each. It runs in its own process,
+ * because LevelDB may abort.
  */
 import { createHash } from "node:crypto";
 import { writeSync } from "node:fs";

@@ -25,7 +25,7 @@ interface Trial {
   readonly directory: string;
 }
 
-/** Loads each directory in a process that may die on it. A process that died goes on behind the directory it died of. */
+/** Loads each directory in a child process. If that aborts, a new one continues with the next directory. */
 function loadAll(directories: readonly string[]): (Outcome | "aborted")[] {
   const outcomes: (Outcome | "aborted")[] = [];
   while (outcomes.length < directories.length) {
@@ -38,7 +38,7 @@ function loadAll(directories: readonly string[]): (Outcome | "aborted")[] {
     );
     for (const line of stdout.split("\n")) if (line !== "") outcomes.push(JSON.parse(line) as Outcome);
     if (status === 0) break;
-    // Only LevelDB may end the process: an exception of ours is a failure of the test.
+    // Only LevelDB may abort the process. An exception in our code fails the test.
     expect(signal, stderr).not.toBeNull();
     outcomes.push("aborted");
   }
@@ -120,7 +120,7 @@ describe("a checkpoint with damaged files", () => {
     ).flat();
     let pending = trials;
     const results = { intact: 0, damaged: 0, aborted: 0 };
-    // What aborts is opened again and again, as a supervisor would, until the guard has seen enough.
+    // A directory that aborts is reopened, as a supervisor would do, until the crash-loop guard stops it.
     for (let start = 0; pending.length > 0; start += 1) {
       expect(start, `seed ${SEED}: still aborting: ${pending.map(({ what }) => what).join(", ")}`).toBeLessThan(
         OPEN_ATTEMPTS_MAX + 1,
@@ -138,7 +138,7 @@ describe("a checkpoint with damaged files", () => {
         return false;
       });
     }
-    // The sample is worth something: it has damage that counts and damage that does not.
+    // The sample must include both harmful and harmless damage.
     expect(results.damaged).toBeGreaterThan(trials.length / 3);
     expect(results.intact).toBeGreaterThan(0);
   });

@@ -17,7 +17,7 @@ describe("checkpoints in LevelDB", () => {
 
   const openStore = () => open(new LevelCheckpoints(root), DIRECTORY);
 
-  /** Keys of all rows, of a store that is closed. */
+  /** Returns the keys of all LevelDB rows of a closed store. */
   async function rows(): Promise<string[]> {
     const database = new Database(join(root, DIRECTORY, "db"), new JobQueue());
     await database.open();
@@ -73,7 +73,7 @@ describe("checkpoints in LevelDB", () => {
     writer.abort();
     rmdirSync(witness);
     await write(store, 3, new Map([[4, "four"]]));
-    // The second commit had reached the files: it is whole, and the third stands on it.
+    // The second commit had reached the files completely, so the third builds on it.
     const contents = new Map([
       [1, "one"],
       [2, "two"],

@@ -18,13 +18,13 @@ import {
   write,
 } from "./checkpoint-calls.ts";
 
-/** What the suite needs of an implementation. */
+/** The controls that the suite needs for an implementation. */
 export interface CheckpointWorld {
-  /** Directories as the present process sees them. */
+  /** Returns the directories as the current process sees them. */
   factory(): CheckpointFactory;
-  /** Ends the process without a word and gives back the world that the next one finds. No commit is under way. */
+  /** Kills the process while no commit is in flight. The next one finds what it left behind. */
   kill(): Promise<void>;
-  /** Breaks a committed checkpoint whose store is closed. */
+  /** Corrupts a committed checkpoint whose store is closed. */
   damage(directory: string): Promise<void>;
   dispose(): Promise<void>;
 }
@@ -32,7 +32,7 @@ export interface CheckpointWorld {
 const DIRECTORY = "checkpoint-1";
 const SEED = 20_260_103;
 
-/** The contract of CheckpointStore, CheckpointWriter and CheckpointFactory. */
+/** Tests the contracts of CheckpointStore, CheckpointWriter and CheckpointFactory. */
 export function checkpointStoreSuite(name: string, numRuns: number, create: () => Promise<CheckpointWorld>): void {
   describe(`checkpoint store: ${name}`, () => {
     let world: CheckpointWorld;

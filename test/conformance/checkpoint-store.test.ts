@@ -31,7 +31,7 @@ checkpointStoreSuite("classic-level", sized(8, 25), () => {
   let checkpoints = checkpointsOf();
   return Promise.resolve({
     factory: () => checkpoints,
-    // A killed process leaves the files as they are; the copy is not locked by the stores that are still open here.
+    // A copy stands in for the files that a killed process leaves, because the stores here still lock the original.
     kill: () => {
       const before = data();
       life += 1;
@@ -54,7 +54,7 @@ checkpointStoreSuite("classic-level", sized(8, 25), () => {
   });
 });
 
-/** As the files were at one moment: LevelDB goes on working on them in threads of its own. */
+/** Copies a consistent state of the files, which LevelDB's background threads keep changing. */
 function copyAtOnce(from: string, to: string): void {
   for (;;) {
     try {
@@ -62,7 +62,7 @@ function copyAtOnce(from: string, to: string): void {
       cpSync(from, to, { recursive: true });
       if (filesIn(from) === before) return;
     } catch (error) {
-      // A file went while it was to be copied.
+      // A file was deleted during the copy.
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     }
     rmSync(to, { recursive: true, force: true });

@@ -3,11 +3,11 @@ import type { Compare, CompareResult } from "../../node/contract/operations.ts";
 import type { Feature } from "./apis/api.ts";
 import { replyAt, text, type Trial, utf8 } from "./trial.ts";
 
-/** One rule of the store, that every door keeps to. */
+/** A rule of the store that every API must follow. */
 export interface Rule {
   readonly id: string;
   readonly rule: string;
-  /** Doors that lack one of them cannot be asked. */
+  /** The rule is skipped for an API that lacks one of these. */
   readonly needs?: readonly Feature[];
   readonly run: (t: Trial) => Promise<void>;
 }
@@ -176,7 +176,7 @@ const PUT = rules([
   ],
 ]);
 
-/** Long, and small when it is compressed. */
+/** A long value that compresses well. */
 const LONG = "a value that says the same again and again; ".repeat(100);
 const COMPRESS = { compress: true };
 
@@ -713,7 +713,7 @@ const TXN = rules([
 ]);
 
 type Target = Exclude<Compare["target"], "count">;
-/** Operands below, at and above what the row `k` has, for each target. */
+/** Returns operands below, at and above the target's value for the key `k`. */
 async function around(
   t: Trial,
   target: Target,
@@ -1268,7 +1268,7 @@ const READ = rules([
     async (t) => {
       for (const level of ["strong", "leader", "eventual"] as const) {
         const { freshness } = await t.range(t.one("k"), {}, { level });
-        // Which of the two linearizable ones it was says where it was read, and not what it is worth.
+        // The two linearizable levels differ only in where the read ran, so either may be reported.
         expect(freshness?.level === "eventual").toBe(level === "eventual");
         expect(freshness?.term).toBeGreaterThan(0);
       }
@@ -1298,7 +1298,7 @@ const READ = rules([
   ],
 ]);
 
-/** In the order of the table. */
+/** The rules in the order of the printed table. */
 export const RULES: readonly Rule[] = [
   ...PUT,
   ...COMPRESSION,

@@ -11,7 +11,7 @@ import { sessionApi } from "./apis/session.ts";
 import { clientApi, embeddedApi } from "./apis/store.ts";
 import { Trial } from "./trial.ts";
 
-// The same rules at every door. What a door does not have is said by the door, with its reason.
+// Runs the same rules against every API. Each API declares the features that it lacks, with the reason.
 
 const APIS: readonly (readonly [name: string, open: () => Promise<Api>])[] = [
   ["embedded", embeddedApi],
@@ -24,7 +24,7 @@ const APIS: readonly (readonly [name: string, open: () => Promise<Api>])[] = [
 const RULES: readonly Rule[] = [...CLIENT, ...ACQUIRE];
 const RULE_TIMEOUT_MS = 60_000;
 
-/** `kept`, `broken`, or why it was not asked. */
+/** Each result is `kept`, `broken`, or the missing feature. */
 const results = new Map<string, string>();
 const reasons = new Set<string>();
 const at = (api: string, rule: Rule): string => `${api} ${rule.id}`;
@@ -47,7 +47,7 @@ test("rule ids are unique", () => {
   expect(new Set(RULES.map(({ id }) => id)).size).toBe(RULES.length);
 });
 
-/** Doors that do not keep to a rule, and the rule that finds it. */
+/** Faulty APIs, each with the rule that must detect it. */
 const LIES: readonly (readonly [lie: string, ruleId: string, change: (api: Api) => Partial<Api>])[] = [
   [
     "counts one key too many",
@@ -115,7 +115,7 @@ function respondingGet(api: Api, change: (rows: readonly KeyValue[]) => readonly
   return responding(api, "range", (reply) => ({ ...reply, rows: change(reply.rows) }));
 }
 
-/** @param times - that the change at this place is told. */
+/** @param times - how often the change at this position is delivered */
 function watching(api: Api, times: (at: number) => number): Partial<Api> {
   return {
     async watch(request) {
@@ -131,7 +131,7 @@ function watching(api: Api, times: (at: number) => number): Partial<Api> {
 
 describe("the rules detect a faulty API", () => {
   let api: Api;
-  // A rule that was given up may still write: it must not disturb the next one.
+  // A rule that timed out may still write, so each test gets a new store.
   beforeEach(async () => {
     api = await sessionApi();
   }, RULE_TIMEOUT_MS);
@@ -144,7 +144,7 @@ describe("the rules detect a faulty API", () => {
   });
 });
 
-/** A rule that waits for a change that never comes is broken too. */
+/** A rule that waits for a change that never arrives also counts as broken. */
 async function withinOneSecond(work: Promise<void>): Promise<void> {
   await Promise.race([work, pause(1000).then(() => Promise.reject(new Error("The rule timed out")))]);
 }

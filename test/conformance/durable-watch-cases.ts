@@ -15,7 +15,7 @@ async function next(batches: Batches): Promise<ConsumedBatch> {
   return result.value;
 }
 
-/** A watch that has its first position. */
+/** Consumes the initial resync, so that the watch has a position. */
 async function begun(batches: Batches): Promise<Batches> {
   const { resync, changes, done } = await next(batches);
   assert.deepEqual([resync, changes], [true, []]);

@@ -6,11 +6,11 @@ import { ManualSchedule, SimDisk, SimulatedCrash } from "../support/sim-disk.ts"
 import { sized } from "../support/depth.ts";
 
 /**
- * Crashes at every step of short histories. Whatever a crash leaves, opening the log finds everything that was
- * acknowledged, no half of what was not, and never damage.
+ * Crashes at every step of short histories. After any crash, the log must contain every acknowledged group and no
+ * partial one, and must not be reported as damaged.
  */
 
-/** Runs a history until it ends or dies in front of the step. Equal seeds and steps give equal runs. */
+/** Runs a history until it finishes or crashes before the step. The same seed and step give the same run. */
 function runUntil(seed: string, step: number, operations: number): { disk: SimDisk; history: LogHistory } {
   const schedule = new ManualSchedule();
   const prng = new Prng(seed);
@@ -28,11 +28,11 @@ function runUntil(seed: string, step: number, operations: number): { disk: SimDi
 }
 
 interface Opened {
-  /** Place in the history, or -1 for an empty directory. */
+  /** The position in the history, or -1 for an empty directory. */
   readonly place: number;
 }
 
-/** Opens what the crash has left, and checks it against the history. `least` is what must be there. */
+/** Opens the log after a crash, and checks that it has reached at least position `least` of the history. */
 function openAndCheck(
   disk: SimDisk,
   history: LogHistory,
@@ -60,7 +60,7 @@ function openAndCheck(
   }
 }
 
-/** Calls `visit` with choosers that go through all combinations of choices, or through `most` random ones. */
+/** Calls `visit` for every combination of choices. If there are more than `most`, it adds that many random ones. */
 function everyChoice(prng: Prng, most: number, visit: (choose: (alternatives: number) => number) => void): void {
   let path: { chosen: number; alternatives: number }[] = [];
   for (let visits = 0; visits < most; visits += 1) {
@@ -106,7 +106,7 @@ describe.each(SEEDS)("crash, history %s", (seed) => {
       disk.kill();
       const killed = disk.snapshot(prng);
       const found = openAndCheck(killed, history, least, history.created);
-      // What one opening has found is durable from then on, also when it was only in the page cache before.
+      // Anything that an open has recovered must be durable afterwards, even if it was only in the page cache.
       if (found !== "crashed" && found.place >= 0) {
         killed.choose = () => 0;
         killed.losePower();
@@ -131,7 +131,7 @@ describe.each(SEEDS)("crash, history %s", (seed) => {
       for (let at = 0; ; at += 1) {
         const again = disk.snapshot(prng);
         if (openAndCheck(again, history, least, history.created, at) !== "crashed") break;
-        // Killed and killed again, then the power goes: all three kinds of leftovers meet.
+        // Two kills and a power loss in a row combine all three kinds of leftovers.
         const second = openAndCheck(again, history, least, history.created, prng.below(12));
         if (prng.chance(0.7)) again.losePower();
         else again.kill();

@@ -11,9 +11,9 @@ import { ManualSchedule, SimDisk } from "../support/sim-disk.ts";
 import { sized } from "../support/depth.ts";
 
 /**
- * Faults of the device and of people: flipped bits, zeroed ranges, files cut, swapped, removed, brought back old or taken
- * from another member. Opening a log then finds everything that was acknowledged, or says that it is damaged. It never
- * gives back less and calls it whole.
+ * Injects device faults and human errors: flipped bits, zeroed ranges, and files that are truncated, swapped, removed,
+ * outdated or from another member. Opening the log must then recover everything that was acknowledged or report damage,
+ * and never silently return less.
  */
 
 const SECTOR = 512;
@@ -24,11 +24,11 @@ interface Image {
   readonly history: LogHistory;
   /** Files as they were after each operation. */
   readonly past: ReadonlyMap<string, Uint8Array>[];
-  /** The place in the history that an undamaged opening finds at the least. */
+  /** The lowest position in the history that a successful recovery may reach. */
   readonly least: number;
 }
 
-/** A log of some segments, one group for each operation. `closed`: its end is marked, else the process was killed. */
+/** Builds a log of several segments, with one group per operation. It is closed cleanly if `closed`, or else killed. */
 function image(seed: string, closed: boolean, operations = 30): Image {
   const schedule = new ManualSchedule();
   const prng = new Prng(seed);
@@ -49,7 +49,7 @@ function image(seed: string, closed: boolean, operations = 30): Image {
   return { disk, history, past, least: closed ? history.acknowledged : history.acknowledged - 1 };
 }
 
-/** Entries over several segments, and nothing else. */
+/** Builds a log that has entries in several segments, and no checkpoint. */
 function withoutCheckpoint(fill = 1): Image {
   const schedule = new ManualSchedule();
   const disk = new SimDisk(new Prng("entries"), schedule.schedule);
@@ -69,7 +69,7 @@ function recover(from: Image): RecoverResult {
   return recoverLog(from.disk.mount(), LOG_DIRECTORY, 0);
 }
 
-/** @returns whether the damage was found. Fails when less than `least` is found and called whole. */
+/** Returns whether the damage was detected. Throws if the recovery succeeds with less than `least`. */
 function isFound(from: Image, what: () => string): boolean {
   const result = recover(from);
   if (result.type === "damaged") {
@@ -83,7 +83,7 @@ function isFound(from: Image, what: () => string): boolean {
   return false;
 }
 
-/** Damages one file, looks, and puts it back. */
+/** Damages one file, runs a recovery, and restores the file. */
 function withDamage(from: Image, path: string, what: string, change: (bytes: Uint8Array) => Uint8Array): boolean {
   const before = from.disk.read(path);
   from.disk.corrupt(path, change);
@@ -99,7 +99,7 @@ function flip(from: Image, path: string, offset: number, bit: number): boolean {
   return withDamage(from, path, `flip of bit ${bit} at ${offset}`, change);
 }
 
-/** Sectors that hold something. */
+/** Returns the offsets of the sectors that are not all zeros. */
 function usedSectors(bytes: Uint8Array): number[] {
   const starts = Array.from({ length: bytes.length / SECTOR }, (_, sector) => sector * SECTOR);
   return starts.filter((start) => bytes.subarray(start, start + SECTOR).some((byte) => byte !== 0));
@@ -129,7 +129,7 @@ describe.each([
   });
 
   it("detects every flipped bit in acknowledged data", () => {
-    // No flip looks like a torn write: even the last group is never given up for one.
+    // A flipped bit never looks like a torn write, so not even the last group may be dropped.
     const strict = { ...whole, least: whole.history.acknowledged };
     const prng = new Prng("flips");
     for (const path of live)
@@ -191,7 +191,7 @@ describe.each([
       const bytes = whole.disk.read(path);
       const header = decodeSegmentHeader(bytes, path.slice(LOG_DIRECTORY.length + 1));
       if (typeof header === "string") throw new Error(header);
-      // The same history in a log of the same cluster: only the id of the member differs.
+      // The segment has the same history and cluster, and differs only in the member id.
       const stranger = encodeSegmentHeader({ ...header, identity: { ...identity, memberId: "00000000000000a2" } });
       const change = (): Uint8Array => Buffer.concat([stranger, bytes.subarray(stranger.length)]);
       expect(withDamage(whole, path, "another member's segment", change)).toBe(true);
@@ -199,7 +199,7 @@ describe.each([
   });
 
   it("detects old copies of all segments but the last", () => {
-    // An old copy of the whole last segment is a log as it once was: only the other members know better.
+    // An old copy of the last segment is a valid earlier log, which only the other members can detect.
     let found = 0;
     for (const path of live.slice(0, -1))
       for (const moment of whole.past) {

@@ -8,13 +8,13 @@ import { fingerprint, IDENTITY, LogModel } from "../support/log-history.ts";
 /** One implementation under test. */
 export interface LogStoreCase {
   readonly name: string;
-  /** Begins with an empty place and gives what a test needs there. */
+  /** Creates an empty location for one test. */
   setUp(): LogStoreLocation;
 }
 
 export interface LogStoreLocation {
   create(): LogStore;
-  /** Opens what the closed store has left. Undefined for a store that keeps nothing. */
+  /** Reopens the closed store. Undefined for a store that does not persist anything. */
   readonly open?: () => OpenedLog;
   tearDown(): void;
 }
@@ -144,7 +144,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
       };
       await give({ identity: { ...IDENTITY, clusterId: "00000000000000c1" } });
       await give({ ...TERM_ONE, entries: [normal(1, 1), normal(2, 1, new Uint8Array(0))] });
-      // Zeros, to the byte, to the sector, beyond it; and more than fits one group.
+      // These runs of zeros end at and beyond sector boundaries, and the last exceeds one group.
       for (const [at, length] of [447, 448, 512, 960, 1472, 5000].entries())
         await give({ entries: [normal(3 + at, 1, new Uint8Array(length))] });
       const change = { type: "promote", member: "00000000000000a2" } as const;
@@ -210,7 +210,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
         await append(store, { hardState: { ...TERM_ONE.hardState, commit: index } });
         indexes.push(index);
       }
-      // One that is written to and one that is ready; files that are not needed go in the background.
+      // One segment is active and one is preallocated. The others are deleted in the background.
       await expect.poll(() => store.stats().segments).toBe(2);
       await close(store);
     });

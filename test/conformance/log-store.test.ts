@@ -27,7 +27,7 @@ describeLogStore({
     const disk = new SimDisk(new Prng("suite"), later);
     return {
       create: () => createLog(disk.mount(), LOG_DIRECTORY, IDENTITY, SMALL_LOG),
-      // What a closed log needs is durable.
+      // A closed log must survive a power loss.
       open: () => {
         disk.losePower();
         return openLog(disk.mount(), LOG_DIRECTORY, SMALL_LOG);
@@ -65,7 +65,7 @@ function simulated(): Simulated {
   return { disk, schedule, store };
 }
 
-/** What the completions of some appends said, in order. */
+/** Appends entries, and returns the list that collects their results in order. */
 function appendMany(store: LogStore, count: number, bytes = 600): (Error | undefined)[] {
   const results: (Error | undefined)[] = [];
   for (let at = 1; at <= count; at += 1)
@@ -179,7 +179,7 @@ describe("the size limit of a log", () => {
     let index = 0;
     const used = (): number => disk.paths().filter((path) => path.startsWith("/small/")).length * SEGMENT_BYTES;
     for (let round = 1; round <= 5; round += 1) {
-      // More than there is room for, all at once.
+      // These entries exceed the limit, and are submitted all at once.
       const first = index + 1;
       for (let more = 0; more < 60; more += 1)
         append(String(++index), { entries: [normal(index, 1, new Uint8Array(2000))] });
@@ -201,7 +201,7 @@ describe("the size limit of a log", () => {
         Array.from({ length: 60 }, (_, at) => String(first + at)),
       );
     }
-    // Who closes it waits for nobody's checkpoint.
+    // Closing the log does not wait for a checkpoint.
     for (let more = 0; more < 60; more += 1)
       append(String(++index), { entries: [normal(index, 1, new Uint8Array(2000))] });
     store.close((error) => done.push(`closed${error?.message ?? ""}`));

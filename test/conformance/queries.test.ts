@@ -4,7 +4,7 @@ import { Concord, type KeyValueStore, op, type QueryOptions, type Row, when, typ
 import { openServer } from "./apis/member.ts";
 import { CASES } from "./durable-watch-cases.ts";
 
-// The same calls of the library at every native door. etcd's doors have no `where`.
+// Runs the same library calls over every native API. The etcd APIs have no `where`.
 
 const LONG_MS = 60_000;
 const HOUR_MS = 3_600_000;
@@ -24,7 +24,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
   let tests = 0;
   /** The keys of the running test. */
   let all: { readonly prefix: string };
-  /** When they were `SERVICES`. */
+  /** The revision at which they were set to `SERVICES`. */
   let filled: number;
 
   const key = (name: string): string => all.prefix + name;

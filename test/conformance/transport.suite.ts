@@ -1,10 +1,9 @@
-/** The contract of a transport, run by every implementation of it. */
+/** Tests the contract that every transport must fulfill. */
 import { afterEach, describe, expect, it, vi } from "vitest";
 import type { ProbeResponse, Transport, TransportHandler, TransportIdentity } from "../../node/transport/transport.ts";
 
-/** Makes transports of one kind. */
 export interface TransportKind {
-  /** @param url Where to listen; undefined: at a place of its own. */
+  /** @param url - the address to listen on; by default a free one */
   create(identity: TransportIdentity, url?: string): Transport & { readonly urls: readonly string[] };
 }
 
@@ -23,7 +22,7 @@ export function identity(number: number, fields: Partial<TransportIdentity> = {}
   };
 }
 
-/** A handler that notes what it hears. */
+/** A handler that records its calls. */
 export class Recorder implements TransportHandler {
   readonly frames: string[] = [];
   readonly lost: string[] = [];
@@ -89,14 +88,14 @@ export async function startMember(kind: TransportKind, given: TransportIdentity,
   return { transport, recorder, urls: transport.urls, id: given.memberId, name: given.memberName };
 }
 
-/** Waits until `from` has a connection to `to`: a frame goes through. */
+/** Waits until a frame from `from` reaches `to`. */
 export async function connected(from: Member, to: Member): Promise<void> {
   await vi.waitFor(() => expect(from.transport.send(to.id, text("hi"))).toBe(true), WAIT);
   await vi.waitFor(() => expect(to.recorder.frames).toContain(`${from.id}:hi`), WAIT);
 }
 
 export const WAIT = { timeout: 60_000, interval: 5 };
-/** Members repeat a handshake that a pause of the machine has cut off. Tests do not. */
+/** Members retry a handshake that timed out during a pause of the machine, but these tests do not. */
 export const PATIENT = { handshakeTimeoutMs: WAIT.timeout };
 
 export function transportSuite(title: string, kind: TransportKind): void {
@@ -111,7 +110,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
       await Promise.all(open.splice(0).map(close));
     });
 
-    /** Several handshakes later a session that was refused would long have been made. */
+    /** If a session were possible, it would have been established after several handshakes. */
     const expectNoSession = async (from: Member, to: Member): Promise<void> => {
       for (let round = 0; round < 5; round += 1) {
         await probe(from.transport, to.urls);
@@ -222,7 +221,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         await connected(a, b);
         expect(b.recorder.adoptions).toEqual([`${CLUSTER} ${a.id} m1`]);
         expect(await probe(a.transport, b.urls)).toMatchObject({ state: "member", clusterId: CLUSTER });
-        // It knows no peers yet, and answers all the same.
+        // It can respond although it knows no peers yet.
         expect(b.transport.send(a.id, text("thanks"))).toBe(true);
         await vi.waitFor(() => expect(a.recorder.frames).toEqual([`${b.id}:thanks`]), WAIT);
       });

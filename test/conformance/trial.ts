@@ -23,7 +23,7 @@ export type Reply<T extends SessionReply["type"]> = Awaited<ReturnType<Api["carr
   readonly reply: Extract<SessionReply, { readonly type: T }>;
 };
 
-/** One rule at one door: requests on keys that no other rule has. */
+/** Runs one rule against one API, on keys that no other rule uses. */
 export class Trial {
   readonly #api: Api;
   readonly #prefix: string;
@@ -33,7 +33,7 @@ export class Trial {
     this.#prefix = `${ruleId}/`;
   }
 
-  /** A name of this rule's own as a key. */
+  /** Returns a key under this rule's prefix. */
   key(name: string): Uint8Array {
     return utf8(this.#prefix + name);
   }
@@ -47,7 +47,7 @@ export class Trial {
     return { key: utf8(this.#prefix), rangeEnd: utf8(this.#prefix.replace(/\/$/, "0")) };
   }
 
-  /** The name behind this rule's prefix. */
+  /** Returns the part of a key after this rule's prefix. */
   name(row: KeyValue | undefined): string | undefined {
     return text(row?.key)?.slice(this.#prefix.length);
   }
@@ -112,12 +112,10 @@ export class Trial {
     return this.ask("txn", { type: "txn", compares, success, failure }, settings);
   }
 
-  /** Whether the compare holds. */
   async holds(compare: Compare): Promise<boolean> {
     return (await this.txn([compare], [])).reply.succeeded;
   }
 
-  /** The revision of the store. */
   async revision(): Promise<number> {
     return (await this.txn([], [this.rangeOf(this.one("nothing"))])).revision;
   }
@@ -147,7 +145,7 @@ export class Trial {
   }
 }
 
-/** A watch, change by change. */
+/** Reads a watch one change at a time. */
 export class WatchTrial {
   readonly #watch: Awaited<ReturnType<Api["watch"]>>;
   readonly #trial: Trial;
@@ -167,7 +165,9 @@ export class WatchTrial {
     return this.#waiting.shift()!;
   }
 
-  /** `<revision> <type> <name> <value> <previous value>` of the next changes, revisions counted from `base`. */
+  /**
+   * Formats the next changes as `<revision> <type> <name> <value> <previous value>`, with revisions relative to `base`.
+   */
   async take(count: number, base = 0): Promise<string[]> {
     const seen: string[] = [];
     while (seen.length < count) {
@@ -184,12 +184,12 @@ export class WatchTrial {
   }
 }
 
-/** The reply to an operation of a txn, as one of that type. */
+/** Returns the reply to one operation of a txn. */
 export function replyAt(response: Reply<"txn">, at: number): AnyReply {
   return response.reply.replies[at] as Partial<AnyReply> as AnyReply;
 }
 
-/** The fields of every reply; a reply has those of its own type. */
+/** The union of the reply fields. A real reply has only those of its own type. */
 export interface AnyReply {
   readonly rows: readonly KeyValue[];
   readonly deleted: number;

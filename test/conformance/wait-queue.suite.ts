@@ -3,7 +3,7 @@ import type { Contention } from "../../node/contract/wire/types.ts";
 import type { Rule } from "./client.suite.ts";
 import { text, type Trial, utf8 } from "./trial.ts";
 
-/** Longer than any rule takes. */
+/** This is longer than any rule takes. */
 const LONG_MS = 30_000;
 
 const nameOf = (t: Trial): string => text(t.key("queue"))!;
@@ -39,7 +39,7 @@ async function resign(t: Trial, won: Won): Promise<void> {
   await t.ask("resign", { type: "resign", name: nameOf(t), ...won });
 }
 
-/** Resolves when there are as many who hold or want the same. */
+/** Resolves when the queue has this many holders and waiters. */
 async function queued(t: Trial, count: number): Promise<void> {
   const below = { key: utf8(`${nameOf(t)}/`), rangeEnd: utf8(`${nameOf(t)}0`) };
   await expect.poll(async () => (await t.range(below)).reply.count, { timeout: LONG_MS }).toBe(count);

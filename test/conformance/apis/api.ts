@@ -2,7 +2,7 @@ import { ConcordError, ERROR_TABLE, type ErrorCode } from "../../../node/contrac
 import type { BackendResponse, BackendWatch } from "../../../node/client/store/backend.ts";
 import type { RequestSettings, SessionRequest, WatchRequest } from "../../../node/contract/wire/types.ts";
 
-/** What not every door has. */
+/** Features that some APIs lack. */
 export type Feature =
   | "sort"
   | "revision filters"
@@ -20,27 +20,27 @@ export type Feature =
   | "timed wait"
   | "observers";
 
-/** The values of the leaders of an election. */
+/** Yields the value of each leader of an election. */
 export interface Observer {
   next(): Promise<Uint8Array | undefined>;
   cancel(): void;
 }
 
-/** A way into the store, spoken of in one language so that one suite asks all of them the same. */
+/** A common interface to each of the store's APIs, so that one suite can test them all. */
 export interface Api {
   readonly name: string;
-  /** Why it does not have a feature: the rules that need it are skipped there, and the table says so. */
+  /** The reason for each missing feature. Rules that need one are skipped, and the printed table says so. */
   readonly lacks: Partial<Readonly<Record<Feature, string>>>;
-  /** @throws ConcordError with the code of the one table. */
+  /** @throws ConcordError */
   carryOut(request: SessionRequest, settings?: RequestSettings): Promise<BackendResponse>;
-  /** Resolves when it has begun. */
+  /** Resolves when the watch has started. */
   watch(request: Omit<WatchRequest, "fragment">): Promise<Pick<BackendWatch, "next" | "cancel">>;
-  /** Of a door that has observers. */
+  /** Present if the API has observers. */
   observe?(name: string): Observer;
   close(): Promise<void>;
 }
 
-/** The error that a text of etcd's doors stands for: its clients know errors by their texts. */
+/** Maps an etcd error message to its error, because etcd's clients identify errors by their text. */
 export function errorOfText(text: string): ConcordError {
   const codes = Object.keys(ERROR_TABLE) as ErrorCode[];
   const whole = codes.find((code) => text === `etcdserver: ${ERROR_TABLE[code].message}`);

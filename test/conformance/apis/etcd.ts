@@ -19,7 +19,7 @@ const LACKS: Api["lacks"] = {
   "timed wait": "etcd's clients wait until they acquire it or cancel the call",
 };
 
-/** etcd's gRPC, through a plain client over the wire definition. */
+/** etcd's gRPC API, through a plain client built from the proto files. */
 export async function etcdApi(): Promise<Api> {
   const server = await openServer();
   const etcd = etcdClient(`127.0.0.1:${server.port}`);
@@ -144,7 +144,7 @@ async function carryOut(
         request.type === "lock"
           ? await call(etcd, "Lock", "Lock", expected)
           : (await call(etcd, "Election", "Campaign", { ...expected, value: request.value })).leader;
-      // etcd's clients take the create revision for a fencing token.
+      // etcd's clients use the create revision as the fencing token.
       const { kvs } = await call(etcd, "KV", "Range", { key });
       return at({ type: request.type, key, lease, fencingToken: Number(kvs[0]?.create_revision) });
     }
@@ -175,7 +175,7 @@ async function carryOut(
 
 const utf8 = (text: string): Buffer => Buffer.from(text, "utf8");
 
-/** Of what has no revision that anybody asks for. */
+/** Wraps a reply whose revision no rule checks. */
 function at(reply: SessionReply): BackendResponse {
   return { revision: 0, reply };
 }

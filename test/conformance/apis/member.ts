@@ -2,7 +2,7 @@ import { ApiServer } from "../../../node/api/api-server.ts";
 import { openMember } from "../../../node/assembly.ts";
 import { SILENT_LOGGER } from "../../../node/observability/log.ts";
 
-/** A real member of one, in memory, with all its doors on a real socket. */
+/** Starts a real in-memory member that serves all its APIs on a real socket. */
 export async function openServer(): Promise<{ readonly url: string; readonly port: number; close(): Promise<void> }> {
   const name = "a";
   const limits = { keyBytesMax: 1_572_864, valueBytesMax: 1_572_864, operationsMax: 500, nestingMax: 16 };

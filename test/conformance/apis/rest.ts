@@ -19,7 +19,7 @@ const LACKS: Api["lacks"] = {
   observers: "a client reads the leader and watches its key instead",
 };
 
-/** REST, with JSON bodies. */
+/** The REST API, with JSON bodies. */
 export async function restApi(): Promise<Api> {
   const server = await openServer();
   const { url } = server;
@@ -69,7 +69,7 @@ async function send(
   const parsed = (await response.json()) as Reply["body"];
   if (response.ok) return { body: parsed, headers: response.headers };
   const { code, detail, message, compactRevision } = parsed;
-  // The JSON gateway speaks as etcd does.
+  // The JSON gateway uses etcd's error format.
   if (typeof message === "string") throw errorOfText(message);
   if (!isErrorCode(code)) throw new Error(`${method} ${path} returned ${response.status} without a code`);
   throw new ConcordError(code, String(detail), { details: { compactRevision } });
@@ -143,7 +143,7 @@ async function carryOut(url: string, request: SessionRequest, settings: RequestS
         throw new Error(`The suite does not support ${request.type}`);
     }
   })().catch((error: unknown): Reply => {
-    // What REST says by a status, the others say by an answer.
+    // REST reports these cases as errors, while the other APIs return an empty result.
     const gone = ConcordError.is(error) && /^CONCORD_(LEASE_NOT_FOUND|NOT_FOUND|ELECTION_NO_LEADER)$/.test(error.code);
     if (!gone || !["leaseKeepAlive", "leaseTimeToLive", "writeRevision", "leader"].includes(request.type)) throw error;
     return { body: {}, headers: new Headers() };
@@ -335,7 +335,7 @@ function replyOf(request: SessionRequest, body: Reply["body"]): SessionReply {
 
 const percent = (key: Uint8Array): string => Buffer.from(key).toString("hex").replaceAll(/../g, "%$&");
 
-/** Server-Sent Events, read as they come. */
+/** Opens a watch and reads its Server-Sent Events. */
 async function openWatch(url: string, request: Parameters<Api["watch"]>[0]): ReturnType<Api["watch"]> {
   const query = [
     `key=${percent(request.key)}`,
@@ -368,7 +368,7 @@ async function openWatch(url: string, request: Parameters<Api["watch"]>[0]): Ret
       text += chunk.value.toString("utf8");
     }
   };
-  // The first one is a mark of where it begins.
+  // The first event only reports the starting revision.
   await message();
   return {
     async next(): Promise<readonly Change[] | undefined> {

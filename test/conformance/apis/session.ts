@@ -3,7 +3,7 @@ import { SessionTester } from "../../support/session-tester.ts";
 import type { Api } from "./api.ts";
 import { openServer } from "./member.ts";
 
-/** The frames of the session protocol themselves. */
+/** The session protocol, with raw frames. */
 export async function sessionApi(): Promise<Api> {
   const server = await openServer();
   const session = await SessionTester.connect(server.url);

@@ -15,13 +15,13 @@ const LACKS: Api["lacks"] = {
   progress: "the iterator yields only changes",
 };
 
-/** `Concord.open` of the library. */
+/** The embedded library, through `Concord.open`. */
 export async function embeddedApi(): Promise<Api> {
   const store = await Concord.open({ memory: true, autoCompaction: { mode: "off" } });
   return storeApi("embedded", store, () => store.close());
 }
 
-/** `connect` of `concord-kv/client`. */
+/** The remote client, through `connect` of `concord-kv/client`. */
 export async function clientApi(name: string, transport: "session" | "rest"): Promise<Api> {
   const server = await openServer();
   const client = await connect({ endpoints: [server.url], transport });
@@ -31,7 +31,7 @@ export async function clientApi(name: string, transport: "session" | "rest"): Pr
   });
 }
 
-/** The methods that a program calls, as the suite's requests ask for them. */
+/** Maps the suite's requests to the methods that a program calls. */
 function storeApi(name: string, store: KeyValueStore, close: () => Promise<void>): Api {
   const held = new Map<string, Lock | Leadership>();
   return {
@@ -53,7 +53,7 @@ function storeApi(name: string, store: KeyValueStore, close: () => Promise<void>
         signal: stop.signal,
         ...(request.filterPut ? { only: "delete" } : request.filterDelete ? { only: "put" } : {}),
       });
-      // One that cannot begin says why when it is read.
+      // A watch that cannot start reports its error when it is read.
       await watch.started.catch(() => undefined);
       return {
         async next(): Promise<readonly Change[] | undefined> {
@@ -176,7 +176,7 @@ async function carryOut(
   }
 }
 
-/** One operation as a txn of its own. */
+/** Runs one operation in a txn of its own. */
 async function one(
   store: KeyValueStore,
   operation: Operation,
@@ -186,7 +186,7 @@ async function one(
   return { revision, reply: replies[0]! };
 }
 
-/** Of what has no revision in these methods. */
+/** Wraps a reply for which the method returns no revision. */
 function at(reply: SessionReply): BackendResponse {
   return { revision: 0, reply };
 }
