@@ -95,7 +95,7 @@ const PUT = rules([
     "PUT8",
     "an empty key is rejected",
     async (t) => {
-      await t.refuses("CONCORD_KEY_EMPTY", t.ask("put", { ...t.putOf("", "v"), key: utf8("") }));
+      await t.rejects("CONCORD_KEY_EMPTY", t.request("put", { ...t.putOf("", "v"), key: utf8("") }));
     },
   ],
   [
@@ -103,8 +103,8 @@ const PUT = rules([
     "a key of 1024 bytes is accepted, and one of 1025 is rejected",
     async (t) => {
       const key = (length: number): Uint8Array => Buffer.concat([t.key(""), Buffer.alloc(length, "k")], length);
-      await t.ask("put", { ...t.putOf("", "v"), key: key(1024) });
-      await t.refuses("CONCORD_INVALID_ARGUMENT", t.ask("put", { ...t.putOf("", "v"), key: key(1025) }));
+      await t.request("put", { ...t.putOf("", "v"), key: key(1024) });
+      await t.rejects("CONCORD_INVALID_ARGUMENT", t.request("put", { ...t.putOf("", "v"), key: key(1025) }));
     },
     ["key length"],
   ],
@@ -114,7 +114,7 @@ const PUT = rules([
     async (t) => {
       await t.put("k", new Uint8Array(1_500_000));
       expect((await t.get("k"))?.value.length).toBe(1_500_000);
-      await t.refuses("CONCORD_REQUEST_TOO_LARGE", t.put("k", new Uint8Array(1_572_865)));
+      await t.rejects("CONCORD_REQUEST_TOO_LARGE", t.put("k", new Uint8Array(1_572_865)));
       expect((await t.get("k"))?.version).toBe(1);
     },
   ],
@@ -123,7 +123,7 @@ const PUT = rules([
     "a put with a missing lease is rejected, and nothing is written",
     async (t) => {
       const before = await t.revision();
-      await t.refuses("CONCORD_LEASE_NOT_FOUND", t.put("k", "v", { lease: 0x7000_0000_0000_0001n }));
+      await t.rejects("CONCORD_LEASE_NOT_FOUND", t.put("k", "v", { lease: 0x7000_0000_0000_0001n }));
       expect([await t.get("k"), await t.revision()]).toEqual([undefined, before]);
     },
   ],
@@ -155,9 +155,9 @@ const PUT = rules([
     "PUT14",
     "keeping the value of a missing key, or both keeping and setting a value or lease, is rejected",
     async (t) => {
-      await t.refuses("CONCORD_KEY_NOT_FOUND", t.put("k", "", { ignoreValue: true }));
-      await t.refuses("CONCORD_VALUE_PROVIDED", t.put("k", "v", { ignoreValue: true }));
-      await t.refuses("CONCORD_LEASE_PROVIDED", t.put("k", "v", { ignoreLease: true, lease: 5n }));
+      await t.rejects("CONCORD_KEY_NOT_FOUND", t.put("k", "", { ignoreValue: true }));
+      await t.rejects("CONCORD_VALUE_PROVIDED", t.put("k", "v", { ignoreValue: true }));
+      await t.rejects("CONCORD_LEASE_PROVIDED", t.put("k", "v", { ignoreLease: true, lease: 5n }));
       expect(await t.get("k")).toBeUndefined();
     },
     ["keep value or lease"],
@@ -170,7 +170,7 @@ const PUT = rules([
       expect((await t.get("k"))?.contentType).toBe("application/json");
       await t.txn([], [t.putOf("k", "1")]);
       expect((await t.get("k"))?.contentType).toBeUndefined();
-      await t.refuses("CONCORD_INVALID_ARGUMENT", t.txn([], [t.putOf("k", "1", { contentType: "é" })]));
+      await t.rejects("CONCORD_INVALID_ARGUMENT", t.txn([], [t.putOf("k", "1", { contentType: "é" })]));
     },
     ["content type"],
   ],
@@ -278,7 +278,7 @@ const COMPRESSION = rules([
     async (t) => {
       for (const value of [`${LONG}1`, `${LONG}2`]) await t.put("k", value, {}, COMPRESS);
       const history = { type: "history", key: t.key("k"), fromRevision: 0, toRevision: 0, limit: 0 } as const;
-      const { rows } = (await t.ask("history", history)).reply;
+      const { rows } = (await t.request("history", history)).reply;
       expect(rows.map(({ value }) => text(value))).toEqual([`${LONG}2`, `${LONG}1`]);
     },
     ["history"],
@@ -354,7 +354,7 @@ const DELETE = rules([
     "DEL6",
     "an empty key is rejected",
     async (t) => {
-      await t.refuses("CONCORD_KEY_EMPTY", t.delete({ key: utf8(""), rangeEnd: utf8("") }));
+      await t.rejects("CONCORD_KEY_EMPTY", t.delete({ key: utf8(""), rangeEnd: utf8("") }));
     },
   ],
 ]);
@@ -485,7 +485,7 @@ const RANGE = rules([
     "RNG11",
     "an empty key is rejected",
     async (t) => {
-      await t.refuses("CONCORD_KEY_EMPTY", t.range({ key: utf8(""), rangeEnd: utf8("") }));
+      await t.rejects("CONCORD_KEY_EMPTY", t.range({ key: utf8(""), rangeEnd: utf8("") }));
     },
   ],
 ]);
@@ -509,7 +509,7 @@ const HISTORY = rules([
     "HIS2",
     "a read at a future revision is rejected",
     async (t) => {
-      await t.refuses("CONCORD_FUTURE_REVISION", t.range(t.all, { revision: (await t.revision()) + 1000 }));
+      await t.rejects("CONCORD_FUTURE_REVISION", t.range(t.all, { revision: (await t.revision()) + 1000 }));
     },
   ],
   [
@@ -520,9 +520,9 @@ const HISTORY = rules([
       await t.put("a", "2");
       const at = await t.revision();
       await t.put("a", "3");
-      await t.ask("compact", { type: "compact", revision: at });
+      await t.request("compact", { type: "compact", revision: at });
       expect(text((await t.get("a", { revision: at }))?.value)).toBe("2");
-      await t.refuses("CONCORD_COMPACTED", t.range(t.all, { revision: at - 1 }));
+      await t.rejects("CONCORD_COMPACTED", t.range(t.all, { revision: at - 1 }));
       expect(text((await t.get("a"))?.value)).toBe("3");
     },
   ],
@@ -534,7 +534,7 @@ const HISTORY = rules([
       await t.put("b", "1");
       await t.delete(t.one("b"));
       const at = await t.revision();
-      await t.ask("compact", { type: "compact", revision: at });
+      await t.request("compact", { type: "compact", revision: at });
       expect(t.names((await t.range(t.all, { revision: at })).reply.rows)).toEqual(["a"]);
     },
   ],
@@ -544,9 +544,9 @@ const HISTORY = rules([
     async (t) => {
       await t.put("a", "1");
       const at = await t.revision();
-      await t.refuses("CONCORD_FUTURE_REVISION", t.ask("compact", { type: "compact", revision: at + 1000 }));
-      await t.ask("compact", { type: "compact", revision: at });
-      await t.refuses("CONCORD_COMPACTED", t.ask("compact", { type: "compact", revision: at }));
+      await t.rejects("CONCORD_FUTURE_REVISION", t.request("compact", { type: "compact", revision: at + 1000 }));
+      await t.request("compact", { type: "compact", revision: at });
+      await t.rejects("CONCORD_COMPACTED", t.request("compact", { type: "compact", revision: at }));
       expect(await t.revision()).toBe(at);
     },
   ],
@@ -558,13 +558,13 @@ const HISTORY = rules([
       await t.put("k", "2");
       await t.delete(t.one("k"));
       const history = { type: "history", key: t.key("k"), fromRevision: 0, toRevision: 0, limit: 0 } as const;
-      const { rows } = (await t.ask("history", history)).reply;
+      const { rows } = (await t.request("history", history)).reply;
       expect(rows.map(({ version, value }) => [version, text(value)])).toEqual([
         [0, ""],
         [2, "2"],
         [1, "1"],
       ]);
-      const { reply } = await t.ask("history", { ...history, limit: 1 });
+      const { reply } = await t.request("history", { ...history, limit: 1 });
       expect([reply.rows.length, reply.more]).toEqual([1, true]);
     },
     ["history"],
@@ -635,9 +635,9 @@ const TXN = rules([
     "TXN6",
     "a branch that puts a key twice, or puts and deletes it, is rejected",
     async (t) => {
-      await t.refuses("CONCORD_DUPLICATE_KEY", t.txn([], [t.putOf("a", "1"), t.putOf("a", "2")]));
-      await t.refuses("CONCORD_DUPLICATE_KEY", t.txn([], [t.putOf("a", "1"), t.deleteOf(t.all)]));
-      await t.refuses("CONCORD_DUPLICATE_KEY", t.txn([], [], [t.putOf("a", "1"), t.putOf("a", "2")]));
+      await t.rejects("CONCORD_DUPLICATE_KEY", t.txn([], [t.putOf("a", "1"), t.putOf("a", "2")]));
+      await t.rejects("CONCORD_DUPLICATE_KEY", t.txn([], [t.putOf("a", "1"), t.deleteOf(t.all)]));
+      await t.rejects("CONCORD_DUPLICATE_KEY", t.txn([], [], [t.putOf("a", "1"), t.putOf("a", "2")]));
       expect((await t.range(t.all)).reply.count).toBe(0);
     },
   ],
@@ -654,9 +654,9 @@ const TXN = rules([
     "an operation that fails rolls back the whole txn",
     async (t) => {
       const before = await t.revision();
-      await t.refuses("CONCORD_LEASE_NOT_FOUND", t.txn([], [t.putOf("a", "1"), t.putOf("b", "2", { lease: 99n })]));
+      await t.rejects("CONCORD_LEASE_NOT_FOUND", t.txn([], [t.putOf("a", "1"), t.putOf("b", "2", { lease: 99n })]));
       const future = t.rangeOf(t.all, { revision: before + 1000 });
-      await t.refuses("CONCORD_FUTURE_REVISION", t.txn([], [t.putOf("a", "1"), future]));
+      await t.rejects("CONCORD_FUTURE_REVISION", t.txn([], [t.putOf("a", "1"), future]));
       expect([(await t.range(t.all)).reply.count, await t.revision()]).toEqual([0, before]);
     },
   ],
@@ -707,7 +707,7 @@ const TXN = rules([
     "an empty key in a comparison is rejected",
     async (t) => {
       const compare = { key: utf8(""), rangeEnd: utf8(""), target: "version", result: "equal", operand: 0 } as const;
-      await t.refuses("CONCORD_KEY_EMPTY", t.txn([compare], []));
+      await t.rejects("CONCORD_KEY_EMPTY", t.txn([compare], []));
     },
   ],
 ]);
@@ -815,7 +815,7 @@ const LEASE = rules([
       const chosen = await t.lease();
       expect(chosen).toBeGreaterThan(0n);
       expect(await t.lease(60, 0x6000_0000_0000_0001n)).toBe(0x6000_0000_0000_0001n);
-      const { ids } = (await t.ask("leases", { type: "leases" })).reply;
+      const { ids } = (await t.request("leases", { type: "leases" })).reply;
       expect(ids).toEqual(expect.arrayContaining([chosen, 0x6000_0000_0000_0001n]));
     },
   ],
@@ -824,15 +824,15 @@ const LEASE = rules([
     "an id that is in use is rejected",
     async (t) => {
       const id = await t.lease();
-      await t.refuses("CONCORD_LEASE_EXISTS", t.lease(60, id));
+      await t.rejects("CONCORD_LEASE_EXISTS", t.lease(60, id));
     },
   ],
   [
     "LEA3",
     "a TTL that is too short is raised to 2 seconds, and one that is too long is rejected",
     async (t) => {
-      expect((await t.ask("leaseGrant", { type: "leaseGrant", id: 0n, ttlSeconds: 1 })).reply.ttlSeconds).toBe(2);
-      await t.refuses("CONCORD_LEASE_TTL_TOO_LARGE", t.lease(9_000_000_001));
+      expect((await t.request("leaseGrant", { type: "leaseGrant", id: 0n, ttlSeconds: 1 })).reply.ttlSeconds).toBe(2);
+      await t.rejects("CONCORD_LEASE_TTL_TOO_LARGE", t.lease(9_000_000_001));
     },
   ],
   [
@@ -845,7 +845,7 @@ const LEASE = rules([
       await t.put("c", "1");
       const base = await t.revision();
       const watch = await t.watch(t.all);
-      await t.ask("leaseRevoke", { type: "leaseRevoke", id: lease });
+      await t.request("leaseRevoke", { type: "leaseRevoke", id: lease });
       expect(await watch.take(2, base)).toEqual(["1 delete a", "1 delete b"]);
       expect(t.names((await t.range(t.all)).reply.rows)).toEqual(["c"]);
       watch.cancel();
@@ -857,7 +857,7 @@ const LEASE = rules([
     async (t) => {
       const lease = await t.lease();
       await t.put("a", "1", { lease });
-      expect((await t.ask("leaseRevoke", { type: "leaseRevoke", id: lease })).reply.deleted).toBe(1);
+      expect((await t.request("leaseRevoke", { type: "leaseRevoke", id: lease })).reply.deleted).toBe(1);
     },
     ["count of revoked keys"],
   ],
@@ -867,7 +867,7 @@ const LEASE = rules([
     async (t) => {
       const lease = await t.lease();
       const before = await t.revision();
-      await t.ask("leaseRevoke", { type: "leaseRevoke", id: lease });
+      await t.request("leaseRevoke", { type: "leaseRevoke", id: lease });
       expect(await t.revision()).toBe(before);
     },
   ],
@@ -875,7 +875,7 @@ const LEASE = rules([
     "LEA7",
     "revoking a missing lease is rejected",
     async (t) => {
-      await t.refuses("CONCORD_LEASE_NOT_FOUND", t.ask("leaseRevoke", { type: "leaseRevoke", id: 77n }));
+      await t.rejects("CONCORD_LEASE_NOT_FOUND", t.request("leaseRevoke", { type: "leaseRevoke", id: 77n }));
     },
   ],
   [
@@ -883,11 +883,11 @@ const LEASE = rules([
     "renewing a missing lease returns a TTL of 0, not an error",
     async (t) => {
       const lease = await t.lease();
-      expect((await t.ask("leaseKeepAlive", { type: "leaseKeepAlive", id: lease })).reply.ttlSeconds).toBeGreaterThan(
+      expect((await t.request("leaseKeepAlive", { type: "leaseKeepAlive", id: lease })).reply.ttlSeconds).toBeGreaterThan(
         0,
       );
-      await t.ask("leaseRevoke", { type: "leaseRevoke", id: lease });
-      expect((await t.ask("leaseKeepAlive", { type: "leaseKeepAlive", id: lease })).reply.ttlSeconds).toBe(0);
+      await t.request("leaseRevoke", { type: "leaseRevoke", id: lease });
+      expect((await t.request("leaseKeepAlive", { type: "leaseKeepAlive", id: lease })).reply.ttlSeconds).toBe(0);
     },
   ],
   [
@@ -896,7 +896,7 @@ const LEASE = rules([
     async (t) => {
       const lease = await t.lease(1000);
       for (const name of ["b", "a"]) await t.put(name, "1", { lease });
-      const { reply } = await t.ask("leaseTimeToLive", { type: "leaseTimeToLive", id: lease, keys: true });
+      const { reply } = await t.request("leaseTimeToLive", { type: "leaseTimeToLive", id: lease, keys: true });
       expect(reply).toMatchObject({ grantedSeconds: 1000 });
       expect(reply.ttlSeconds).toBeGreaterThan(0);
       expect(reply.ttlSeconds).toBeLessThanOrEqual(1000);
@@ -907,7 +907,7 @@ const LEASE = rules([
     "LEA10",
     "a missing lease has no TTL",
     async (t) => {
-      const { reply } = await t.ask("leaseTimeToLive", { type: "leaseTimeToLive", id: 77n, keys: false });
+      const { reply } = await t.request("leaseTimeToLive", { type: "leaseTimeToLive", id: 77n, keys: false });
       expect(reply.ttlSeconds).toBeUndefined();
     },
   ],
@@ -929,7 +929,7 @@ const LEASE = rules([
       const [first, second] = [await t.lease(), await t.lease()];
       await t.put("k", "1", { lease: first });
       await t.put("k", "2", { lease: second });
-      await t.ask("leaseRevoke", { type: "leaseRevoke", id: first });
+      await t.request("leaseRevoke", { type: "leaseRevoke", id: first });
       expect((await t.get("k"))?.lease).toBe(second);
     },
   ],
@@ -949,7 +949,7 @@ const TTL = rules([
       expect((await watch.take(3)).map((line) => line.split(" ")[1])).toEqual(["put", "put", "delete"]);
       watch.cancel();
     },
-    ["row ttl"],
+    ["key TTL"],
   ],
   [
     "TTL2",
@@ -959,7 +959,7 @@ const TTL = rules([
       await t.put("k", "2");
       expect((await t.get("k"))?.ttlMs).toBeUndefined();
     },
-    ["row ttl"],
+    ["key TTL"],
   ],
   [
     "TTL3",
@@ -968,41 +968,41 @@ const TTL = rules([
       await t.put("k", "1", { ttlMs: 1_000_000 });
       const before = await t.get("k");
       const revision = await t.revision();
-      const touched = await t.ask("touch", { type: "touch", key: t.key("k"), ttlMs: 5_000_000 });
+      const touched = await t.request("touch", { type: "touch", key: t.key("k"), ttlMs: 5_000_000 });
       expect(touched.reply.touched).toBe(true);
       const after = await t.get("k");
       expect([after?.modRevision, after?.version, await t.revision()]).toEqual([before?.modRevision, 1, revision]);
       expect(after?.ttlMs).toBeGreaterThan(1_000_000);
     },
-    ["row ttl"],
+    ["key TTL"],
   ],
   [
     "TTL4",
     "a touch with a TTL of 0 removes the expiry",
     async (t) => {
       await t.put("k", "1", { ttlMs: 1_000_000 });
-      await t.ask("touch", { type: "touch", key: t.key("k"), ttlMs: 0 });
+      await t.request("touch", { type: "touch", key: t.key("k"), ttlMs: 0 });
       expect((await t.get("k"))?.ttlMs).toBeUndefined();
     },
-    ["row ttl"],
+    ["key TTL"],
   ],
   [
     "TTL5",
     "a touch of a missing key has no effect",
     async (t) => {
-      expect((await t.ask("touch", { type: "touch", key: t.key("k"), ttlMs: 1000 })).reply.touched).toBe(false);
+      expect((await t.request("touch", { type: "touch", key: t.key("k"), ttlMs: 1000 })).reply.touched).toBe(false);
       expect(await t.get("k")).toBeUndefined();
     },
-    ["row ttl"],
+    ["key TTL"],
   ],
   [
     "TTL6",
     "a put with a TTL of 0 is rejected",
     async (t) => {
-      await t.refuses("CONCORD_INVALID_ARGUMENT", t.put("k", "1", { ttlMs: 0 }));
+      await t.rejects("CONCORD_INVALID_ARGUMENT", t.put("k", "1", { ttlMs: 0 }));
       expect(await t.get("k")).toBeUndefined();
     },
-    ["row ttl"],
+    ["key TTL"],
   ],
 ]);
 
@@ -1111,9 +1111,9 @@ const WATCH = rules([
       await t.put("k", "2");
       const at = await t.revision();
       await t.put("k", "3");
-      await t.ask("compact", { type: "compact", revision: at });
+      await t.request("compact", { type: "compact", revision: at });
       const below = await t.watch(t.all, { startRevision: at - 1 });
-      const error = await t.refuses("CONCORD_COMPACTED", below.next());
+      const error = await t.rejects("CONCORD_COMPACTED", below.next());
       expect(error.details["compactRevision"]).toBe(at);
       const from = await t.watch(t.all, { startRevision: at });
       expect(await from.take(2, at)).toEqual(["0 put k 2", "1 put k 3"]);
@@ -1192,7 +1192,7 @@ const IDEMPOTENCY = rules([
     async (t) => {
       const settings = { idempotencyKey: t.key("key") };
       await t.put("k", "1", {}, settings);
-      await t.refuses("CONCORD_IDEMPOTENCY_CONFLICT", t.put("k", "2", {}, settings));
+      await t.rejects("CONCORD_IDEMPOTENCY_CONFLICT", t.put("k", "2", {}, settings));
       expect(text((await t.get("k"))?.value)).toBe("1");
     },
   ],
@@ -1214,16 +1214,16 @@ const IDEMPOTENCY = rules([
       expect((await t.put("k", "1", {}, settings)).replayed ?? false).toBe(false);
       expect((await t.put("k", "1", {}, settings)).replayed).toBe(true);
     },
-    ["said to be replayed"],
+    ["replay flag"],
   ],
   [
     "IDE6",
     "the outcome of a write can be looked up by its idempotency key",
     async (t) => {
       const key = t.key("key");
-      expect((await t.ask("writeRevision", { type: "writeRevision", key })).reply.writtenAt).toBeUndefined();
+      expect((await t.request("writeRevision", { type: "writeRevision", key })).reply.writtenAt).toBeUndefined();
       await t.put("k", "1", {}, { idempotencyKey: key });
-      const { writtenAt } = (await t.ask("writeRevision", { type: "writeRevision", key })).reply;
+      const { writtenAt } = (await t.request("writeRevision", { type: "writeRevision", key })).reply;
       expect(writtenAt).toBe((await t.get("k"))?.modRevision);
     },
     ["history"],
@@ -1233,7 +1233,7 @@ const IDEMPOTENCY = rules([
     "a rejected write does not use up its idempotency key",
     async (t) => {
       const settings = { idempotencyKey: t.key("key") };
-      await t.refuses("CONCORD_LEASE_NOT_FOUND", t.put("k", "1", { lease: 99n }, settings));
+      await t.rejects("CONCORD_LEASE_NOT_FOUND", t.put("k", "1", { lease: 99n }, settings));
       await t.put("k", "2", {}, settings);
       expect(text((await t.get("k"))?.value)).toBe("2");
     },
@@ -1242,7 +1242,7 @@ const IDEMPOTENCY = rules([
     "IDE8",
     "an idempotency key of more than 255 bytes is rejected",
     async (t) => {
-      await t.refuses(
+      await t.rejects(
         "CONCORD_INVALID_ARGUMENT",
         t.put("k", "1", {}, { idempotencyKey: new Uint8Array(256).fill(97) }),
       );
@@ -1273,7 +1273,7 @@ const READ = rules([
         expect(freshness?.term).toBeGreaterThan(0);
       }
     },
-    ["what an answer is worth"],
+    ["freshness metadata"],
   ],
   [
     "REA3",
@@ -1292,7 +1292,7 @@ const READ = rules([
     "a minimum revision in the future is rejected",
     async (t) => {
       const minRevision = (await t.revision()) + 1000;
-      await t.refuses("CONCORD_FUTURE_REVISION", t.range(t.one("k"), {}, { level: "eventual", minRevision }));
+      await t.rejects("CONCORD_FUTURE_REVISION", t.range(t.one("k"), {}, { level: "eventual", minRevision }));
     },
     ["minimum revision"],
   ],

@@ -24,7 +24,7 @@ const APIS: readonly (readonly [name: string, open: () => Promise<Api>])[] = [
 const RULES: readonly Rule[] = [...CLIENT, ...ACQUIRE];
 const RULE_TIMEOUT_MS = 60_000;
 
-/** Each result is `kept`, `broken`, or the missing feature. */
+/** Each result is `passed`, `failed`, or the missing feature. */
 const results = new Map<string, string>();
 const reasons = new Set<string>();
 const at = (api: string, rule: Rule): string => `${api} ${rule.id}`;
@@ -32,7 +32,7 @@ const at = (api: string, rule: Rule): string => `${api} ${rule.id}`;
 afterAll(() => {
   const mark = (api: string, rule: Rule): string => {
     const result = results.get(at(api, rule)) ?? "";
-    return (result === "kept" ? "✓" : result === "broken" ? "✗" : "–").padEnd(api.length);
+    return (result === "passed" ? "✓" : result === "failed" ? "✗" : "–").padEnd(api.length);
   };
   const names = APIS.map(([name]) => name);
   const lines = RULES.map(
@@ -48,7 +48,7 @@ test("rule ids are unique", () => {
 });
 
 /** Faulty APIs, each with the rule that must detect it. */
-const LIES: readonly (readonly [lie: string, ruleId: string, change: (api: Api) => Partial<Api>])[] = [
+const FAULTY_APIS: readonly (readonly [fault: string, ruleId: string, change: (api: Api) => Partial<Api>])[] = [
   [
     "counts one key too many",
     "DEL1",
@@ -66,15 +66,15 @@ const LIES: readonly (readonly [lie: string, ruleId: string, change: (api: Api) 
     "applies a retried write again",
     "IDE1",
     (api) => ({
-      carryOut: (request, settings) => api.carryOut(request, { ...settings, idempotencyKey: undefined }),
+      execute: (request, settings) => api.execute(request, { ...settings, idempotencyKey: undefined }),
     }),
   ],
   [
     "accepts a write with a missing lease",
     "PUT11",
     (api) => ({
-      carryOut: (request, settings) =>
-        api.carryOut(request.type === "put" ? { ...request, lease: 0n } : request, settings),
+      execute: (request, settings) =>
+        api.execute(request.type === "put" ? { ...request, lease: 0n } : request, settings),
     }),
   ],
   ["drops every seventh change", "WAT11", (api) => watching(api, (at) => (at % 7 === 6 ? 0 : 1))],
@@ -83,8 +83,8 @@ const LIES: readonly (readonly [lie: string, ruleId: string, change: (api: Api) 
     "lets every candidate lead",
     "ELE2",
     (api) => ({
-      carryOut: (request, settings) =>
-        api.carryOut(
+      execute: (request, settings) =>
+        api.execute(
           request.type === "campaign" ? { ...request, name: `${request.name}${request.lease}` } : request,
           settings,
         ),
@@ -103,8 +103,8 @@ function responding<T extends SessionReply["type"]>(
   change: (reply: Extract<SessionReply, { readonly type: T }>) => SessionReply,
 ): Partial<Api> {
   return {
-    async carryOut(request, settings) {
-      const response = await api.carryOut(request, settings);
+    async execute(request, settings) {
+      const response = await api.execute(request, settings);
       if (response.reply.type !== type) return response;
       return { ...response, reply: change(response.reply as Extract<SessionReply, { readonly type: T }>) };
     },
@@ -137,10 +137,10 @@ describe("the rules detect a faulty API", () => {
   }, RULE_TIMEOUT_MS);
   afterEach(async () => api.close());
 
-  test.each(LIES)("that %s: [%s]", async (lie, ruleId, change) => {
+  test.each(FAULTY_APIS)("that %s: [%s]", async (fault, ruleId, change) => {
     const { run } = RULES.find(({ id }) => id === ruleId)!;
-    await run(new Trial(api, `true ${lie}`));
-    await expect(withinOneSecond(run(new Trial({ ...api, ...change(api) }, `false ${lie}`)))).rejects.toThrow();
+    await run(new Trial(api, `true ${fault}`));
+    await expect(withinOneSecond(run(new Trial({ ...api, ...change(api) }, `false ${fault}`)))).rejects.toThrow();
   });
 });
 
@@ -165,9 +165,9 @@ describe.each(APIS)("%s", (name, open) => {
         reasons.add(`– ${name} has no ${missing}: ${api.lacks[missing] ?? ""}`);
         return;
       }
-      results.set(at(name, rule), "broken");
+      results.set(at(name, rule), "failed");
       await rule.run(new Trial(api, rule.id));
-      results.set(at(name, rule), "kept");
+      results.set(at(name, rule), "passed");
     },
     RULE_TIMEOUT_MS,
   );

@@ -192,8 +192,8 @@ describe.each([
       const header = decodeSegmentHeader(bytes, path.slice(LOG_DIRECTORY.length + 1));
       if (typeof header === "string") throw new Error(header);
       // The segment has the same history and cluster, and differs only in the member id.
-      const stranger = encodeSegmentHeader({ ...header, identity: { ...identity, memberId: "00000000000000a2" } });
-      const change = (): Uint8Array => Buffer.concat([stranger, bytes.subarray(stranger.length)]);
+      const foreignHeader = encodeSegmentHeader({ ...header, identity: { ...identity, memberId: "00000000000000a2" } });
+      const change = (): Uint8Array => Buffer.concat([foreignHeader, bytes.subarray(stranger.length)]);
       expect(withDamage(whole, path, "another member's segment", change)).toBe(true);
     }
   });

@@ -9,7 +9,7 @@ import { CASES } from "./durable-watch-cases.ts";
 const LONG_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const INVALID = { code: "CONCORD_INVALID_ARGUMENT" };
-const UNFIT = { code: "CONCORD_CONDITION_FAILED", outcome: "failed" };
+const CONDITION_FAILED = { code: "CONCORD_CONDITION_FAILED", outcome: "failed" };
 const SERVICES = {
   a: { env: "prod", port: 8443, tags: ["eu", "tls"] },
   b: { env: "test", port: 80 },
@@ -121,7 +121,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(await store.diff(all, filled, high)).toMatchObject({ differences: [], unread: 1 });
     expect(await store.revert(all, filled, high)).toMatchObject({ reverted: 0, unread: 1 });
     expect(await store.delete(all, high)).toMatchObject({ deleted: 0, unread: 1 });
-    await expect(store.put(key("e"), "1", high)).rejects.toMatchObject(UNFIT);
+    await expect(store.put(key("e"), "1", high)).rejects.toMatchObject(CONDITION_FAILED);
   });
 
   test.each(Object.entries(CASES))("consume: %s", (_, run) => run(store, `durable-${tests}`));
@@ -168,7 +168,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(await store.put(key("a"), "1", options)).toEqual(await store.put(key("a"), "1", options));
     expect(await store.read(key("a"))).toMatchObject({ version: 2, contentType: "text/plain" });
     for (const name of ["b", "missing"])
-      await expect(store.put(key(name), "1", { where })).rejects.toMatchObject(UNFIT);
+      await expect(store.put(key(name), "1", { where })).rejects.toMatchObject(CONDITION_FAILED);
     expect(await listed({ where: { "": 1 } })).toBe("a");
   });
 
@@ -180,14 +180,14 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(row?.text()).toBe('{"id":9007199254740993}');
     expect(row?.ttlMs).toBeGreaterThan(0);
     await store.put(key("f"), "no JSON");
-    await expect(store.merge(key("f"), { n: 1 })).rejects.toMatchObject(UNFIT);
+    await expect(store.merge(key("f"), { n: 1 })).rejects.toMatchObject(CONDITION_FAILED);
   });
 
   test("only one of several concurrent claims on a key succeeds", async () => {
     const claims = await Promise.allSettled(
       [0, 1, 2].map((by) => store.merge(key("a"), { env: "taken", by }, { where })),
     );
-    expect(claims.filter(({ status }) => status === "rejected")).toMatchObject([{ reason: UNFIT }, { reason: UNFIT }]);
+    expect(claims.filter(({ status }) => status === "rejected")).toMatchObject([{ reason: CONDITION_FAILED }, { reason: CONDITION_FAILED }]);
     expect(await json("a")).toMatchObject({ by: claims.findIndex(({ status }) => status === "fulfilled") });
   });
 
@@ -226,7 +226,7 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     expect(await store.add(key("n"), -2, once)).toEqual({ revision: filled + 1, sum: -2n });
     expect((await store.add(key("n"), 2n ** 63n - 1n)).sum).toBe(2n ** 63n - 3n);
     expect(await store.add(key("n"), -2, once)).toEqual({ revision: filled + 1, sum: -2n });
-    for (const name of "na") await expect(store.add(key(name), 3)).rejects.toMatchObject(UNFIT);
+    for (const name of "na") await expect(store.add(key(name), 3)).rejects.toMatchObject(CONDITION_FAILED);
   });
 
   test("a txn compares a count, and adds", async () => {

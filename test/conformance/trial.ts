@@ -19,7 +19,7 @@ const NO_BYTES = new Uint8Array(0);
 
 type PutFlags = Partial<Omit<Extract<Operation, { readonly type: "put" }>, "type" | "key">>;
 type RangeFlags = Partial<Omit<RangeOperation, "type" | keyof KeyRange>>;
-export type Reply<T extends SessionReply["type"]> = Awaited<ReturnType<Api["carryOut"]>> & {
+export type Reply<T extends SessionReply["type"]> = Awaited<ReturnType<Api["execute"]>> & {
   readonly reply: Extract<SessionReply, { readonly type: T }>;
 };
 
@@ -56,12 +56,12 @@ export class Trial {
     return rows.map((row) => this.name(row));
   }
 
-  async ask<T extends SessionReply["type"]>(
+  async request<T extends SessionReply["type"]>(
     type: T,
     request: SessionRequest,
     settings?: RequestSettings,
   ): Promise<Reply<T>> {
-    const response = await this.#api.carryOut(request, settings);
+    const response = await this.#api.execute(request, settings);
     expect(response.reply.type).toBe(type);
     return response as Reply<T>;
   }
@@ -88,11 +88,11 @@ export class Trial {
   }
 
   put(name: string, value: string | Uint8Array, flags?: PutFlags, settings?: RequestSettings): Promise<Reply<"put">> {
-    return this.ask("put", this.putOf(name, value, flags), settings);
+    return this.request("put", this.putOf(name, value, flags), settings);
   }
 
   range(range: KeyRange, flags?: RangeFlags, settings?: RequestSettings): Promise<Reply<"range">> {
-    return this.ask("range", this.rangeOf(range, flags), settings);
+    return this.request("range", this.rangeOf(range, flags), settings);
   }
 
   async get(name: string, flags?: RangeFlags): Promise<KeyValue | undefined> {
@@ -100,7 +100,7 @@ export class Trial {
   }
 
   delete(range: KeyRange, previous = false, settings?: RequestSettings): Promise<Reply<"delete">> {
-    return this.ask("delete", this.deleteOf(range, previous), settings);
+    return this.request("delete", this.deleteOf(range, previous), settings);
   }
 
   txn(
@@ -109,7 +109,7 @@ export class Trial {
     failure: readonly Operation[] = [],
     settings?: RequestSettings,
   ): Promise<Reply<"txn">> {
-    return this.ask("txn", { type: "txn", compares, success, failure }, settings);
+    return this.request("txn", { type: "txn", compares, success, failure }, settings);
   }
 
   async holds(compare: Compare): Promise<boolean> {
@@ -121,7 +121,7 @@ export class Trial {
   }
 
   async lease(ttlSeconds = 60, id = 0n): Promise<bigint> {
-    return (await this.ask("leaseGrant", { type: "leaseGrant", id, ttlSeconds })).reply.id;
+    return (await this.request("leaseGrant", { type: "leaseGrant", id, ttlSeconds })).reply.id;
   }
 
   async watch(range: KeyRange, flags: Partial<Omit<WatchRequest, keyof KeyRange>> = {}): Promise<WatchTrial> {
@@ -135,7 +135,7 @@ export class Trial {
     return observer;
   }
 
-  async refuses(code: ErrorCode, work: Promise<unknown>): Promise<ConcordError> {
+  async rejects(code: ErrorCode, work: Promise<unknown>): Promise<ConcordError> {
     const outcome: unknown = await work.then(
       () => undefined,
       (error: unknown) => error,

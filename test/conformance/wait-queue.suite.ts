@@ -7,7 +7,7 @@ import { text, type Trial, utf8 } from "./trial.ts";
 const LONG_MS = 30_000;
 
 const nameOf = (t: Trial): string => text(t.key("queue"))!;
-const wish = (t: Trial, lease: bigint, waitMs: number): Contention => ({
+const contention = (t: Trial, lease: bigint, waitMs: number): Contention => ({
   name: nameOf(t),
   lease,
   ttlSeconds: 0,
@@ -21,22 +21,22 @@ interface Won {
 }
 
 async function lock(t: Trial, lease: bigint, waitMs = 0): Promise<Won> {
-  const { reply } = await t.ask("lock", { type: "lock", ...wish(t, lease, waitMs) });
+  const { reply } = await t.request("lock", { type: "lock", ...contention(t, lease, waitMs) });
   return { lease: reply.lease, fencingToken: reply.fencingToken };
 }
 
 async function campaign(t: Trial, lease: bigint, value: string, waitMs = 0): Promise<Won> {
-  const request = { type: "campaign", ...wish(t, lease, waitMs), value: utf8(value) } as const;
-  const { reply } = await t.ask("campaign", request);
+  const request = { type: "campaign", ...contention(t, lease, waitMs), value: utf8(value) } as const;
+  const { reply } = await t.request("campaign", request);
   return { lease: reply.lease, fencingToken: reply.fencingToken };
 }
 
 async function leader(t: Trial): Promise<string | undefined> {
-  return text((await t.ask("leader", { type: "leader", name: nameOf(t) })).reply.row?.value);
+  return text((await t.request("leader", { type: "leader", name: nameOf(t) })).reply.row?.value);
 }
 
 async function resign(t: Trial, won: Won): Promise<void> {
-  await t.ask("resign", { type: "resign", name: nameOf(t), ...won });
+  await t.request("resign", { type: "resign", name: nameOf(t), ...won });
 }
 
 /** Resolves when the queue has this many holders and waiters. */
@@ -55,7 +55,7 @@ export const ACQUIRE: readonly Rule[] = [
       expect(held.lease).toBe(first);
       const waiting = lock(t, second, LONG_MS);
       await queued(t, 2);
-      await t.ask("unlock", { type: "unlock", name: nameOf(t), lease: first });
+      await t.request("unlock", { type: "unlock", name: nameOf(t), lease: first });
       expect((await waiting).fencingToken).toBeGreaterThan(held.fencingToken);
     },
   },
@@ -73,7 +73,7 @@ export const ACQUIRE: readonly Rule[] = [
     needs: ["timed wait"],
     async run(t) {
       await lock(t, await t.lease());
-      await t.refuses("CONCORD_LOCK_HELD", lock(t, await t.lease()));
+      await t.rejects("CONCORD_LOCK_HELD", lock(t, await t.lease()));
       await queued(t, 1);
     },
   },
@@ -83,7 +83,7 @@ export const ACQUIRE: readonly Rule[] = [
     async run(t) {
       const [first, second] = [await t.lease(), await t.lease()];
       await lock(t, first);
-      await t.ask("leaseRevoke", { type: "leaseRevoke", id: first });
+      await t.request("leaseRevoke", { type: "leaseRevoke", id: first });
       expect((await lock(t, second)).lease).toBe(second);
     },
   },
@@ -116,11 +116,11 @@ export const ACQUIRE: readonly Rule[] = [
     async run(t) {
       const won = await campaign(t, await t.lease(), "ann");
       const proclaim = (value: string) =>
-        t.ask("proclaim", { type: "proclaim", name: nameOf(t), ...won, value: utf8(value) });
+        t.request("proclaim", { type: "proclaim", name: nameOf(t), ...won, value: utf8(value) });
       await proclaim("ann, busy");
       expect(await leader(t)).toBe("ann, busy");
       await resign(t, won);
-      await t.refuses("CONCORD_ELECTION_NOT_LEADER", proclaim("ann again"));
+      await t.rejects("CONCORD_ELECTION_NOT_LEADER", proclaim("ann again"));
       expect(await leader(t)).toBeUndefined();
     },
   },
@@ -130,7 +130,7 @@ export const ACQUIRE: readonly Rule[] = [
     async run(t) {
       const lease = await t.lease();
       await campaign(t, lease, "ann");
-      await t.ask("leaseRevoke", { type: "leaseRevoke", id: lease });
+      await t.request("leaseRevoke", { type: "leaseRevoke", id: lease });
       expect(await leader(t)).toBeUndefined();
     },
   },
@@ -140,7 +140,7 @@ export const ACQUIRE: readonly Rule[] = [
     needs: ["timed wait"],
     async run(t) {
       await campaign(t, await t.lease(), "ann");
-      await t.refuses("CONCORD_ELECTION_HELD", campaign(t, await t.lease(), "bob"));
+      await t.rejects("CONCORD_ELECTION_HELD", campaign(t, await t.lease(), "bob"));
       await queued(t, 1);
     },
   },
@@ -152,7 +152,7 @@ export const ACQUIRE: readonly Rule[] = [
       const first = await campaign(t, await t.lease(), "ann");
       const observer = t.observe(nameOf(t));
       expect(text(await observer.next())).toBe("ann");
-      await t.ask("proclaim", { type: "proclaim", name: nameOf(t), ...first, value: utf8("ann, busy") });
+      await t.request("proclaim", { type: "proclaim", name: nameOf(t), ...first, value: utf8("ann, busy") });
       expect(text(await observer.next())).toBe("ann, busy");
       const next = campaign(t, await t.lease(), "bob", LONG_MS);
       await queued(t, 2);

@@ -8,12 +8,12 @@ export type Feature =
   | "revision filters"
   | "count only"
   | "keep value or lease"
-  | "row ttl"
+  | "key TTL"
   | "history"
   | "content type"
-  | "what an answer is worth"
+  | "freshness metadata"
   | "minimum revision"
-  | "said to be replayed"
+  | "replay flag"
   | "key length"
   | "progress"
   | "count of revoked keys"
@@ -32,7 +32,7 @@ export interface Api {
   /** The reason for each missing feature. Rules that need one are skipped, and the printed table says so. */
   readonly lacks: Partial<Readonly<Record<Feature, string>>>;
   /** @throws ConcordError */
-  carryOut(request: SessionRequest, settings?: RequestSettings): Promise<BackendResponse>;
+  execute(request: SessionRequest, settings?: RequestSettings): Promise<BackendResponse>;
   /** Resolves when the watch has started. */
   watch(request: Omit<WatchRequest, "fragment">): Promise<Pick<BackendWatch, "next" | "cancel">>;
   /** Present if the API has observers. */

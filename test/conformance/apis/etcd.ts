@@ -7,12 +7,12 @@ import { type Api, errorOfText } from "./api.ts";
 import { openServer } from "./member.ts";
 
 const LACKS: Api["lacks"] = {
-  "row ttl": "etcd has no per-key TTL",
+  "key TTL": "etcd has no per-key TTL",
   history: "etcd has no such method",
   "content type": "etcd's keys have none",
-  "what an answer is worth": "etcd's header has no field for it",
+  "freshness metadata": "etcd's header has no field for it",
   "minimum revision": "it is call metadata, which the etcd API's own tests cover",
-  "said to be replayed": "etcd's responses have no field for it",
+  "replay flag": "etcd's responses have no field for it",
   "key length": "etcd's keys may be as long as a request",
   progress: "progress covers a whole stream, which the etcd API's own tests cover",
   "count of revoked keys": "etcd's response does not include it",
@@ -26,7 +26,7 @@ export async function etcdApi(): Promise<Api> {
   return {
     name: "etcd",
     lacks: LACKS,
-    carryOut: (request, settings = {}) => carryOut(etcd, request, settings),
+    execute: (request, settings = {}) => execute(etcd, request, settings),
     async watch({ key, rangeEnd, startRevision, previous, filterPut, filterDelete }) {
       const stream = etcd.watch();
       stream.send({
@@ -85,7 +85,7 @@ async function call(
   }
 }
 
-async function carryOut(
+async function execute(
   etcd: EtcdTestClient,
   request: SessionRequest,
   settings: RequestSettings,

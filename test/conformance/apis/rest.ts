@@ -26,7 +26,7 @@ export async function restApi(): Promise<Api> {
   return {
     name: "REST",
     lacks: LACKS,
-    carryOut: (request, settings = {}) => carryOut(url, request, settings),
+    execute: (request, settings = {}) => execute(url, request, settings),
     watch: (request) => openWatch(url, request),
     close: () => server.close(),
   };
@@ -75,7 +75,7 @@ async function send(
   throw new ConcordError(code, String(detail), { details: { compactRevision } });
 }
 
-async function carryOut(url: string, request: SessionRequest, settings: RequestSettings): Promise<BackendResponse> {
+async function execute(url: string, request: SessionRequest, settings: RequestSettings): Promise<BackendResponse> {
   const hex = (id: bigint): string => BigInt.asUintN(64, id).toString(16).padStart(16, "0");
   const { body, headers } = await ((): Promise<Reply> => {
     switch (request.type) {

@@ -10,7 +10,7 @@ export async function sessionApi(): Promise<Api> {
   return {
     name: "session",
     lacks: { observers: "a client reads the leader and watches its key instead" },
-    async carryOut(request, settings = {}) {
+    async execute(request, settings = {}) {
       const response = await session.request(request, settings);
       if (response.type === "answer") return response;
       const { code, message, revision, compactRevision } = response;

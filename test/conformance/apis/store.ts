@@ -11,7 +11,7 @@ import type { Api } from "./api.ts";
 import { openServer } from "./member.ts";
 
 const LACKS: Api["lacks"] = {
-  "said to be replayed": "the methods return only the outcome of the first attempt",
+  "replay flag": "the methods return only the outcome of the first attempt",
   progress: "the iterator yields only changes",
 };
 
@@ -37,7 +37,7 @@ function storeApi(name: string, store: KeyValueStore, close: () => Promise<void>
   return {
     name,
     lacks: LACKS,
-    carryOut: (request, settings = {}) => carryOut(store, request, settings, held),
+    execute: (request, settings = {}) => execute(store, request, settings, held),
     observe(name) {
       const stop = new AbortController();
       const leaders = store.observe(name, { signal: stop.signal });
@@ -72,7 +72,7 @@ function storeApi(name: string, store: KeyValueStore, close: () => Promise<void>
 const NO_BYTES = new Uint8Array(0);
 const EMPTY_ROW = { key: NO_BYTES, value: NO_BYTES, createRevision: 0, modRevision: 0, version: 0, lease: 0n };
 
-async function carryOut(
+async function execute(
   store: KeyValueStore,
   request: SessionRequest,
   settings: RequestSettings,
@@ -152,9 +152,9 @@ async function carryOut(
     case "lock":
     case "campaign": {
       const { name, waitMs, lease: id } = request;
-      const wish = { lease: store.leaseOf(id, 60), waitMs };
+      const contention = { lease: store.leaseOf(id, 60), waitMs };
       const won =
-        request.type === "lock" ? await store.lock(name, wish) : await store.campaign(name, request.value, wish);
+        request.type === "lock" ? await store.lock(name, contention) : await store.campaign(name, request.value, contention);
       held.set(`${name} ${id}`, won);
       return at({ type: request.type, key: won.key, lease: won.lease.id, fencingToken: won.fencingToken });
     }
