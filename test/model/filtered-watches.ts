@@ -116,7 +116,7 @@ class World {
         if (revision < from || Math.min(before, after) > most) return [];
         return `${revision} ${key} ${after > most ? "leave" : before > most ? "enter" : "change"}`;
       });
-      assert(mayEnd || cursor.end === undefined, "ended although its history was there");
+      assert(mayEnd || cursor.end === undefined, "the watch ended although its history was available");
       assert.deepEqual(seen, cursor.end === undefined ? expected : expected.slice(0, seen.length));
     }
   }

@@ -140,7 +140,7 @@ export class Fixture {
 
   hash(): string {
     const hash = this.machine.hash().advance(1e9);
-    if (hash === undefined) throw new Error("Hash was not finished");
+    if (hash === undefined) throw new Error("The hash did not finish");
     return hash.hash;
   }
 

@@ -572,8 +572,8 @@ function hashOf(machine: Machine): unknown {
   }
 }
 
-describe("machine against the model", () => {
-  it("gives the same outcomes, rows, changes and checkpoints, however it is sliced", () => {
+describe("the machine compared with a naive model", () => {
+  it("has the same outcomes, keys, changes and checkpoints, however its work is sliced", () => {
     fc.assert(
       fc.property(
         fc.array(step, { maxLength: 120, size: "max" }),

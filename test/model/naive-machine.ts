@@ -165,7 +165,7 @@ export class NaiveMachine {
       const deleted = this.#remove(keys.map(({ key }) => key));
       return { revision: this.revision, reply: { type: "delete", deleted, previous: [] } };
     }
-    if (!isOperation(command)) throw new Error("Not in this model");
+    if (!isOperation(command)) throw new Error("The model does not support this command");
     if (command.type === "txn" && conflicts(command)) throw new Rejected("duplicateKey");
     const before = this.states[this.revision]!;
     const working = new Map(before);
@@ -214,7 +214,7 @@ export class NaiveMachine {
         return { type: "leaseTimeToLive", ttlSeconds: left, grantedSeconds: lease.ttlSeconds, keys };
       }
       default:
-        throw new Error("No lease command");
+        throw new Error("Not a lease command");
     }
   }
 

@@ -79,11 +79,11 @@ export function checkTrust(world: World): void {
     const { "server.crt": server, "peer.crt": peer } = world.certificates.get(memberSecretName(name)) ?? {};
     for (const other of running) {
       if (!trusts(tlsOf(world, other).peer?.trusted ?? [], peer?.issuerPublicKeyFingerprint))
-        throw new Error(`${other} does not trust what ${name} shows`);
+        throw new Error(`${other} does not trust the certificate of ${name}`);
     }
     for (const client of clients) {
       if (client !== undefined && !trusts(client.fingerprints, server?.issuerPublicKeyFingerprint))
-        throw new Error(`Clients do not trust what ${name} shows`);
+        throw new Error(`Clients do not trust the certificate of ${name}`);
     }
   }
 }

@@ -59,7 +59,7 @@ function edit(world: World, change: Partial<World["spec"]>): void {
   world.clusterResourceVersion = world.next();
 }
 
-describe("a plan in good weather", () => {
+describe("the plan without faults", () => {
   it.each([1, 2, 3, 4, 5, 7])("creates %i members", (replicas) => {
     const { world, operator } = run(`create-${replicas}`);
     edit(world, { replicas });
@@ -69,7 +69,7 @@ describe("a plan in good weather", () => {
     expect(decisive.filter((step) => step.startsWith("addLearner"))).toHaveLength(replicas - 1);
   });
 
-  it("stops all members at 0 and wakes them as the same cluster, also with another size", () => {
+  it("stops all members at 0 replicas and resumes them as the same cluster, also with another size", () => {
     const { world, operator } = run("hibernate");
     converge(world, operator);
     const { clusterID } = world.status;
@@ -99,7 +99,7 @@ describe("a plan in good weather", () => {
   });
 });
 
-describe("a plan in any weather", () => {
+describe("the plan under random faults", () => {
   it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("is safe and converges (seed %i)", (seed) => {
     const { world, operator } = run(seed);
     const { random } = world;
@@ -115,7 +115,7 @@ describe("a plan in any weather", () => {
 });
 
 describe("a node that is lost with its volume", () => {
-  it.each(["follower", "leader"])("that held the %s gets a replacement while its pod never ends", (role) => {
+  it.each(["follower", "leader"])("that held the %s is replaced although its pod never terminates", (role) => {
     const { world, operator } = run(`lost-${role}`);
     edit(world, { replicas: 3 });
     converge(world, operator);
@@ -139,7 +139,7 @@ describe("a node that is lost with its volume", () => {
 });
 
 describe("a node that never comes back", () => {
-  it.each(["follower", "leader"])("that held the %s: another member takes its place without a person", (role) => {
+  it.each(["follower", "leader"])("that held the %s is replaced automatically", (role) => {
     const { world, operator } = run(`silent-${role}`);
     edit(world, { replicas: 3, recovery: { memberReplacement: { unreachableSeconds: 60 } } });
     converge(world, operator);
@@ -167,7 +167,7 @@ describe("a node that never comes back", () => {
 describe("members that share a node", () => {
   const nodesOf = (world: World) => world.voters().map((voter) => world.podOf(voter)?.nodeName);
 
-  it("are moved apart once there is another one, and never fewer than before take part", () => {
+  it("are moved apart once another node exists, without reducing the number of live voters", () => {
     const { world, operator } = run("share");
     world.nodes = ["a", "b"];
     edit(world, { replicas: 3 });
@@ -188,7 +188,7 @@ describe("members that share a node", () => {
     expect(world.status.relocation).toBeUndefined();
   });
 
-  it("stay as they are where a person looks after it", () => {
+  it("are not moved if anti-affinity is disabled", () => {
     const { world, operator } = run("share-alone");
     world.nodes = ["a", "b"];
     edit(world, { replicas: 3, scheduling: { antiAffinity: "Disabled" } });
@@ -200,8 +200,8 @@ describe("members that share a node", () => {
   });
 });
 
-describe("a member that a person has replaced while it works", () => {
-  it("goes when another one votes in its place", () => {
+describe("a healthy member that is replaced on request", () => {
+  it("is removed only after its replacement votes", () => {
     const { world, operator } = run("hand-over");
     converge(world, operator);
     const victim = world.voters()[1]!;
@@ -220,7 +220,7 @@ describe("a member that a person has replaced while it works", () => {
 });
 
 describe("members whose volumes are full", () => {
-  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("start again once these are larger (seed %i)", (seed) => {
+  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("start again once the volumes have grown (seed %i)", (seed) => {
     const { world, operator } = run(`full-${seed}`);
     const { random } = world;
     edit(world, { replicas: random.pick([1, 3, 5]) });
@@ -239,8 +239,8 @@ describe("members whose volumes are full", () => {
   });
 });
 
-describe("authorities that get new keys", () => {
-  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("are trusted before they are shown (seed %i)", (seed) => {
+describe("rotated CAs", () => {
+  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("are trusted before their certificates are used (seed %i)", (seed) => {
     const { world, operator } = run(`rotate-${seed}`);
     converge(world, operator);
     const keyOf = (name: string) => world.certificates.get(`demo-${name}-ca`)?.["tls.crt"]?.publicKeyFingerprint;
@@ -254,7 +254,7 @@ describe("authorities that get new keys", () => {
 });
 
 describe("a cluster that lost most of its members", () => {
-  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("begins anew with the survivor (seed %i)", (seed) => {
+  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("is bootstrapped again from the survivor (seed %i)", (seed) => {
     const { world, operator } = run(`renewal-${seed}`);
     const { random } = world;
     edit(world, { replicas: random.pick([3, 5]) });
@@ -285,7 +285,7 @@ describe("a cluster that lost most of its members", () => {
   });
 });
 
-describe("a founding whose disk is lost", () => {
+describe("a bootstrap whose disk is lost", () => {
   it.each(Array.from({ length: 10 }, (_, seed) => seed))("is never repeated elsewhere (seed %i)", (seed) => {
     const { world, operator } = run(`founder-${seed}`);
     const { random } = world;

@@ -253,7 +253,7 @@ export class OperatorProcess {
         checkTrust(world);
         return;
       case "copyClientSecret":
-        throw new Error("Nobody is in another namespace here");
+        throw new Error("The model has only one namespace");
       case "labelPod": {
         const pod = this.#pod(action.podName, action.podUid);
         for (const [label, value] of Object.entries(action.labels)) {
@@ -265,7 +265,7 @@ export class OperatorProcess {
       case "grantFounding": {
         const { founding, clusterID } = world.status;
         if (clusterID !== action.clusterId || founding?.member !== action.target.memberName) {
-          throw new Error("A founding that status does not name");
+          throw new Error("The status does not record this bootstrap");
         }
         const claim = world.find("PersistentVolumeClaim", action.volumeClaimName);
         if (claim?.uid !== action.volumeClaimUid) throw new WorldError("another volume");
@@ -285,12 +285,12 @@ export class OperatorProcess {
         world.transfer(this.#pod(action.leader.podName, action.leader.podUid), action.toId);
         return;
       case "createJob":
-        throw new Error("Nobody restores a backup here");
+        throw new Error("The model has no restores");
       case "disarmAlarms":
-        throw new Error("Nobody is full here");
+        throw new Error("The model has no alarms");
       case "setAuth":
       case "raiseVersion":
-        throw new Error("Nobody has users here");
+        throw new Error("The model has no users");
       case "compact":
         world.leaderGroup(this.#pod(action.leader.podName, action.leader.podUid)).compacted = action.revision;
         return;

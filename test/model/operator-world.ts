@@ -328,7 +328,7 @@ export class World {
   #elect(group: RaftGroup): void {
     const alive = this.voters().filter((voter) => this.alive(voter));
     const able = alive.filter((voter) => this.diskOf(this.podOf(voter) as Pod)?.applied === group.committed);
-    if (able.length === 0) throw new WorldError(`Acknowledged writes are lost: nobody alive holds ${group.committed}`);
+    if (able.length === 0) throw new WorldError(`Acknowledged writes are lost: no live voter has write ${group.committed}`);
     group.leaderId = this.random.pick(able).id;
     group.term += 1;
   }
@@ -423,10 +423,10 @@ export class World {
     const disk = this.diskOf(pod);
     if (!pod.running || disk === undefined) throw new WorldError("unreachable");
     if (disk.clusterId === clusterId) return;
-    if (disk.clusterId !== "") throw new WorldError("refused");
-    if (disk.raftId !== this.status.founding?.memberID) throw new Error("Founded on a disk that status does not name");
+    if (disk.clusterId !== "") throw new WorldError("rejected");
+    if (disk.raftId !== this.status.founding?.memberID) throw new Error("Bootstrapped on a disk that the status does not name");
     this.foundings += 1;
-    if (this.foundings > 1 + this.renewals) throw new Error(`Founded ${this.foundings} times`);
+    if (this.foundings > 1 + this.renewals) throw new Error(`Bootstrapped ${this.foundings} times`);
     const before = this.group;
     if (before !== undefined) this.#checkRenewal(before);
     disk.clusterId = clusterId;
@@ -445,8 +445,8 @@ export class World {
 
   /** Whoever could still write to the former cluster would lose it. */
   #checkRenewal(former: RaftGroup): void {
-    if (former.clusterId !== this.status.renewal?.previousClusterID) throw new Error("Founded beside another cluster");
-    if (this.hasQuorum()) throw new Error("Begun anew while the former cluster takes writes");
+    if (former.clusterId !== this.status.renewal?.previousClusterID) throw new Error("Bootstrapped while another cluster exists");
+    if (this.hasQuorum()) throw new Error("Bootstrapped again while the former cluster accepts writes");
   }
 
   /** The pod must lead, and a majority must be there to commit. */
@@ -500,7 +500,7 @@ export class World {
     const alive = this.voters().filter((voter) => this.alive(voter)).length;
     if (member === undefined || member.learner || !this.alive(member) || this.voters().length < 3) return;
     if (this.hasQuorum() && alive - 1 <= this.voters().length / 2)
-      throw new Error(`Restart of ${pod.name} costs quorum`);
+      throw new Error(`Restart of ${pod.name} breaks the quorum`);
   }
 
   /** A new member that the operator makes: the node of a member that was removed is free for it. */
@@ -511,7 +511,7 @@ export class World {
       const pod = this.pods.get(podName(name));
       const placed = (pod !== undefined && !this.isOverdue(pod)) || this.find("StatefulSet", name) !== undefined;
       if (state === "Removing" && placed)
-        throw new Error(`A member is made while the pod of ${name}, which was removed, still takes its place`);
+        throw new Error(`A member is created while the pod of the removed member ${name} still occupies its node`);
     }
   }
 
@@ -521,7 +521,7 @@ export class World {
     const claim = this.find(kind, name);
     const disk = claim && this.disks.get(claim.uid);
     if (disk && this.group?.members.some((member) => member.id === disk.raftId)) {
-      throw new Error(`The volume of a member of the configuration is deleted: ${name}`);
+      throw new Error(`The volume of a current member is deleted: ${name}`);
     }
   }
 }

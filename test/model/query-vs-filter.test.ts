@@ -11,18 +11,18 @@ const COPIED = ["machine", "codec", "contract", "query", "text", "runtime"]
   .concat("test/model", "test/support/prng.ts", "package.json");
 
 const kindsOf = (way: string): string[] =>
-  ["of the past", "during writes", "with unread rows"].map((kind) => `${way} ${kind}`);
+  ["at a past revision", "during writes", "with skipped keys"].map((kind) => `${way} ${kind}`);
 
-test(`queries and diffs answer as a plain filter does, in ${SCAN_RUNS} runs`, async () => {
+test(`queries and diffs agree with a plain filter, in ${SCAN_RUNS} runs`, async () => {
   expect(Object.keys(await check(SCAN_RUNS, false))).toEqual(expect.arrayContaining([...kindsOf("scan"), "diff"]));
 });
 
-test(`indexes that build, lag and disappear change no answer, in ${INDEX_RUNS} runs`, async () => {
+test(`indexes that build, lag and disappear change no result, in ${INDEX_RUNS} runs`, async () => {
   const expected = [...kindsOf("lookup"), "compaction during a build", "compaction during a lag"];
   expect(Object.keys(await check(INDEX_RUNS, true))).toEqual(expect.arrayContaining(expected));
 });
 
-test.each(IS_DEEP ? MUTANTS : [])("finds the mutant in which $name", async (mutant) => {
+test.each(IS_DEEP ? MUTANTS : [])("detects the mutant in which $name", async (mutant) => {
   const program = `import { check } from "./test/model/query/run.ts"; await check(${INDEX_RUNS}, true);`;
   const output = await runMutant(mutant, COPIED, ["--input-type=module", "--eval", program]);
   expect(output).toMatch(/Violation with seed \d+: (AssertionError|InvariantError)/);

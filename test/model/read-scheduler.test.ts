@@ -6,12 +6,12 @@ import { checkSharedTurns, RUNS } from "./read-scheduler.ts";
 const FILE = "node/runtime/read-scheduler.ts";
 const MUTANTS = [
   {
-    name: "a read keeps the whole turn",
+    name: "a read keeps the whole iteration",
     find: "if (!work(slice)) queue.push(work);",
     replace: "while (!work(slice));",
   },
   { name: "slices are not counted", find: "left -= slice;", replace: "" },
-  { name: "the clock ends no turn", find: "now() + ITERATION_MS", replace: "now() + Infinity" },
+  { name: "the time limit is ignored", find: "now() + ITERATION_MS", replace: "now() + Infinity" },
   {
     name: "builds wait for all reads",
     find: "this.#serve(background",
@@ -19,10 +19,10 @@ const MUTANTS = [
   },
 ];
 
-test(`long reads share each turn, ${RUNS} runs`, checkSharedTurns);
+test(`long reads share each event loop iteration, in ${RUNS} runs`, checkSharedTurns);
 
-test.each(IS_DEEP ? MUTANTS : [])("finds the mutant in which $name", async (mutant) => {
-  const program = 'import { checkSharedTurns } from "./test/model/shared-turns.ts"; checkSharedTurns();';
+test.each(IS_DEEP ? MUTANTS : [])("detects the mutant in which $name", async (mutant) => {
+  const program = 'import { checkSharedTurns } from "./test/model/read-scheduler.ts"; checkSharedTurns();';
   const copied = [FILE, "test/model/read-scheduler.ts", "package.json"];
   const output = await runMutant({ ...mutant, file: FILE }, copied, ["--input-type=module", "--eval", program]);
   expect(output).toMatch(/Property failed[^]*AssertionError/);

@@ -20,7 +20,7 @@ for (const name of ["decisions", "delegation", "reloading", "limits", "delegatio
     expect([...check(property, SEEDS[name])]).toEqual(expect.arrayContaining([...property.reaches]));
   });
 
-  test.each(IS_DEEP ? MUTANTS[name] : [])(`${name} finds the mutant in which $name`, async (mutant) => {
+  test.each(IS_DEEP ? MUTANTS[name] : [])(`${name} detects the mutant in which $name`, async (mutant) => {
     const program = `import { check, PROPERTIES } from "./test/model/access/properties.ts";
       check(PROPERTIES.${name}, ${SEEDS[name]});`;
     const output = await runMutant(mutant, COPIED, ["--input-type=module", "--eval", program]);

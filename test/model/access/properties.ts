@@ -23,7 +23,7 @@ export interface Property {
 }
 
 const decisions: Property = {
-  name: "doors and apply decide as an oracle that tries every key, and a refusal changes nothing [C31] [C32] [C33] [C39] [C40] [C41] [C52]",
+  name: "the API and apply agree with an oracle that checks every key, and a denial changes nothing [C31] [C32] [C33] [C39] [C40] [C41] [C52]",
   reaches: ["ok", "permissionDenied", "unauthenticated"],
   *run(draw) {
     const world = draw.world();
@@ -39,7 +39,7 @@ const decisions: Property = {
         if (permissions === undefined) return "unauthenticated";
         return needs.every((need) => permissions.has(need)) ? "ok" : "permissionDenied";
       };
-      assert.equal(atApi(at, actor, command), expected(at.nowMs), "The door decides otherwise");
+      assert.equal(atApi(at, actor, command), expected(at.nowMs), "The API disagrees with the oracle");
 
       const change = draw.chance(0.25) ? draw.change() : undefined;
       if (change !== undefined && !hasSetting(change) && at.change(change) === "ok") oracle.follow(change);
@@ -51,15 +51,15 @@ const decisions: Property = {
       const before = desired === "ok" ? undefined : contentOf(at);
       const result = at.verdict(actor, command);
       const isDenied = result === "unauthenticated" || result === "permissionDenied";
-      assert.equal(isDenied ? result : "ok", desired, "Apply decides otherwise");
-      if (isDenied) assert.deepEqual(contentOf(at), before, "A refused command has changed something");
+      assert.equal(isDenied ? result : "ok", desired, "Apply disagrees with the oracle");
+      if (isDenied) assert.deepEqual(contentOf(at), before, "A denied command changed the state");
       yield result;
     }
   },
 };
 
 const delegation: Property = {
-  name: "no sequence of changes gives anybody a right that the one who makes them did not have [C48]",
+  name: "no sequence of changes grants a permission that its author did not have [C48]",
   reaches: ["ok", "beyondOwnRights"],
   *run(draw) {
     const world = draw.world();
@@ -88,16 +88,16 @@ const delegation: Property = {
       yield result;
       if (result !== "ok") continue;
       oracle.follow(change);
-      assert(!hasSetting(change), "Only root changes settings");
+      assert(!hasSetting(change), "A user other than root changed a setting");
       // Whoever writes a user or a token knows its secret.
       for (const object of change.puts) {
-        assert(administers || (actor.kind === "login" && object.kind !== "role"), "It needed the capability");
+        assert(administers || (actor.kind === "login" && object.kind !== "role"), "The change succeeded without the capability");
         if (object.kind === "user") controlled.push(login(object.name, object.loginId));
         if (object.kind === "token") controlled.push({ kind: "token", id: object.name });
       }
       for (const each of controlled)
-        assert.deepEqual(beyond(oracle.permissionsOf(each, at.nowMs)), [], "Rights were gained");
-      assert.deepEqual(outOfReach(), untouched, "Rights were given away, or a user who has more was changed");
+        assert.deepEqual(beyond(oracle.permissionsOf(each, at.nowMs)), [], "Permissions were gained");
+      assert.deepEqual(outOfReach(), untouched, "Permissions were given away, or a more privileged user was changed");
     }
   },
 };
@@ -127,7 +127,7 @@ const reloading: Property = {
       assert.deepEqual(restless.applyAs(actor, command, idempotency), outcome, "The outcomes differ");
       const state = accessStateOf(steady.machine);
       assert.deepEqual(accessStateOf(restless.machine), state, "The pages differ");
-      assert.equal(restless.hash(), steady.hash(), "The rows differ");
+      assert.equal(restless.hash(), steady.hash(), "The keys differ");
       if (draw.chance(0.1))
         assert.deepEqual(
           accessStateOf(seldom.update(steady.machine, { onlyDirty: true })),

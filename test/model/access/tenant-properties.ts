@@ -36,7 +36,7 @@ const text = (key: Uint8Array): string => String.fromCharCode(...key);
 type Rows = Map<string, { readonly size: number; readonly lease: bigint; readonly value: string }>;
 
 export const limits: Property = {
-  name: "tenants are full exactly when an oracle says so that tries the write and counts every key, also after reloads",
+  name: "tenants are full exactly when an oracle that counts every key says so, also after reloads",
   reaches: ["ok", "tenantFull"],
   *run(draw) {
     const at = new AccessFixture([]);
@@ -61,7 +61,7 @@ export const limits: Property = {
       if (!["duplicateKey", "keyNotFound", "notCounter"].includes(result))
         assert.equal(result, isFull ? "tenantFull" : "ok");
       if (result === "ok") rows = after;
-      else assert.equal(at.hash(), hash, "A refused write has changed something");
+      else assert.equal(at.hash(), hash, "A rejected write changed the state");
       checkUsage(rows);
       yield result;
     }
@@ -152,7 +152,7 @@ const WORLD: readonly AccessObject[] = [
 ];
 
 export const delegationInTenant: Property = {
-  name: "no sequence of changes by a tenant's administrators touches or grants anything outside of the tenant [C48]",
+  name: "no sequence of changes by a tenant's administrators touches or grants anything outside the tenant [C48]",
   reaches: ["ok", "beyondOwnRights"],
   *run(draw) {
     const at = new AccessFixture(WORLD);
@@ -168,7 +168,7 @@ export const delegationInTenant: Property = {
       const deletes = objects.filter(() => draw.chance(0.15));
       const puts = objects.filter((object) => !deletes.includes(object));
       yield at.change({ puts, deletes }, login(draw.pick(["shop/ann", "shop/ann", "shop/u"])));
-      assert.deepEqual(outside(), untouched, "Something outside of the tenant has changed");
+      assert.deepEqual(outside(), untouched, "Something outside the tenant has changed");
     }
   },
 };

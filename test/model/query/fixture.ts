@@ -50,7 +50,7 @@ export class QueryFixture extends Fixture implements QueryHost {
 
   write(command: Command): void {
     const outcome = this.apply(command);
-    if (!outcome.ok) throw new Error(`The command was refused: ${outcome.reason}`);
+    if (!outcome.ok) throw new Error(`The command was rejected: ${outcome.reason}`);
     this.queries.advanced();
   }
 

@@ -42,12 +42,12 @@ describe("a query", () => {
     [{ sortBy: "/n", limit: 1001 }, "at most 1000 rows"],
     [{ limit: -1 }, "limit is -1"],
     [{ revision: 1.5 }, "revision is 1.5"],
-  ])("with %j is refused: %s", async (request, message) => {
+  ])("with %j is rejected: %s", async (request, message) => {
     await expect(query(request)).rejects.toThrow(message);
     await expect(query(request)).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
   });
 
-  test("or diff answers with copies, which stay when the store reuses its memory", async () => {
+  test("or diff returns copies, which stay valid when the store reuses its memory", async () => {
     fill(3);
     const shapes = [{}, { sortBy: "/n" }, { sortBy: "/n", keysOnly: true }];
     const replies = [...(await Promise.all(shapes.map((shape) => query(shape)))), await fixture.diff(diffOf())];
@@ -57,7 +57,7 @@ describe("a query", () => {
     expect(JSON.stringify(replies, (_, value: unknown) => (typeof value === "bigint" ? "" : value))).toBe(before);
   });
 
-  test("or diff of a revision that the member does not have is refused", async () => {
+  test("or diff at a revision that the member does not have is rejected", async () => {
     fill(5);
     fixture.write({ type: "compact", revision: 4 });
     const future = { code: "CONCORD_FUTURE_REVISION" };
@@ -70,7 +70,7 @@ describe("a query", () => {
     expectNoPins();
   });
 
-  test("[C81] works in many turns, and its pages end in time without losing a row", async () => {
+  test("[C81] runs over many iterations, and its pages end in time without losing a key", async () => {
     fill(1000);
     const counted = fixture.query(queryOf({ where: '{"/n":{"gte":10}}', countOnly: true }));
     expect(fixture.settle()).toBeGreaterThan(5);
@@ -84,7 +84,7 @@ describe("a query", () => {
     );
   });
 
-  test("that times out or is cancelled leaves no pin behind", async () => {
+  test("that times out or is canceled leaves no pin behind", async () => {
     fill(500);
     await expect(query({ sortBy: "/n" }, { timeoutMs: 5 })).rejects.toMatchObject({ code: "CONCORD_TIMEOUT" });
     const controller = new AbortController();
@@ -95,7 +95,7 @@ describe("a query", () => {
     expectNoPins();
   });
 
-  test("[C82] limits its answer by the plain size of the values", async () => {
+  test("[C82] limits its response by the uncompressed size of the values", async () => {
     const large = compressed(put("", new Uint8Array(1_500_000)));
     for (let n = 0; n < 50; n += 1) fixture.write({ ...large, key: bytes(`k/${n}`) });
     expect((await query({})).count).toBe(6);
@@ -103,7 +103,7 @@ describe("a query", () => {
     expect((await query({ sortBy: "mod", keysOnly: true })).rows).toHaveLength(50);
   });
 
-  test("counts a damaged value as unread, unless it has no need of the value", async () => {
+  test("skips a corrupt value and counts it in unread, unless it does not need the value", async () => {
     fill(8);
     const whole = compressed(put("k/damaged", '{"n":1}'));
     fixture.write({ ...whole, value: whole.value.slice(0, -1) });
@@ -119,7 +119,7 @@ describe("a query", () => {
 });
 
 describe("an index", () => {
-  test("is chosen if it has the fewest entries, and at most a quarter of the rows", async () => {
+  test("is chosen if it has the fewest entries, and at most a quarter of the keys", async () => {
     fill(100, (n) => ({ n, tenth: n % 10 }));
     for (const name of ["tenth", "n"]) fixture.write(define(name, "k/", `/${name}`));
     fixture.settle();
@@ -153,7 +153,7 @@ describe("an index", () => {
     expect(fixture.queries.activity.indexes).toHaveLength(32);
   });
 
-  test("[C83] stays small for long strings and arrays, and takes __proto__ as a name", async () => {
+  test("[C83] stays small for long strings and arrays, and treats __proto__ as an ordinary name", async () => {
     fill(8);
     fixture.write(define("x", "k/", "/__proto__/x"));
     fixture.write(put("k/long", `{"__proto__":{"x":"${"z".repeat(1_000_000)}"}}`));
@@ -180,7 +180,7 @@ describe("an index", () => {
     expectNoPins();
   });
 
-  test("delays readiness only after the start, and for a minute at most", () => {
+  test("delays readiness only at startup, and for at most a minute", () => {
     fixture.write(define("first", "k/", "/n"));
     expect(fixture.queries.isWarmingUp()).toBe(true);
     fixture.settle();
@@ -193,7 +193,7 @@ describe("an index", () => {
     expect(slow.queries.isWarmingUp()).toBe(false);
   });
 
-  test.runIf(IS_DEEP)("[C81] that lags far is passed over, and starts again if that is less work", async () => {
+  test.runIf(IS_DEEP)("[C81] that lags far behind is not used, and is rebuilt if that is less work", async () => {
     fixture.write(define("n", "", "/n"));
     fixture.settle();
     fill(110_000);

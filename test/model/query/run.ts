@@ -148,9 +148,9 @@ class Run {
     assert.equal(readRevision, revision === 0 ? newest : revision);
     const way = explanation?.index === undefined ? "scan" : "lookup";
     this.#note(way, true);
-    this.#note(`${way} of the past`, readRevision < newest);
+    this.#note(`${way} at a past revision`, readRevision < newest);
     this.#note(`${way} during writes`, newest < this.#fixture.machine.revision);
-    this.#note(`${way} with unread rows`, unread > 0);
+    this.#note(`${way} with skipped keys`, unread > 0);
   }
 
   async #diff(): Promise<void> {

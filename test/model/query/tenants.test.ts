@@ -27,7 +27,7 @@ beforeEach(() => {
   change({ puts: [tenant("a", "a/"), tenant("b", "b/")] });
 });
 
-test("a definition counts only inside its tenant, and only while the tenant exists", async () => {
+test("a definition is valid only inside its tenant, and only while the tenant exists", async () => {
   defineIn("a/", "all", "");
   defineIn("a/", "foreign", "b/");
   defineIn("a/", "own", "a/x/");
@@ -37,7 +37,7 @@ test("a definition counts only inside its tenant, and only while the tenant exis
   expect(await states()).toEqual(["c/early ready"]);
 });
 
-test("the number of indexes is limited for each tenant and for all, apart from those of the cluster", async () => {
+test("the number of indexes is limited per tenant and across tenants, separately from the cluster's", async () => {
   const prefixes = Array.from({ length: ALL_TENANTS_INDEXES_MAX / TENANT_INDEXES_MAX + 1 }, (_, n) => `t${n}/`);
   change({ puts: prefixes.map((prefix) => tenant(prefix.slice(0, -1), prefix)) });
   for (const prefix of prefixes) for (let n = 0; n <= TENANT_INDEXES_MAX; n += 1) defineIn(prefix, String(n));
@@ -49,7 +49,7 @@ test("the number of indexes is limited for each tenant and for all, apart from t
   expect(all.filter((state) => state.endsWith("ready"))).toHaveLength(ALL_TENANTS_INDEXES_MAX + 1);
 });
 
-test("when memory is short, the tenant that uses the most loses an index, and nobody else", async () => {
+test("when memory is short, only the tenant that uses the most loses an index", async () => {
   fixture.limits.quotaBytes = 200_000;
   fixture.write(define("cluster", "", "/n"));
   for (const name of ["1", "2", "3", "4"]) defineIn("a/", name);
@@ -61,7 +61,7 @@ test("when memory is short, the tenant that uses the most loses an index, and no
   expect(all.join()).toContain("noSpace");
 });
 
-test("the durable watch of a tenant keeps history only below half of the quota and of every history limit", () => {
+test("a tenant's durable watch retains history only below half of the quota and of every history limit", () => {
   const { machine } = fixture;
   const oldest = (quotaBytes = 1 << 30) => oldestPosition(machine, quotaBytes).advance(Infinity);
   for (const [prefix, revision] of [
