@@ -29,14 +29,14 @@ type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
 interface Watcher {
   readonly cursor: WatchCursor;
-  /** Its `where` asks for values up to this. */
+  /** Its `where` matches values up to this. */
   readonly most: number;
   readonly from: number;
   readonly seen: string[];
   mayEnd: boolean;
 }
 
-/** A machine with its hub, beside a plain list of what has happened to each row. */
+/** A machine with its watch hub, and a plain list of all changes to compare with. */
 class World {
   #machine = new Machine(OPTIONS);
   readonly #deferred: (() => void)[] = [];
@@ -57,7 +57,7 @@ class World {
   }
 
   put({ keys, value, choice }: Step): void {
-    // A long value uses up a slice, so its revision comes in parts.
+    // A long value uses up a slice, so its revision is delivered in parts.
     const plain = Buffer.from((value === HUGE ? TOO_LONG : String(value)).padEnd(choice === 0 ? 300_000 : 0));
     const stored =
       choice === 1
@@ -141,7 +141,7 @@ class World {
   }
 }
 
-/** Watches that lag while history is compacted and snapshots arrive report exactly what enters, changes and leaves. */
+/** Checks that watches report exactly the right events, also when they lag behind compactions and snapshots. */
 export function checkFilteredWatches(runs: number): void {
   const property = fc.property(fc.array(step, { minLength: 30, maxLength: 40 }), (steps) => {
     const world = new World();

@@ -22,7 +22,7 @@ import {
 } from "../../node/machine/machine.ts";
 import { plain } from "./naive-machine.ts";
 
-/** Short ways to say commands, and a machine that is founded and counts its own entries. */
+/** Shorthands for commands, and a bootstrapped machine that numbers its own entries. */
 export const OPTIONS: MachineOptions = {
   limits: { keyBytesMax: 1024, valueBytesMax: 1_572_864, operationsMax: 128, nestingMax: 16 },
   quotaBytes: 2 ** 33,
@@ -88,7 +88,7 @@ export const BOOTSTRAP_NEWEST: BootstrapCommand = {
   initial: { version: Machine.versionMax, access: [] },
 };
 
-/** All changes from a revision on, with the rows before them. */
+/** Returns all changes from a revision on, with their previous values. */
 export function changesFrom(machine: Machine, revision: number, touched: KeyRange = ALL): Changes {
   const { changes } = machine;
   return changes.read(touched, changes.positionOf(revision), { previous: true, units: 1e9, bytes: 1e9 });
@@ -112,19 +112,19 @@ export class Fixture {
     return this.machine.apply({ index, clusterTimeMs, wallTimeMs: 0, idempotency }, command);
   }
 
-  /** As after a restart. */
+  /** Reloads the machine from its pages, as a restart does. */
   reload(): void {
     const frozen = this.machine.freeze({ onlyDirty: false });
     this.machine = load(pagesOf(frozen), frozen.meta);
   }
 
-  /** The reply with bytes as text; the reason when refused. */
+  /** Applies a command, and returns its reply with bytes as text, or the reason for its rejection. */
   say(command: Command): unknown {
     const outcome = this.apply(command);
     return outcome.ok ? plain(outcome.reply) : outcome.reason;
   }
 
-  /** What a read answers, with bytes as text. */
+  /** Returns the reply to a read, with bytes as text. */
   read(operation: ReadOperation, units = 1e9): unknown {
     const task = this.machine.read(operation);
     for (;;) {
@@ -133,7 +133,7 @@ export class Fixture {
     }
   }
 
-  /** Keys of a range, in the order of the reply. */
+  /** Returns the keys of a range, in the order of the reply. */
   keys(operation: RangeOperation): string[] {
     return (this.read(operation) as { rows: { key: string }[] }).rows.map(({ key }) => key);
   }
@@ -151,7 +151,7 @@ export class Fixture {
 
 const HOUR_MS = 3_600_000;
 
-/** Idempotency by a number, whose digest is as if it were cryptographic. */
+/** Derives an idempotency key from a number, with a digest that is spread like a real hash. */
 export function named(key: number, request = 0, more: Partial<Idempotency> = {}): Idempotency {
   const digest = new Uint8Array(16);
   const view = new DataView(digest.buffer);

@@ -33,7 +33,7 @@ const OPTIONS = {
 };
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
-/** Few keys, so that operations meet; bytes around 0 and 255, where orders go wrong. */
+/** Few keys make operations collide, and the bytes around 0 and 255 expose ordering bugs. */
 const key = fc.oneof(
   fc.array(fc.constantFrom(0, 1, 97, 98, 255), { minLength: 1, maxLength: 2 }).map((bytes) => Uint8Array.from(bytes)),
   fc.integer({ min: 0, max: 60 }).map((n) => Uint8Array.from(Buffer.from(`k${n}`))),
@@ -43,7 +43,7 @@ const rangeEnd = fc.oneof(
   { weight: 2, arbitrary: fc.constant(Uint8Array.of(0)) },
   { weight: 3, arbitrary: key },
 );
-/** Mostly small; the large ones fill pages, so that leaves split and join. */
+/** Most values are small. The large ones fill pages, so that leaves split and merge. */
 const value = fc
   .tuple(fc.constantFrom(0, 1, 3, 900, 5000), fc.constantFrom(1, 2))
   .map(([length, byte]) => new Uint8Array(length).fill(byte));
@@ -96,14 +96,14 @@ const add = fc.record({
   delta: fc.constantFrom(0n, 1n, 1n, -1n, 95n, 2n ** 63n - 1n, -(2n ** 63n)),
 });
 const counterValue = fc.constantFrom("0", "7", "-1", "99", "07", String(2n ** 63n - 1n), String(2n ** 63n)).map(bytes);
-/** Gives counters all that a row can have: a lease, an end, a content type, a compressed value. */
+/** Gives counters every attribute of a key: a lease, a TTL, a content type and a compressed value. */
 const setCounter = fc.tuple(put, counterKey, counterValue).map(([operation, of, number]) => ({
   ...operation,
   key: of,
   ...(operation.compressed ? compress(number) : { value: number }),
 }));
 const remove = fc.record({ type: fc.constant("delete" as const), key, rangeEnd, previous: fc.boolean() });
-/** A revision as a share of those that exist and a few beyond; 0 is the current one. */
+/** A revision as a percentage of the current one, sometimes above 100. Zero means the current revision. */
 const share = fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 110 }));
 const bound = fc.oneof(
   { weight: 5, arbitrary: fc.constant(0) },
@@ -164,8 +164,8 @@ const lease: fc.Arbitrary<Command> = fc.oneof(
 
 const units = fc.constantFrom(1, 2, 5, 1000);
 /**
- * What clients that number their writes send. No previous rows: compaction leaves them out of a repeated answer, which has
- * tests of its own.
+ * The commands of clients that number their writes. None returns previous values, because a compaction removes those
+ * from a replayed response, which has its own tests.
  */
 const NUMBERED: readonly Command[] = [
   putOf("k1", "1"),
@@ -179,19 +179,19 @@ const NUMBERED: readonly Command[] = [
 
 interface NumberedStep {
   readonly do: "numbered";
-  /** Which of `NUMBERED`. */
+  /** An index into `NUMBERED`. */
   readonly command: number;
   readonly session: number;
-  /** Of its number, before the lowest that is not acknowledged. */
+  /** The offset of its sequence number from the lowest unacknowledged one. */
   readonly ahead: number;
-  /** So many more are acknowledged. */
+  /** The number of additional writes that are acknowledged. */
   readonly acknowledged: number;
   readonly ttlMs: number;
   readonly budgetBytes: number;
   readonly units: number;
 }
 
-/** Few sessions and numbers, so that attempts meet; times to live of a few entries. */
+/** Few sessions and numbers make attempts collide. The TTLs last only a few entries. */
 const numbered: fc.Arbitrary<NumberedStep> = fc.record({
   do: fc.constant("numbered" as const),
   command: fc.nat(NUMBERED.length - 1),
@@ -207,9 +207,9 @@ type Step =
   | { readonly do: "apply"; readonly operation: Operation; readonly units: number }
   | NumberedStep
   | { readonly do: "lease"; readonly command: Command; readonly units: number }
-  /** What the leader does when it sees rows end. */
+  /** The leader expires keys. */
   | { readonly do: "expireRows"; readonly count: number; readonly lateMs: number; readonly units: number }
-  /** What the leader does when it sees a lease end; `lateMs` 0: it looks again. */
+  /** The leader expires a lease. A nonzero `lateMs` makes its view of the deadline stale. */
   | { readonly do: "expire"; readonly lateMs: number; readonly units: number }
   | { readonly do: "compact"; readonly share: number }
   | { readonly do: "sweep"; readonly units: number }
@@ -265,7 +265,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ do: fc.constant("restart" as const) }) },
 );
 
-/** The machine and the model side by side, with a checkpoint as a store of pages would keep it. */
+/** Runs the machine and the model side by side, with a checkpoint that is kept as a page store would keep it. */
 class Pair {
   machine: Machine;
   readonly #options: MachineOptions;
@@ -277,7 +277,7 @@ class Pair {
   #frozenEnds = new Map<string, number>();
   #reads: { readonly task: ReadTask; readonly expected: unknown }[] = [];
   #index = 0;
-  /** Below it the client of a session has all answers. */
+  /** The client of each session has received the responses to all writes below this number. */
   readonly #acknowledgedBelow = [10, 10, 10];
 
   constructor(pageBytesMax: number | undefined) {
@@ -301,7 +301,7 @@ class Pair {
         this.#acknowledgedBelow[step.session] = below;
         const { command, ttlMs, budgetBytes } = step;
         const sequence = below + step.ahead;
-        // A late attempt says what was acknowledged when it was sent.
+        // A late attempt carries the acknowledgment from the time when it was sent.
         const inSession = { sequence, acknowledgedBelow: Math.min(below, sequence) };
         const idempotency = named(step.session, command, { inSession, ttlMs, budgetBytes });
         this.#apply(NUMBERED[command] as Command, step.units, idempotency);
@@ -369,7 +369,7 @@ class Pair {
     }
   }
 
-  /** Everything there is, at every revision that can be read. */
+  /** Compares the whole state at every readable revision. */
   check(): void {
     this.machine.checkInvariants();
     for (const { task } of this.#reads) task.close();
@@ -408,7 +408,7 @@ class Pair {
     expect([machine.revision, machine.compactRevision]).toEqual([this.model.revision, this.model.compactRevision]);
     for (let revision = Math.max(1, machine.compactRevision); revision <= machine.revision; revision += 1) {
       const result = machine.read({ ...PLAIN_RANGE, ...ALL, revision }).advance(1e9);
-      // A frozen state is of a time that the model has left behind.
+      // A loaded checkpoint is from an earlier time than the model, so its TTLs are not compared.
       const format = machine === this.machine ? (value: unknown) => value : withoutEnds;
       const expected = this.model.range(
         { ...PLAIN_RANGE, ...ALL },
@@ -460,7 +460,7 @@ class Pair {
     for (let next = changes.positionOf(first); next < changes.end;) {
       const batch = changes.read(range, next, { previous: true, units: slice, bytes: 3_000 });
       expect(batch.next).toBeGreaterThan(next);
-      // Whole revisions, or a part of one.
+      // A batch has complete revisions, or a part of one.
       const revisions = new Set(batch.events.map(({ row }) => row.modRevision));
       if (batch.partial) expect([...revisions].every((revision) => revision === batch.revision)).toBe(true);
       const follows = batch.next < changes.end ? changes.revisionAt(batch.next) : last + 1;
@@ -474,7 +474,7 @@ class Pair {
     expect(plain(previousRows)).toEqual(expected.map(({ previous }) => previous));
   }
 
-  /** Writes the frozen state into the checkpoint, as one batch or not at all. */
+  /** Writes the frozen state to the checkpoint, either completely or not at all. */
   #write({ bytes, fails }: Extract<Step, { do: "checkpoint" }>): void {
     const frozen = this.#frozen;
     if (frozen === undefined) return;
@@ -507,7 +507,7 @@ class Pair {
     return loader.finish(this.#meta!);
   }
 
-  /** A process that ends and begins again from a checkpoint of just now. */
+  /** Restarts the machine from a fresh checkpoint. */
   #restart(): void {
     this.#frozenDirty = this.#meta !== undefined;
     this.#freeze();
@@ -521,7 +521,7 @@ class Pair {
     this.#compareEnds();
   }
 
-  /** Turns shares into revisions. */
+  /** Converts percentages to revisions. */
   #settle(operation: Operation): Operation {
     if (operation.type === "range") return { ...operation, revision: this.#revision(operation.revision) };
     if (operation.type !== "txn") return operation;
@@ -538,7 +538,7 @@ class Pair {
     return { index: this.#index, clusterTimeMs: this.#nowMs, wallTimeMs: 1e12 + this.#index };
   }
 
-  /** A few entries make the shortest lease. */
+  /** Time advances so fast that the shortest lease lasts only a few entries. */
   get #nowMs(): number {
     return this.#index * 300;
   }
@@ -546,7 +546,7 @@ class Pair {
 
 const PLAIN_RANGE = rangeOf({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), revision: 0 });
 
-/** What is left of a row's time is as of when the row is read, and a read takes its time. */
+/** Removes remaining TTLs, which depend on the moment at which a sliced read reaches each key. */
 function withoutEnds(result: unknown): unknown {
   return JSON.parse(
     JSON.stringify(result, (name, value: unknown) =>
@@ -555,7 +555,7 @@ function withoutEnds(result: unknown): unknown {
   );
 }
 
-/** Time goes on while a command is at work; only whether a row has an end stays. */
+/** Keeps only whether each key has a TTL, because time advances while a command runs. */
 function blurred(result: unknown): unknown {
   return JSON.parse(
     JSON.stringify(plain(result), (name, value: unknown) =>

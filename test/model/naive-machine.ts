@@ -12,7 +12,7 @@ import type { Idempotency } from "../../node/machine/machine-types.ts";
 import type { Command } from "../../node/machine/commands.ts";
 import { decompressValue } from "../../node/codec/value.ts";
 
-/** What is compared: outcomes and rows with bytes as text. */
+/** An outcome or entry with its bytes as text, for comparison. */
 export type Plain = unknown;
 
 type Row = {
@@ -27,10 +27,10 @@ type Row = {
 };
 type Change = { type: "put" | "delete"; row: Row; sub: number };
 
-/** Bytes as text, one character a byte: compares like the bytes. */
+/** Decodes one character per byte, so that strings sort like the bytes. */
 export const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 
-/** Replaces byte arrays by text, all the way down, and compressed values by plain ones. */
+/** Recursively replaces byte arrays with text, and compressed values with plain ones. */
 export function plain(value: unknown): Plain {
   if (value instanceof Uint8Array) return text(value);
   if (Array.isArray(value)) return value.map(plain);
@@ -40,7 +40,7 @@ export function plain(value: unknown): Plain {
   return value;
 }
 
-/** A client that numbers its writes. */
+/** The session of a client that numbers its writes. */
 interface Session {
   acknowledgedBelow: number;
   expiresAtMs: number;
@@ -59,14 +59,14 @@ class Rejected extends Error {
   }
 }
 
-/** etcd's rules written down as plainly as possible: a map of all rows for every revision there ever was. */
+/** The simplest implementation of etcd's semantics: a complete map of the keys for every revision. */
 export class NaiveMachine {
   revision = 1;
   compactRevision = -1;
   readonly states: Map<string, Row>[] = [new Map(), new Map()];
   readonly changes: Change[][] = [[], []];
   readonly leases = new Map<bigint, { readonly ttlSeconds: number; readonly deadlineMs: number }>();
-  /** When the rows end that have an end. */
+  /** The expiry time of each key that has a TTL. */
   ends = new Map<string, number>();
   #workingEnds = this.ends;
   readonly #sessions = new Map<string, Session>();
@@ -84,7 +84,7 @@ export class NaiveMachine {
     }
   }
 
-  /** A write of a client that numbers its writes. */
+  /** Applies a write of a client that numbers its writes. */
   applyNumbered(command: Command, nowMs: number, { key, request, inSession, ttlMs, budgetBytes }: Idempotency): Plain {
     const rejected = (reason: string): Plain => ({
       ok: false,
@@ -111,13 +111,13 @@ export class NaiveMachine {
     return done;
   }
 
-  /** Rows in the range at a revision, in key order. */
+  /** Returns the entries in the range at a revision, in key order. */
   rows(range: KeyRange, revision: number): Row[] {
     const state = this.states[revision]!;
     return [...state.values()].filter(({ key }) => inRange(range, key)).sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
-  /** Changes from the compacted revision on; what was before that revision is compacted. */
+  /** Returns the changes in a range of revisions. Previous values from before the compaction are omitted. */
   changesOf(range: KeyRange, from: number, to: number): { event: Change; previous: Row | undefined }[] {
     const found: { event: Change; previous: Row | undefined }[] = [];
     for (let revision = from; revision <= Math.min(to, this.revision); revision += 1) {
@@ -128,7 +128,7 @@ export class NaiveMachine {
     return found;
   }
 
-  /** All rows that a key had, the newest first: those since the compaction, and the one that it left. */
+  /** Returns a key's versions, newest first: those since the compaction, and the one that it kept. */
   history({ key, fromRevision, toRevision, limit }: HistoryOperation): Plain {
     const { revision, compactRevision } = this;
     const rejected = [fromRevision, toRevision].map((bound) =>
@@ -354,7 +354,7 @@ export class NaiveMachine {
     return this.#range(operation, state, this.states[this.revision]!, nowMs);
   }
 
-  /** A row has an end while it is the newest of its key. */
+  /** Only the latest version of a key has a TTL. */
   #withEnd(row: Row, working: Map<string, Row>, nowMs: number): Row {
     const endMs = this.#workingEnds.get(row.key);
     return endMs === undefined || working.get(row.key) !== row
@@ -447,7 +447,7 @@ function compareHolds(compare: Compare, row: Row | undefined, count: number): bo
   return { equal: order === 0, notEqual: order !== 0, less: order < 0, greater: order > 0 }[compare.result];
 }
 
-/** Whether some way through the branches puts a key twice, or puts and deletes it: all ways are tried. */
+/** Reports whether any path through the branches puts a key twice, or puts and deletes it. */
 export function conflicts(txn: TxnOperation): boolean {
   return ways(txn).some((writes) =>
     writes.some((put, i) =>

@@ -5,7 +5,7 @@ import { CLUSTER, type World } from "./operator-world.ts";
 
 type Certificates = Record<string, CertificateInfo>;
 
-/** Facts of what the executor would put into a Secret. Keys are names that are never used twice. */
+/** Returns metadata of the certificates that the executor would write to a Secret. Keys are modeled as unique names. */
 export function issue(world: World, action: IssueCaAction | IssueLeavesAction): Certificates {
   const present = world.certificates.get(action.secret.metadata.name) ?? {};
   return action.type === "issueAuthority" ? changed(world, action, present) : leaves(world, action);
@@ -58,7 +58,7 @@ function fact(
   };
 }
 
-/** What a member shows and trusts: it reads its Secret at once. */
+/** Returns the certificates that a member presents and trusts. It picks up its Secret immediately. */
 export function tlsOf(world: World, member: string): MemberReport["tls"] {
   const { "server.crt": server, "peer.crt": peer, ...trust } = world.certificates.get(memberSecretName(member)) ?? {};
   const side = (leaf: CertificateInfo | undefined, authorities: CertificateInfo | undefined) => ({
@@ -68,7 +68,7 @@ export function tlsOf(world: World, member: string): MemberReport["tls"] {
   return { client: side(server, trust["client-ca.crt"]), peer: side(peer, trust["peer-ca.crt"]) };
 }
 
-/** Nobody who runs shows a certificate that another one who runs, or a client, does not trust. */
+/** Checks that all running members and clients trust the certificate of every running member. */
 export function checkTrust(world: World): void {
   const running = [...world.pods.values()].filter((pod) => pod.running).map(({ name }) => name.slice(0, -2));
   const clients = ["demo-client-tls", "demo-admin-tls"].map((name) => world.certificates.get(name)?.["ca.crt"]);

@@ -16,7 +16,7 @@ function run(seed: string | number): { world: World; operator: OperatorProcess }
   return { world, operator: new OperatorProcess(world) };
 }
 
-/** Good weather until nothing is left to do; then the cluster must be as its spec says, and the operator silent. */
+/** Runs without faults until the operator writes nothing more. The cluster must then match its spec. */
 function converge(world: World, operator: OperatorProcess): void {
   world.heal();
   for (let passes = 0; ; passes++) {
@@ -123,7 +123,7 @@ describe("a node that is lost with its volume", () => {
     const pod = world.podOf(victim)!;
     const claim = world.find("PersistentVolumeClaim", pod.claimName)!;
     world.loseNode(pod);
-    // A person knows that the disk will not come back. The claim stays as long as its pod does.
+    // An administrator deletes the claim of the lost disk. It remains as long as its pod does.
     world.delete("PersistentVolumeClaim", claim.name);
     const replaced = () => world.voters().length === 3 && world.voters().every(({ id }) => id !== victim.id);
     for (let passes = 0; !replaced(); passes++) {
@@ -133,7 +133,7 @@ describe("a node that is lost with its volume", () => {
     }
     expect(world.pods.get(pod.name)).toBe(pod);
     expect(world.find("PersistentVolumeClaim", claim.name)).toBe(claim);
-    // The node comes back, and what is left of the member goes.
+    // When the node returns, the remains of the member are deleted.
     converge(world, operator);
   });
 });
@@ -155,7 +155,7 @@ describe("a node that never comes back", () => {
     }
     expect(world.now - lostAt).toBeGreaterThan(60_000);
     expect(world.pods.get(pod.name)).toBe(pod);
-    // What is left of the old one is no reason to call the cluster unready.
+    // The remains of the old member must not make the cluster unready.
     for (let passes = 0; passes < 30; passes++) {
       operator.pass(FAIR);
       world.tick();
@@ -269,12 +269,12 @@ describe("a cluster that lost most of its members", () => {
     }
     operator.pass(FAIR);
     order(world, { recoverQuorum: { confirmClusterID: before.clusterId } });
-    // The survivor answers the first look, or the order fails.
+    // The survivor must respond in the first pass, or the operation fails.
     operator.pass(FAIR);
     untilDone(world, operator, STORMY);
     expect(world.group).not.toBe(before);
     expect(world.voters().map(({ id }) => id)).not.toContain(survivor!.id);
-    // Those that were lost come back, and find nobody who wants them.
+    // The lost members return, and must not rejoin.
     world.heal();
     for (let passes = 0; passes < 30; passes++) {
       operator.pass(FAIR);
@@ -315,7 +315,7 @@ function order(world: World, task: Omit<ConcordOperationSpec, "clusterRef">): vo
   });
 }
 
-/** Passes until the last operation has ended. */
+/** Runs passes until the last operation has finished. */
 function untilDone(world: World, operator: OperatorProcess, weather: Weather): void {
   for (let passes = 0; ; passes++) {
     const succeeded = world.operations.at(-1)?.status.conditions?.find(({ type }) => type === "Succeeded");
@@ -358,7 +358,7 @@ function misfortune(world: World, operator: OperatorProcess): void {
       loseDisk(world, "directory");
       break;
     case 8:
-      // A restore from a backup that left status out. Before the grant, a status is not lost: nothing backs it up.
+      // This imitates a restore from a backup without the status. Before the grant, no backup exists yet.
       if (world.group !== undefined) {
         world.status = { observedGeneration: -1 };
         world.statusWasLost = true;
@@ -366,7 +366,7 @@ function misfortune(world: World, operator: OperatorProcess): void {
       }
       break;
     case 9:
-      // Members that start now may have to share a node; with more nodes again, they are moved apart.
+      // Members that start now may have to share a node. They are moved apart when there are more nodes again.
       world.nodes = NODES.slice(0, random.between(1, NODES.length));
       break;
     default:
@@ -375,7 +375,7 @@ function misfortune(world: World, operator: OperatorProcess): void {
   }
 }
 
-/** Only as much as the design tolerates: a healthy majority of the voters keeps its data. */
+/** Loses a disk only if the design tolerates it: a healthy majority of the voters keeps its data. */
 function loseDisk(world: World, how: "claim" | "directory"): void {
   const { random, group } = world;
   const alive = world.voters().filter((voter) => world.alive(voter)).length;

@@ -6,13 +6,15 @@ import { plan, type Plan } from "../../operator/plan/plan.ts";
 import { checkTrust, issue } from "./operator-certificates.ts";
 import { CLUSTER, WorldError, type World, type Pod, type StoredObject } from "./operator-world.ts";
 
-/** How the surroundings treat the operator. All zero: a perfect day. */
+/** Probabilities of the faults that affect the operator. */
 export interface Weather {
-  /** Chance that a cache does not show the newest state in a pass. */
+  /** Probability that the caches are stale in a pass. */
   readonly stale: number;
-  /** Chance that a member's answer is lost in a pass. */
+  /** Probability that a member's response is lost in a pass. */
   readonly unanswered: number;
-  /** Chance, per action, that the process dies before it; and that it dies after it, not knowing the outcome. */
+  /**
+   * Probability that the process crashes before an action, and that it crashes after it without knowing the outcome.
+   */
   readonly crash: number;
 }
 
@@ -28,12 +30,14 @@ interface Caches {
 
 class Crash extends Error {}
 
-/** The impure half of the operator, in small: caches that lag, memory that is lost, actions with preconditions. */
+/**
+ * A small model of the operator's impure half: caches that lag, memory that is lost, and actions with preconditions.
+ */
 export class OperatorProcess {
   readonly #world: World;
   #caches: Caches;
   #lastApplied = new Map<string, { hash: string; resourceVersion: string }>();
-  /** Own writes: what the caches must show at least. */
+  /** The operator's own writes, which the caches must catch up with. */
   #expected = new Map<string, number>();
   #weather = FAIR;
   readonly trace: string[] = [];
@@ -43,7 +47,7 @@ export class OperatorProcess {
     this.#caches = this.#snapshot();
   }
 
-  /** One pass. Returns the plan and whether anything was written. */
+  /** Runs one pass, and returns the plan and whether anything was written. */
   pass(weather: Weather): { readonly plan: Plan; readonly wrote: boolean } {
     const world = this.#world;
     this.#weather = weather;
@@ -52,7 +56,7 @@ export class OperatorProcess {
     const next = plan(observed, world.now);
     const decisive = next.actions.filter(isDecisive);
     if (decisive.length > 1) throw new Error(`${decisive.length} decisive actions in one plan`);
-    // The world moves between the observation and the deed.
+    // The world may change between the observation and the actions.
     if (weather !== FAIR && world.random.chance(0.3)) world.tick();
     let wrote = false;
     try {
@@ -71,7 +75,7 @@ export class OperatorProcess {
     return { plan: next, wrote };
   }
 
-  /** Memory is gone, caches are filled anew. */
+  /** Loses all memory and refills the caches. */
   restart(): void {
     this.trace.push("restart");
     this.#lastApplied = new Map();
@@ -151,7 +155,7 @@ export class OperatorProcess {
       operations: this.#caches.operations,
       hashes: undefined,
       verification: undefined,
-      // Sending the data and founding are one here.
+      // The model treats sending the data and bootstrapping as one step.
       restoration: undefined,
       retainedClaims: [],
       shipper: undefined,
@@ -165,7 +169,7 @@ export class OperatorProcess {
     if (operation !== undefined) return Number(operation.resourceVersion) >= version;
     if (key === "cluster") return Number(this.#caches.cluster.resourceVersion) >= version;
     if (version < 0) {
-      // A deletion: the object with this uid must be gone or going.
+      // After a deletion, the object with this uid must be gone or terminating.
       const uid = key;
       const pod = this.#caches.pods.find((candidate) => candidate.uid === uid);
       const object = this.#caches.objects.find((candidate) => candidate.uid === uid);

@@ -8,8 +8,8 @@ import { tlsOf } from "./operator-certificates.ts";
 import type { Prng } from "../support/prng.ts";
 
 /**
- * A world for the operator's plan: the API objects of one cluster, the controllers of Kubernetes that act on them, disks,
- * processes, and Raft as far as an operator can tell. Every rule that must never be broken is checked where it could be.
+ * A model of the operator's environment: one cluster's API objects, the Kubernetes controllers, disks, processes, and
+ * Raft as far as an operator can observe it. Each safety rule is checked where it could be broken.
  */
 export interface StoredObject {
   readonly kind: string;
@@ -18,7 +18,7 @@ export interface StoredObject {
   resourceVersion: number;
   deleting: boolean;
   manifest: KubernetesObject;
-  /** Of a volume claim: it has grown, and its file system grows when a pod that is made from now on mounts it. */
+  /** Set while a volume claim has grown but its file system has not. That happens when a newer pod mounts it. */
   resizePendingSince?: number | undefined;
 }
 
@@ -36,21 +36,21 @@ export interface Pod {
   running: boolean;
   ready: boolean;
   exitedClean: boolean;
-  /** Cannot talk to the other members for a while. */
+  /** The pod temporarily cannot reach the other members. */
   partitioned: boolean;
-  /** When its node stopped to answer; it ends only when the node is back. */
+  /** The time at which its node stopped responding. The pod terminates only when the node returns. */
   lostAt: number | undefined;
-  /** A leader that was cut off goes on telling what it knew, until it hears of another one. */
+  /** An isolated leader keeps reporting this stale state until it learns of its successor. */
   deposed: MemberReport | undefined;
 }
 
-/** What a volume holds. A new directory gets a new Raft id. */
+/** The content of a volume. A new data directory gets a new Raft id. */
 export interface Disk {
   raftId: string;
   clusterId: string;
-  /** Writes it holds: 1..applied. */
+  /** The disk holds the writes from 1 to this number. */
   applied: number;
-  /** No member can run on it. */
+  /** No member can run on a full disk. */
   isFull: boolean;
 }
 
@@ -60,7 +60,7 @@ export interface RaftMember {
   learner: boolean;
 }
 
-/** The one true history of a Raft group: what a majority agreed on. */
+/** The state of a Raft group that a majority has agreed on. */
 export interface RaftGroup {
   readonly clusterId: string;
   readonly size: number;
@@ -68,7 +68,7 @@ export interface RaftGroup {
   leaderId: string;
   term: number;
   founded: boolean;
-  /** Acknowledged writes. */
+  /** The number of acknowledged writes. */
   committed: number;
   compacted: number;
 }
@@ -90,18 +90,20 @@ export class World {
   clusterResourceVersion = 1;
   readonly objects = new Map<string, StoredObject>();
   readonly pods = new Map<string, Pod>();
-  /** Where pods may be put. */
+  /** The nodes on which pods can be scheduled. */
   nodes: readonly string[] = NODES;
   readonly disks = new Map<string, Disk>();
   /** Certificates in each Secret, by key. */
   readonly certificates = new Map<string, Record<string, CertificateInfo>>();
   group: RaftGroup | undefined;
-  /** What people asked for, in order. */
+  /** The requested operations, in order. */
   operations: OperationInfo[] = [];
   foundings = 0;
-  /** How often people asked to begin anew. */
+  /** The number of quorum recoveries that were requested. */
   renewals = 0;
-  /** After that, volumes of members that nobody remembers stay: the operator never deletes what it does not know. */
+  /**
+   * Once the status is lost, the volumes of forgotten members remain, because the operator never deletes unknown ones.
+   */
   statusWasLost = false;
   #sequence = 100;
 
@@ -154,7 +156,7 @@ export class World {
     return voters.length > 0 && voters.filter((voter) => this.alive(voter)).length > voters.length / 2;
   }
 
-  /** Voters whose disk still exists and still is theirs: what can come back without a person. */
+  /** Returns the voters whose disks still hold their data, so that they can return without intervention. */
   intactVoters(): RaftMember[] {
     return this.voters().filter((voter) =>
       [...this.disks.values()].some((disk) => disk.raftId === voter.id && disk.clusterId === this.group?.clusterId),
@@ -187,7 +189,7 @@ export class World {
     return stored;
   }
 
-  /** Only if it is as the writer saw it; undefined: it must not exist. */
+  /** Writes a Secret only at the expected version. Undefined means that it must not exist. */
   replaceSecret(manifest: KubernetesObject, resourceVersion: string | undefined): void {
     const live = this.find("Secret", manifest.metadata.name);
     if (live?.resourceVersion.toString() !== resourceVersion) throw new WorldError("conflict");
@@ -198,7 +200,7 @@ export class World {
     return { raftId: this.hexId(), clusterId: "", applied: 0, isFull: false };
   }
 
-  /** Deletion as the API server and its garbage collector do it. */
+  /** Deletes an object as the API server and its garbage collector do. */
   delete(kind: string, name: string): void {
     const stored = this.find(kind, name);
     if (stored === undefined) return;
@@ -214,7 +216,7 @@ export class World {
     }
   }
 
-  // ---- controllers, kubelet and Raft: one small step of everything ----
+  // ---- controllers, kubelet and Raft ----
 
   tick(): void {
     this.now += this.random.between(200, 3000);
@@ -275,7 +277,7 @@ export class World {
     });
   }
 
-  /** As the scheduler chooses while it only prefers to keep members apart. */
+  /** Picks a node as the scheduler does with preferred anti-affinity. */
   #nodeForNext(): string {
     const pods = [...this.pods.values()];
     const crowd = (node: string) => pods.filter(({ nodeName }) => nodeName === node).length;
@@ -296,7 +298,7 @@ export class World {
       disk.isFull = false;
     }
     if (disk.isFull) return;
-    // A removed member is told so by the others and ends.
+    // A removed member learns of its removal from the others, and exits.
     pod.exitedClean = disk.clusterId !== "" && this.memberOf(pod) === undefined && this.hasQuorum();
     pod.running = !pod.exitedClean;
   }
@@ -324,7 +326,7 @@ export class World {
     }
   }
 
-  /** Raft's election rule: the winner holds everything that was acknowledged. If nobody does, data is lost. */
+  /** Applies Raft's election rule: the winner has every acknowledged write. If no voter does, data was lost. */
   #elect(group: RaftGroup): void {
     const alive = this.voters().filter((voter) => this.alive(voter));
     const able = alive.filter((voter) => this.diskOf(this.podOf(voter) as Pod)?.applied === group.committed);
@@ -346,14 +348,14 @@ export class World {
     pod.partitioned = true;
   }
 
-  /** Its member ends, and does so again whenever it starts. */
+  /** Fills a pod's disk, so that its member exits whenever it starts. */
   fillDisk(pod: Pod): void {
     const disk = this.diskOf(pod);
     if (disk !== undefined) disk.isFull = true;
     pod.running = false;
   }
 
-  /** The node of a pod is lost: Kubernetes gives the pod up, and nobody can end it. */
+  /** Loses a pod's node. Kubernetes deletes the pod, but it stays in Terminating. */
   loseNode(pod: Pod): void {
     pod.lostAt = this.now;
     pod.running = false;
@@ -372,7 +374,7 @@ export class World {
     }
   }
 
-  // ---- the admin door ----
+  // ---- the admin API ----
 
   report(pod: Pod): MemberReport | undefined {
     const disk = this.diskOf(pod);
@@ -443,13 +445,13 @@ export class World {
     };
   }
 
-  /** Whoever could still write to the former cluster would lose it. */
+  /** The former cluster must have no quorum, because any write that it accepted would be lost. */
   #checkRenewal(former: RaftGroup): void {
     if (former.clusterId !== this.status.renewal?.previousClusterID) throw new Error("Bootstrapped while another cluster exists");
     if (this.hasQuorum()) throw new Error("Bootstrapped again while the former cluster accepts writes");
   }
 
-  /** The pod must lead, and a majority must be there to commit. */
+  /** Requires that the pod is the leader and has a majority to commit with. */
   leaderGroup(pod: Pod): RaftGroup {
     const group = this.group;
     if (group === undefined || !pod.running || this.diskOf(pod)?.raftId !== group.leaderId || !this.hasQuorum()) {
@@ -494,7 +496,7 @@ export class World {
     group.term += 1;
   }
 
-  /** A restart that the operator decided: with three voters or more, it costs no quorum that was there. */
+  /** Checks that a restart by the operator does not break an existing quorum of three or more voters. */
   checkRestart(pod: Pod): void {
     const member = this.memberOf(pod);
     const alive = this.voters().filter((voter) => this.alive(voter)).length;
@@ -503,7 +505,7 @@ export class World {
       throw new Error(`Restart of ${pod.name} breaks the quorum`);
   }
 
-  /** A new member that the operator makes: the node of a member that was removed is free for it. */
+  /** Checks that the operator creates a member only after a removed member has freed its node. */
   checkCreate(kind: string, created: string): void {
     const joined = this.status.members?.some(({ name, id }) => name === created && id !== undefined) === true;
     if (kind !== "StatefulSet" || joined) return;
@@ -515,7 +517,7 @@ export class World {
     }
   }
 
-  /** A deletion that the operator decided; nobody else is held to these rules. */
+  /** Checks a deletion by the operator. These rules do not apply to anyone else. */
   checkDelete(kind: string, name: string): void {
     if (kind !== "PersistentVolumeClaim") return;
     const claim = this.find(kind, name);
@@ -526,6 +528,6 @@ export class World {
   }
 }
 
-/** Of a volume claim. */
+/** Returns the requested size of a volume claim. */
 const sizeOf = (manifest: KubernetesObject): string | undefined =>
   (manifest["spec"] as { resources?: { requests?: { storage?: string } } } | undefined)?.resources?.requests?.storage;

@@ -7,11 +7,11 @@ export const RUNS = 300;
 const job = fc.record({
   units: fc.integer({ min: 1, max: 10_000 }),
   priority: fc.constantFrom("read" as const, "background" as const),
-  /** Some work takes far longer than its units say. */
+  /** Some work takes far longer than its units suggest. */
   sliceMs: fc.constantFrom(0, 0, 0, 10),
 });
 
-/** Any number of long reads: each turn is short, nobody is served twice while another waits, and all of them end. */
+/** Checks that each iteration is short, no job is served twice while another waits, and every job finishes. */
 export function checkSharedTurns(): void {
   const property = fc.property(fc.array(job, { maxLength: 30 }), (given) => {
     let now = 0;

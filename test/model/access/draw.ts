@@ -20,14 +20,14 @@ import { allow, auth, AUTH_ON, login, role, token, user } from "./fixture.ts";
 import { KEYS } from "./oracle.ts";
 
 const ROLES = ["r1", "r2", "r3", "r4"];
-/** One is called like a role, so that both are on the same page. */
+/** One user has the name of a role, so that both are on the same page. */
 export const USERS = ["ann", "b:ö", "r1"];
 const TOKENS = ["t1", "t2", "t3"];
 export const LEASES = [1n, 2n];
 
-/** Users, roles and commands from so few names and keys that they meet all the time. */
+/** Draws users, roles and commands from so few names and keys that they often collide. */
 export class Draw extends Prng {
-  /** Auth is on, and every name is in use. */
+  /** Returns a state in which auth is on and every name is in use. */
   world(): AccessObject[] {
     return [
       ...AUTH_ON,
@@ -69,7 +69,7 @@ export class Draw extends Prng {
     ]);
   }
 
-  /** Moves keys between leases, or asks for the keys of one. */
+  /** Returns a command that moves a key between leases, or renews or inspects a lease. */
   leaseCommand(): Command {
     const id = this.pick(LEASES);
     if (this.chance(0.6)) return put(this.pick(KEYS), "v", { lease: id });

@@ -74,9 +74,9 @@ export const AUTH_ON: readonly AccessObject[] = [user(ROOT, [ROOT]), auth("on")]
 export type Result = "ok" | RejectionReason;
 export const resultOf = (outcome: Outcome): Result => (outcome.ok ? "ok" : outcome.reason);
 
-/** A machine with users. Commands reach it by way of their bytes, as through a log. */
+/** A machine with users. Commands are encoded and decoded, as they would be in the log. */
 export class AccessFixture extends Fixture {
-  /** Both times of the next entry. */
+  /** The cluster time and wall time of the next entry. */
   nowMs = 1;
 
   constructor(access: readonly AccessObject[] = AUTH_ON) {
@@ -97,7 +97,7 @@ export class AccessFixture extends Fixture {
     return this.verdict(actor, { type: "access", epoch: this.machine.access.epoch, puts, deletes });
   }
 
-  /** In as many changes as it takes. */
+  /** Adds the objects in as many changes as necessary. */
   add(objects: readonly AccessObject[], perChange = 1000): void {
     for (let at = 0; at < objects.length; at += perChange)
       assert.equal(this.change({ puts: objects.slice(at, at + perChange) }), "ok");

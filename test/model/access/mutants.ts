@@ -4,7 +4,7 @@ function mutant(name: string, file: string, find: string, replace: string): Sour
   return { name, file: `node/machine/access/${file}.ts`, find, replace };
 }
 
-/** Broken variants of the product, by the property that must find them. */
+/** Deliberate bugs, grouped by the property that must detect them. */
 export const MUTANTS = {
   decisions: [
     mutant(

@@ -1,4 +1,4 @@
-/** Who may do what, decided as plainly as possible: rights are a set of texts, one for each verb on each key. */
+/** A deliberately simple model of authorization: permissions are a set of strings, one for each verb on each key. */
 import type { KeyRange } from "../../../node/contract/operations.ts";
 import {
   type AccessChange,
@@ -16,13 +16,15 @@ import type { Command } from "../../../node/machine/commands.ts";
 import { inRange } from "../naive-machine.ts";
 
 const longer = (keys: readonly string[]): string[] => keys.flatMap((key) => [`${key}\0`, `${key}a`]);
-/** All 14 keys of up to three bytes from a zero and a letter: some follow each other directly, others have a gap between. */
+/**
+ * All 14 keys of up to three bytes made of a zero and a letter. Some are adjacent, and others have gaps between them.
+ */
 export const KEYS: readonly string[] = longer(["", ...longer(["", ...longer([""])])]).sort();
-/** With a key from each gap, so that trying these is as good as trying every key there could be. */
+/** This adds a key from each gap, so checking these keys is equivalent to checking all possible keys. */
 const TRIED = [...new Set(KEYS.flatMap((key) => [key, `${key}\0`]))];
 const EVERYTHING = [ROOT, ...CAPABILITIES, ...VERBS.flatMap((verb) => TRIED.map((key) => `${verb} ${key}`))];
 
-/** The first key always counts, so that a range that ends before it begins needs a right too. */
+/** The first key always counts, so a reversed range also needs a permission. */
 function on(verb: Verb, { key, rangeEnd = new Uint8Array() }: Pick<KeyRange, "key"> & Partial<KeyRange>): string[] {
   const keys = rangeEnd.length === 0 ? [] : TRIED.filter((each) => inRange({ key, rangeEnd }, each));
   return [String.fromCharCode(...key), ...keys].map((each) => `${verb} ${each}`);
@@ -68,7 +70,7 @@ export function needsOf(command: Command, keysOfLease: (id: bigint) => readonly 
   }
 }
 
-/** Follows the changes that a machine has accepted. */
+/** Tracks the changes that a machine has accepted. */
 export class Oracle {
   readonly users = new Map<string, User>();
   readonly tokens = new Map<string, Token>();
@@ -98,7 +100,7 @@ export class Oracle {
     return new Set(roles.flatMap((role) => (role === ROOT ? EVERYTHING : (this.#roles.get(role) ?? []))));
   }
 
-  /** Undefined if the actor proves nobody. */
+  /** Returns undefined if the actor does not authenticate. */
   permissionsOf(actor: Actor | undefined, nowMs: number): Set<string> | undefined {
     if (actor === undefined) return undefined;
     if (actor.kind === "member") return new Set(EVERYTHING);

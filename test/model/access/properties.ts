@@ -1,4 +1,4 @@
-/** What must hold for users and roles, whatever the seed. Free of the test runner, so that mutants are tried quickly. */
+/** Properties of users and roles that must hold for any seed. They need no test runner, so mutants run quickly. */
 import assert from "node:assert/strict";
 import { accessesOf } from "../../../node/machine/access/accesses.ts";
 import { KINDS } from "../../../node/machine/access/object-fields.ts";
@@ -16,9 +16,9 @@ const STEPS = 100;
 
 export interface Property {
   readonly name: string;
-  /** Runs that never come to these verdicts prove nothing. */
+  /** The results that must occur, since runs without them prove nothing. */
   readonly reaches: readonly Result[];
-  /** Yields the verdict of each step. @throws AssertionError */
+  /** Yields the result of each step. @throws AssertionError */
   run(draw: Draw): Iterable<Result>;
 }
 
@@ -29,7 +29,7 @@ const decisions: Property = {
     const world = draw.world();
     const [at, oracle] = [new AccessFixture(world), new Oracle(world)];
     for (const id of LEASES) at.applyAs(MEMBER, { type: "leaseGrant", id, ttlSeconds: 60 });
-    // Only leases with several keys remember where they lie, and deletes keep them from growing.
+    // Only leases with several keys cache their key ranges, and deletes would keep them from growing.
     const leasesOnly = draw.chance(0.3);
     for (let step = 0; step < STEPS; step += 1) {
       const [actor, command] = [draw.actor(), leasesOnly ? draw.leaseCommand() : draw.command()];
@@ -46,7 +46,7 @@ const decisions: Property = {
       if (draw.chance(0.1)) at.nowMs += 1;
       assert(oracle.permissionsOf({ kind: "certificate", user: ROOT }, at.nowMs)?.has(ROOT), "Root is locked out");
 
-      // Tokens expire at the door only.
+      // Token expiry is checked only at the API.
       const desired = expected(0);
       const before = desired === "ok" ? undefined : contentOf(at);
       const result = at.verdict(actor, command);
@@ -69,7 +69,7 @@ const delegation: Property = {
     if (had === undefined || had.has(ROOT)) return;
     const beyond = (permissions: Iterable<string> = []): string[] =>
       [...permissions].filter((right) => !had.has(right)).sort();
-    /** For each user who has more: what that is, and the credentials that prove it. */
+    /** Returns the extra permissions and the credentials of each user who has more than the actor. */
     const outOfReach = (): unknown =>
       [ROOT, ...USERS].map((name) => {
         const user = oracle.users.get(name);
@@ -89,7 +89,7 @@ const delegation: Property = {
       if (result !== "ok") continue;
       oracle.follow(change);
       assert(!hasSetting(change), "A user other than root changed a setting");
-      // Whoever writes a user or a token knows its secret.
+      // An actor that writes a user or a token knows its secret.
       for (const object of change.puts) {
         assert(administers || (actor.kind === "login" && object.kind !== "role"), "The change succeeded without the capability");
         if (object.kind === "user") controlled.push(login(object.name, object.loginId));
@@ -121,7 +121,7 @@ const reloading: Property = {
       ]);
       const actor = draw.chance(0.3) ? MEMBER : draw.actor();
       const idempotency = draw.chance(0.2) ? named(step) : undefined;
-      // A door's questions reach one member only.
+      // The API's checks run at only one member, so they must not affect the state.
       atApi(steady, draw.actor(), draw.leaseCommand());
       const outcome = steady.applyAs(actor, command, idempotency);
       assert.deepEqual(restless.applyAs(actor, command, idempotency), outcome, "The outcomes differ");
@@ -141,7 +141,7 @@ const reloading: Property = {
 
 export const PROPERTIES = { decisions, delegation, reloading, limits, delegationInTenant };
 
-/** Runs the seeds from 1 on. @returns the verdicts that occurred */
+/** Runs the seeds from 1, and returns the results that occurred. */
 export function check(property: Property, seeds: number): Set<Result> {
   const results = new Set<Result>();
   for (let seed = 1; seed <= seeds; seed += 1)
@@ -163,7 +163,7 @@ function hasSetting({ puts, deletes }: AccessChange): boolean {
   return [...puts, ...deletes].some(({ kind }) => kind === "setting");
 }
 
-/** From the rows, and not from what the leases know. */
+/** Reads the keys themselves, not the lease's own list. */
 function keysOfLease(at: AccessFixture, id: bigint): string[] {
   const { rows } = at.read(range("\0", "\0")) as { rows: { key: string; lease: bigint }[] };
   return rows.filter(({ lease }) => lease === id).map(({ key }) => key);
@@ -186,7 +186,7 @@ function accessStateOf(machine: Machine): unknown {
 class Checkpoint {
   readonly #pages = new Map<number, PageBytes>();
 
-  /** @returns the machine that a restart would find */
+  /** Writes a checkpoint, and returns the machine that a restart would load. */
   update(machine: Machine, options: { readonly onlyDirty: boolean }): Machine {
     const frozen = machine.freeze(options);
     if (!options.onlyDirty) this.#pages.clear();

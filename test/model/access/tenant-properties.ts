@@ -1,4 +1,4 @@
-/** What must hold for tenants, whatever the seed. */
+/** Properties of tenants that must hold for any seed. */
 import assert from "node:assert/strict";
 import { zstdCompressSync } from "node:zlib";
 import { compressedValue } from "../../../node/codec/value.ts";
@@ -26,7 +26,7 @@ import type { Property } from "./properties.ts";
 
 const STEPS = 150;
 const PREFIXES = ["b", "c", "d/"];
-/** Before, at the edges of, between and behind the prefixes. */
+/** These keys lie before, at the edges of, between and after the prefixes. */
 const KEYS = ["a", "b", "b\0", "b1", "b\xff", "c", "c1", "c2", "d", "d/", "d/1", "d0"];
 const LEASE = 1n;
 const PLAIN_LENGTH = 9;

@@ -1,7 +1,7 @@
 import type { Prng } from "../../support/prng.ts";
 import { type Filter, type Operators, type Scalar, TOO_LONG } from "./plain-filter.ts";
 
-/** Around the lengths at which an index and a sort cut a scalar. */
+/** These strings are near the lengths at which an index and a sort truncate a scalar. */
 const LONG = [254, 255, 1023].flatMap((length) => ["", "a", "b"].map((end) => "z".repeat(length) + end));
 const TEXTS = ["", "1", "a", "a\0", "a\0\0k", "a\x01", "ab", "é", "\uffff", "😀", ...LONG];
 const NUMBERS = [-(2 ** 63), -(2 ** 53 - 1), -2, -0.5, 0, 1, 2, 256, 2 ** 53 - 1, 2 ** 60];
@@ -12,7 +12,7 @@ export function drawKey(prng: Prng): string {
   return `${prng.pick(["j/", "k/", "k/", "k/", "k/x/", "k0"])}${prng.below(80)}${prng.chance(0.1) ? "\0" : ""}`;
 }
 
-/** A key and the end of its range. */
+/** Returns a key and a range end. */
 export function drawRange(prng: Prng): readonly [string, string] {
   if (prng.chance(0.6)) return ["k/", "k0"];
   const key = drawKey(prng);

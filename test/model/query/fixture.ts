@@ -29,11 +29,11 @@ export function compressed(operation: PutOperation): PutOperation {
   return { ...operation, value: compressedValue(value.length, zstdCompressSync(value)), compressed: true };
 }
 
-/** A machine with queries and indexes, which work only in the turns that the test gives them. */
+/** A machine with queries and indexes, which run only in the iterations that the test triggers. */
 export class QueryFixture extends Fixture implements QueryHost {
   readonly #deferred: (() => void)[] = [];
   #nowMs = 0;
-  /** The clock is so fast that each turn has time for one slice. */
+  /** The clock is so fast that each iteration has time for only one slice. */
   readonly environment = {
     now: (): number => (this.#nowMs += 2),
     defer: (callback: () => void): void => void this.#deferred.push(callback),
@@ -62,7 +62,7 @@ export class QueryFixture extends Fixture implements QueryHost {
     this.#deferred.shift()?.();
   }
 
-  /** @returns how many turns all the work took */
+  /** Runs all pending work, and returns the number of iterations that it took. */
   settle(): number {
     let turns = 0;
     for (; this.#deferred.length > 0; turns += 1) this.turn();

@@ -4,14 +4,14 @@ function mutant(name: string, file: string, find: string, replace: string): Sour
   return { name, file: `node/${file.includes("/") ? file : `runtime/queries/${file}`}.ts`, find, replace };
 }
 
-/** Broken variants of the product that the comparison with a plain filter must find. */
+/** Deliberate bugs that the comparison with a plain filter must detect. */
 export const MUTANTS = [
   mutant("an index keeps an old entry", "machine/value-index", "this.#remove(slot);", ";"),
   mutant(
     "an index follows by revision",
     "machine/scan",
     "if (!this.isIn(span, slot))",
-    // What a reader misses that looks its revision up in the log again.
+    // This drops the changes that a reader would miss if it looked its revision up in the log again.
     "if (position < changes.firstAt(versions.modRevision(version)) || !this.isIn(span, slot))",
   ),
   mutant("an index pins no changes", "live-index", "this.#pin = this.#rows.pinChanges(position);", ""),

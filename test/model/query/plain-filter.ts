@@ -1,4 +1,4 @@
-/** What queries must answer, worked out the slow way over `JSON.parse`. It shares no code with the product. */
+/** Computes the expected results of queries naively, with `JSON.parse`. It shares no code with the product. */
 
 export type Scalar = null | boolean | number | string;
 export type Operators = Readonly<Record<string, Scalar | readonly Scalar[]>>;

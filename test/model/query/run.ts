@@ -13,7 +13,7 @@ const SORTED_FIELDS: Record<string, string> = { mod: "modRevision", create: "cre
 
 type State = ReadonlyMap<string, PlainRow>;
 
-/** @returns how often each situation came up */
+/** Runs the seeds, and returns how often each situation occurred. */
 export async function check(seeds: number, hasIndexes: boolean): Promise<Record<string, number>> {
   const reached: Record<string, number> = {};
   for (let seed = 1; seed <= seeds; seed += 1) {
@@ -26,13 +26,13 @@ export async function check(seeds: number, hasIndexes: boolean): Promise<Record<
   return reached;
 }
 
-/** Reads, writes, compactions and the work of indexes, interleaved slice by slice. */
+/** Interleaves reads, writes, compactions and index maintenance, slice by slice. */
 class Run {
   readonly #fixture = new QueryFixture();
   readonly #prng: Prng;
   readonly #hasIndexes: boolean;
   readonly #reached: Record<string, number>;
-  /** By revision. Definitions are left out: no range of a query has them. */
+  /** The state at each revision. Index definitions are omitted, because no query's range includes them. */
   readonly #states: State[] = [new Map(), new Map()];
   readonly #reads: Promise<unknown>[] = [];
 
@@ -47,7 +47,7 @@ class Run {
     this.#define("first", "k/", "/a");
     for (let step = 0; step < STEPS; step += 1) {
       this.#step();
-      // Reads that are done release their pins.
+      // This lets finished reads release their pins.
       await Promise.resolve();
     }
     this.#fixture.settle();
@@ -55,7 +55,7 @@ class Run {
     this.#compact(this.#fixture.machine.revision);
     assert.ok(this.#fixture.machine.sweep(1e9), "A pin was left behind");
     this.#fixture.machine.checkInvariants();
-    // An entry too many changes no answer, so the indexes are compared with new ones.
+    // A surplus entry changes no result, so the indexes are compared with rebuilt ones.
     const followed = await this.#fixture.queries.indexes();
     this.#replaceMachine();
     this.#fixture.settle();
@@ -175,7 +175,7 @@ class Run {
     this.#note("diff", items.length > 0);
   }
 
-  /** Any key of the range can be the cursor of an earlier page. */
+  /** Any key in the range can be the cursor of an earlier page. */
   #drawPage(filter: Filter, isPaged: boolean): PagedRequest & { readonly limit: number } {
     const prng = this.#prng;
     const [key, rangeEnd] = drawRange(prng);
@@ -248,7 +248,7 @@ function pageOf<T extends { readonly key: string }>(
   return { items, unread, cursor: undefined };
 }
 
-/** Those that a page may cover, in its order. */
+/** Returns the keys that a page may cover, in its order. */
 function keysOf(request: PagedRequest, keys: readonly string[], descending: boolean): string[] {
   const [start, end, cursor] = [text(request.key), text(request.rangeEnd), text(request.cursor)];
   const inRange = keys
