@@ -3,13 +3,13 @@ import type { ConcordOperationSpec } from "../../operator/api/v1alpha1/operation
 import { conditionOf } from "../../operator/plan/status/status.ts";
 import { LABEL } from "../../operator/resources/labels.ts";
 import { Prng } from "../support/prng.ts";
-import { FAIR, OperatorProcess, type Weather } from "./operator-process.ts";
+import { NO_FAULTS, OperatorProcess, type FaultRates } from "./operator-process.ts";
 import { BAD_IMAGE, CLUSTER, NODES, World } from "./operator-world.ts";
 import { sized } from "../support/depth.ts";
 
 const PASSES_MAX = 400;
 const SEEDS = sized(2, 100);
-const STORMY: Weather = { stale: 0.3, unanswered: 0.1, crash: 0.03 };
+const FAULTY: FaultRates = { stale: 0.3, lostResponse: 0.1, crash: 0.03 };
 
 function run(seed: string | number): { world: World; operator: OperatorProcess } {
   const world = new World(new Prng(seed));
@@ -20,7 +20,7 @@ function run(seed: string | number): { world: World; operator: OperatorProcess }
 function converge(world: World, operator: OperatorProcess): void {
   world.heal();
   for (let passes = 0; ; passes++) {
-    const { plan, wrote } = operator.pass(FAIR);
+    const { plan, wrote } = operator.pass(NO_FAULTS);
     world.tick();
     const ready = plan.status.conditions?.find((condition) => condition.type === "Ready");
     if (ready?.status === "True" && !wrote) break;
@@ -50,7 +50,7 @@ function expectAsSpecified(world: World): void {
   const serving = [...world.pods.values()].filter((pod) => pod.labels[LABEL.serving] === "true");
   expect(serving.map((pod) => pod.name).sort()).toEqual(names.map((name) => `${name}-0`).sort());
   expect(world.ofKind("PodDisruptionBudget")).toHaveLength(replicas > 1 ? 1 : 0);
-  expect(world.foundings).toBe(1);
+  expect(world.bootstraps).toBe(1);
 }
 
 function edit(world: World, change: Partial<World["spec"]>): void {
@@ -78,7 +78,7 @@ describe("the plan without faults", () => {
       edit(world, { replicas: 0 });
       for (let passes = 0; world.pods.size > 0 || world.status.replicas !== 0; passes++) {
         expect(passes).toBeLessThan(PASSES_MAX);
-        operator.pass(FAIR);
+        operator.pass(NO_FAULTS);
         world.tick();
       }
       expect(world.status.conditions?.find(({ type }) => type === "Ready")).toMatchObject({ reason: "Hibernated" });
@@ -105,9 +105,9 @@ describe("the plan under random faults", () => {
     const { random } = world;
     edit(world, { replicas: random.pick([1, 3, 5]) });
     for (let step = 0; step < 250; step++) {
-      operator.pass(STORMY);
+      operator.pass(FAULTY);
       for (let ticks = random.below(3); ticks > 0; ticks--) world.tick();
-      if (random.chance(0.08)) misfortune(world, operator);
+      if (random.chance(0.08)) injectFault(world, operator);
     }
     edit(world, { replicas: random.pick([1, 3, 5]), image: { tag: "2" } });
     converge(world, operator);
@@ -128,7 +128,7 @@ describe("a node that is lost with its volume", () => {
     const replaced = () => world.voters().length === 3 && world.voters().every(({ id }) => id !== victim.id);
     for (let passes = 0; !replaced(); passes++) {
       expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(FAIR);
+      operator.pass(NO_FAULTS);
       world.tick();
     }
     expect(world.pods.get(pod.name)).toBe(pod);
@@ -150,14 +150,14 @@ describe("a node that never comes back", () => {
     const isComplete = () => world.voters().length === 3 && world.voters().every((voter) => world.alive(voter));
     for (let passes = 0; !isComplete(); passes++) {
       expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(FAIR);
+      operator.pass(NO_FAULTS);
       world.tick();
     }
     expect(world.now - lostAt).toBeGreaterThan(60_000);
     expect(world.pods.get(pod.name)).toBe(pod);
     // The remains of the old member must not make the cluster unready.
     for (let passes = 0; passes < 30; passes++) {
-      operator.pass(FAIR);
+      operator.pass(NO_FAULTS);
       world.tick();
     }
     expect(conditionOf(world.status.conditions, "Ready")).toMatchObject({ status: "True" });
@@ -178,7 +178,7 @@ describe("members that share a node", () => {
     world.nodes = ["a", "b", "c"];
     for (let passes = 0; new Set(nodesOf(world)).size < 3 || world.voters().length !== 3; passes++) {
       expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(FAIR);
+      operator.pass(NO_FAULTS);
       world.tick();
       expect(world.voters().filter((voter) => world.alive(voter)).length).toBeGreaterThanOrEqual(3);
     }
@@ -195,7 +195,7 @@ describe("members that share a node", () => {
     converge(world, operator);
     const before = world.voters().map(({ id }) => id);
     world.nodes = ["a", "b", "c"];
-    for (let passes = 0; passes < 30; passes++) operator.pass(FAIR);
+    for (let passes = 0; passes < 30; passes++) operator.pass(NO_FAULTS);
     expect(world.voters().map(({ id }) => id)).toEqual(before);
   });
 });
@@ -205,11 +205,11 @@ describe("a healthy member that is replaced on request", () => {
     const { world, operator } = run("hand-over");
     converge(world, operator);
     const victim = world.voters()[1]!;
-    order(world, { replaceMember: { name: victim.name } });
+    requestOperation(world, { replaceMember: { name: victim.name } });
     const least = () => world.voters().filter((voter) => world.alive(voter)).length;
     for (let passes = 0; world.operations[0]?.status.completionTime === undefined; passes++) {
       expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(FAIR);
+      operator.pass(NO_FAULTS);
       world.tick();
       expect(least()).toBeGreaterThanOrEqual(3);
     }
@@ -229,7 +229,7 @@ describe("members whose volumes are full", () => {
     const full = [...world.pods.values()].slice(random.below(world.pods.size));
     for (const pod of full) world.fillDisk(pod);
     for (let passes = random.below(10); passes > 0; passes--) {
-      operator.pass(STORMY);
+      operator.pass(FAULTY);
       world.tick();
     }
     edit(world, { storage: { size: "2Gi" } });
@@ -245,8 +245,8 @@ describe("rotated CAs", () => {
     converge(world, operator);
     const keyOf = (name: string) => world.certificates.get(`demo-${name}-ca`)?.["tls.crt"]?.publicKeyFingerprint;
     const before = [keyOf("client"), keyOf("peer")];
-    order(world, { rotateCA: { overlapSeconds: world.random.pick([0, 10]) } });
-    untilDone(world, operator, STORMY);
+    requestOperation(world, { rotateCA: { overlapSeconds: world.random.pick([0, 10]) } });
+    untilDone(world, operator, FAULTY);
     expect(before).not.toContain(keyOf("client"));
     expect(before).not.toContain(keyOf("peer"));
     converge(world, operator);
@@ -267,17 +267,17 @@ describe("a cluster that lost most of its members", () => {
       world.loseNode(pod);
       if (!comesBack) world.delete("PersistentVolumeClaim", pod.claimName);
     }
-    operator.pass(FAIR);
-    order(world, { recoverQuorum: { confirmClusterID: before.clusterId } });
+    operator.pass(NO_FAULTS);
+    requestOperation(world, { recoverQuorum: { confirmClusterID: before.clusterId } });
     // The survivor must respond in the first pass, or the operation fails.
-    operator.pass(FAIR);
-    untilDone(world, operator, STORMY);
+    operator.pass(NO_FAULTS);
+    untilDone(world, operator, FAULTY);
     expect(world.group).not.toBe(before);
     expect(world.voters().map(({ id }) => id)).not.toContain(survivor!.id);
     // The lost members return, and must not rejoin.
     world.heal();
     for (let passes = 0; passes < 30; passes++) {
-      operator.pass(FAIR);
+      operator.pass(NO_FAULTS);
       world.tick();
     }
     expect(world.group?.clusterId).toBe(world.status.clusterID);
@@ -291,7 +291,7 @@ describe("a bootstrap whose disk is lost", () => {
     const { random } = world;
     edit(world, { replicas: random.pick([1, 3]) });
     for (let step = 0; step < 120; step++) {
-      operator.pass(STORMY);
+      operator.pass(FAULTY);
       world.tick();
       const founder = world.status.founding;
       if (founder === undefined || world.group?.founded === true || !random.chance(0.2)) continue;
@@ -300,11 +300,11 @@ describe("a bootstrap whose disk is lost", () => {
       else if (claim !== undefined) world.delete("PersistentVolumeClaim", claim.name);
       for (const pod of world.pods.values()) if (pod.claimName === claim?.name) pod.deleting = true;
     }
-    expect(world.foundings).toBeLessThanOrEqual(1);
+    expect(world.bootstraps).toBeLessThanOrEqual(1);
   });
 });
 
-function order(world: World, task: Omit<ConcordOperationSpec, "clusterRef">): void {
+function requestOperation(world: World, task: Omit<ConcordOperationSpec, "clusterRef">): void {
   const name = `operation-${world.operations.length}`;
   if (task.recoverQuorum !== undefined) world.renewals += 1;
   world.operations.push({
@@ -316,18 +316,18 @@ function order(world: World, task: Omit<ConcordOperationSpec, "clusterRef">): vo
 }
 
 /** Runs passes until the last operation has finished. */
-function untilDone(world: World, operator: OperatorProcess, weather: Weather): void {
+function untilDone(world: World, operator: OperatorProcess, faults: FaultRates): void {
   for (let passes = 0; ; passes++) {
     const succeeded = world.operations.at(-1)?.status.conditions?.find(({ type }) => type === "Succeeded");
     if (succeeded?.status === "True") return;
     expect(succeeded?.status).not.toBe("False");
     expect(passes, `${succeeded?.message ?? ""}; ${operator.trace.slice(-15).join("; ")}`).toBeLessThan(PASSES_MAX);
-    operator.pass(weather);
+    operator.pass(faults);
     world.tick();
   }
 }
 
-function misfortune(world: World, operator: OperatorProcess): void {
+function injectFault(world: World, operator: OperatorProcess): void {
   const { random } = world;
   const pods = [...world.pods.values()];
   const pod = pods.length > 0 ? random.pick(pods) : undefined;

@@ -7,18 +7,18 @@ import { checkTrust, issue } from "./operator-certificates.ts";
 import { CLUSTER, WorldError, type World, type Pod, type StoredObject } from "./operator-world.ts";
 
 /** Probabilities of the faults that affect the operator. */
-export interface Weather {
+export interface FaultRates {
   /** Probability that the caches are stale in a pass. */
   readonly stale: number;
   /** Probability that a member's response is lost in a pass. */
-  readonly unanswered: number;
+  readonly lostResponse: number;
   /**
    * Probability that the process crashes before an action, and that it crashes after it without knowing the outcome.
    */
   readonly crash: number;
 }
 
-export const FAIR: Weather = { stale: 0, unanswered: 0, crash: 0 };
+export const NO_FAULTS: FaultRates = { stale: 0, lostResponse: 0, crash: 0 };
 
 interface Caches {
   readonly objects: readonly StoredObject[];
@@ -39,7 +39,7 @@ export class OperatorProcess {
   #lastApplied = new Map<string, { hash: string; resourceVersion: string }>();
   /** The operator's own writes, which the caches must catch up with. */
   #expected = new Map<string, number>();
-  #weather = FAIR;
+  #faults = NO_FAULTS;
   readonly trace: string[] = [];
 
   constructor(world: World) {
@@ -48,25 +48,25 @@ export class OperatorProcess {
   }
 
   /** Runs one pass, and returns the plan and whether anything was written. */
-  pass(weather: Weather): { readonly plan: Plan; readonly wrote: boolean } {
+  pass(faults: FaultRates): { readonly plan: Plan; readonly wrote: boolean } {
     const world = this.#world;
-    this.#weather = weather;
-    if (!world.random.chance(weather.stale)) this.#caches = this.#snapshot();
-    const observed = this.#observe(weather);
+    this.#faults = faults;
+    if (!world.random.chance(faults.stale)) this.#caches = this.#snapshot();
+    const observed = this.#observe(faults);
     const next = plan(observed, world.now);
     const decisive = next.actions.filter(isDecisive);
     if (decisive.length > 1) throw new Error(`${decisive.length} decisive actions in one plan`);
     // The world may change between the observation and the actions.
-    if (weather !== FAIR && world.random.chance(0.3)) world.tick();
+    if (faults !== NO_FAULTS && world.random.chance(0.3)) world.tick();
     let wrote = false;
     try {
       wrote = this.#writeStatus(observed, next);
       wrote = this.#writeOperations(next) || wrote;
       for (const action of next.actions) {
-        this.#maybeCrash(weather);
+        this.#maybeCrash(faults);
         this.#execute(action);
         wrote = true;
-        this.#maybeCrash(weather);
+        this.#maybeCrash(faults);
       }
     } catch (error) {
       if (error instanceof Crash) this.restart();
@@ -83,8 +83,8 @@ export class OperatorProcess {
     this.#caches = this.#snapshot();
   }
 
-  #maybeCrash(weather: Weather): void {
-    if (this.#world.random.chance(weather.crash)) throw new Crash();
+  #maybeCrash(faults: FaultRates): void {
+    if (this.#world.random.chance(faults.crash)) throw new Crash();
   }
 
   #snapshot(): Caches {
@@ -107,7 +107,7 @@ export class OperatorProcess {
     };
   }
 
-  #observe(weather: Weather): Observed {
+  #observe(faults: FaultRates): Observed {
     const { objects, pods, certificates, cluster } = this.#caches;
     const ofKinds = (...kinds: string[]) => objects.filter((object) => kinds.includes(object.kind));
     return {
@@ -145,7 +145,7 @@ export class OperatorProcess {
       })),
       givenSecrets: [],
       clientCopies: [],
-      reports: this.#reports(weather),
+      reports: this.#reports(faults),
       refusals: [],
       pending: [...this.#expected]
         .filter(([key, version]) => !this.#shows(key, version))
@@ -179,13 +179,13 @@ export class OperatorProcess {
     return object === undefined ? !this.#world.objects.has(key) : object.resourceVersion >= version;
   }
 
-  #reports(weather: Weather): MemberReport[] {
+  #reports(faults: FaultRates): MemberReport[] {
     const { random } = this.#world;
     return this.#caches.pods
       .map((cached) => this.#world.pods.get(cached.name))
       .filter((pod): pod is Pod => pod !== undefined)
       .map((pod) => this.#world.report(pod))
-      .filter((report): report is MemberReport => report !== undefined && !random.chance(weather.unanswered))
+      .filter((report): report is MemberReport => report !== undefined && !random.chance(faults.lostResponse))
       .map((report) => ({ ...report, ageMs: random.below(3000) }));
   }
 
@@ -243,7 +243,7 @@ export class OperatorProcess {
         const live = world.objects.get(key);
         if (action.uid !== undefined && live?.uid !== action.uid) throw new WorldError("another object");
         if (live?.deleting === true) throw new WorldError("is being deleted");
-        if (live === undefined && this.#weather === FAIR)
+        if (live === undefined && this.#faults === NO_FAULTS)
           world.checkCreate(action.object.kind, action.object.metadata.name);
         const stored = world.apply(action.object);
         this.#lastApplied.set(key, { hash: action.hash, resourceVersion: String(stored.resourceVersion) });
@@ -299,7 +299,7 @@ export class OperatorProcess {
         world.leaderGroup(this.#pod(action.leader.podName, action.leader.podUid)).compacted = action.revision;
         return;
       case "deletePod":
-        if (this.#weather === FAIR) world.checkRestart(this.#pod(action.podName, action.podUid));
+        if (this.#faults === NO_FAULTS) world.checkRestart(this.#pod(action.podName, action.podUid));
         this.#pod(action.podName, action.podUid).deleting = true;
         this.#expected.set(action.podUid, -1);
         return;

@@ -98,7 +98,7 @@ export class World {
   group: RaftGroup | undefined;
   /** The requested operations, in order. */
   operations: OperationInfo[] = [];
-  foundings = 0;
+  bootstraps = 0;
   /** The number of quorum recoveries that were requested. */
   renewals = 0;
   /**
@@ -427,8 +427,8 @@ export class World {
     if (disk.clusterId === clusterId) return;
     if (disk.clusterId !== "") throw new WorldError("rejected");
     if (disk.raftId !== this.status.founding?.memberID) throw new Error("Bootstrapped on a disk that the status does not name");
-    this.foundings += 1;
-    if (this.foundings > 1 + this.renewals) throw new Error(`Bootstrapped ${this.foundings} times`);
+    this.bootstraps += 1;
+    if (this.bootstraps > 1 + this.renewals) throw new Error(`Bootstrapped ${this.bootstraps} times`);
     const before = this.group;
     if (before !== undefined) this.#checkRenewal(before);
     disk.clusterId = clusterId;
