@@ -22,7 +22,7 @@ export class Cluster {
 
   member(id: MemberId): Member {
     const member = this.members.get(id);
-    if (member === undefined) throw new Error(`No member "${id}"`);
+    if (member === undefined) throw new Error(`Unknown member "${id}"`);
     return member;
   }
 

@@ -212,7 +212,7 @@ const SEEDS = sized(4, 40);
 const STEPS = sized(12_000, 50_000);
 
 describe("a cluster under a random schedule", () => {
-  test.each(Array.from({ length: SEEDS }, (_, at) => at + 1))("seed %i keeps every promise, and recovers", (seed) => {
+  test.each(Array.from({ length: SEEDS }, (_, at) => at + 1))("seed %i keeps every guarantee, and recovers", (seed) => {
     const storm = new Storm(seed);
     for (let i = 0; i < STEPS; i += 1) storm.step();
     storm.heal(120);

@@ -5,7 +5,7 @@ import { replay } from "./transcript.ts";
 const FOLDER = new URL(".", import.meta.url);
 const UPDATE = process.env["UPDATE_TRANSCRIPTS"] === "1";
 
-describe("transcripts: command in, exact log out", () => {
+describe("transcripts produce exactly their recorded output", () => {
   const files = readdirSync(FOLDER).filter((name) => name.endsWith(".txt"));
   test.each(files)("%s", (name) => {
     const file = new URL(name, FOLDER);

@@ -135,14 +135,14 @@ export class Transcript {
         for (const { from, to, message } of this.#network) this.#lines.push(describeMessage(from, to, message));
         return;
       default:
-        throw new Error(`Command is "${name}", wanted one of those in README.md`);
+        throw new Error(`Unknown command "${name}". See README.md`);
     }
   }
 
   #member(id: MemberId): Member {
     const member = this.#members.get(id);
     if (member === undefined)
-      throw new Error(`Member is "${id}", wanted one of ${[...this.#members.keys()].join(" ")}`);
+      throw new Error(`Unknown member "${id}", expected one of ${[...this.#members.keys()].join(" ")}`);
     return member;
   }
 
@@ -253,7 +253,7 @@ export class Transcript {
       }
       if (busy.length === 0 && receivers.length === 0) return;
     }
-    throw new Error("The cluster does not come to rest");
+    throw new Error("The cluster did not stabilize");
   }
 
   #report(head: string, lines: readonly string[]): void {

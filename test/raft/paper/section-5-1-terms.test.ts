@@ -6,20 +6,20 @@ import { accepted, Cluster, NOTHING_KNOWN } from "../cluster.ts";
 const IDS = ["1", "2", "3"];
 
 describe("a higher term", () => {
-  test("turns a follower's term up", () => {
+  test("raises a follower's term", () => {
     const cluster = new Cluster(IDS);
     cluster.receive("2", "1", { type: "heartbeat", term: 5, commit: 0, round: 0 });
     expect(cluster.status("1")).toMatchObject({ role: "follower", term: 5, leader: "2", vote: "" });
   });
 
-  test("ends a candidacy", () => {
+  test("makes a candidate step down", () => {
     const cluster = new Cluster(IDS);
     cluster.campaign("1");
     cluster.receive("2", "1", { type: "voteResponse", term: 7, preVote: false, granted: false, known: NOTHING_KNOWN });
     expect(cluster.status("1")).toMatchObject({ role: "follower", term: 7 });
   });
 
-  test("ends a leadership", () => {
+  test("makes a leader step down", () => {
     const cluster = new Cluster(IDS);
     cluster.elect("1");
     cluster.receive("2", "1", { ...accepted(9, 0) });
@@ -34,7 +34,7 @@ test.each<Message>([
   { type: "voteResponse", term: 1, preVote: false, granted: true, known: NOTHING_KNOWN },
   accepted(1, 1),
   { type: "timeoutNow", term: 1 },
-])("a request of an older term changes nothing: $type", (message) => {
+])("a message from an older term changes nothing: $type", (message) => {
   const cluster = new Cluster(IDS);
   cluster.receive("2", "1", { type: "heartbeat", term: 2, commit: 0, round: 0 });
   cluster.sent("1");

@@ -29,7 +29,7 @@ test("a leader sends heartbeats in every interval", () => {
   expect(beats.map((sent) => sent.to)).toEqual(["2", "3"]);
 });
 
-test("a follower that hears nothing for an election timeout campaigns; one that hears a leader does not", () => {
+test("a follower campaigns after an election timeout of silence, but not while it hears from a leader", () => {
   const cluster = new Cluster(IDS);
   cluster.tick("1", ELECTION_TIMEOUT - 1);
   expect(cluster.status("1").role).toBe("follower");
@@ -40,7 +40,7 @@ test("a follower that hears nothing for an election timeout campaigns; one that 
   expect(cluster.status("1").role).toBe("preCandidate");
 });
 
-test("a candidate votes for itself in a new term and asks the others, once its vote is durable", () => {
+test("a candidate votes for itself in a new term, and requests votes once its own is durable", () => {
   const cluster = new Cluster(IDS);
   const member = cluster.member("1");
   cluster.campaign("1");
@@ -57,7 +57,7 @@ test("a candidate votes for itself in a new term and asks the others, once its v
   ]);
 });
 
-describe("with answers of the others, in a cluster of a size", () => {
+describe("the result of an election", () => {
   test.each([
     [1, 0, 0, "leader"],
     [3, 1, 0, "leader"],
@@ -68,7 +68,7 @@ describe("with answers of the others, in a cluster of a size", () => {
     [5, 1, 2, "candidate"],
     [5, 1, 3, "follower"],
     [5, 0, 0, "candidate"],
-  ])("%i: %i yes, %i no make a %s", (size, yes, no, role) => {
+  ])("%i members, %i votes granted and %i rejected: %s", (size, yes, no, role) => {
     const ids = Array.from({ length: size }, (_, i) => `${i + 1}`);
     const cluster = new Cluster(ids);
     cluster.campaign("1");
@@ -106,7 +106,7 @@ test("a member votes once per term, first come first served, and again for the s
   expect(responses("3")).toEqual([false]);
 });
 
-test("a candidate that hears the leader of its term follows it", () => {
+test("a candidate that hears from the leader of its term becomes a follower", () => {
   const cluster = new Cluster(IDS);
   cluster.campaign("1");
   cluster.receive("2", "1", { type: "voteResponse", term: 1, preVote: true, granted: true, known: NOTHING_KNOWN });
@@ -114,7 +114,7 @@ test("a candidate that hears the leader of its term follows it", () => {
   expect(cluster.status("1")).toMatchObject({ role: "follower", term: 1, leader: "3" });
 });
 
-test("timeouts are random, between one and two election timeouts, and drawn anew for every wait", () => {
+test("timeouts are random between one and two election timeouts, and drawn again for every wait", () => {
   let draw = 0;
   const bounds = new Set<number>();
   const random = (bound: number): number => {

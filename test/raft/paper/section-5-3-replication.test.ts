@@ -9,7 +9,7 @@ function appends(cluster: Cluster, id: string): Extract<Message, { type: "append
   return cluster.sent(id).flatMap(({ message }) => (message.type === "appendRequest" ? [message] : []));
 }
 
-test("the leader appends a proposal and sends it with what comes before it", () => {
+test("the leader appends a proposal and sends it with the previous index and term", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   expect(cluster.propose("1", "x")).toEqual({ ok: true, term: 1, firstIndex: 2, lastIndex: 2 });
@@ -21,7 +21,7 @@ test("the leader appends a proposal and sends it with what comes before it", () 
   }
 });
 
-test("a follower takes no proposal", () => {
+test("a follower rejects proposals", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   expect(cluster.propose("2", "x")).toEqual({ ok: false, reason: "notLeader" });
@@ -37,7 +37,7 @@ describe("an entry is committed when a majority has stored it", () => {
     [5, 2, true],
     [7, 2, false],
     [7, 3, true],
-  ])("%i members, %i answers: %s", (size, responses, committed) => {
+  ])("%i members, %i responses: %s", (size, responses, committed) => {
     const ids = Array.from({ length: size }, (_, i) => `${i + 1}`);
     const cluster = new Cluster(ids);
     cluster.elect("1");
@@ -47,7 +47,7 @@ describe("an entry is committed when a majority has stored it", () => {
     expect(cluster.status("1").commit).toBe(committed ? 2 : 1);
   });
 
-  test("and the leader itself, which commits no further than its own disk", () => {
+  test("including the leader, which never commits beyond its own disk", () => {
     const cluster = new Cluster(IDS);
     cluster.elect("1");
     cluster.propose("1", "x");
@@ -62,14 +62,14 @@ describe("an entry is committed when a majority has stored it", () => {
   });
 });
 
-test("committing an entry commits those before it, of older terms too", () => {
+test("committing an entry also commits the earlier ones, including those of older terms", () => {
   const disks = { "1": diskWithTerms(IDS, [1, 2], 2), "2": diskWithTerms(IDS, [1], 2), "3": diskWithTerms(IDS, [], 2) };
   const cluster = new Cluster(IDS, {}, disks);
   cluster.elect("1");
   for (const id of IDS) expect(cluster.member(id).texts).toEqual(["1", "2"]);
 });
 
-test("a follower refuses what does not follow its log, and says where to try", () => {
+test("a follower rejects an append that does not match its log, with a hint for the retry", () => {
   const cluster = new Cluster(IDS, {}, { "1": diskWithTerms(IDS, [1, 1, 2], 2) });
   const rejected = (previousIndex: number, previousTerm: number): unknown => {
     cluster.receive("2", "1", { type: "appendRequest", term: 3, previousIndex, previousTerm, commit: 0, entries: [] });
@@ -84,10 +84,10 @@ test("a follower refuses what does not follow its log, and says where to try", (
 test.each([
   ["a: entries are missing", [1, 1, 1, 4, 4, 5, 5, 6, 6]],
   ["b: many are missing", [1, 1, 1, 4]],
-  ["c: one too many", [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 6]],
-  ["d: two too many, of a later term", [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7]],
-  ["e: missing and too many", [1, 1, 1, 4, 4, 4, 4]],
-  ["f: long gone astray", [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
+  ["c: one extra entry", [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 6]],
+  ["d: two extra entries of a later term", [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7]],
+  ["e: missing and extra entries", [1, 1, 1, 4, 4, 4, 4]],
+  ["f: diverged several terms ago", [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
 ])("the leader repairs the log of follower %s", (_, terms) => {
   const leader = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
   const disks = {
@@ -102,7 +102,7 @@ test.each([
   expect(cluster.member("2").texts).toEqual(leader.map(String));
 });
 
-test("an old request, late, removes nothing", () => {
+test("a delayed old request removes no entries", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   cluster.propose("1", "x");

@@ -4,7 +4,7 @@ import { accepted, Cluster, diskWithTerms, NOTHING_KNOWN } from "../cluster.ts";
 // Raft paper, section 5.4: safety.
 const IDS = ["1", "2", "3", "4", "5"];
 
-describe("5.4.1: a vote is given only to a log that is at least as up to date", () => {
+describe("5.4.1: a vote is granted only to a candidate whose log is at least as up to date", () => {
   test.each([
     // own log, candidate's last index and term, granted
     [[1], 1, 1, true],
@@ -17,7 +17,7 @@ describe("5.4.1: a vote is given only to a log that is at least as up to date", 
     [[2], 2, 1, false],
     [[2, 2], 1, 1, false],
     [[], 0, 0, true],
-  ])("own terms %j, candidate at index %i of term %i: %s", (terms, lastIndex, lastTerm, granted) => {
+  ])("voter's terms %j, candidate at index %i of term %i: %s", (terms, lastIndex, lastTerm, granted) => {
     for (const preVote of [true, false]) {
       const cluster = new Cluster(IDS, {}, { "1": diskWithTerms(IDS, terms, 2) });
       const message = {
@@ -35,8 +35,8 @@ describe("5.4.1: a vote is given only to a log that is at least as up to date", 
   });
 });
 
-describe("5.4.2: only entries of the own term are committed by counting", () => {
-  test("an old entry on a majority is not committed, until one of the own term is", () => {
+describe("5.4.2: only entries of the current term are committed by counting replicas", () => {
+  test("an old entry on a majority is not committed until one of the current term is", () => {
     const cluster = new Cluster(IDS, {}, { "1": diskWithTerms(IDS, [1, 2], 2) });
     cluster.isolated.add("4").add("5");
     cluster.campaign("1");

@@ -32,7 +32,7 @@ test("every message may arrive twice", () => {
   for (const id of IDS) expect(cluster.member(id).texts).toEqual(["a"]);
 });
 
-test("after a restart of all, nothing that was committed is lost", () => {
+test("nothing that was committed is lost when all members restart", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   cluster.propose("1", "a", "b");

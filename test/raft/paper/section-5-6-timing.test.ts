@@ -5,7 +5,7 @@ import { Cluster, ELECTION_TIMEOUT } from "../cluster.ts";
 // Raft paper, section 5.6: timing and availability.
 const IDS = ["1", "2", "3"];
 
-test("with heartbeats on time nobody campaigns and the term stays", () => {
+test("no member campaigns and the term stays while heartbeats arrive on time", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   for (let i = 0; i < 10 * ELECTION_TIMEOUT; i += 1) {
@@ -15,7 +15,7 @@ test("with heartbeats on time nobody campaigns and the term stays", () => {
   for (const id of IDS) expect(cluster.status(id)).toMatchObject({ term: 1, leader: "1" });
 });
 
-test("when the leader is gone another one is found within two election timeouts", () => {
+test("a lost leader is replaced within two election timeouts", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   cluster.isolated.add("1");
@@ -31,6 +31,6 @@ test("when the leader is gone another one is found within two election timeouts"
   expect(hasNewLeader()).toBe(true);
 });
 
-test("an election timeout below three heartbeats is refused", () => {
+test("an election timeout below three heartbeats is rejected", () => {
   expect(() => new Cluster(IDS, { electionTimeoutTicks: 5, heartbeatTicks: 2 })).toThrow(InvariantError);
 });

@@ -39,7 +39,7 @@ test("a new member catches up without a vote, and is promoted when it has kept u
     expect(cluster.status(id).configuration).toEqual({ voters: [...IDS, "4"], learners: [] });
 });
 
-test("while the group is being founded, a new member is promoted as soon as it has caught up", () => {
+test("during bootstrap, a new member is promoted as soon as it has caught up", () => {
   let isBootstrapping = true;
   const cluster = new Cluster(["1"], { isFounding: () => isBootstrapping });
   cluster.elect("1");
@@ -62,7 +62,7 @@ test("while the group is being founded, a new member is promoted as soon as it h
   expect(change(cluster, "promote", "2")).toBe("ok");
 });
 
-test("a learner is in no majority", () => {
+test("a learner does not count toward a majority", () => {
   const cluster = clusterWithLeader();
   cluster.members.set("4", new Member("4", waitingDisk(), () => 0, OPTIONS));
   change(cluster, "addLearner", "4");
@@ -75,7 +75,7 @@ test("a learner is in no majority", () => {
   expect(cluster.status("1").commit).toBe(commit);
 });
 
-test("a configuration takes effect when it is applied, and only one may be under way", () => {
+test("a configuration takes effect when it is applied, and only one may be pending", () => {
   const cluster = clusterWithLeader();
   cluster.isolated.add("2").add("3");
   expect(change(cluster, "remove", "3")).toBe("ok");
@@ -87,7 +87,7 @@ test("a configuration takes effect when it is applied, and only one may be under
   expect(cluster.status("1")).toMatchObject({ configurationPending: false, configuration: { voters: ["1", "2"] } });
 });
 
-test("no change before the leader has committed in its own term (Ongaro, 2015)", () => {
+test("a change is rejected until the leader has committed in its own term (Ongaro, 2015)", () => {
   const cluster = clusterWithLeader();
   cluster.isolated.add("2").add("3");
   cluster.member("1").core.step({ type: "tick" });
@@ -112,7 +112,7 @@ describe("removal", () => {
     expect(cluster.status("1")).toMatchObject({ role: "follower", term: 1 });
   });
 
-  test("a removed member that does not know it disturbs nobody", () => {
+  test("a member that is unaware of its removal does not disrupt the others", () => {
     const cluster = clusterWithLeader();
     cluster.isolated.add("3");
     change(cluster, "remove", "3");
@@ -122,7 +122,7 @@ describe("removal", () => {
     for (const id of ["1", "2"]) expect(cluster.status(id)).toMatchObject({ term: 1, leader: "1" });
   });
 
-  test("is refused when the rest would have no live majority", () => {
+  test("is rejected if the remaining members would have no live majority", () => {
     const cluster = clusterWithLeader();
     cluster.isolated.add("3");
     run(cluster, ELECTION_TIMEOUT);
@@ -146,7 +146,7 @@ test("a member does not campaign while a committed configuration waits to be app
   expect(cluster.status("2").role).toBe("preCandidate");
 });
 
-test("a configuration that was applied is still there after a restart of all, without those it does not need", () => {
+test("an applied configuration survives a restart of all members, even if one stays down", () => {
   const cluster = new Cluster(["1", "2"]);
   cluster.elect("1");
   cluster.members.set("3", new Member("3", waitingDisk(), () => 0, OPTIONS));
@@ -162,7 +162,7 @@ test("a configuration that was applied is still there after a restart of all, wi
   expect(cluster.status("1")).toMatchObject({ role: "leader", configuration: { voters: ["1", "2", "3"] } });
 });
 
-test("votes tell what is committed, or a member could wait for ever for one of a configuration that is over", () => {
+test("votes carry the commit index, so that no member waits forever on an outdated configuration", () => {
   const cluster = new Cluster(["1", "2"]);
   cluster.elect("1");
   cluster.members.set("4", new Member("4", waitingDisk(), () => 0, OPTIONS));

@@ -22,7 +22,7 @@ function clusterWithCompactedLeader(texts: number): Cluster {
   return cluster;
 }
 
-test("a follower that is behind the compacted log gets a snapshot, in chunks, and goes on from there", () => {
+test("a follower that needs compacted entries gets a snapshot in chunks, and continues from there", () => {
   const cluster = clusterWithCompactedLeader(50);
   cluster.member("1").chunkTexts = 3;
   cluster.tick("1", 2);
@@ -34,7 +34,7 @@ test("a follower that is behind the compacted log gets a snapshot, in chunks, an
   expect(cluster.status("1").peers).toMatchObject([{ state: "replicate" }, { state: "replicate" }]);
 });
 
-test("a snapshot that is behind the commit index is not installed", () => {
+test("a snapshot that is older than the commit index is not installed", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   cluster.propose("1", "a");
@@ -53,7 +53,7 @@ test("a snapshot that is behind the commit index is not installed", () => {
 });
 
 describe("the log of the follower", () => {
-  test("is kept behind a snapshot that it already holds", () => {
+  test("is kept if it already contains the snapshot's last entry", () => {
     const cluster = new Cluster(IDS, {}, { "3": diskWithTerms(IDS, [1, 1, 1, 1], 1) });
     cluster.receive("2", "3", chunk(2, 1));
     cluster.member("3").settle();
@@ -62,7 +62,7 @@ describe("the log of the follower", () => {
     expect(cluster.member("3").texts).toEqual(["1", "1"]);
   });
 
-  test("is dropped when it disagrees", () => {
+  test("is dropped if it conflicts with the snapshot", () => {
     const cluster = new Cluster(IDS, {}, { "3": diskWithTerms(IDS, [1, 1, 1, 1], 1) });
     cluster.receive("2", "3", chunk(3, 2));
     cluster.member("3").settle();
@@ -71,7 +71,7 @@ describe("the log of the follower", () => {
   });
 });
 
-test("while a snapshot is installed: no campaign, and the membership comes with it", () => {
+test("a member does not campaign while it installs a snapshot, and takes its membership from it", () => {
   const cluster = new Cluster(IDS);
   cluster.receive("2", "3", chunk(9, 4, 0, false));
   cluster.campaign("3");
@@ -83,7 +83,7 @@ test("while a snapshot is installed: no campaign, and the membership comes with 
   expect(cluster.status("3").role).toBe("preCandidate");
 });
 
-test("nothing enters a log that the shell is about to replace", () => {
+test("no entries are appended to a log that the shell is about to replace", () => {
   const cluster = new Cluster(IDS);
   const member = cluster.member("3");
   cluster.receive("2", "3", chunk(9, 4));

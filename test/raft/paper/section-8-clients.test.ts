@@ -10,7 +10,7 @@ function read(cluster: Cluster, id: string, context: number): void {
   cluster.member(id).core.step({ type: "readIndex", context });
 }
 
-test("a leader begins its term with an empty entry, which tells it what is committed", () => {
+test("a leader begins its term with an empty entry, from which it learns the commit index", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   expect(cluster.status("1")).toMatchObject({ commit: 1, lastIndex: 1, committedInTerm: true });
@@ -28,7 +28,7 @@ test("a read at the leader and at a follower sees every write that was acknowled
   for (const id of IDS) expect(cluster.member(id).reads).toEqual([{ context: 1, index: commit }]);
 });
 
-test("a deposed leader that does not know it answers no read", () => {
+test("a deposed leader that is unaware of it serves no read", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   cluster.isolated.add("1");
@@ -44,7 +44,7 @@ test("a deposed leader that does not know it answers no read", () => {
   expect(cluster.member("1")).toMatchObject({ reads: [], failedReads: [{ context: 1, reason: "leaderChanged" }] });
 });
 
-test("answers that were sent before a read arrived do not confirm it", () => {
+test("responses that were sent before a read arrived do not confirm it", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   read(cluster, "1", 1);
@@ -57,7 +57,7 @@ test("answers that were sent before a read arrived do not confirm it", () => {
   cluster.settle();
 });
 
-test("an answer that was under way during a restart serves no newer read", () => {
+test("a response that was in flight during a restart does not serve a newer read", () => {
   // Numbers of forwarded reads begin at a random point, so the two lives of 2 use different ones.
   let draw = 0;
   const configuration = { voters: IDS, learners: [] };
