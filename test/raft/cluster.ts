@@ -1,13 +1,13 @@
 import type { KnownCommit, MemberId, Message } from "../../node/raft/types.ts";
 import { type Disk, diskOf, encode, Member, type MemberOptions } from "./member.ts";
 
-/** Ten ticks without a leader, and nobody's wait is longer than another's: tests say who campaigns. */
+/** All members have this timeout without jitter, so each test decides who campaigns. */
 export const ELECTION_TIMEOUT = 10;
 
-/** What a member says of commits that knows of none. */
+/** The commit information of a member that knows of no commit. */
 export const NOTHING_KNOWN: KnownCommit = { index: 0, term: 0 };
 
-/** Members that talk to each other when a test says so. Messages to and from `isolated` members are lost. */
+/** Members that exchange messages only when a test tells them to. Messages to and from `isolated` members are lost. */
 export class Cluster {
   readonly members = new Map<MemberId, Member>();
   readonly isolated = new Set<MemberId>();
@@ -52,14 +52,14 @@ export class Cluster {
     this.member(to).core.checkInvariants();
   }
 
-  /** Takes the messages that `id` has for the network. */
+  /** Takes the outgoing messages of `id`. */
   sent(id: MemberId): { to: MemberId; message: Message }[] {
     const member = this.member(id);
     member.settle();
     return member.outbox.splice(0);
   }
 
-  /** Passes messages until nobody has anything to do. */
+  /** Delivers messages until all members are idle. */
   settle(): void {
     for (;;) {
       const moved = [...this.members.keys()].map((id) => this.sent(id).map((outgoing) => ({ from: id, ...outgoing })));
@@ -72,7 +72,7 @@ export class Cluster {
   }
 }
 
-/** A disk with entries of these terms, each entry's text its term. */
+/** Returns a disk with entries of these terms. Each entry's text is its term. */
 export function diskWithTerms(ids: readonly MemberId[], terms: readonly number[], term = terms.at(-1) ?? 0): Disk {
   const disk = diskOf({ voters: ids, learners: [] });
   disk.entries = terms.map((t, i) => ({ type: "normal", index: i + 1, term: t, data: encode(`${t}`) }));
@@ -80,7 +80,7 @@ export function diskWithTerms(ids: readonly MemberId[], terms: readonly number[]
   return disk;
 }
 
-/** The accepted answer of a follower. */
+/** Returns a follower's successful append response. */
 export function accepted(term: number, index: number): Message {
   return { type: "appendResponse", term, index, refused: false, hintIndex: 0, hintTerm: 0, needSnapshot: false };
 }

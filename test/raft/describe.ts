@@ -2,7 +2,7 @@ import type { RaftCore } from "../../node/raft/core.ts";
 import type { Configuration, Entry, KnownCommit, MemberId, Message, Outgoing, Ready } from "../../node/raft/types.ts";
 import { decode } from "./member.ts";
 
-/** Words for the transcripts: one line per fact, the same for equal values. */
+/** Formats values for the transcripts: one line per fact, and the same text for equal values. */
 
 export function describeEntry(entry: Entry): string {
   const what =

@@ -18,15 +18,15 @@ export interface MachineState {
   readonly texts: readonly string[];
 }
 
-/** What survives a crash. */
+/** The state that survives a crash. */
 export interface Disk {
   hardState: HardState;
   checkpoint: MachineState;
-  /** Behind the checkpoint. */
+  /** The entries after the checkpoint. */
   entries: Entry[];
 }
 
-/** What waits for the disk, in order. */
+/** A write that is queued for the disk. */
 type Group =
   | { readonly type: "ready"; readonly ready: Ready }
   | { readonly type: "install"; readonly transfer: number; readonly state: MachineState; readonly keepLog: boolean };
@@ -44,14 +44,14 @@ export function diskOf(configuration: Configuration, index: Index = 0): Disk {
   return { hardState: { term: meta.term, vote: "", commit: 0 }, checkpoint: { meta, texts: [] }, entries: [] };
 }
 
-/** An empty disk: a member that waits to be added. */
+/** Returns the empty disk of a member that waits to be added. */
 export function waitingDisk(): Disk {
   return diskOf(EMPTY_CONFIGURATION);
 }
 
 /**
- * A small shell around one core: a disk whose groups become durable one by one when it is told so, a machine, and the
- * shell's half of the snapshot transfer. The network is whoever passes `outbox` on.
+ * A small shell around one core: a disk whose groups become durable on request, a state machine, and the shell's half
+ * of a snapshot transfer. The caller acts as the network by delivering `outbox`.
  */
 export class Member {
   readonly id: MemberId;
@@ -59,9 +59,9 @@ export class Member {
   readonly outbox: Outgoing[] = [];
   readonly reads: { context: number; index: Index }[] = [];
   readonly failedReads: { context: number; reason: string }[] = [];
-  /** Applied entries, the no-ops included, since the start of this incarnation. */
+  /** The applied entries, including no-ops. */
   readonly appliedEntries: Entry[] = [];
-  /** False: the shell does not answer snapshot requests. */
+  /** If false, the shell reports that no snapshot is available. */
   servesSnapshots = true;
   /** Texts per chunk of a snapshot. */
   chunkTexts = 20;
@@ -104,7 +104,7 @@ export class Member {
     return this.#groups.length;
   }
 
-  /** Takes one ready: sends, applies, and queues the group for the disk. */
+  /** Takes one Ready: sends its messages, applies its entries, and queues its group for the disk. */
   takeReady(): Ready {
     const ready = this.core.ready();
     this.outbox.push(...ready.messages);
@@ -118,7 +118,7 @@ export class Member {
     return ready;
   }
 
-  /** The oldest group becomes durable. */
+  /** Makes the oldest group durable. */
   persistNext(): void {
     const group = this.#groups.shift();
     if (group === undefined) return;
@@ -149,7 +149,7 @@ export class Member {
     }
   }
 
-  /** Writes a checkpoint of what is applied, and lets the core forget the log up to `index`. */
+  /** Writes a checkpoint of the applied state, and compacts the core's log up to `index`. */
   checkpoint(index: Index = this.applied): void {
     const state = this.#freeze();
     this.disk.entries = this.disk.entries.filter((entry) => entry.index > state.meta.index);

@@ -21,7 +21,7 @@ interface Envelope {
   readonly message: Message;
 }
 
-/** What a message promises is on the disk when it leaves. */
+/** Checks that the state that a message acknowledges is on disk when the message is sent. */
 function checkDurable({ id, disk }: Member, message: Message): void {
   const durable = disk.entries.at(-1)?.index ?? disk.checkpoint.meta.index;
   if (message.type === "appendResponse" && !message.refused) {
@@ -32,15 +32,15 @@ function checkDurable({ id, disk }: Member, message: Message): void {
 }
 
 /**
- * A cluster under a random schedule: messages are lost, doubled and reordered, groups become durable late, members
- * crash and restart, write checkpoints, come and go. After every step the promises of Raft (paper, figure 3) are checked.
+ * A cluster under a random schedule: messages are lost, duplicated and reordered, groups become durable late, and
+ * members crash, write checkpoints, join and leave. Raft's guarantees (paper, figure 3) are checked after every step.
  */
 class Storm {
   readonly random: Prng;
   readonly members = new Map<MemberId, Member>();
   readonly partitioned = new Set<MemberId>();
   network: Envelope[] = [];
-  // Promises.
+  // The history against which the guarantees are checked.
   readonly leaders = new Map<Term, MemberId>();
   readonly committed = new Map<Index, string>();
   highestCommit = 0;
@@ -77,7 +77,7 @@ class Storm {
     this.#check(member);
   }
 
-  /** Faults end; everybody ticks and delivers until all is calm. */
+  /** Ends all faults, and ticks and delivers until the cluster is stable. */
   heal(ticks: number): void {
     this.partitioned.clear();
     for (let tick = 0; tick < ticks; tick += 1) {
@@ -121,7 +121,7 @@ class Storm {
 
   #deliverOne(): void {
     const { random, network } = this;
-    // Mostly in order, sometimes not.
+    // Most messages are delivered in order.
     const at = random.chance(0.8) ? 0 : random.below(network.length);
     const envelope = random.chance(0.05) ? network[at] : network.splice(at, 1)[0];
     if (envelope === undefined || random.chance(0.05)) return;
@@ -159,7 +159,7 @@ class Storm {
   }
 
   #checkpoint(member: Member): void {
-    // Entries that are not on the disk yet are still to be written behind the checkpoint.
+    // Entries that are not on disk yet would still have to be written after the checkpoint.
     if (member.pendingGroups === 0) member.checkpoint();
   }
 
@@ -227,7 +227,7 @@ describe("a cluster under a random schedule", () => {
       expect(member.texts, `${id} has the same state`).toEqual(leader!.texts);
       expect(member.core.status().commit).toBe(commit);
     }
-    // The schedule did something.
+    // These checks show that the schedule exercised the cluster.
     expect(storm.leaders.size).toBeGreaterThan(1);
     expect(storm.answeredReads).toBeGreaterThan(0);
     expect(leader!.texts.length).toBeGreaterThan(20);

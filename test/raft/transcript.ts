@@ -26,7 +26,7 @@ export class Transcript {
   #lines: string[] = [];
   #quiet = false;
 
-  /** @returns the exact log of the command */
+  /** Runs a command and returns its output. */
   run(line: string): string {
     this.#lines = [];
     const command = parseCommand(line);
@@ -34,7 +34,6 @@ export class Transcript {
     return this.#lines.length === 0 ? "ok" : this.#lines.join("\n");
   }
 
-  // A flat list of commands reads best in one place; each one is a line or two.
   #execute(command: Command): void {
     const { name, words, options } = command;
     const first = words[0] ?? "";
@@ -151,7 +150,10 @@ export class Transcript {
     this.#options = { ...this.#options, ...(Object.fromEntries(entries) as MemberOptions) };
   }
 
-  /** `add-nodes 1 2 3 voters=1,2,3 learners=4 index=2`, or `add-nodes 4 waiting`. `log=1,1,2`: terms of entries on the disk. */
+  /**
+   * Handles `add-nodes 1 2 3 voters=1,2,3 learners=4 index=2` and `add-nodes 4 waiting`. `log=1,1,2` lists the terms of
+   * the entries on disk.
+   */
   #addNodes(words: readonly string[], options: ReadonlyMap<string, string>): void {
     const ids = words.filter((word) => word !== "waiting");
     const members = (key: string): string[] => options.get(key)?.split(",") ?? [];
@@ -166,7 +168,7 @@ export class Transcript {
     }
   }
 
-  /** Does something to a member and reports a change of role. */
+  /** Runs an action on a member, and reports a change of role. */
   #step(id: MemberId, action: (member: Member) => void): void {
     const member = this.#member(id);
     const before = describeRole(member.core);
@@ -227,7 +229,7 @@ export class Transcript {
     }
   }
 
-  /** `send 1 2 heartbeat {"term":1,...}`: a message nobody wrote. Delivered at once. */
+  /** Handles `send 1 2 heartbeat {"term":1,...}`, which injects a message and delivers it immediately. */
   #sendByHand([from = "", to = "", type = "", ...json]: readonly string[]): void {
     const fields = JSON.parse(json.join(" "), (key, value: unknown) =>
       key === "data" && typeof value === "string" ? encode(value) : value,
@@ -241,7 +243,7 @@ export class Transcript {
     for (let i = 0; i < count; i += 1) this.#step(id, (member) => member.core.step({ type: "tick" }));
   }
 
-  /** Processes and delivers among the named members (all, without a name) until nothing moves. */
+  /** Processes and delivers among the named members (by default all) until they are idle. */
   #stabilize(words: readonly MemberId[]): void {
     const ids = words.length === 0 ? [...this.#members.keys()] : words;
     for (let round = 0; round < STABILIZE_ROUNDS_MAX; round += 1) {
@@ -281,7 +283,7 @@ function parseCommand(line: string): Command {
   return { name, words, options };
 }
 
-/** Runs a whole file and returns it with the logs it should have. */
+/** Runs a whole transcript, and returns it with the actual output. */
 export function replay(text: string): string {
   const transcript = new Transcript();
   const blocks = text.trimEnd().split(/\n{2,}/);

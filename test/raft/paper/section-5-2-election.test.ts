@@ -3,7 +3,7 @@ import type { MemberId } from "../../../node/raft/types.ts";
 import { Cluster, ELECTION_TIMEOUT, NOTHING_KNOWN } from "../cluster.ts";
 import { diskOf, Member } from "../member.ts";
 
-// Raft paper, section 5.2: leader election. With the pre-vote of the thesis, section 9.6.
+// Raft paper, section 5.2: leader election, with pre-vote (thesis, section 9.6).
 const IDS = ["1", "2", "3"];
 
 const vote = (term: number) =>
@@ -78,7 +78,7 @@ describe("the result of an election", () => {
     }
     cluster.sent("1");
     for (const [i, id] of ids.slice(1, 1 + yes + no).entries()) {
-      // Twice: a repeated answer does not count again.
+      // Each response is sent twice, and must count only once.
       for (let n = 0; n < 2; n += 1) {
         cluster.receive(id, "1", {
           type: "voteResponse",

@@ -6,7 +6,7 @@ const IDS = ["1", "2", "3", "4", "5"];
 
 describe("5.4.1: a vote is granted only to a candidate whose log is at least as up to date", () => {
   test.each([
-    // own log, candidate's last index and term, granted
+    // The columns are the voter's log, the candidate's last index and term, and whether the vote is granted.
     [[1], 1, 1, true],
     [[1], 2, 1, true],
     [[1, 1], 1, 1, false],
@@ -58,7 +58,7 @@ describe("5.4.2: only entries of the current term are committed by counting repl
   });
 
   test("figure 8: an entry of term 2 on a majority is overwritten, and was never committed", () => {
-    // (c) 1 leads term 4 and has spread its entry of term 2 to 3; 5 has one of term 3.
+    // (c) Member 1 leads term 4 and has replicated its entry of term 2 to member 3. Member 5 has one of term 3.
     const disks = {
       "1": diskWithTerms(IDS, [1, 2], 4),
       "2": diskWithTerms(IDS, [1, 2], 4),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../cluster.ts";
 
-// Raft paper, section 5.5: follower and candidate crashes. Requests may be repeated at will.
+// Raft paper, section 5.5: follower and candidate crashes. Requests are idempotent.
 const IDS = ["1", "2", "3"];
 
 test("a follower that was down gets what it missed", () => {

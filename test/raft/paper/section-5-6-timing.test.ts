@@ -19,7 +19,7 @@ test("a lost leader is replaced within two election timeouts", () => {
   const cluster = new Cluster(IDS);
   cluster.elect("1");
   cluster.isolated.add("1");
-  // The waits differ by a tick, as randomness would have it.
+  // The timeouts differ by a tick, as they would with jitter.
   cluster.tick("2");
   const hasNewLeader = (): boolean => ["2", "3"].some((id) => cluster.status(id).role === "leader");
   for (let i = 0; i < 2 * ELECTION_TIMEOUT && !hasNewLeader(); i += 1) {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { Cluster, ELECTION_TIMEOUT } from "../cluster.ts";
 import { encode, Member, waitingDisk } from "../member.ts";
 
-// Raft paper, section 6: cluster membership changes; in the single-step form of the thesis, section 4.
+// Raft paper, section 6: cluster membership changes, in the single-server form (thesis, section 4).
 const IDS = ["1", "2", "3"];
 const OPTIONS = { electionTimeoutTicks: ELECTION_TIMEOUT, heartbeatTicks: 2 };
 
@@ -137,7 +137,7 @@ test("a member does not campaign while a committed configuration waits to be app
   for (const { to, message } of cluster.sent("1")) cluster.receive("1", to, message);
   for (const { message } of cluster.sent("2")) cluster.receive("2", "1", message);
   for (const { to, message } of cluster.sent("1")) if (to === "2") cluster.receive("1", "2", message);
-  // 2 knows that the entry is committed, and its machine has not come to it.
+  // Member 2 knows that the entry is committed, but has not applied it.
   expect(cluster.status("2")).toMatchObject({ configurationPending: true, commit: 2, applied: 1 });
   cluster.campaign("2");
   expect(cluster.status("2").role).toBe("follower");
@@ -154,7 +154,7 @@ test("an applied configuration survives a restart of all members, even if one st
   run(cluster, ELECTION_TIMEOUT + 2);
   expect(change(cluster, "promote", "3")).toBe("ok");
   cluster.settle();
-  // The checkpoints of 1 and 3 know two voters, of which one is gone. Nobody is left to tell them what was committed.
+  // The checkpoints of 1 and 3 list two voters, one of which is gone. No leader can tell them what was committed.
   cluster.isolated.add("2");
   for (const id of ["1", "3"]) cluster.member(id).restart();
   cluster.settle();
@@ -171,7 +171,7 @@ test("votes carry the commit index, so that no member waits forever on an outdat
   const deliver = (from: string, only: readonly string[]): void => {
     for (const { to, message } of cluster.sent(from)) if (only.includes(to)) cluster.receive(from, to, message);
   };
-  // The promotion comes to all; what follows it to the second alone, which does not hear that both are committed.
+  // The promotion reaches everyone. The next entry reaches only member 2, which never learns that both are committed.
   expect(change(cluster, "promote", "4")).toBe("ok");
   deliver("1", ["2", "4"]);
   cluster.propose("1", "x");
@@ -185,7 +185,7 @@ test("votes carry the commit index, so that no member waits forever on an outdat
   expect(cluster.status("4").configuration.voters).toEqual(["1", "2", "4"]);
   expect(cluster.status("2").configuration.voters).toEqual(["1", "2"]);
   expect(cluster.status("2").lastIndex).toBe(cluster.status("4").lastIndex + 1);
-  // The first is gone for good. The second has the longer log and counts by two, the fourth cannot win.
+  // Member 1 is gone permanently. Member 2 has the longer log but the old configuration, and member 4 cannot win.
   cluster.isolated.add("1");
   run(cluster, 6 * ELECTION_TIMEOUT);
   expect(cluster.status("2")).toMatchObject({ role: "leader", configuration: { voters: ["1", "2", "4"] } });

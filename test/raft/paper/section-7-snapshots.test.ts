@@ -58,7 +58,7 @@ describe("the log of the follower", () => {
     cluster.receive("2", "3", chunk(2, 1));
     cluster.member("3").settle();
     expect(cluster.status("3")).toMatchObject({ commit: 2, lastIndex: 4 });
-    // Nothing had to be installed: the entries lead to the same state.
+    // Nothing had to be installed, because the entries lead to the same state.
     expect(cluster.member("3").texts).toEqual(["1", "1"]);
   });
 

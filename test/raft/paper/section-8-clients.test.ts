@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Cluster, ELECTION_TIMEOUT } from "../cluster.ts";
 import { diskOf, Member } from "../member.ts";
 
-// Raft paper, section 8: client interaction; reads as in the thesis, section 6.4.
+// Raft paper, section 8: client interaction, with reads as in the thesis, section 6.4.
 const IDS = ["1", "2", "3"];
 const OPTIONS = { electionTimeoutTicks: ELECTION_TIMEOUT, heartbeatTicks: 2 };
 
@@ -58,7 +58,7 @@ test("responses that were sent before a read arrived do not confirm it", () => {
 });
 
 test("a response that was in flight during a restart does not serve a newer read", () => {
-  // Numbers of forwarded reads begin at a random point, so the two lives of 2 use different ones.
+  // Forwarded reads are numbered from a random start, so member 2 uses different numbers after its restart.
   let draw = 0;
   const configuration = { voters: IDS, learners: [] };
   const cluster = new Cluster(IDS);
