@@ -29,7 +29,7 @@ function details(message: Message): string {
     case "appendResponse": {
       const flag = message.needSnapshot ? " needs snapshot" : "";
       if (!message.refused) return `${term} accepted ${message.index}${flag}`;
-      return `${term} refused ${message.index} hint ${message.hintTerm}/${message.hintIndex}${flag}`;
+      return `${term} rejected ${message.index} hint ${message.hintTerm}/${message.hintIndex}${flag}`;
     }
     case "heartbeat":
       return `${term} commit ${message.commit}${round(message.round)}`;
@@ -40,7 +40,7 @@ function details(message: Message): string {
       return `${term} last ${message.lastTerm}/${message.lastIndex}${flags}${known(message.known)}`;
     }
     case "voteResponse":
-      return `${term} ${message.granted ? "granted" : "refused"}${message.preVote ? " pre-vote" : ""}${known(message.known)}`;
+      return `${term} ${message.granted ? "granted" : "rejected"}${message.preVote ? " pre-vote" : ""}${known(message.known)}`;
     case "timeoutNow":
       return term;
     case "readIndexRequest":
@@ -79,7 +79,7 @@ export function describeReady(id: MemberId, ready: Ready): string[] {
     ...list("apply", ready.committed.map(describeEntry)),
     ...ready.reads.map(({ context, index }) => `read ${context} at ${index}`),
     ...ready.failedReads.map(({ context, reason }) => `read ${context} failed: ${reason}`),
-    ...ready.snapshotRequests.map((r) => `want chunk ${r.sequence} for ${r.to} transfer ${r.transfer}`),
+    ...ready.snapshotRequests.map((r) => `request chunk ${r.sequence} for ${r.to} transfer ${r.transfer}`),
     ...ready.install.map((c) => `install chunk ${c.sequence}${c.last ? " last" : ""} from ${c.from}`),
   ];
 }
@@ -87,7 +87,7 @@ export function describeReady(id: MemberId, ready: Ready): string[] {
 export function describeRole(core: RaftCore): string {
   const { role, term, leader } = core.status();
   if (role !== "follower") return `${role} in term ${term}`;
-  return `follower in term ${term} of ${leader === "" ? "nobody" : leader}`;
+  return `follower in term ${term} ${leader === "" ? "without a leader" : `of ${leader}`}`;
 }
 
 export function describeStatus(core: RaftCore): string[] {

@@ -181,12 +181,12 @@ export class Transcript {
   #propose(id: MemberId, texts: readonly string[], size: number): void {
     const data = size > 0 ? texts.map((text) => text.padEnd(size, ".")) : texts;
     const result = this.#member(id).core.propose(data.map(encode));
-    if (!result.ok) this.#lines.push(`refused: ${result.reason}`);
+    if (!result.ok) this.#lines.push(`rejected: ${result.reason}`);
   }
 
   #change(id: MemberId, type: ConfigurationChange["type"], member: MemberId): void {
     const result = this.#member(id).core.proposeChange({ type, member }, encode(member));
-    if (!result.ok) this.#lines.push(`refused: ${result.reason}`);
+    if (!result.ok) this.#lines.push(`rejected: ${result.reason}`);
   }
 
   #takeReady(id: MemberId): void {
