@@ -70,19 +70,22 @@ test("measures the cost of the diagnostics channels, and unsubscribes afterwards
   expect(Object.values(CHANNELS).some(({ hasSubscribers }) => hasSubscribers)).toBe(false);
 });
 
-test.runIf(IS_DEEP)("runs every operation on all keys, and reports its duration and the delays that it causes", async () => {
-  const { steps } = await workThrough(subject, 3_000, 256);
-  expect(steps.map(({ name }) => name)).toEqual([
-    "fill",
-    "full snapshot download",
-    "paginated list with counts",
-    "hash",
-    "restart of all members",
-    "delete by prefix",
-  ]);
-  for (const { name, seconds, waits, stallMs } of steps) {
-    expect(seconds).toBeGreaterThan(0);
-    if (name !== "restart of all members")
-      expect([waits?.longestReadMs, stallMs]).toEqual([expect.any(Number), expect.any(Number)]);
-  }
-});
+test.runIf(IS_DEEP)(
+  "runs every operation on all keys, and reports its duration and the delays that it causes",
+  async () => {
+    const { steps } = await workThrough(subject, 3_000, 256);
+    expect(steps.map(({ name }) => name)).toEqual([
+      "fill",
+      "full snapshot download",
+      "paginated list with counts",
+      "hash",
+      "restart of all members",
+      "delete by prefix",
+    ]);
+    for (const { name, seconds, waits, stallMs } of steps) {
+      expect(seconds).toBeGreaterThan(0);
+      if (name !== "restart of all members")
+        expect([waits?.longestReadMs, stallMs]).toEqual([expect.any(Number), expect.any(Number)]);
+    }
+  },
+);

@@ -57,7 +57,10 @@ const GROUPS: Record<string, readonly Row[]> = {
 };
 
 const timing = { rounds: Number(values.rounds), warmUpMs: 500, measureMs: 1000 * Number(values.seconds) };
-assert(Number.isInteger(timing.rounds) && timing.rounds > 0, `--rounds is ${values.rounds}, expected a positive integer`);
+assert(
+  Number.isInteger(timing.rounds) && timing.rounds > 0,
+  `--rounds is ${values.rounds}, expected a positive integer`,
+);
 assert(timing.measureMs > 0, `--seconds is ${values.seconds}, expected a positive number`);
 const known = ["embedded", ...Object.keys(GROUPS), ...Object.keys(CURVES)];
 const usual = values.security ? ["put", "get"] : ["embedded", ...Object.keys(GROUPS), "latency"];

@@ -141,9 +141,7 @@ const SECTIONS: Record<string, Section> = {
     measure: async () => ({
       [`${SIZES.mebibytes} MiB`]: await inDirectory((directory) => file(directory, SIZES.mebibytes)),
     }),
-    checks: (hub) => [
-      ["memory vs. the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes],
-    ],
+    checks: (hub) => [["memory vs. the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes]],
   },
   growth: clusterSection(growth, 2),
   inactive: clusterSection(inactive, 5),
@@ -157,12 +155,7 @@ const SECTIONS: Record<string, Section> = {
         (count) => inDirectory((directory) => clusterFollowers(directory, count, SIZES.followers)),
       ),
     checks: (one, four) => [
-      [
-        "KB per follower vs. a single hub",
-        four["memory per follower (KB)"],
-        3,
-        one["memory per follower (KB)"],
-      ],
+      ["KB per follower vs. a single hub", four["memory per follower (KB)"], 3, one["memory per follower (KB)"]],
     ],
   },
 };

@@ -26,8 +26,7 @@ const { values } = parseArgs({
 });
 
 const keys = Number(values.keys);
-if (!Number.isInteger(keys) || keys < 1)
-  throw new Error(`--keys is "${values.keys}", expected a positive integer`);
+if (!Number.isInteger(keys) || keys < 1) throw new Error(`--keys is "${values.keys}", expected a positive integer`);
 if (values.profile !== undefined) process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-dir=${values.profile}`;
 const concord = await measured(async () => startConcord(MEMBERS));
 delete process.env["NODE_OPTIONS"];

@@ -55,7 +55,7 @@ try {
   await shipper.end("SIGTERM");
   await restore("restore with all writes after the full backup", Infinity);
   shipper = start("--whole-every", "1ms");
-  await until(() => Promise.resolve(shipper.messages.includes("Whole backup taken")));
+  await until(() => Promise.resolve(shipper.messages.includes("Full backup taken")));
   await shipper.end("SIGTERM");
   await restore("restore from a full backup", RESTORE_TARGET_SECONDS);
 } finally {

@@ -145,7 +145,10 @@ function report(perSecond: readonly number[], p99Ms: number): void {
     [`${100 * SHARE_MIN} % of the median`]: perSecond.map(() => SHARE_MIN * median),
   };
   const use = { "resident memory": samples.map(({ memory }) => memory), disk: samples.map(({ disk }) => disk) };
-  writeFileSync(values.plot, plot([panel("Throughput", "puts per second", throughput), panel("One member", "MiB", use)]));
+  writeFileSync(
+    values.plot,
+    plot([panel("Throughput", "puts per second", throughput), panel("One member", "MiB", use)]),
+  );
   console.log(`The plot is in ${values.plot}`);
   process.exitCode = slow === 0 ? 0 : 1;
 }

@@ -104,7 +104,8 @@ try {
     const [began, cpu] = [performance.now(), cpuSecondsOf(leaderPid)];
     for (let count = 0; count < LISTS; count += 1) {
       const response = await new Promise<{ readonly bytes: number }>((done) => grpc.call(message, done));
-      if (response.bytes < bytesMin) throw new Error(`A list has ${response.bytes} bytes, expected at least ${bytesMin}`);
+      if (response.bytes < bytesMin)
+        throw new Error(`A list has ${response.bytes} bytes, expected at least ${bytesMin}`);
     }
     const cpuMs = ((cpuSecondsOf(leaderPid) - cpu) * 1000) / LISTS;
     return { ms: (performance.now() - began) / LISTS, cpuMs };

@@ -13,7 +13,8 @@ export function etcdBinary(name: "etcd" | "etcdctl" | "etcdutl"): string {
   const { PATH = "" } = process.env;
   const directories = [CONCORD_ETCD_BIN, ...PATH.split(delimiter)].filter((each) => each !== "");
   const found = directories.map((each) => join(each, name)).find(isExecutable);
-  if (found === undefined) throw new Error(`Cannot find ${name} (etcd 3.7). Add its directory to CONCORD_ETCD_BIN or PATH`);
+  if (found === undefined)
+    throw new Error(`Cannot find ${name} (etcd 3.7). Add its directory to CONCORD_ETCD_BIN or PATH`);
   return found;
 }
 

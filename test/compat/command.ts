@@ -62,7 +62,9 @@ export async function runCommand(
   const output = seen.until === undefined ? Buffer.concat(stdout) : Buffer.from(seen.until);
   const result = { stdout: output, stderr, status: seen.until === undefined ? status : null };
   if (signal === "SIGKILL" || (options.until !== undefined && seen.until === undefined)) {
-    throw new Error(`${path} ${args.join(" ")} timed out or did not print the expected output: ${result.stdout.toString()}${stderr}`);
+    throw new Error(
+      `${path} ${args.join(" ")} timed out or did not print the expected output: ${result.stdout.toString()}${stderr}`,
+    );
   }
   return result;
 }

@@ -107,32 +107,35 @@ describe.each([
     expect(await store.put(key, READY)).toMatchObject({ revision: revision + 1 });
   });
 
-  test.each(TRANSPORTS)("a new member applies each filter, and the old ones replicate the results: %s", async (transport) => {
-    await using store = await storeAt(a, transport);
-    const prefix = `${leader}/${transport}/new/`;
-    const [ready, done] = [`${prefix}1`, `${prefix}2`];
-    const revision = await fill(store, prefix);
-    expect(await store.list({ prefix }, { where })).toMatchObject([{ key: done }]);
-    expect(await store.count({ prefix }, { where })).toBe(1);
-    expect(await firstMatch(store, prefix)).toBe(`enter ${done}`);
+  test.each(TRANSPORTS)(
+    "a new member applies each filter, and the old ones replicate the results: %s",
+    async (transport) => {
+      await using store = await storeAt(a, transport);
+      const prefix = `${leader}/${transport}/new/`;
+      const [ready, done] = [`${prefix}1`, `${prefix}2`];
+      const revision = await fill(store, prefix);
+      expect(await store.list({ prefix }, { where })).toMatchObject([{ key: done }]);
+      expect(await store.count({ prefix }, { where })).toBe(1);
+      expect(await firstMatch(store, prefix)).toBe(`enter ${done}`);
 
-    const mismatch = { code: "CONCORD_CONDITION_FAILED" };
-    await expect(store.put(ready, "{}", { where })).rejects.toMatchObject(mismatch);
-    await expect(store.merge(ready, { n: 1 }, { where })).rejects.toMatchObject(mismatch);
-    const once = { where, idempotencyKey: prefix };
-    const { revision: written } = await store.put(done, '{"n":1}', once);
-    expect(await store.put(done, '{"n":1}', once)).toMatchObject({ revision: written });
-    await store.merge(done, { state: "done" }, { where: { "/n": 1 } });
-    await expectEverywhere(prefix, [READY, '{"n":1,"state":"done"}']);
-    expect(await store.delete({ prefix }, { where })).toMatchObject({ deleted: 1 });
-    await expectEverywhere(prefix, [READY]);
+      const mismatch = { code: "CONCORD_CONDITION_FAILED" };
+      await expect(store.put(ready, "{}", { where })).rejects.toMatchObject(mismatch);
+      await expect(store.merge(ready, { n: 1 }, { where })).rejects.toMatchObject(mismatch);
+      const once = { where, idempotencyKey: prefix };
+      const { revision: written } = await store.put(done, '{"n":1}', once);
+      expect(await store.put(done, '{"n":1}', once)).toMatchObject({ revision: written });
+      await store.merge(done, { state: "done" }, { where: { "/n": 1 } });
+      await expectEverywhere(prefix, [READY, '{"n":1,"state":"done"}']);
+      expect(await store.delete({ prefix }, { where })).toMatchObject({ deleted: 1 });
+      await expectEverywhere(prefix, [READY]);
 
-    await store.put(ready, "{}");
-    expect(await store.diff({ prefix }, revision, { where })).toMatchObject({ differences: [{ key: done }] });
-    expect(await store.revert({ prefix }, revision, { where })).toMatchObject({ reverted: 1 });
-    await expectEverywhere(prefix, ["{}", DONE]);
-    await expectNoCounters(store);
-  });
+      await store.put(ready, "{}");
+      expect(await store.diff({ prefix }, revision, { where })).toMatchObject({ differences: [{ key: done }] });
+      expect(await store.revert({ prefix }, revision, { where })).toMatchObject({ reverted: 1 });
+      await expectEverywhere(prefix, ["{}", DONE]);
+      await expectNoCounters(store);
+    },
+  );
 });
 
 test.each(TRANSPORTS)("at machine version 1, update keeps a TTL and merge is rejected: %s", async (transport) => {

@@ -312,10 +312,14 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
   await c.run(previous);
 });
 
-test("a cluster that is bootstrapped by members of both releases starts at version 1", { timeout: TIMEOUT_MS }, async () => {
-  for (const all of [await bootstrap(today, old, today), await bootstrap(old, today, today)])
-    for (const host of all) expect(await host.version()).toBe(1);
-});
+test(
+  "a cluster that is bootstrapped by members of both releases starts at version 1",
+  { timeout: TIMEOUT_MS },
+  async () => {
+    for (const all of [await bootstrap(today, old, today), await bootstrap(old, today, today)])
+      for (const host of all) expect(await host.version()).toBe(1);
+  },
+);
 
 test(
   "the old release neither joins a new cluster nor opens its data or its restored backups",

@@ -883,9 +883,9 @@ const LEASE = rules([
     "renewing a missing lease returns a TTL of 0, not an error",
     async (t) => {
       const lease = await t.lease();
-      expect((await t.request("leaseKeepAlive", { type: "leaseKeepAlive", id: lease })).reply.ttlSeconds).toBeGreaterThan(
-        0,
-      );
+      expect(
+        (await t.request("leaseKeepAlive", { type: "leaseKeepAlive", id: lease })).reply.ttlSeconds,
+      ).toBeGreaterThan(0);
       await t.request("leaseRevoke", { type: "leaseRevoke", id: lease });
       expect((await t.request("leaseKeepAlive", { type: "leaseKeepAlive", id: lease })).reply.ttlSeconds).toBe(0);
     },

@@ -89,7 +89,10 @@ export function describeLogStore(implementation: LogStoreCase): void {
         ["a term that decreases", { hardState: { term: 1, vote: "", commit: 2 } }],
         ["a commit index that decreases", { hardState: { term: 2, vote: "", commit: 1 } }],
         ["a commit index beyond the log", { hardState: { term: 2, vote: "", commit: 4 } }],
-        ["a commit of entries in the same group", { hardState: { term: 2, vote: "", commit: 4 }, entries: [normal(4, 2)] }],
+        [
+          "a commit of entries in the same group",
+          { hardState: { term: 2, vote: "", commit: 4 }, entries: [normal(4, 2)] },
+        ],
         ["terms out of order", { hardState: { term: 4, vote: "", commit: 2 }, entries: [normal(4, 4), normal(5, 3)] }],
         ["an overwritten commit", { entries: [normal(2, 2)] }],
         ["an overwritten checkpoint", { entries: [normal(1, 1)] }],

@@ -187,7 +187,10 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     const claims = await Promise.allSettled(
       [0, 1, 2].map((by) => store.merge(key("a"), { env: "taken", by }, { where })),
     );
-    expect(claims.filter(({ status }) => status === "rejected")).toMatchObject([{ reason: CONDITION_FAILED }, { reason: CONDITION_FAILED }]);
+    expect(claims.filter(({ status }) => status === "rejected")).toMatchObject([
+      { reason: CONDITION_FAILED },
+      { reason: CONDITION_FAILED },
+    ]);
     expect(await json("a")).toMatchObject({ by: claims.findIndex(({ status }) => status === "fulfilled") });
   });
 

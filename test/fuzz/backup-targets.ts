@@ -14,12 +14,13 @@ const ENCRYPTED = keys.map((key, at) => {
 
 export const BACKUP_TARGETS: readonly FuzzTarget[] = [
   {
-    name: "sealed-backup",
+    name: "encrypted-backup",
     seeds: ENCRYPTED,
     run: (bytes) => {
       const opener = new Opener("it", { file: { keys } });
       const opened = rejecting(() => [...opener.push(bytes), ...opener.finish()]);
-      if (opened !== undefined && !ENCRYPTED.some((seed) => seed.equals(bytes))) throw new Error("A modified backup was decrypted");
+      if (opened !== undefined && !ENCRYPTED.some((seed) => seed.equals(bytes)))
+        throw new Error("A modified backup was decrypted");
     },
   },
   {

@@ -71,9 +71,7 @@ export async function fuzz(target: FuzzTarget, options: FuzzOptions): Promise<Fu
   while (inputs < inputsMax && performance.now() < untilMs) {
     // Deferred work belongs to the inputs that scheduled it, and holds memory until it runs.
     await nextTurn();
-    const made = Array.from({ length: BATCH_SIZE }, () =>
-      mutate({ random, corpus, words, bytesMax: INPUT_BYTES_MAX }),
-    );
+    const made = Array.from({ length: BATCH_SIZE }, () => mutate({ random, corpus, words, bytesMax: INPUT_BYTES_MAX }));
     for (const input of made) {
       const defect = defectOf(input);
       if (defect !== undefined) return { inputs, corpus, defect };

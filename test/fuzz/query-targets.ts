@@ -146,7 +146,10 @@ function checkPattern(bytes: Uint8Array): void {
   const pattern = compilePattern(source);
   if (typeof pattern === "string") return;
   const { instructions } = pattern;
-  assert.ok(instructions <= INSTRUCTIONS_PER_SIZE * (size + 1), `Size ${size} compiles to ${instructions} instructions`);
+  assert.ok(
+    instructions <= INSTRUCTIONS_PER_SIZE * (size + 1),
+    `Size ${size} compiles to ${instructions} instructions`,
+  );
   const where = rejecting(() => parseWhere(JSON.stringify({ value: { matches: source } })));
   for (const value of [bytes, LONG_TEXT]) where?.test(subjectOf(value));
 }

@@ -14,7 +14,8 @@ const MUTANTS = [
   ["a snapshot needs no previous values", "watch-hub", " || position < this.#liveFor(cursor)", ""],
 ] as const;
 
-test(`filtered watches report the keys that enter, change and leave, in ${RUNS} runs`, () => checkFilteredWatches(RUNS));
+test(`filtered watches report the keys that enter, change and leave, in ${RUNS} runs`, () =>
+  checkFilteredWatches(RUNS));
 
 test.each(IS_DEEP ? MUTANTS : [])("detects the mutant in which %s", async (name, file, find, replace) => {
   const program = `import { checkFilteredWatches } from "./test/model/filtered-watches.ts"; checkFilteredWatches(${RUNS});`;

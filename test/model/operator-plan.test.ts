@@ -220,69 +220,80 @@ describe("a healthy member that is replaced on request", () => {
 });
 
 describe("members whose volumes are full", () => {
-  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("start again once the volumes have grown (seed %i)", (seed) => {
-    const { world, operator } = run(`full-${seed}`);
-    const { random } = world;
-    edit(world, { replicas: random.pick([1, 3, 5]) });
-    converge(world, operator);
-    const before = world.voters().map(({ id }) => id);
-    const full = [...world.pods.values()].slice(random.below(world.pods.size));
-    for (const pod of full) world.fillDisk(pod);
-    for (let passes = random.below(10); passes > 0; passes--) {
-      operator.pass(FAULTY);
-      world.tick();
-    }
-    edit(world, { storage: { size: "2Gi" } });
-    converge(world, operator);
-    expect(world.voters().map(({ id }) => id)).toEqual(before);
-    expect(world.ofKind("PersistentVolumeClaim").filter((claim) => claim.resizePendingSince !== undefined)).toEqual([]);
-  });
+  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))(
+    "start again once the volumes have grown (seed %i)",
+    (seed) => {
+      const { world, operator } = run(`full-${seed}`);
+      const { random } = world;
+      edit(world, { replicas: random.pick([1, 3, 5]) });
+      converge(world, operator);
+      const before = world.voters().map(({ id }) => id);
+      const full = [...world.pods.values()].slice(random.below(world.pods.size));
+      for (const pod of full) world.fillDisk(pod);
+      for (let passes = random.below(10); passes > 0; passes--) {
+        operator.pass(FAULTY);
+        world.tick();
+      }
+      edit(world, { storage: { size: "2Gi" } });
+      converge(world, operator);
+      expect(world.voters().map(({ id }) => id)).toEqual(before);
+      expect(world.ofKind("PersistentVolumeClaim").filter((claim) => claim.resizePendingSince !== undefined)).toEqual(
+        [],
+      );
+    },
+  );
 });
 
 describe("rotated CAs", () => {
-  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("are trusted before their certificates are used (seed %i)", (seed) => {
-    const { world, operator } = run(`rotate-${seed}`);
-    converge(world, operator);
-    const keyOf = (name: string) => world.certificates.get(`demo-${name}-ca`)?.["tls.crt"]?.publicKeyFingerprint;
-    const before = [keyOf("client"), keyOf("peer")];
-    requestOperation(world, { rotateCA: { overlapSeconds: world.random.pick([0, 10]) } });
-    untilDone(world, operator, FAULTY);
-    expect(before).not.toContain(keyOf("client"));
-    expect(before).not.toContain(keyOf("peer"));
-    converge(world, operator);
-  });
+  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))(
+    "are trusted before their certificates are used (seed %i)",
+    (seed) => {
+      const { world, operator } = run(`rotate-${seed}`);
+      converge(world, operator);
+      const keyOf = (name: string) => world.certificates.get(`demo-${name}-ca`)?.["tls.crt"]?.publicKeyFingerprint;
+      const before = [keyOf("client"), keyOf("peer")];
+      requestOperation(world, { rotateCA: { overlapSeconds: world.random.pick([0, 10]) } });
+      untilDone(world, operator, FAULTY);
+      expect(before).not.toContain(keyOf("client"));
+      expect(before).not.toContain(keyOf("peer"));
+      converge(world, operator);
+    },
+  );
 });
 
 describe("a cluster that lost most of its members", () => {
-  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("is bootstrapped again from the survivor (seed %i)", (seed) => {
-    const { world, operator } = run(`renewal-${seed}`);
-    const { random } = world;
-    edit(world, { replicas: random.pick([3, 5]) });
-    converge(world, operator);
-    const before = world.group!;
-    const [survivor, ...lost] = world.voters();
-    const comesBack = random.chance(0.5);
-    for (const member of lost) {
-      const pod = world.podOf(member)!;
-      world.loseNode(pod);
-      if (!comesBack) world.delete("PersistentVolumeClaim", pod.claimName);
-    }
-    operator.pass(NO_FAULTS);
-    requestOperation(world, { recoverQuorum: { confirmClusterID: before.clusterId } });
-    // The survivor must respond in the first pass, or the operation fails.
-    operator.pass(NO_FAULTS);
-    untilDone(world, operator, FAULTY);
-    expect(world.group).not.toBe(before);
-    expect(world.voters().map(({ id }) => id)).not.toContain(survivor!.id);
-    // The lost members return, and must not rejoin.
-    world.heal();
-    for (let passes = 0; passes < 30; passes++) {
+  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))(
+    "is bootstrapped again from the survivor (seed %i)",
+    (seed) => {
+      const { world, operator } = run(`renewal-${seed}`);
+      const { random } = world;
+      edit(world, { replicas: random.pick([3, 5]) });
+      converge(world, operator);
+      const before = world.group!;
+      const [survivor, ...lost] = world.voters();
+      const comesBack = random.chance(0.5);
+      for (const member of lost) {
+        const pod = world.podOf(member)!;
+        world.loseNode(pod);
+        if (!comesBack) world.delete("PersistentVolumeClaim", pod.claimName);
+      }
       operator.pass(NO_FAULTS);
-      world.tick();
-    }
-    expect(world.group?.clusterId).toBe(world.status.clusterID);
-    expect(world.pods.size).toBe(world.spec.replicas);
-  });
+      requestOperation(world, { recoverQuorum: { confirmClusterID: before.clusterId } });
+      // The survivor must respond in the first pass, or the operation fails.
+      operator.pass(NO_FAULTS);
+      untilDone(world, operator, FAULTY);
+      expect(world.group).not.toBe(before);
+      expect(world.voters().map(({ id }) => id)).not.toContain(survivor!.id);
+      // The lost members return, and must not rejoin.
+      world.heal();
+      for (let passes = 0; passes < 30; passes++) {
+        operator.pass(NO_FAULTS);
+        world.tick();
+      }
+      expect(world.group?.clusterId).toBe(world.status.clusterID);
+      expect(world.pods.size).toBe(world.spec.replicas);
+    },
+  );
 });
 
 describe("a bootstrap whose disk is lost", () => {

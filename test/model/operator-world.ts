@@ -330,7 +330,8 @@ export class World {
   #elect(group: RaftGroup): void {
     const alive = this.voters().filter((voter) => this.alive(voter));
     const able = alive.filter((voter) => this.diskOf(this.podOf(voter) as Pod)?.applied === group.committed);
-    if (able.length === 0) throw new WorldError(`Acknowledged writes are lost: no live voter has write ${group.committed}`);
+    if (able.length === 0)
+      throw new WorldError(`Acknowledged writes are lost: no live voter has write ${group.committed}`);
     group.leaderId = this.random.pick(able).id;
     group.term += 1;
   }
@@ -426,7 +427,8 @@ export class World {
     if (!pod.running || disk === undefined) throw new WorldError("unreachable");
     if (disk.clusterId === clusterId) return;
     if (disk.clusterId !== "") throw new WorldError("rejected");
-    if (disk.raftId !== this.status.founding?.memberID) throw new Error("Bootstrapped on a disk that the status does not name");
+    if (disk.raftId !== this.status.founding?.memberID)
+      throw new Error("Bootstrapped on a disk that the status does not name");
     this.bootstraps += 1;
     if (this.bootstraps > 1 + this.renewals) throw new Error(`Bootstrapped ${this.bootstraps} times`);
     const before = this.group;
@@ -447,7 +449,8 @@ export class World {
 
   /** The former cluster must have no quorum, because any write that it accepted would be lost. */
   #checkRenewal(former: RaftGroup): void {
-    if (former.clusterId !== this.status.renewal?.previousClusterID) throw new Error("Bootstrapped while another cluster exists");
+    if (former.clusterId !== this.status.renewal?.previousClusterID)
+      throw new Error("Bootstrapped while another cluster exists");
     if (this.hasQuorum()) throw new Error("Bootstrapped again while the former cluster accepts writes");
   }
 

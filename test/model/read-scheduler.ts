@@ -36,7 +36,10 @@ export function checkSharedTurns(): void {
     for (let turn = deferred.pop(); turn !== undefined; turn = deferred.pop()) {
       const before = { now, spent, background: background() };
       turn();
-      assert(spent - before.spent <= 4500 && now - before.now <= 20 && deferred.length <= 1, "an iteration took too long");
+      assert(
+        spent - before.spent <= 4500 && now - before.now <= 20 && deferred.length <= 1,
+        "an iteration took too long",
+      );
       assert(before.background === 0 || background() < before.background, "background work starves");
       assert.equal(turns.waiting, waiting("read").length);
     }

@@ -45,7 +45,8 @@ export const CASES: Catalogue = {
     14: { what: "A forged or incomplete JWT" },
     15: {
       what: "Brute-force guessing",
-      differs: "Only password attempts are throttled with 429. Tokens have 256 random bits, and wrong ones always get 401.",
+      differs:
+        "Only password attempts are throttled with 429. Tokens have 256 random bits, and wrong ones always get 401.",
     },
     16: {
       what: "Secrets in responses, files and backups",
@@ -156,7 +157,10 @@ export const CASES: Catalogue = {
     73: { what: "HTTP/2: rapid resets, and its preface inside HTTP/1.1" },
     74: { what: "Cross-site requests, and a forged Host header" },
     75: { what: "Unknown, repeated or nested parameters" },
-    76: { what: "Unusual limits, and cursors that are forged or belong to another request", untested: "A cursor whose revision was compacted." },
+    76: {
+      what: "Unusual limits, and cursors that are forged or belong to another request",
+      untested: "A cursor whose revision was compacted.",
+    },
     77: { what: "A future or compacted revision" },
   },
   "CPU time": {
@@ -242,7 +246,8 @@ export const CASES: Catalogue = {
     105: { what: "YAML with code, duplicate keys or exponential aliases" },
     106: {
       what: "An audit log that was tampered with",
-      differs: "The chain is not signed: a truncated or recomputed chain can be detected only by comparing it with a copy.",
+      differs:
+        "The chain is not signed: a truncated or recomputed chain can be detected only by comparing it with a copy.",
     },
   },
   "Between members": {

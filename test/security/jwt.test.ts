@@ -150,27 +150,30 @@ test.each<[string, () => unknown]>([
   expect(stream.waiting).toBe(0);
 });
 
-test.each(["session", "rest"] as const)("a %s client keeps working across a key rotation and a new token", async (transport) => {
-  const credentials = { tokenFile: saved("jwt", await jwt()) };
-  const store = await connect({ endpoints: [server.url], transport, credentials, timeoutMs: 60_000 });
-  onTestFinished(() => store.close());
-  const changes = store.watch({ prefix: "ci/" }, { fromRevision: 1 })[Symbol.asyncIterator]();
-  const passes = async (key: string): Promise<void> => {
-    const { revision } = await store.put(key, "1");
-    expect((await changes.next()).value).toMatchObject({ revision });
-  };
-  await passes("ci/a");
-  expect(await ok("issuer refresh id")).toContain("are the same");
-  published = ["old", "next"];
-  const early = await jwt({}, "next");
-  expect((await put(early, "other")).status).toBe(401);
-  expect(await ok("issuer refresh id")).toContain("were replaced");
-  expect((await put(early, "other")).status).toBe(403);
-  await passes("ci/b");
-  later(HOUR_MS);
-  saved("jwt", await jwt({}, "next"));
-  await passes("ci/c");
-});
+test.each(["session", "rest"] as const)(
+  "a %s client keeps working across a key rotation and a new token",
+  async (transport) => {
+    const credentials = { tokenFile: saved("jwt", await jwt()) };
+    const store = await connect({ endpoints: [server.url], transport, credentials, timeoutMs: 60_000 });
+    onTestFinished(() => store.close());
+    const changes = store.watch({ prefix: "ci/" }, { fromRevision: 1 })[Symbol.asyncIterator]();
+    const passes = async (key: string): Promise<void> => {
+      const { revision } = await store.put(key, "1");
+      expect((await changes.next()).value).toMatchObject({ revision });
+    };
+    await passes("ci/a");
+    expect(await ok("issuer refresh id")).toContain("are the same");
+    published = ["old", "next"];
+    const early = await jwt({}, "next");
+    expect((await put(early, "other")).status).toBe(401);
+    expect(await ok("issuer refresh id")).toContain("were replaced");
+    expect((await put(early, "other")).status).toBe(403);
+    await passes("ci/b");
+    later(HOUR_MS);
+    saved("jwt", await jwt({}, "next"));
+    await passes("ci/c");
+  },
+);
 
 test("a member downloads an unknown key immediately, but limits how often it does so", async () => {
   await ok(`issuer set id --url ${url} --audiences concord --refresh-every 1h`);

@@ -126,7 +126,8 @@ export class Invariants {
     }
     this.#applied[index] = { term, fingerprint };
     const { revision = 0, founding } = node.replica?.machine ?? {};
-    if (revision > 1 && founding?.complete === false) fail(`Bootstrap: ${node.name} wrote before all initial members were voters`);
+    if (revision > 1 && founding?.complete === false)
+      fail(`Bootstrap: ${node.name} wrote before all initial members were voters`);
     if (entry.type === "configuration") this.#lastChange = index;
     if (this.#lastChange > 0 && index <= this.#lastChange + CHANGE_WINDOW_ENTRIES) return true;
     const voters = node.replica?.core.status().configuration.voters ?? [];

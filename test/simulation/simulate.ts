@@ -71,7 +71,9 @@ async function main(): Promise<void> {
   const settings = JSON.parse(values.settings) as Partial<Settings>;
   const scenario = SCENARIOS.find(({ name }) => name === values.scenario);
   if (values.scenario !== undefined && scenario === undefined)
-    throw new Error(`Unknown scenario "${values.scenario}": expected one of ${SCENARIOS.map(({ name }) => name).join(", ")}`);
+    throw new Error(
+      `Unknown scenario "${values.scenario}": expected one of ${SCENARIOS.map(({ name }) => name).join(", ")}`,
+    );
   const options: RunOptions = { verbose: values.verbose, settings, scenario };
   const started = performance.now();
   const reports: Report[] = [];

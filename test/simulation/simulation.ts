@@ -269,7 +269,9 @@ export class Simulation {
         nextLook = this.clock.now + lookMs;
       }
       if (this.clock.now > deadline)
-        throw new InvariantViolation(`Liveness: timed out after ${withinMs} ms waiting until ${what} (${this.#describe()})`);
+        throw new InvariantViolation(
+          `Liveness: timed out after ${withinMs} ms waiting until ${what} (${this.#describe()})`,
+        );
       if (!this.clock.step()) throw new InvariantViolation(`Liveness: no events are left while waiting until ${what}`);
       if (this.#failure !== undefined) throw this.#failure;
       this.#observe();

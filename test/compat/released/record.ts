@@ -130,7 +130,8 @@ async function recordLibrary(): Promise<void> {
   for (const [at, [, code = ""]] of examples.entries()) {
     const { out, err } = await program.library(join(work, `program-${at}`), code);
     const expected = [...code.matchAll(/console\.log\(.*\); \/\/ (.+)$/gm)].map(([, line = ""]) => line);
-    if (out.trimEnd() !== expected.join("\n")) throw new Error(`A program in program.md printed unexpected output: ${out}${err}`);
+    if (out.trimEnd() !== expected.join("\n"))
+      throw new Error(`A program in program.md printed unexpected output: ${out}${err}`);
   }
   const title = `# Library exports in ${version}\n\nThis code compiles as long as all of them exist.\n`;
   const blocks = libraryNames(checkout).map((code) => `\n\`\`\`ts\n${code}\`\`\`\n`);

@@ -59,7 +59,10 @@ export const PUT_AND_GET: readonly (Step | string)[] = [
   "get k/3 --from-key --stream -w json",
   {
     line: "get k/ --prefix --stream --sort-by=MODIFY -w json",
-    differs: { because: "etcd sorts each part of the response separately", says: /does not support custom sort orders/ },
+    differs: {
+      because: "etcd sorts each part of the response separately",
+      says: /does not support custom sort orders/,
+    },
   },
   "get k/none --stream -w json",
   "get k/1 --stream --rev={rev+1000}",

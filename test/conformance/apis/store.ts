@@ -154,7 +154,9 @@ async function execute(
       const { name, waitMs, lease: id } = request;
       const contention = { lease: store.leaseOf(id, 60), waitMs };
       const won =
-        request.type === "lock" ? await store.lock(name, contention) : await store.campaign(name, request.value, contention);
+        request.type === "lock"
+          ? await store.lock(name, contention)
+          : await store.campaign(name, request.value, contention);
       held.set(`${name} ${id}`, won);
       return at({ type: request.type, key: won.key, lease: won.lease.id, fencingToken: won.fencingToken });
     }

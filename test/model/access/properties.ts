@@ -91,7 +91,10 @@ const delegation: Property = {
       assert(!hasSetting(change), "A user other than root changed a setting");
       // An actor that writes a user or a token knows its secret.
       for (const object of change.puts) {
-        assert(administers || (actor.kind === "login" && object.kind !== "role"), "The change succeeded without the capability");
+        assert(
+          administers || (actor.kind === "login" && object.kind !== "role"),
+          "The change succeeded without the capability",
+        );
         if (object.kind === "user") controlled.push(login(object.name, object.loginId));
         if (object.kind === "token") controlled.push({ kind: "token", id: object.name });
       }

@@ -17,7 +17,11 @@ describe("linearizability search", () => {
   test.each<[string, boolean, RegisterCall[]]>([
     ["an empty history", true, []],
     ["sequential calls", true, [write(0, 1, "a"), read(2, 3, "a"), write(4, 5, undefined), read(6, 7, undefined)]],
-    ["a read concurrent with a write sees either value", true, [write(0, 5, "a"), read(1, 2, undefined), read(3, 4, "a")]],
+    [
+      "a read concurrent with a write sees either value",
+      true,
+      [write(0, 5, "a"), read(1, 2, undefined), read(3, 4, "a")],
+    ],
     ["an unknown write may have happened", true, [write(0, Infinity, "a"), read(1, 2, "a")]],
     ["an unknown write need not have happened", true, [write(0, Infinity, "a"), read(1, 2, undefined)]],
     [
