@@ -127,7 +127,7 @@ test("a migrated cluster has etcd's keys, revisions and leases, and its clients 
   for (const endpoints of [url, concord])
     expect(await runCommand(["migrate", "check", file], { endpoints })).toMatchObject({
       status: 0,
-      out: `The same: ${keys} keys at revision ${revision}\n`,
+      out: `No differences: ${keys} keys at revision ${revision}\n`,
     });
 
   // An up-to-date watcher resumes without a gap. One that is further behind gets a compaction error.
@@ -159,7 +159,7 @@ test("includes writes that are made while the keys are read, until Ctrl-C", asyn
   expect(await saving).toMatchObject({
     status: 0,
     out: `Saved ${keys} keys and 0 leases at revision ${revision} to "${file}"\n`,
-    err: "All keys are here. Stop the writes, then end this with Ctrl-C\n",
+    err: "All keys are copied. Stop all writers, then press Ctrl-C to finish\n",
   });
   expect(await runCommand(["migrate", "check", file], { endpoints: url })).toMatchObject({ status: 0 });
   expect(await rowsOf(await restored(1, "--revision-bump=0"))).toEqual(await rowsOf(url));
@@ -249,11 +249,11 @@ test("migrates users and roles without passwords, and names what it skips", asyn
   expect(JSON.parse((await save(url, "--user=web:old")).out)).toMatchObject({
     keys: 1,
     users: 0,
-    leftOut: ["all users and roles: The cluster refuses: permission denied"],
+    leftOut: ["all users and roles: The cluster rejected the request: permission denied"],
   });
   const { out } = await runCommand(["migrate", "save", file, "--user=root:secret"], { endpoints: url });
   expect(out).toContain("Saved 2 users and 2 roles, without passwords");
-  expect(out).toContain('Left out the role "a\\tb"');
+  expect(out).toContain('Skipped the role "a\\tb"');
 
   const concord = await restored(1);
   const details = "user get web --detail";

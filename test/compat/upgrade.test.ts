@@ -163,7 +163,7 @@ test("no write fails or is lost while upgrading from 088451d and enabling auth",
   await writers.endPhase("users created");
   await a.succeeds("auth observe");
   await until(async () => (await wouldDeny()) > 0);
-  expect((await a.concord("auth", "enable")).err).toContain("add --yes to go on");
+  expect((await a.concord("auth", "enable")).err).toContain("add --yes to continue");
   await using withToken = await applications(writers, connect, token);
   await anonymous.disposeAsync();
   const observed = await wouldDeny();

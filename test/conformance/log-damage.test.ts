@@ -311,7 +311,7 @@ describe("log recovery", () => {
     });
   });
 
-  it("detects a segment that is not its successor's predecessor, although it ends at the right offset", () => {
+  it("detects a substituted segment, even if it ends at the right offset", () => {
     const whole = withoutCheckpoint();
     const other = withoutCheckpoint(9);
     const [path] = livePaths(whole);

@@ -136,7 +136,7 @@ function applyInSlices({ machine }: AccessFixture, command: Command, between: ()
 const ROLES = ["shop", "shop/admin", "shop/r", "shop/r", "blog/r", "shopping/r", "shared", "empty", ROOT];
 const USERS = ["shop/u", "shop/u", "shop/guest", "blog/u", "shopping/u", "shop", ROOT];
 
-/** Ann administers the shop, and has further rights of her own. */
+/** Ann administers the shop, and has further permissions of her own. */
 const WORLD: readonly AccessObject[] = [
   ...AUTH_ON,
   tenant("shop", "b", { keys: 5 }),
