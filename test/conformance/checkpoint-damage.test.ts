@@ -152,9 +152,9 @@ describe("a checkpoint with damaged files", () => {
     const headless = copy("headless");
     rmSync(join(headless, "checkpoint-1", "db", "CURRENT"));
     const outcomes = loadAll([replaced, lost, headless]).map((outcome) => (outcome as Outcome).reason);
-    expect(outcomes[0]).toContain("Generation 3 (index 3) was committed, generation 2 was found");
-    expect(outcomes[1]).toContain("Generation 3 (index 3) was committed, generation 0 was found");
-    expect(outcomes[2]).toContain("CURRENT is missing");
+    expect(outcomes[0]).toContain("Generation 3 (index 3) was committed, but generation 2 was found");
+    expect(outcomes[1]).toContain("Generation 3 (index 3) was committed, but generation 0 was found");
+    expect(outcomes[2]).toContain("CURRENT file is missing");
   });
 
   it("is not opened again after it has crashed the process several times", async () => {

@@ -90,7 +90,7 @@ describe("checkpoints in LevelDB", () => {
     await close(store);
     const other = await open(new LevelCheckpoints(root, { groupId: 5 }), DIRECTORY);
     expect(await load(other)).toMatchObject({
-      result: { type: "damaged", reason: expect.stringContaining("belongs to group 0, wanted 5") },
+      result: { type: "damaged", reason: expect.stringContaining("belongs to group 0, expected 5") },
     });
     await close(other);
   });

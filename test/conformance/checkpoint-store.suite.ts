@@ -163,7 +163,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       const writer = store.begin();
       const error = await put(writer, [page(1, "one")]).catch((caught: unknown) => caught);
       expect(ConcordError.is(error) && error.code).toBe("CONCORD_STORAGE_DAMAGED");
-      await expect(commit(writer, metaAt(2))).rejects.toThrow("nothing is written");
+      await expect(commit(writer, metaAt(2))).rejects.toThrow("cannot be written to");
       writer.abort();
       await close(store);
       expect(await setAside(world.factory(), DIRECTORY)).toMatch(/checkpoint-1\.damaged$/);
@@ -212,7 +212,7 @@ export function checkpointStoreSuite(name: string, numRuns: number, create: () =
       await write(tenth, 1, new Map([[1, "one"]]));
       const second = await open(factory, "checkpoint-2");
       expect(factory.list()).toEqual(["checkpoint-1", "checkpoint-2", "checkpoint-10"]);
-      await expect(destroy(factory, "checkpoint-10")).rejects.toThrow("is open");
+      await expect(destroy(factory, "checkpoint-10")).rejects.toThrow("is already open");
       await close(tenth);
       await close(second);
       await destroy(factory, "checkpoint-10");

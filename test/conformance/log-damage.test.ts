@@ -193,7 +193,7 @@ describe.each([
       if (typeof header === "string") throw new Error(header);
       // The segment has the same history and cluster, and differs only in the member id.
       const foreignHeader = encodeSegmentHeader({ ...header, identity: { ...identity, memberId: "00000000000000a2" } });
-      const change = (): Uint8Array => Buffer.concat([foreignHeader, bytes.subarray(stranger.length)]);
+      const change = (): Uint8Array => Buffer.concat([foreignHeader, bytes.subarray(foreignHeader.length)]);
       expect(withDamage(whole, path, "another member's segment", change)).toBe(true);
     }
   });
@@ -276,7 +276,10 @@ describe("log recovery", () => {
     const whole = image("unreadable", true);
     whole.disk.faults.readFails = 1;
     const opened = openLog(whole.disk.mount(), LOG_DIRECTORY, OPTIONS);
-    expect(opened).toMatchObject({ type: "damaged", damage: { reason: "Segment cannot be read: input/output error" } });
+    expect(opened).toMatchObject({
+      type: "damaged",
+      damage: { reason: "Cannot read the segment: input/output error" },
+    });
   });
 
   it("treats the log of another Raft group as damage", () => {
@@ -307,7 +310,7 @@ describe("log recovery", () => {
     whole.disk.erase(oldest!);
     expect(recover(whole)).toMatchObject({
       type: "damaged",
-      damage: { reason: expect.stringMatching(/^Log begins behind entry \d+, the checkpoint ends at entry 0$/) },
+      damage: { reason: expect.stringMatching(/^Log begins after entry \d+, but the checkpoint ends at entry 0$/) },
     });
   });
 
@@ -319,7 +322,7 @@ describe("log recovery", () => {
     whole.disk.corrupt(path!, () => other.disk.read(path!));
     expect(recover(whole)).toMatchObject({
       type: "damaged",
-      damage: { reason: expect.stringContaining("follows it there") },
+      damage: { reason: expect.stringContaining("continues it") },
     });
   });
 
@@ -332,6 +335,9 @@ describe("log recovery", () => {
     const fresh = segmentName(Math.max(...generations));
     whole.disk.kill();
     whole.disk.erase(`${LOG_DIRECTORY}/${fresh}`);
-    expect(recover(whole)).toMatchObject({ type: "damaged", damage: { reason: expect.stringContaining("is gone") } });
+    expect(recover(whole)).toMatchObject({
+      type: "damaged",
+      damage: { reason: expect.stringContaining("is missing") },
+    });
   });
 });

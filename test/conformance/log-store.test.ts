@@ -152,7 +152,7 @@ describe("write-ahead log", () => {
 
   it("is not created over an existing log, and is empty in a missing directory", () => {
     const { disk } = simulated();
-    expect(() => createLog(disk.mount(), LOG_DIRECTORY, IDENTITY, SMALL_LOG)).toThrow("it holds one already");
+    expect(() => createLog(disk.mount(), LOG_DIRECTORY, IDENTITY, SMALL_LOG)).toThrow("it already contains one");
     expect(openLog(disk.mount(), "/elsewhere/log", SMALL_LOG)).toEqual({ type: "empty" });
   });
 

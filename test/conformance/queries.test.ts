@@ -127,8 +127,8 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
   test.each(Object.entries(CASES))("consume: %s", (_, run) => run(store, `durable-${tests}`));
 
   test("a delete or revert whose where is undefined changes nothing", async () => {
-    await expect(store.delete(all, { where: undefined })).rejects.toThrow("for all rows, leave it out");
-    await expect(store.revert(all, 1, { where: undefined })).rejects.toThrow("for all rows, leave it out");
+    await expect(store.delete(all, { where: undefined })).rejects.toThrow("omit it to select all keys");
+    await expect(store.revert(all, 1, { where: undefined })).rejects.toThrow("omit it to select all keys");
     expect(await listed()).toBe("abcd");
   });
 

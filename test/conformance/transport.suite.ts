@@ -278,7 +278,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
 
       it.each([
         ["another token", { ...list("l"), token: "another" }, "cluster token mismatch"],
-        ["another initial cluster list", list("other"), "initial cluster mismatch: the founding lists differ"],
+        ["another initial cluster list", list("other"), "initial cluster mismatch: the --initial-cluster lists differ"],
       ])("are rejected for a member with %s [C115]", async (_, fields, reason) => {
         const [a, b] = [await start(identity(1, fields)), await start(identity(2, list("l")))];
         expect(await probe(a.transport, b.urls)).toMatchObject({ state: "refused", reason, memberId: b.id });
@@ -300,8 +300,10 @@ export function transportSuite(title: string, kind: TransportKind): void {
 
     it("keeps its group and its member id", async () => {
       const a = await start(identity(1));
-      expect(() => a.transport.setIdentity(identity(2))).toThrow("keeps its group and its member id");
-      expect(() => a.transport.setIdentity(identity(1, { groupId: 1 }))).toThrow("keeps its group and its member id");
+      expect(() => a.transport.setIdentity(identity(2))).toThrow("cannot change its group or member id");
+      expect(() => a.transport.setIdentity(identity(1, { groupId: 1 }))).toThrow(
+        "cannot change its group or member id",
+      );
     });
 
     it("does not start on an address that is in use", async () => {

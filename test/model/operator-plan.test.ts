@@ -3,7 +3,7 @@ import type { ConcordOperationSpec } from "../../operator/api/v1alpha1/operation
 import { conditionOf } from "../../operator/plan/status/status.ts";
 import { LABEL } from "../../operator/resources/labels.ts";
 import { Prng } from "../support/prng.ts";
-import { NO_FAULTS, OperatorProcess, type FaultRates } from "./operator-process.ts";
+import { FAIR, OperatorProcess, type FaultRates } from "./operator-process.ts";
 import { BAD_IMAGE, CLUSTER, NODES, World } from "./operator-world.ts";
 import { sized } from "../support/depth.ts";
 
@@ -20,7 +20,7 @@ function run(seed: string | number): { world: World; operator: OperatorProcess }
 function converge(world: World, operator: OperatorProcess): void {
   world.heal();
   for (let passes = 0; ; passes++) {
-    const { plan, wrote } = operator.pass(NO_FAULTS);
+    const { plan, wrote } = operator.pass(FAIR);
     world.tick();
     const ready = plan.status.conditions?.find((condition) => condition.type === "Ready");
     if (ready?.status === "True" && !wrote) break;
@@ -78,7 +78,7 @@ describe("the plan without faults", () => {
       edit(world, { replicas: 0 });
       for (let passes = 0; world.pods.size > 0 || world.status.replicas !== 0; passes++) {
         expect(passes).toBeLessThan(PASSES_MAX);
-        operator.pass(NO_FAULTS);
+        operator.pass(FAIR);
         world.tick();
       }
       expect(world.status.conditions?.find(({ type }) => type === "Ready")).toMatchObject({ reason: "Hibernated" });
@@ -128,7 +128,7 @@ describe("a node that is lost with its volume", () => {
     const replaced = () => world.voters().length === 3 && world.voters().every(({ id }) => id !== victim.id);
     for (let passes = 0; !replaced(); passes++) {
       expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(NO_FAULTS);
+      operator.pass(FAIR);
       world.tick();
     }
     expect(world.pods.get(pod.name)).toBe(pod);
@@ -150,14 +150,14 @@ describe("a node that never comes back", () => {
     const isComplete = () => world.voters().length === 3 && world.voters().every((voter) => world.alive(voter));
     for (let passes = 0; !isComplete(); passes++) {
       expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(NO_FAULTS);
+      operator.pass(FAIR);
       world.tick();
     }
     expect(world.now - lostAt).toBeGreaterThan(60_000);
     expect(world.pods.get(pod.name)).toBe(pod);
     // The remains of the old member must not make the cluster unready.
     for (let passes = 0; passes < 30; passes++) {
-      operator.pass(NO_FAULTS);
+      operator.pass(FAIR);
       world.tick();
     }
     expect(conditionOf(world.status.conditions, "Ready")).toMatchObject({ status: "True" });
@@ -178,7 +178,7 @@ describe("members that share a node", () => {
     world.nodes = ["a", "b", "c"];
     for (let passes = 0; new Set(nodesOf(world)).size < 3 || world.voters().length !== 3; passes++) {
       expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(NO_FAULTS);
+      operator.pass(FAIR);
       world.tick();
       expect(world.voters().filter((voter) => world.alive(voter)).length).toBeGreaterThanOrEqual(3);
     }
@@ -195,7 +195,7 @@ describe("members that share a node", () => {
     converge(world, operator);
     const before = world.voters().map(({ id }) => id);
     world.nodes = ["a", "b", "c"];
-    for (let passes = 0; passes < 30; passes++) operator.pass(NO_FAULTS);
+    for (let passes = 0; passes < 30; passes++) operator.pass(FAIR);
     expect(world.voters().map(({ id }) => id)).toEqual(before);
   });
 });
@@ -209,7 +209,7 @@ describe("a healthy member that is replaced on request", () => {
     const least = () => world.voters().filter((voter) => world.alive(voter)).length;
     for (let passes = 0; world.operations[0]?.status.completionTime === undefined; passes++) {
       expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(NO_FAULTS);
+      operator.pass(FAIR);
       world.tick();
       expect(least()).toBeGreaterThanOrEqual(3);
     }
@@ -277,17 +277,17 @@ describe("a cluster that lost most of its members", () => {
         world.loseNode(pod);
         if (!comesBack) world.delete("PersistentVolumeClaim", pod.claimName);
       }
-      operator.pass(NO_FAULTS);
+      operator.pass(FAIR);
       requestOperation(world, { recoverQuorum: { confirmClusterID: before.clusterId } });
       // The survivor must respond in the first pass, or the operation fails.
-      operator.pass(NO_FAULTS);
+      operator.pass(FAIR);
       untilDone(world, operator, FAULTY);
       expect(world.group).not.toBe(before);
       expect(world.voters().map(({ id }) => id)).not.toContain(survivor!.id);
       // The lost members return, and must not rejoin.
       world.heal();
       for (let passes = 0; passes < 30; passes++) {
-        operator.pass(NO_FAULTS);
+        operator.pass(FAIR);
         world.tick();
       }
       expect(world.group?.clusterId).toBe(world.status.clusterID);

@@ -18,7 +18,8 @@ export interface FaultRates {
   readonly crash: number;
 }
 
-export const NO_FAULTS: FaultRates = { stale: 0, lostResponse: 0, crash: 0 };
+/** No faults at all. */
+export const FAIR: FaultRates = { stale: 0, lostResponse: 0, crash: 0 };
 
 interface Caches {
   readonly objects: readonly StoredObject[];
@@ -39,7 +40,7 @@ export class OperatorProcess {
   #lastApplied = new Map<string, { hash: string; resourceVersion: string }>();
   /** The operator's own writes, which the caches must catch up with. */
   #expected = new Map<string, number>();
-  #faults = NO_FAULTS;
+  #faults = FAIR;
   readonly trace: string[] = [];
 
   constructor(world: World) {
@@ -57,7 +58,7 @@ export class OperatorProcess {
     const decisive = next.actions.filter(isDecisive);
     if (decisive.length > 1) throw new Error(`${decisive.length} decisive actions in one plan`);
     // The world may change between the observation and the actions.
-    if (faults !== NO_FAULTS && world.random.chance(0.3)) world.tick();
+    if (faults !== FAIR && world.random.chance(0.3)) world.tick();
     let wrote = false;
     try {
       wrote = this.#writeStatus(observed, next);
@@ -243,7 +244,7 @@ export class OperatorProcess {
         const live = world.objects.get(key);
         if (action.uid !== undefined && live?.uid !== action.uid) throw new WorldError("another object");
         if (live?.deleting === true) throw new WorldError("is being deleted");
-        if (live === undefined && this.#faults === NO_FAULTS)
+        if (live === undefined && this.#faults === FAIR)
           world.checkCreate(action.object.kind, action.object.metadata.name);
         const stored = world.apply(action.object);
         this.#lastApplied.set(key, { hash: action.hash, resourceVersion: String(stored.resourceVersion) });
@@ -299,7 +300,7 @@ export class OperatorProcess {
         world.leaderGroup(this.#pod(action.leader.podName, action.leader.podUid)).compacted = action.revision;
         return;
       case "deletePod":
-        if (this.#faults === NO_FAULTS) world.checkRestart(this.#pod(action.podName, action.podUid));
+        if (this.#faults === FAIR) world.checkRestart(this.#pod(action.podName, action.podUid));
         this.#pod(action.podName, action.podUid).deleting = true;
         this.#expected.set(action.podUid, -1);
         return;

@@ -132,7 +132,10 @@ describe("the audit log of a cluster with default settings", () => {
     await root.access.setAuth({ mode: "off" });
     await expect.poll(async () => (await audit(["query", "--by=root", "--limit=1"])).out).toContain('"value":"off"');
     await cluster.servers[2]!.stop();
-    expect(await audit(["verify"])).toMatchObject({ status: 1, err: "c does not answer, so its lines are missing\n" });
+    expect(await audit(["verify"])).toMatchObject({
+      status: 1,
+      err: "c is not responding, so its lines are missing\n",
+    });
   });
 });
 

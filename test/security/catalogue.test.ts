@@ -14,8 +14,8 @@ test("case numbers have no gaps or duplicates", () => {
 test("reports an unknown tag, an untested case and an outdated reason", () => {
   const catalogue = { all: { 1: { what: "a" }, 2: { what: "b", reason: "c" } } };
   expect(mismatches(catalogue, [{ path: "a.ts", title: "", tags: ["A1", "C2"] }])).toEqual([
-    "A1 in a.ts is no case",
+    "A1 in a.ts is not in the catalogue",
     "C1 has neither a test nor a reason",
-    "C2 has a test, and a reason to have none",
+    "C2 has both a test and a reason for having none",
   ]);
 });

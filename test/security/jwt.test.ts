@@ -116,7 +116,7 @@ test("[C14] the rejection of a JWT names its cause", async () => {
   for (const [token, why] of [
     [await jwt({ exp: 1 }), "expired at 1970"],
     [await jwt({ nbf: (Date.now() + HOUR_MS) / 1000 }), "not valid yet"],
-    [await jwt({ aud: "other" }), "another audience than concord"],
+    [await jwt({ aud: "other" }), "expected concord"],
     [await jwt({ sub: "admins" }), "No user has the subject"],
     [await jwt({ aud: undefined }), "aud claim is missing"],
     [await jwt({ iss: "https://sts.example/" }), "which matches no issuer"],
@@ -162,7 +162,7 @@ test.each(["session", "rest"] as const)(
       expect((await changes.next()).value).toMatchObject({ revision });
     };
     await passes("ci/a");
-    expect(await ok("issuer refresh id")).toContain("are the same");
+    expect(await ok("issuer refresh id")).toContain("are unchanged");
     published = ["old", "next"];
     const early = await jwt({}, "next");
     expect((await put(early, "other")).status).toBe(401);
@@ -205,15 +205,15 @@ test("invalid issuers and subjects are rejected with their cause, and change not
   await ok("role grant-capability ci access");
   const secret = saved("secret", JSON.stringify({ keys: [PAIRS.old.privateKey.export({ format: "jwk" })] }));
   for (const [line, why] of [
-    [`id --url ${url}/`, "calls itself"],
+    [`id --url ${url}/`, "--url must match it exactly"],
     [`id --url ${url}/moved`, "redirect"],
-    [`id --url ${url}/huge`, "more than 1048576 bytes"],
+    [`id --url ${url}/huge`, "larger than 1048576 bytes"],
     [`id --url ${url}/page`, "JSON"],
     ["id --url kubernetes/serviceaccount", "only over https://"],
-    [`id --url ${url} --algorithms HS256`, "There is no algorithm"],
-    [`id --url ${url} --algorithms RS256`, "No key is for signatures"],
-    [`id --url ${url} --keys-file ${secret}`, "secret key"],
-    [`id --url ${url} --keys-file ${saved("empty", "{}")}`, "no JSON Web Key Set"],
+    [`id --url ${url} --algorithms HS256`, "Unknown algorithm"],
+    [`id --url ${url} --algorithms RS256`, "No key can verify signatures"],
+    [`id --url ${url} --keys-file ${secret}`, "private or symmetric key"],
+    [`id --url ${url} --keys-file ${saved("empty", "{}")}`, "not a JSON Web Key Set"],
     [`id --url ${url} --refresh-every often`, "expected a duration"],
     [`id --url ${url} --keys-url http://id.example/keys`, "only over https://"],
     [`a:b --url ${url}`, "only letters"],
@@ -222,6 +222,6 @@ test("invalid issuers and subjects are rejected with their cause, and change not
     expect((await concord(`issuer set ${line} --audiences x`)).err, line).toContain(why);
   expect((await concord("user add-subject root id:build")).err).toContain("CONCORD_SUBJECT_TAKEN");
   expect((await concord("user add-subject root typo:build")).err).toContain("CONCORD_ISSUER_NOT_FOUND");
-  expect((await concord("user add-subject root build")).err).toContain("<name of the issuer>:<subject>");
+  expect((await concord("user add-subject root build")).err).toContain("<issuer name>:<subject>");
   expect(await ok("issuer list --output json")).toBe(before);
 });

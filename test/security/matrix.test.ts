@@ -26,11 +26,11 @@ import {
 // Runs every operation of every API as every kind of caller, and records the results in node/api/ACCESS.md. A changed
 // permission shows up in that page's diff, and an operation without a sample fails the test.
 
-type Result = "allowed" | "refused";
+type Result = "allowed" | "denied";
 /** An operation and its result for each caller, in the order of the callers. */
 interface Row {
   readonly operation: string;
-  readonly verdicts: readonly Result[];
+  readonly results: readonly Result[];
 }
 
 /** Each caller keeps its connection: a TLS handshake costs far more than a request. */
@@ -60,13 +60,13 @@ afterAll(async () => {
 });
 
 /** Runs an operation as each caller in turn. */
-async function ask(
+async function runAsEach(
   all: readonly Caller[],
   operation: string,
   once: (caller: Caller) => Promise<string>,
   rejectedAs = "",
 ): Promise<Row> {
-  const verdicts: Result[] = [];
+  const results: Result[] = [];
   for (const caller of all) {
     await membersOf.get(caller)!.reset();
     let code = await once(caller);
@@ -74,9 +74,9 @@ async function ask(
     for (let tries = 0; LOST.includes(code) && tries < TRIES_MAX; tries++) code = await once(caller);
     if (code !== rejectedAs)
       expect.soft(INVALID, `${operation} as ${caller.role}: the sample is wrong`).not.toContain(code);
-    verdicts.push(DENIED.includes(code) ? "refused" : "allowed");
+    results.push(DENIED.includes(code) ? "denied" : "allowed");
   }
-  return { operation, verdicts };
+  return { operation, results };
 }
 
 /** The gRPC status PERMISSION_DENIED. A denied watch is created and canceled in one message, as in etcd. */
@@ -162,7 +162,7 @@ async function restRows(all: readonly Caller[]): Promise<readonly Row[]> {
       if (plain === undefined) throw new Error(`${id} has no sample`);
       for (const [detail, sample] of Object.entries({ "": plain, ...REST_VARIANTS[id] })) {
         const once = (caller: Caller): Promise<string> => http(caller, method, pathOf(path, sample), sample);
-        rows.push(await ask(all, `${method} ${path}${detail}`, once, sample.refusedAs));
+        rows.push(await runAsEach(all, `${method} ${path}${detail}`, once, sample.rejectedAs));
       }
     }
   return rows;
@@ -178,7 +178,7 @@ async function sessionRows(all: readonly Caller[]): Promise<readonly Row[]> {
     sessions.set(caller, response.type === "error" ? response.code : session);
   }
   const requestSessions = async (operation: string, send: (session: SessionTester) => Promise<ServerMessage>) =>
-    ask(all, operation, async (caller) => {
+    runAsEach(all, operation, async (caller) => {
       const session = sessions.get(caller)!;
       if (typeof session === "string") return session;
       const response = await send(session);
@@ -228,7 +228,7 @@ async function etcdRows(all: readonly Caller[]): Promise<readonly Row[]> {
   }
   const rows: Row[] = [];
   for (const { service, method, isStream, takesStream, detail, sample } of etcdRequests()) {
-    const row = await ask(all, `${service}.${method}${detail}`, async (caller) => {
+    const row = await runAsEach(all, `${service}.${method}${detail}`, async (caller) => {
       const client = clients.get(caller)!;
       if (!isStream)
         return client.call(service, method, sample as Record<string, unknown>, caller.headers).then(
@@ -252,8 +252,8 @@ async function etcdRows(all: readonly Caller[]): Promise<readonly Row[]> {
         ? Buffer.from((value as { data: number[] }).data).toString("base64")
         : value,
     );
-    const asJson = await ask(all, path, (caller) => http(caller, "POST", path, { body }));
-    expect(asJson.verdicts, `${path} and ${row.operation}`).toEqual(row.verdicts);
+    const asJson = await runAsEach(all, path, (caller) => http(caller, "POST", path, { body }));
+    expect(asJson.results, `${path} and ${row.operation}`).toEqual(row.results);
   }
   for (const client of clients.values()) client.close();
   return rows;
@@ -261,9 +261,9 @@ async function etcdRows(all: readonly Caller[]): Promise<readonly Row[]> {
 
 /** Operations that the same callers may use share an item. */
 function part(title: string, rows: readonly Row[]): string {
-  const groups = Map.groupBy(rows, ({ verdicts }) => {
-    const allowed = verdicts.flatMap((result, at) => (result === "allowed" ? letter(at) : []));
-    return allowed.length === verdicts.length ? "Anyone who can connect" : allowed.join(" ") || "None of them";
+  const groups = Map.groupBy(rows, ({ results }) => {
+    const allowed = results.flatMap((result, at) => (result === "allowed" ? letter(at) : []));
+    return allowed.length === results.length ? "Anyone who can connect" : allowed.join(" ") || "None of them";
   });
   const items = [...groups].map(([who, some]) =>
     item([`**${who}**: ${some.map(({ operation }) => code(operation)).join(", ")}`]),

@@ -10,7 +10,7 @@ export interface RestSample {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
   /** The error that authorized callers get, where a successful request would be too expensive to set up. */
-  readonly refusedAs?: string;
+  readonly rejectedAs?: string;
 }
 
 const json = (body: object): RestSample => ({
@@ -82,7 +82,7 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
     query: `memberId=${MEMBER}&memberName=a&clusterId=c000000000000001`,
     headers: { "content-type": "application/octet-stream" },
     body: "no backup",
-    refusedAs: "CONCORD_INVALID_ARGUMENT",
+    rejectedAs: "CONCORD_INVALID_ARGUMENT",
   },
   addMember: json({ name: "b", peerUrls: ["http://127.0.0.1:2"] }),
   promoteMember: { path: { id: MEMBER } },
@@ -91,7 +91,7 @@ export const REST_SAMPLES: Readonly<Record<string, RestSample>> = {
   listAlarms: {},
   disarmAlarms: {},
   getHash: {},
-  getAudit: { refusedAs: "CONCORD_NOT_FOUND" },
+  getAudit: { rejectedAs: "CONCORD_NOT_FOUND" },
   getSnapshot: {},
   getLog: {},
   raiseMachineVersion: {},

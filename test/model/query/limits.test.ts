@@ -35,11 +35,11 @@ function expectNoPins(): void {
 
 describe("a query", () => {
   test.each<[Partial<QueryRequest>, string]>([
-    [{ cursor: bytes("j") }, "cursor lies outside the range"],
-    [{ cursor: bytes("z"), descending: true }, "cursor lies outside the range"],
-    [{ cursor: bytes("k/1"), sortBy: "/n" }, "cursor is only for pages"],
-    [{ sortBy: "port" }, "sortBy is not known"],
-    [{ sortBy: "/n", limit: 1001 }, "at most 1000 rows"],
+    [{ cursor: bytes("j") }, "cursor is outside the range"],
+    [{ cursor: bytes("z"), descending: true }, "cursor is outside the range"],
+    [{ cursor: bytes("k/1"), sortBy: "/n" }, "cursor applies only to results in key order"],
+    [{ sortBy: "port" }, "sortBy is not a known field"],
+    [{ sortBy: "/n", limit: 1001 }, "at most 1000 entries"],
     [{ limit: -1 }, "limit is -1"],
     [{ revision: 1.5 }, "revision is 1.5"],
   ])("with %j is rejected: %s", async (request, message) => {
