@@ -122,7 +122,7 @@ scenario("deleting a backup deletes its data in the bucket", { needs: "s3" }, as
   await apply(object("ConcordCluster", "from-nothing", { replicas: 1, bootstrap: { restore } }));
   await until("the operator to say that there is nothing", 60_000, async () => {
     const progressing = await stage.cluster("from-nothing").condition("Progressing");
-    return progressing?.message.includes("there is no such object");
+    return progressing?.message.includes("the object does not exist");
   });
   return undefined;
 });
@@ -183,7 +183,7 @@ scenario("an encrypted backup needs its key, which the status names", { level: "
   });
   const reported = await until("the missing key to be named", 90_000, async () => {
     const { message = "" } = (await locked.condition("Progressing")) ?? {};
-    return /is sealed with the key [0-9a-f]{16}/.test(message) && message;
+    return /is encrypted with the key [0-9a-f]{16}/.test(message) && message;
   });
   await kubectl("-n", NAMESPACE, "delete", "concordcluster", locked.name, source.name);
   expect(await restored("opened", { backupRef }, "secret")).toBe("sealed");
@@ -299,14 +299,14 @@ scenario(
   "a stalled continuous backup reports the cause, and recovers when the spec is corrected",
   { needs: "s3" },
   async () => {
-    const behind = (why: string) =>
+    const reports = (why: string) =>
       until(`"${why}" to be reported`, 180_000, async () =>
         (await cluster.condition("ContinuousBackup"))?.message.includes(why),
       );
     await cluster.patch({ continuousBackup: { destination: s3("missing") } });
-    await behind('secret "missing" not found');
+    await reports('secret "missing" not found');
     await cluster.patch({ continuousBackup: { destination: s3("wrong") } });
-    await behind("SignatureDoesNotMatch");
+    await reports("SignatureDoesNotMatch");
     await cluster.patch({ continuousBackup: { destination: s3("s3") } });
     await cluster.conditionBecomes("ContinuousBackup", "True", "Shipping");
     return undefined;
@@ -413,7 +413,7 @@ scenario("a schedule prunes backups according to its retention", {}, async () =>
   const made = () => list(NAMESPACE, "concordbackups", "concord.io/schedule=minutely");
   const first = await until("the first backup", 60_000, async () => (await made())[0]?.metadata.name);
   expect(await backupEnds(first)).toMatchObject({ status: "True" });
-  await until("the next one to take its place", 150_000, async () => {
+  await until("the next one to replace it", 150_000, async () => {
     const names = (await made()).map(({ metadata }) => metadata.name);
     return names.length === 1 && names[0] !== first && (await succeededOf(names[0] ?? ""))?.status === "True";
   });

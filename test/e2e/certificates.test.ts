@@ -68,7 +68,7 @@ scenario("the example delivers a certificate to an application in another namesp
     await apply(secret, { ...pod, spec: { ...pod.spec, containers: [client] } });
     await apply(demo);
     await until(
-      "the client to have its answer",
+      "the client to get its response",
       180_000,
       async () => (await get(namespaces[1] ?? "", "pod", pod.metadata.name))?.status?.["phase"] === "Succeeded",
     );

@@ -253,6 +253,6 @@ scenario("operations transfer leadership, restart and replace members, compact, 
     expect((await cluster.status()).members?.map(({ name }) => name)).not.toContain(replaced);
     await cluster.order("restart", { rollingRestart: {} });
     await cluster.order("compact", { compact: {} });
-    expect(await cluster.order("compare", { checkConsistency: {} })).toContain("3 members hold the same");
+    expect(await cluster.order("compare", { checkConsistency: {} })).toContain("3 members have the same data");
   });
 });

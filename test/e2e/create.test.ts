@@ -22,7 +22,7 @@ scenario("the status has columns, conditions and Events, and the spec stays as a
   const cluster = stage.cluster();
   expect(await kubectl("-n", stage.namespace, "get", "concord", cluster.name)).toContain("AsSpecified");
   const story = await kubectl("-n", stage.namespace, "get", "events", "--field-selector", "reason=Founded");
-  expect(story).toContain("All 3 founding members vote");
+  expect(story).toContain("All 3 initial members are voters");
   // Any added field would show as drift in Argo CD.
   expect((await cluster.object()).spec).toEqual({ replicas: 3, storage: { size: "1Gi" } });
   return undefined;
@@ -93,7 +93,7 @@ scenario("a cluster waits for a missing Secret", {}, async () => {
   const cluster = stage.cluster("company");
   await cluster.create({ replicas: 1, tls: { client: { caSecretRef: { name: "company-ca" } } } });
   const missing = await cluster.conditionBecomes("CertificatesReady", "False", "UnusableSecret");
-  expect(missing.message).toContain("There is no Secret company-ca");
+  expect(missing.message).toContain("Secret company-ca not found");
   // Any CA works, so the test borrows that of another cluster.
   const ca = await get<{ data: object } & NonNullable<Awaited<ReturnType<typeof get>>>>(
     stage.namespace,
@@ -134,14 +134,14 @@ scenario("invalid specs and smaller volumes are rejected", {}, async () => {
     [{ storage: { size: "1Gi", storageClassName: "other" } }, "storage.storageClassName cannot change once"],
     [{ config: { electionTimeoutMilliseconds: 100 } }, "electionTimeoutMilliseconds"],
     [{ config: { autoCompactionMode: "revision" } }, "autoCompactionRetention must be a number"],
-    [{ config: { extra: [{ name: "data-dir", value: "/" }] } }, "the operator sets this flag itself"],
+    [{ config: { extra: [{ name: "data-dir", value: "/" }] } }, "managed by the operator"],
     [{ tls: { client: { durationSeconds: 3600, renewBeforeSeconds: 3000 } } }, "at most half of durationSeconds"],
-    [{ tls: { peer: { caSecretRef: { name: "a" }, issuerRef: { name: "b" } } } }, "not from both"],
+    [{ tls: { peer: { caSecretRef: { name: "a" }, issuerRef: { name: "b" } } } }, "mutually exclusive"],
     [{ bootstrap: { restore: { backupRef: { name: "b" } } } }, "create a ConcordOperation with restore"],
   ];
   for (const [spec, sentence] of rejections) await expect(cluster.patch(spec), sentence).rejects.toThrow(sentence);
   await expect(stage.cluster("a".repeat(41)).create()).rejects.toThrow("at most 40 characters");
-  await expect(stage.cluster("tiny").create({ storage: { size: "0" } })).rejects.toThrow("a size such as 10Gi");
+  await expect(stage.cluster("tiny").create({ storage: { size: "0" } })).rejects.toThrow("a quantity such as 10Gi");
   await expect(cluster.order("two", { compact: {}, checkConsistency: {} })).rejects.toThrow("exactly one of");
   return undefined;
 });

@@ -110,10 +110,10 @@ scenario(
       const before = await cluster.incarnations();
       for (const [tag, why] of [
         ["1.4.3", "older"],
-        ["1.7.0", "go through 1.6 first"],
+        ["1.7.0", "upgrade to 1.6 first"],
       ] as const) {
         await cluster.patch({ image: { tag } });
-        await until(`${tag} to be refused`, 60_000, async () => {
+        await until(`${tag} to be rejected`, 60_000, async () => {
           const stalled = await cluster.condition("Stalled");
           return stalled?.reason === "SupportedVersion" && stalled.message.includes(why);
         });

@@ -113,14 +113,14 @@ describe("installing", () => {
   });
 
   test.each([
-    ["{storage: {size: 10GB}}", "storage.size must be a size such as 10Gi"],
-    ["{image: {repository: 'https://ghcr.io/concord'}}", "expected the name of an image in lower case"],
-    ["{image: {repository: 'concord:1.2', tag: '1.3'}}", "the tag is given twice"],
-    ["{config: {extra: [{name: --max-key-bytes, value: 1}]}}", "expected the name of a flag without leading dashes"],
+    ["{storage: {size: 10GB}}", "storage.size must be a quantity such as 10Gi"],
+    ["{image: {repository: 'https://ghcr.io/concord'}}", "expected a lowercase image name"],
+    ["{image: {repository: 'concord:1.2', tag: '1.3'}}", "the tag is set in both"],
+    ["{config: {extra: [{name: --max-key-bytes, value: 1}]}}", "expected a flag name without leading dashes"],
     ["{config: {autoCompactionRetention: 1d}}", "expected a duration such as 1h30m"],
     ["{config: {autoCompactionMode: revision, autoCompactionRetention: 1h}}", "must be a number of revisions"],
     ["{tls: {client: {extraSubjectAltNames: ['kv.example.com:2379']}}}", "expected a DNS name or an IP address"],
-    ["{maintenanceWindows: [{schedule: 0 2 * *, durationSeconds: 3600}]}", "expected the five fields of cron"],
+    ["{maintenanceWindows: [{schedule: 0 2 * *, durationSeconds: 3600}]}", "expected a five-field cron expression"],
     ["{replicas: three}", "must be of type integer"],
   ])("the API server rejects %s, and says what it expected [C119]", async (spec, sentence) => {
     await expect(written(spec)).rejects.toThrow(sentence);

@@ -31,14 +31,14 @@ const MISTAKES: readonly (readonly [name: string, spec: object, cause: RegExp])[
     { image: { tag: "9.9.9", pullPolicy: "Never" } },
     /m1: ErrImageNeverPull: .*:9\.9\.9/,
   ],
-  ["a registry that does not answer", { image: { tag: "9.9.9" } }, /m1: (Pulling|ImagePullBackOff): .*:9\.9\.9/],
+  ["a registry that does not respond", { image: { tag: "9.9.9" } }, /m1: (Pulling|ImagePullBackOff): .*:9\.9\.9/],
   [
     "a flag that does not exist",
     { config: { extra: [{ name: "max-key-size", value: 5 }] } },
     /m1: CrashLoopBackOff: .*max-key-size/,
   ],
   [
-    "no node that fits",
+    "a node selector that matches no node",
     { scheduling: { nodeSelector: { disk: "none" } } },
     /Unschedulable: .*m1: .*nodes are available/,
   ],
@@ -82,7 +82,7 @@ scenario("the status reports a full store, which recovers when its quota is rais
   const commands = await CommandPod.start(stage.namespace, cluster.name, stage.image);
   const fill = `for i in $(seq 30); do head -c 1000000 /dev/urandom >/tmp/v; concord put v/$i --file /tmp/v || exit 1; done`;
   await expect(commands.shell(fill)).rejects.toThrow("CONCORD_NO_SPACE");
-  const figures = await reported(cluster, /NoSpace: Writes are refused: .*quotaBackendBytes/, Date.now());
+  const figures = await reported(cluster, /NoSpace: Writes are rejected: .*quotaBackendBytes/, Date.now());
   await cluster.patch({ config: { quotaBackendBytes: 67_108_864 } });
   await cluster.waitReady();
   await until("writes again", 30_000, async () => (await commands.run("put", "a", "b")) !== "");
@@ -124,7 +124,7 @@ scenario("the status reports how many zones may fail", { level: "full", needs: "
     const sinceMs = Date.now();
     await tolerates(["a", "b", "a"], 0);
     const message = (await cluster.condition("Degraded"))?.message ?? "";
-    expect(message).toContain("If zone a fails");
+    expect(message).toContain("if zone a fails");
     return { reported: message, reportedAfterMs: Date.now() - sinceMs };
   } finally {
     await kubectl("label", "node", ...nodes, `${label}-`);
@@ -148,7 +148,7 @@ scenario(
     const sinceMs = Date.now();
     await inject("node", "crash", numberOf(node));
     try {
-      return await reported(cluster, /NodeNotReady: .*does not answer/, sinceMs, 180_000);
+      return await reported(cluster, /NodeNotReady: .*is not responding/, sinceMs, 180_000);
     } finally {
       await inject("node", "start", numberOf(node));
       await cluster.waitReady(300_000);
@@ -174,7 +174,7 @@ scenario(
       const load = await stage.underLoad(cluster, async (writes) => {
         const sinceMs = Date.now();
         await inject("node", "crash", numberOf(node));
-        figures = await reported(cluster, new RegExp(`NodeNotReady: .*node ${node} does not answer`), sinceMs);
+        figures = await reported(cluster, new RegExp(`NodeNotReady: .*node ${node} is not responding`), sinceMs);
         await cluster.waitReady(300_000);
         const shared = await cluster.condition("Degraded");
         expect(shared).toMatchObject({ status: "True", reason: "SharedNode" });

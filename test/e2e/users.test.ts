@@ -28,7 +28,9 @@ const currentToken = (): Promise<string> =>
   here("get", "secret/web-concord", "-o", "go-template={{.data.token | base64decode}}");
 
 scenario("auth is on by default, and a token is rotated under load", { level: "full" }, async () => {
-  await expect(applyUser({ permissions: [{ access: ["Read"] }] })).rejects.toThrow("exactly one of prefix, key, range");
+  await expect(applyUser({ permissions: [{ access: ["Read"] }] })).rejects.toThrow(
+    "exactly one of prefix, key and range",
+  );
   await applyUser({});
   expect(await cluster.status()).toMatchObject({ access: { mode: "On" }, machineVersion: 2 });
   await here("wait", "concorduser/web", "--for=condition=Ready", "--timeout=60s");
@@ -92,7 +94,7 @@ scenario("a tenant's ServiceAccount in another namespace writes up to the limit"
     await kubectl("delete", "namespace", namespace, "--wait=false");
   });
   await applyTenant({ namespaces: [namespace] });
-  await expect(applyTenant({ prefix: "other/" })).rejects.toThrow("prefix cannot be changed");
+  await expect(applyTenant({ prefix: "other/" })).rejects.toThrow("prefix is immutable");
   await expect(applyTenant({ limits: { bytes: "1MB" } })).rejects.toThrow("limits.bytes");
   await apply(
     { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: "default", namespace } },

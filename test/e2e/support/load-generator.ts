@@ -95,7 +95,7 @@ class Channel {
       let last: IncomingHttpHeaders = {};
       let failure = new CallError(UNAVAILABLE, "the connection was lost");
       const deadline = setTimeout(() => {
-        failure = new CallError(DEADLINE_EXCEEDED, "no answer in time");
+        failure = new CallError(DEADLINE_EXCEEDED, "timed out");
         // A client with keepalive would also drop a server that does not respond.
         session.destroy();
       }, REQUEST_MS);
