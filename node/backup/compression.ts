@@ -21,7 +21,7 @@ export async function* decompressed(bytes: AsyncIterable<Uint8Array>): AsyncGene
     ended = next.done === true;
     if (next.done !== true) head = head.length === 0 ? Buffer.from(next.value) : Buffer.concat([head, next.value]);
   }
-  async function* whole(): AsyncGenerator<Uint8Array> {
+  async function* withHead(): AsyncGenerator<Uint8Array> {
     try {
       if (head.length > 0) yield head;
       if (!ended) yield* { [Symbol.asyncIterator]: () => iterator };
@@ -30,7 +30,9 @@ export async function* decompressed(bytes: AsyncIterable<Uint8Array>): AsyncGene
       await iterator.return?.();
     }
   }
-  yield* head.subarray(0, ZSTD_MAGIC.length).equals(ZSTD_MAGIC) ? through(whole(), createZstdDecompress()) : whole();
+  yield* head.subarray(0, ZSTD_MAGIC.length).equals(ZSTD_MAGIC)
+    ? through(withHead(), createZstdDecompress())
+    : withHead();
 }
 
 /** The reader sees a failure of either stream, and closes both if it stops reading. */

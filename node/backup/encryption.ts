@@ -77,13 +77,13 @@ export class Opener {
       this.#head = Buffer.concat([this.#head, bytes]);
       if (this.#head.length >= HEADER_BYTES) yield* this.push(this.#begin());
     } else if (this.#dataKey !== undefined) {
-      for (const chunk of this.#chunks.push(bytes)) yield this.#open(this.#dataKey, chunk, false);
+      for (const chunk of this.#chunks.push(bytes)) yield this.#decryptChunk(this.#dataKey, chunk, false);
     } else if (bytes.length > 0) yield bytes;
   }
 
   *finish(): Generator<Uint8Array> {
     if (this.#keyId === undefined) yield* this.push(this.#begin());
-    if (this.#dataKey !== undefined) yield this.#open(this.#dataKey, this.#chunks.last, true);
+    if (this.#dataKey !== undefined) yield this.#decryptChunk(this.#dataKey, this.#chunks.last, true);
   }
 
   /** Parses the header, and returns the buffered bytes that follow it. */
@@ -121,14 +121,14 @@ export class Opener {
     throw new ConcordError("CONCORD_FILE_FAILED", message, { details: { sealKeyId } });
   }
 
-  #open(dataKey: Uint8Array, chunk: Uint8Array, isLast: boolean): Uint8Array {
-    const opened = decrypt(dataKey, nonceOf(this.#count, isLast), chunk);
-    if (opened === undefined)
+  #decryptChunk(dataKey: Uint8Array, chunk: Uint8Array, isLast: boolean): Uint8Array {
+    const plaintext = decrypt(dataKey, nonceOf(this.#count, isLast), chunk);
+    if (plaintext === undefined)
       throw this.#damaged(
         `chunk ${this.#count} was modified or reordered${isLast ? ", or the file is truncated" : ""}`,
       );
     this.#count += 1;
-    return opened;
+    return plaintext;
   }
 
   #damaged(reason: string): ConcordError {
@@ -196,10 +196,10 @@ function decrypt(key: CipherKey, nonce: Uint8Array, bytes: Uint8Array, label?: U
   const cipher = createDecipheriv(CIPHER, key, nonce, { authTagLength: TAG_BYTES });
   cipher.setAuthTag(bytes.subarray(-TAG_BYTES));
   if (label !== undefined) cipher.setAAD(label);
-  const opened = cipher.update(bytes.subarray(0, -TAG_BYTES));
+  const plaintext = cipher.update(bytes.subarray(0, -TAG_BYTES));
   try {
     cipher.final();
-    return opened;
+    return plaintext;
   } catch {
     return undefined;
   }

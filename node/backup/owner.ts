@@ -101,12 +101,12 @@ export function shippedBy(folder: Folder, clusterUid: string): Folder {
     list: async () => {
       const names: string[] = [];
       for (const { clusterId, snapshots, segments } of await archivesIn(folder)) {
-        const [whole] = snapshots.slice(-1);
+        const [full] = snapshots.slice(-1);
         // Nothing can be restored without a full backup.
-        if (whole === undefined) continue;
+        if (full === undefined) continue;
         let isOwn = known.get(clusterId);
         if (isOwn === undefined) {
-          isOwn = await isShippedBy(folder.place(whole.name), clusterUid).catch((error: unknown) => {
+          isOwn = await isShippedBy(folder.place(full.name), clusterUid).catch((error: unknown) => {
             // Archives are sorted newest first. Skipping one that may be our newest would silently restore an old
             // state.
             if (rejectedKeyId(error) !== undefined && names.length > 0) return false;

@@ -36,13 +36,13 @@ export async function pointInTime(folder: Folder, target: Target): Promise<Point
 async function* stateAt(folder: Folder, { snapshot, end }: Chain, target: Target): AsyncGenerator<Uint8Array> {
   const replay = await Replay.from(folder.place(snapshot.name), target, snapshot);
   const log = new LogReader(folder, snapshot.clusterId);
-  let { isThere } = replay;
-  while (!isThere && replay.index < end.index) {
+  let { isAtTarget } = replay;
+  while (!isAtTarget && replay.index < end.index) {
     const segment = await log.segmentAfter(replay.index);
     try {
       for await (const entries of segmentEntries(folder, segment)) {
-        isThere = replay.apply(entries, end.index);
-        if (isThere) break;
+        isAtTarget = replay.apply(entries, end.index);
+        if (isAtTarget) break;
       }
     } catch (error) {
       // A shipper that is still running replaces the last segments with longer ones.
@@ -66,17 +66,17 @@ class LogReader {
   }
 
   async segmentAfter(index: Index): Promise<Stored> {
-    const segment = (this.#archive ?? (await this.#look())).segmentAfter(index);
+    const segment = (this.#archive ?? (await this.#refresh())).segmentAfter(index);
     if (segment !== undefined) return segment;
     throw new ConcordError("CONCORD_FILE_FAILED", `"${this.#folder.name}" is missing the log after entry ${index}`);
   }
 
   /** Lists the folder again. */
   async has({ name }: Stored): Promise<boolean> {
-    return (await this.#look()).segments.some((segment) => segment.name === name);
+    return (await this.#refresh()).segments.some((segment) => segment.name === name);
   }
 
-  async #look(): Promise<Archive> {
+  async #refresh(): Promise<Archive> {
     const found = (await archivesIn(this.#folder)).find(({ clusterId }) => clusterId === this.#clusterId);
     if (found === undefined)
       throw locationError(`"${this.#folder.name}" cannot be read`, "its files were removed during the restore");

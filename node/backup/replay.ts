@@ -18,8 +18,8 @@ export class Replay {
     this.machine = machine;
     this.#term = term;
     this.#target = target;
-    const nobody = (): void => undefined;
-    this.#queue = new ApplyQueue(() => machine, { applied: nobody, configurationApplied: nobody });
+    const ignore = (): void => undefined;
+    this.#queue = new ApplyQueue(() => machine, { applied: ignore, configurationApplied: ignore });
   }
 
   /** Resumes from a machine's state. @param term - the term of its last applied entry */
@@ -52,7 +52,7 @@ export class Replay {
     return this.#term;
   }
 
-  get isThere(): boolean {
+  get isAtTarget(): boolean {
     return this.machine.revision === this.#target.revision;
   }
 
@@ -66,7 +66,7 @@ export class Replay {
       this.#queue.push([entry]);
       this.#queue.run(Infinity);
       this.#term = entry.term;
-      if (this.isThere) return true;
+      if (this.isAtTarget) return true;
     }
     // Compacted history would otherwise accumulate in memory.
     this.machine.sweep(Infinity);

@@ -44,8 +44,8 @@ export async function saveSnapshot(
     const { clusterId, revision } = state;
     const location = locationFor(state);
     const { name } = location;
-    const whole = concatenated(head, chunks);
-    const stored = new Measured(packed(location, whole));
+    const snapshot = concatenated(head, chunks);
+    const stored = new Measured(packed(location, snapshot));
     await location.write(stored, replacementGuard(location, state, options));
     // If the reader stopped early, the backup is incomplete too.
     check.finish();

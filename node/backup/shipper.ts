@@ -17,13 +17,13 @@ import type { SnapshotState } from "./snapshot-file.ts";
 
 /** The interval between saves. With the member's delay of up to 1 s, the lag stays well below the promised 5 s. */
 const SAVE_MS = 1_500;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** The limit on entries buffered while the folder is unavailable. The member retains further ones for a while. */
 const WAITING_BYTES_MAX = 32 << 20;
 /** A member sends a heartbeat every half second. After this much silence, the shipper tries the next member. */
 const SILENCE_MS = 2_000;
 /** The delay before reconnecting after a log stream ends. */
-const AGAIN_MS = 100;
+const RECONNECT_MS = 100;
 const RETRY_MS = 500;
 const RETRY_MAX_MS = 10_000;
 
@@ -78,7 +78,7 @@ export class Shipper {
   #tail: LogTail | undefined;
   /** The shipped log has no gap after this index. */
   #gapless: Index = 0;
-  #whole: Stored | undefined;
+  #full: Stored | undefined;
   #fullAt = 0;
   /** Ids of the keys that the newest state in the folder needs. */
   #neededKeys: readonly string[] = [];
@@ -116,9 +116,9 @@ export class Shipper {
   /** Runs until the signal aborts, and retries failures indefinitely. */
   async run(signal: AbortSignal): Promise<void> {
     await Promise.all([
-      this.#repeat(UNREADABLE, AGAIN_MS, signal, () => this.#follow(signal)),
+      this.#repeat(UNREADABLE, RECONNECT_MS, signal, () => this.#follow(signal)),
       this.#repeat("Cannot save the log", SAVE_MS, signal, async () => this.#tail?.save()),
-      this.#repeat("Cannot take a full backup", LOOK_MS, signal, () => this.#maybeTakeFull(signal)),
+      this.#repeat("Cannot take a full backup", POLL_MS, signal, () => this.#maybeTakeFull(signal)),
       this.#repeat("Cannot reload the encryption keys; keeping the current ones", SAVE_MS, signal, async () =>
         this.#options.keyFile?.reload(),
       ),
@@ -127,7 +127,7 @@ export class Shipper {
   }
 
   get #lacksFull(): boolean {
-    return this.#whole === undefined || this.#whole.index < this.#gapless;
+    return this.#full === undefined || this.#full.index < this.#gapless;
   }
 
   async #repeat(problem: string, pauseMs: number, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
@@ -202,7 +202,7 @@ export class Shipper {
         silence.refresh();
         this.#faults.delete(UNREADABLE);
         for (const record of decoder.push(chunk)) tail.add(record);
-        for (; tail.bytes > WAITING_BYTES_MAX && !signal.aborted; silence.refresh()) await sleep(LOOK_MS);
+        for (; tail.bytes > WAITING_BYTES_MAX && !signal.aborted; silence.refresh()) await sleep(POLL_MS);
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -219,10 +219,10 @@ export class Shipper {
     const former = this.#tail;
     if (former?.clusterId === clusterId && !this.#isTruncated) return former;
     // The entries already received belong in the backup, so they are saved before the tail is replaced.
-    while (former?.isSaved === false && !signal.aborted) await sleep(LOOK_MS);
+    while (former?.isSaved === false && !signal.aborted) await sleep(POLL_MS);
     const archive = (await archivesIn(folder)).find((each) => each.clusterId === clusterId);
-    const [run, whole] = [archive?.runs.at(-1), archive?.snapshots.at(-1)];
-    const newest = [whole, archive?.segments.findLast(({ index }) => index > (whole?.index ?? 0))];
+    const [run, full] = [archive?.runs.at(-1), archive?.snapshots.at(-1)];
+    const newest = [full, archive?.segments.findLast(({ index }) => index > (full?.index ?? 0))];
     const stored = newest.filter((each) => each !== undefined);
     const keyIds = await Promise.all(stored.map(({ name }) => keyIdAt(folder.place(name))));
     if (keyFile === undefined && keyIds.includes(undefined))
@@ -236,14 +236,14 @@ export class Shipper {
     const cutAt = this.#isTruncated ? (former?.index ?? 0) : -1;
     let [after, gapless] = [now, now];
     if (run !== undefined && run.end.index > cutAt) [after, gapless] = [run.end.index, run.after];
-    else if (whole !== undefined && whole.index > cutAt) [after, gapless] = [whole.index, whole.index];
+    else if (full !== undefined && full.index > cutAt) [after, gapless] = [full.index, full.index];
     if (this.#isTruncated)
       logger.warn("The log has a gap: no member still has the missing entries", { from: cutAt, to: after });
     this.#isTruncated = false;
     this.#setRange(archive);
     this.#gapless = gapless;
-    this.#whole = whole;
-    this.#fullAt = this.#whole?.timeMs ?? 0;
+    this.#full = full;
+    this.#fullAt = this.#full?.timeMs ?? 0;
     this.#tail = new LogTail(folder, clusterId, after);
     logger.info("Shipping the log", { folder: folder.name, clusterId, after });
     return this.#tail;
@@ -254,7 +254,7 @@ export class Shipper {
     const { keyFile, logger } = this.#options;
     const sealKeyId = keyFile?.keys[0].id ?? UNENCRYPTED;
     if (this.#neededKeys.some((id) => id !== sealKeyId)) {
-      [this.#whole, this.#gapless] = [undefined, tail.index];
+      [this.#full, this.#gapless] = [undefined, tail.index];
       logger.info("Encrypting with a new key", { sealKeyId });
     }
     this.#neededKeys = [sealKeyId];
@@ -265,7 +265,7 @@ export class Shipper {
     const clusterId = this.#tail?.clusterId;
     if (clusterId === undefined || (!this.#lacksFull && Date.now() - this.#fullAt < this.#options.fullEveryMs)) return;
     await this.#atAnyMember(signal, (admin) => this.#takeFull(admin, clusterId));
-    await this.#tidy(clusterId);
+    await this.#applyRetention(clusterId);
   }
 
   async #takeFull(admin: AdminClient, requested: string): Promise<void> {
@@ -281,7 +281,7 @@ export class Shipper {
     };
     // The name contains the cluster's id, so no other cluster's backup can have it.
     const { bytes } = await saveSnapshot(admin, locationFor, { overwrite: true });
-    [this.#whole, this.#fullAt] = [stored, now];
+    [this.#full, this.#fullAt] = [stored, now];
     logger.info("Full backup taken", { name: stored?.name, revision: stored?.revision, bytes });
   }
 
@@ -290,7 +290,7 @@ export class Shipper {
     [this.#from, this.#to] = [range?.from, range?.to];
   }
 
-  async #tidy(clusterId: string): Promise<void> {
+  async #applyRetention(clusterId: string): Promise<void> {
     const { folder, keepMs, logger } = this.#options;
     const now = Date.now();
     const archive = (await archivesIn(folder)).find((each) => each.clusterId === clusterId);

@@ -85,7 +85,7 @@ export async function readSnapshotFile(
   let isFirst = true;
   try {
     for await (const chunk of decompressed(opened(stored, opener))) {
-      if (isFirst) rejectEtcds(name, chunk);
+      if (isFirst) rejectEtcdDatabase(name, chunk);
       isFirst = false;
       before.update(chunk);
       const pages = decoder.push(chunk);
@@ -94,7 +94,12 @@ export async function readSnapshotFile(
     }
     const header = decoder.finish();
     const savedBy = saverOf(decoder.rest, before.digest());
-    return { header, ...stored.measure(), sealKeyId: opener.keyId === UNENCRYPTED ? undefined : opener.keyId, savedBy };
+    return {
+      header,
+      ...stored.measure(),
+      sealKeyId: opener.keyId === UNENCRYPTED ? undefined : opener.keyId,
+      savedBy,
+    };
   } catch (error) {
     throw unreadable(name, error);
   }
@@ -221,7 +226,7 @@ export function unreadable(file: string, error: unknown): unknown {
   return error;
 }
 
-function rejectEtcds(file: string, first: Uint8Array): void {
+function rejectEtcdDatabase(file: string, first: Uint8Array): void {
   const view = Buffer.from(first.buffer, first.byteOffset, first.byteLength);
   if (view.length < BOLT_MAGIC_AT + 4 || view.readUInt32LE(BOLT_MAGIC_AT) !== BOLT_MAGIC) return;
   throw new ConcordError(

@@ -34,7 +34,7 @@ async function verifyFiles(folder: Folder, archives: readonly Archive[]): Promis
   const rejectedKeys = new Set<string>();
   for (const stored of archives.flatMap(({ snapshots, segments }) => [...snapshots, ...segments])) {
     try {
-      await readFull(folder, stored);
+      await verifyFile(folder, stored);
     } catch (error) {
       if (!ConcordError.is(error)) throw error;
       // Each missing key is reported once, because thousands of files may need it.
@@ -49,7 +49,7 @@ async function verifyFiles(folder: Folder, archives: readonly Archive[]): Promis
   if (damaged.length > 0) throw new ConcordError("CONCORD_FILE_FAILED", damaged.join("; "));
 }
 
-async function readFull(folder: Folder, stored: Stored): Promise<void> {
+async function verifyFile(folder: Folder, stored: Stored): Promise<void> {
   if (stored.type === "snapshot") {
     await readSnapshotFile(folder.place(stored.name), () => ({ page: () => undefined }));
     return;

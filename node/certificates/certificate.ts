@@ -72,11 +72,11 @@ export function parseAlternativeNames(text: string): readonly AlternativeName[] 
   while (rest !== "") {
     const match = /^([^:,"]+):(?:("(?:[^"\\]|\\.)*")|([^,"]*))(?:, (?=.)|$)/s.exec(rest);
     if (match === null) return [];
-    const [whole, type = "", quoted, plain = ""] = match;
+    const [matched, type = "", quoted, plain = ""] = match;
     const value = quoted === undefined ? plain : unquote(quoted);
     if (value === undefined) return [];
     names.push({ type, value });
-    rest = rest.slice(whole.length);
+    rest = rest.slice(matched.length);
   }
   return names;
 }

@@ -122,9 +122,9 @@ function blocksOf(source: PemSource): readonly Block[] {
   const blocks: Block[] = [];
   let begin: { readonly label: string; readonly at: number; readonly line: number } | undefined;
   for (const mark of text.matchAll(MARK)) {
-    const [whole, kind, label = ""] = mark;
+    const [matched, kind, label = ""] = mark;
     const line = text.slice(0, mark.index).split("\n").length;
-    if (kind === "BEGIN" && begin === undefined) begin = { label, at: mark.index + whole.length, line };
+    if (kind === "BEGIN" && begin === undefined) begin = { label, at: mark.index + matched.length, line };
     else if (kind === "END" && begin?.label === label) {
       blocks.push(blockOf(source, begin, text.slice(begin.at, mark.index)));
       begin = undefined;

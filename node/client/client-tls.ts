@@ -85,14 +85,14 @@ function pemMaterial(
 /**
  * Explains a connection failure in terms of the client's configuration.
  *
- * @param displayed - the client certificate as PEM
+ * @param clientCertificate - the client certificate as PEM
  */
-export function connectionFailure(error: unknown, displayed?: string): string {
+export function connectionFailure(error: unknown, clientCertificate?: string): string {
   const message = error instanceof Error ? error.message : String(error);
   const known = tlsFailure(error, "its certificate");
   if (known !== undefined) return known;
   // Servers that reject a certificate often close the connection without an alert.
-  const fault = displayed === undefined || !HUNG_UP.test(message) ? undefined : faultOf(displayed);
+  const fault = clientCertificate === undefined || !HUNG_UP.test(message) ? undefined : faultOf(clientCertificate);
   return fault === undefined ? message : `${message}; ${fault}`;
 }
 

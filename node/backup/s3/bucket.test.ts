@@ -73,9 +73,9 @@ describe("timeouts", () => {
   test("allow a service time to complete a multipart upload", async () => {
     const send = vi.spyOn(Bucket.prototype, "send");
     await (await s3Folder("s3://bucket/f/", bucket.env)).place("large").write(bytes(17 * MIB));
-    const gracePeriod = send.mock.calls.find(([command]) => command instanceof CompleteMultipartUploadCommand)?.[1];
-    expect(gracePeriod?.silenceMs).toBeGreaterThanOrEqual(600_000);
-    expect(gracePeriod?.retryMs).toBeGreaterThanOrEqual(600_000);
+    const timeouts = send.mock.calls.find(([command]) => command instanceof CompleteMultipartUploadCommand)?.[1];
+    expect(timeouts?.silenceMs).toBeGreaterThanOrEqual(600_000);
+    expect(timeouts?.retryMs).toBeGreaterThanOrEqual(600_000);
     send.mockRestore();
   });
 
@@ -119,9 +119,9 @@ describe("a request is retried", () => {
   test("for a limited time, which is shorter if the service has never responded", async () => {
     let now = 0;
     const failure = { errorType: "TRANSIENT" } as const;
-    const attempts = async (hasSentResponse: boolean): Promise<{ readonly count: number; readonly ms: number }> => {
+    const attempts = async (hasResponded: boolean): Promise<{ readonly count: number; readonly ms: number }> => {
       now = 0;
-      const retries = new Retries(100_000, { hasSentResponse }, () => now);
+      const retries = new Retries(100_000, { hasResponded }, () => now);
       let token = await retries.acquireInitialRetryToken();
       try {
         for (;;) {

@@ -7,8 +7,8 @@ import { NodeHttpHandler } from "@smithy/node-http-handler";
 import { ConcordError } from "../../contract/errors.ts";
 import { pemOf, readCertificates } from "../../certificates/pem.ts";
 import { type Credentials, credentialsOf, type Environment } from "./credentials.ts";
-import { explained } from "./failure.ts";
-import { type Contact, Retries } from "./retries.ts";
+import { bucketFailure } from "./failure.ts";
+import { type ServiceState, Retries } from "./retries.ts";
 import { addressing, corrected, profileCaBundle, type Settings, settingsOf } from "./settings.ts";
 
 export interface Timeouts {
@@ -33,9 +33,9 @@ export class Bucket {
   readonly name: string;
   readonly #credentials: Credentials;
   readonly #agents: { readonly httpAgent: HttpAgent; readonly httpsAgent: HttpsAgent };
-  readonly #contact: Contact = { hasSentResponse: false };
+  readonly #service: ServiceState = { hasResponded: false };
   readonly #clients = new Map<Timeouts, S3Client>();
-  readonly #gracePeriod: Timeouts;
+  readonly #timeouts: Timeouts;
   #settings: Settings;
 
   private constructor(
@@ -43,10 +43,10 @@ export class Bucket {
     settings: Settings,
     env: Environment,
     ca: string[] | undefined,
-    gracePeriod: Timeouts,
+    timeouts: Timeouts,
   ) {
     this.name = name;
-    this.#gracePeriod = gracePeriod;
+    this.#timeouts = timeouts;
     this.#settings = settings;
     this.#credentials = credentialsOf(env);
     this.#agents = {
@@ -56,30 +56,30 @@ export class Bucket {
   }
 
   /** @throws ConcordError `CONCORD_USAGE` if an environment variable is invalid. */
-  static async open(name: string, env: Environment, gracePeriod = TIMEOUTS): Promise<Bucket> {
+  static async open(name: string, env: Environment, timeouts = TIMEOUTS): Promise<Bucket> {
     // The SDK reads `process.env` whenever it renews credentials. `env` has the same values without line breaks.
     for (const [variable, value] of Object.entries(env))
       if (variable.startsWith("AWS_") && value !== undefined) process.env[variable] = value;
-    return new Bucket(name, await settingsOf(name, env), env, await trustedCas(env), gracePeriod);
+    return new Bucket(name, await settingsOf(name, env), env, await trustedCas(env), timeouts);
   }
 
   /** Returns the key that earlier releases wrote an object to, if the endpoint's host includes the bucket name. */
   formerKey(key: string): string | undefined {
-    return this.#settings.isEndpointOfBucket ? `${this.name}/${key}` : undefined;
+    return this.#settings.hasBucketInHost ? `${this.name}/${key}` : undefined;
   }
 
   /** Rejects with a `BucketFailure`, which has advice and the response's `status`, if there was a response. */
   async send<Input extends ServiceInputTypes, Output extends ServiceOutputTypes>(
     command: Command<Input, Output>,
-    gracePeriod = this.#gracePeriod,
+    timeouts = this.#timeouts,
   ): Promise<Output> {
     for (let corrections = 0; ; corrections += 1) {
       const settings = this.#settings;
       try {
-        return await this.#client(gracePeriod).send(command);
+        return await this.#client(timeouts).send(command);
       } catch (error) {
         const better = corrections < CORRECTIONS_MAX ? corrected(settings, error) : undefined;
-        if (better === undefined) throw explained(error, this.name, settings, this.#credentials.source);
+        if (better === undefined) throw bucketFailure(error, this.name, settings, this.#credentials.source);
         // A concurrent request may already have corrected the settings.
         if (this.#settings === settings) this.#settings = better;
         this.#clients.clear();
@@ -87,8 +87,8 @@ export class Bucket {
     }
   }
 
-  #client(gracePeriod: Timeouts): S3Client {
-    const known = this.#clients.get(gracePeriod);
+  #client(timeouts: Timeouts): S3Client {
+    const known = this.#clients.get(timeouts);
     if (known !== undefined) return known;
     const client = new S3Client({
       ...addressing(this.#settings),
@@ -96,15 +96,15 @@ export class Bucket {
       requestHandler: new NodeHttpHandler({
         ...this.#agents,
         connectionTimeout: CONNECT_MS,
-        socketTimeout: gracePeriod.silenceMs,
+        socketTimeout: timeouts.silenceMs,
       }),
-      retryStrategy: new Retries(gracePeriod.retryMs, this.#contact),
+      retryStrategy: new Retries(timeouts.retryMs, this.#service),
       // Some services reject the newer checksums. All of them support the MD5 that uploads carry.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
       expectContinueHeader: false,
     });
-    this.#clients.set(gracePeriod, client);
+    this.#clients.set(timeouts, client);
     return client;
   }
 }

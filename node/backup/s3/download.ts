@@ -7,7 +7,7 @@ import type { Bucket } from "./bucket.ts";
 import { BucketFailure } from "./failure.ts";
 
 /** The maximum number of consecutive interruptions without any progress. */
-const BREAKS_MAX = 8;
+const INTERRUPTIONS_MAX = 8;
 const PAUSE_MS = 200;
 
 /** Streams an object without a total time limit. If the connection breaks, it resumes with a range request. */
@@ -43,19 +43,19 @@ async function* resumed(bucket: Bucket, Key: string, first: GetObjectCommandOutp
   const { ContentLength: length = Infinity, ETag } = first;
   let { Body: body } = first;
   let at = 0;
-  for (let breaks = 0; ; breaks += 1) {
+  for (let interruptions = 0; ; interruptions += 1) {
     try {
       for await (const chunk of body as AsyncIterable<Uint8Array>) {
         at += chunk.length;
-        breaks = 0;
+        interruptions = 0;
         yield chunk;
       }
       return;
     } catch (error) {
       if (at >= length) return;
-      if (breaks === BREAKS_MAX) throw error;
+      if (interruptions === INTERRUPTIONS_MAX) throw error;
     }
-    await sleep(withJitter(backoffMs(breaks, PAUSE_MS)));
+    await sleep(withJitter(backoffMs(interruptions, PAUSE_MS)));
     // `IfMatch` prevents resuming from an object that has replaced this one.
     const rest = { Range: `bytes=${at}-`, ...(ETag === undefined ? {} : { IfMatch: ETag }) };
     const next = await bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key, ...rest }));

@@ -60,7 +60,7 @@ const UNTRUSTED =
   "its certificate authority is not trusted: add it to AWS_CA_BUNDLE, or on Kubernetes to s3.caSecretRef";
 
 /** @param source - describes where the credentials come from */
-export function explained(error: unknown, bucket: string, settings: Settings, source: string): BucketFailure {
+export function bucketFailure(error: unknown, bucket: string, settings: Settings, source: string): BucketFailure {
   const { region, endpoint } = settings;
   if (error instanceof CredentialsFailure) {
     // A private service can issue the credentials too, so its certificate may already fail at this step.

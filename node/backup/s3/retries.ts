@@ -8,7 +8,7 @@ type Failure = Parameters<Strategy["refreshRetryTokenForRetry"]>[1];
 const PAUSE_MS = 200;
 const PAUSE_MAX_MS = 20_000;
 /** The retry limit for an endpoint that has never responded, which is more likely misconfigured than busy. */
-const FIRST_RESPONSE_MS = 5_000;
+const UNRESPONSIVE_RETRY_MS = 5_000;
 
 interface Attempt extends Token {
   /** The time of the first attempt. */
@@ -16,8 +16,8 @@ interface Attempt extends Token {
 }
 
 /** Records whether the service has ever responded. All clients of a bucket share it. */
-export interface Contact {
-  hasSentResponse: boolean;
+export interface ServiceState {
+  hasResponded: boolean;
 }
 
 /**
@@ -26,13 +26,13 @@ export interface Contact {
  */
 export class Retries implements Strategy {
   readonly #limitMs: number;
-  readonly #contact: Contact;
+  readonly #service: ServiceState;
   readonly #now: () => number;
 
   /** @param limitMs - the time after the first attempt by which the last one must start */
-  constructor(limitMs: number, contact: Contact, now: () => number = Date.now) {
+  constructor(limitMs: number, service: ServiceState, now: () => number = Date.now) {
     this.#limitMs = limitMs;
-    this.#contact = contact;
+    this.#service = service;
     this.#now = now;
   }
 
@@ -45,18 +45,18 @@ export class Retries implements Strategy {
     const { startedMs } = token as Attempt;
     const count = token.getRetryCount();
     const status = failure.error?.$metadata?.httpStatusCode;
-    if (status !== undefined) this.#contact.hasSentResponse = true;
+    if (status !== undefined) this.#service.hasResponded = true;
     const pauseMs = withJitter(backoffMs(count, PAUSE_MS, PAUSE_MAX_MS));
-    const requestedForMs = (failure.retryAfterHint?.getTime() ?? 0) - this.#now();
-    const delayMs = Math.max(pauseMs, Math.min(requestedForMs, PAUSE_MAX_MS));
-    const limitMs = this.#contact.hasSentResponse ? this.#limitMs : Math.min(this.#limitMs, FIRST_RESPONSE_MS);
-    if (!isPassing(failure, status) || this.#now() + delayMs > startedMs + limitMs)
+    const retryAfterMs = (failure.retryAfterHint?.getTime() ?? 0) - this.#now();
+    const delayMs = Math.max(pauseMs, Math.min(retryAfterMs, PAUSE_MAX_MS));
+    const limitMs = this.#service.hasResponded ? this.#limitMs : Math.min(this.#limitMs, UNRESPONSIVE_RETRY_MS);
+    if (!isTransient(failure, status) || this.#now() + delayMs > startedMs + limitMs)
       return Promise.reject(new Error("The request will not be retried"));
     return Promise.resolve(attempt(count + 1, delayMs, startedMs));
   }
 
   recordSuccess(): void {
-    this.#contact.hasSentResponse = true;
+    this.#service.hasResponded = true;
   }
 }
 
@@ -67,7 +67,7 @@ const attempt = (count: number, delayMs: number, startedMs: number): Attempt => 
 });
 
 /** Whether a retry of the same request may succeed. */
-function isPassing({ errorType }: Failure, status: number | undefined): boolean {
+function isTransient({ errorType }: Failure, status: number | undefined): boolean {
   if (errorType === "THROTTLING" || errorType === "TRANSIENT") return true;
   // Gateways use their own status codes above 500. A 501 means that the service does not support the request.
   return status === 408 || (status !== undefined && status >= 500 && status !== 501);

@@ -11,7 +11,7 @@ export interface Settings {
   /** Whether the bucket name is in the URL's path instead of its host. */
   readonly pathStyle: boolean;
   /** Whether the host in `AWS_ENDPOINT_URL` includes the bucket name. */
-  readonly isEndpointOfBucket: boolean;
+  readonly hasBucketInHost: boolean;
 }
 
 const REGION_DEFAULT = "us-east-1";
@@ -34,12 +34,12 @@ export async function settingsOf(bucket: string, env: Environment): Promise<Sett
       const services = file?.[`services.${profile["services"]}`];
       return services?.["s3.endpoint_url"] ?? profile["endpoint_url"];
     }));
-  const settings = { region: region ?? REGION_DEFAULT, endpoint: undefined, isEndpointOfBucket: false };
+  const settings = { region: region ?? REGION_DEFAULT, endpoint: undefined, hasBucketInHost: false };
   if (endpoint === undefined) return { ...settings, pathStyle: false };
   const url = urlOf(endpoint);
   const [, named, host] = BUCKET_AT_AMAZON.exec(url.hostname) ?? [];
   if (named === bucket && host !== undefined)
-    return { ...settings, endpoint: `${url.protocol}//${host}`, pathStyle: false, isEndpointOfBucket: true };
+    return { ...settings, endpoint: `${url.protocol}//${host}`, pathStyle: false, hasBucketInHost: true };
   return { ...settings, endpoint: url.href.replace(/\/+$/, ""), pathStyle: true };
 }
 

@@ -45,7 +45,7 @@ export async function upload(
   const content = { Bucket: bucket.name, Key: key, ContentType: CONTENT_TYPE };
   if (first.value.length === PART_BYTES) return uploadParts(bucket, key, first.value, parts, existing);
   const put = (condition: Condition): Promise<unknown> =>
-    bucket.send(new PutObjectCommand({ ...content, ...checked(first.value), ...condition }), small);
+    bucket.send(new PutObjectCommand({ ...content, ...withChecksum(first.value), ...condition }), small);
   await (existing?.write(put) ?? put({}));
 }
 
@@ -57,14 +57,14 @@ async function uploadParts(
   existing: GuardedObject | undefined,
 ): Promise<void> {
   const object = { Bucket: bucket.name, Key: key };
-  await endAbandoned(bucket, key);
+  await abortAbandoned(bucket, key);
   const { UploadId } = await bucket.send(new CreateMultipartUploadCommand({ ...object, ContentType: CONTENT_TYPE }));
   const id = { ...object, UploadId };
   const sent: CompletedPart[] = [];
   let bytes = 0;
   const send = async (part: Uint8Array<ArrayBuffer>): Promise<void> => {
     const PartNumber = sent.length + 1;
-    const { ETag } = await bucket.send(new UploadPartCommand({ ...id, PartNumber, ...checked(part) }));
+    const { ETag } = await bucket.send(new UploadPartCommand({ ...id, PartNumber, ...withChecksum(part) }));
     sent.push({ PartNumber, ETag });
     bytes += part.length;
   };
@@ -103,7 +103,7 @@ async function complete(
 }
 
 /** Aborts uploads left by killed processes, either of this object or in a folder that holds only backups. */
-async function endAbandoned(bucket: Bucket, key: string): Promise<void> {
+async function abortAbandoned(bucket: Bucket, key: string): Promise<void> {
   const Prefix = CLUSTER_FOLDER.exec(key)?.[0] ?? key;
   try {
     const { Uploads = [] } = await bucket.send(new ListMultipartUploadsCommand({ Bucket: bucket.name, Prefix }));
@@ -118,7 +118,7 @@ async function endAbandoned(bucket: Bucket, key: string): Promise<void> {
 }
 
 /** Adds an MD5 checksum, which every service supports and buckets with Object Lock require. */
-function checked(bytes: Uint8Array): { readonly Body: Uint8Array; readonly ContentMD5: string } {
+function withChecksum(bytes: Uint8Array): { readonly Body: Uint8Array; readonly ContentMD5: string } {
   return { Body: bytes, ContentMD5: createHash("md5").update(bytes).digest("base64") };
 }
 

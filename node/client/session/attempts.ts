@@ -6,7 +6,7 @@ import type { Deadline } from "./deadline.ts";
 import type { WriteSession } from "./write-session.ts";
 
 /** After these errors the request was certainly not applied, so it can be retried at any member. */
-export const AGAIN: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+export const RETRY_ANYWHERE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_NO_LEADER",
   "CONCORD_NOT_LEADER",
   "CONCORD_LEADER_CHANGED",
@@ -18,7 +18,7 @@ export const AGAIN: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_TIMEOUT",
 ]);
 /** After these errors the request can be retried, but only at another member. */
-export const ELSEWHERE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+export const RETRY_ELSEWHERE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_STOPPED",
   "CONCORD_WAITING",
   "CONCORD_LEARNER_UNSUPPORTED",
@@ -86,7 +86,7 @@ export class Attempts implements Disposable {
     return this.repeatable;
   }
 
-  refused(error: ConcordError): void {
+  rejected(error: ConcordError): void {
     this.#open = false;
     // A failed `where` is recorded under the number or key, so an earlier attempt can no longer be applied.
     if (error.code === "CONCORD_CONDITION_FAILED" && ["putWhere", "merge"].includes(this.#request.type))
@@ -100,7 +100,7 @@ export class Attempts implements Disposable {
    * If the session table is full, the write is sent without deduplication, since the caller did not request it. If the
    * connection then drops, the outcome is unknown.
    */
-  goesWithoutNumber(error: ConcordError): boolean {
+  dropsDeduplication(error: ConcordError): boolean {
     if (error.code !== "CONCORD_IDEMPOTENCY_FULL" || !this.#isNumbered || this.#uncertain !== undefined) return false;
     this.#isNumbered = false;
     return true;

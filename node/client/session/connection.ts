@@ -73,7 +73,7 @@ export class SessionConnection implements MemberConnection {
    * @param token - for sockets whose handshake cannot carry the token
    * @throws ConcordError `CONCORD_UNREACHABLE`, or the error with which the member rejects the session.
    */
-  static open(url: string, dial: Dial, gracePeriod: Timeouts, token?: string): Promise<SessionConnection> {
+  static open(url: string, dial: Dial, timeouts: Timeouts, token?: string): Promise<SessionConnection> {
     return new Promise((resolve, reject) => {
       let connection: SessionConnection | undefined;
       const end = (reason: ConcordError): void => {
@@ -82,14 +82,14 @@ export class SessionConnection implements MemberConnection {
         else connection.#end(reason);
         reject(reason);
       };
-      const ungreeted = (): void => end(unreachable(url, new Error("it did not complete the session handshake")));
+      const failHandshake = (): void => end(unreachable(url, new Error("it did not complete the session handshake")));
       const take = (message: ServerMessage): void => {
         if (connection !== undefined) connection.#dispatch(message);
         else if (message.type === "error") end(errorOf(message));
-        else if (message.type !== "welcome") ungreeted();
+        else if (message.type !== "welcome") failHandshake();
         else {
           timeout.clear();
-          resolve((connection = new SessionConnection(url, socket, message, gracePeriod.silenceMs)));
+          resolve((connection = new SessionConnection(url, socket, message, timeouts.silenceMs)));
         }
       };
       const heard = (): void => {
@@ -119,7 +119,7 @@ export class SessionConnection implements MemberConnection {
         pinged: heard,
         ended: end,
       });
-      const timeout = new StallTolerantTimeout(ungreeted, gracePeriod.connectTimeoutMs);
+      const timeout = new StallTolerantTimeout(failHandshake, timeouts.connectTimeoutMs);
     });
   }
 

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { SessionLink } from "./link.ts";
 import type { MemberConnection } from "./member-connection.ts";
 
-const RESPONSE_MS = 100;
+const RETRY_BUDGET_MIN_MS = 100;
 const REJECTION = {
   type: "error",
   id: 1,
@@ -19,7 +19,7 @@ const leaderless: MemberConnection = {
   open: true,
   request: (_request, settings) => {
     settings();
-    return { id: 1, outcome: new Promise((resolve) => setTimeout(() => resolve(REJECTION), RESPONSE_MS)) };
+    return { id: 1, outcome: new Promise((resolve) => setTimeout(() => resolve(REJECTION), RETRY_BUDGET_MIN_MS)) };
   },
   watch: () => 0,
   cancel: () => undefined,

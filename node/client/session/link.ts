@@ -4,7 +4,7 @@ import { isRejection, isAuthenticationFailure } from "../rejections.ts";
 import type { BackendOptions } from "../store/backend.ts";
 import { pause } from "../store/timers.ts";
 import type { ResponseMessage, SessionRequest } from "../../contract/wire/types.ts";
-import { AGAIN, Attempts, ELSEWHERE } from "./attempts.ts";
+import { RETRY_ANYWHERE, Attempts, RETRY_ELSEWHERE } from "./attempts.ts";
 import { ClusterIdentity } from "./cluster-identity.ts";
 import { Deadline } from "./deadline.ts";
 import { errorOf, type MemberConnection } from "./member-connection.ts";
@@ -27,7 +27,7 @@ export interface LinkOptions {
 const BACKOFF_MS = 25;
 const CLUSTER_POLL_MS = 250;
 /** The minimum time that a retry needs for its response, capped at a fifth of a short timeout. */
-const RESPONSE_MS = 250;
+const RETRY_BUDGET_MIN_MS = 250;
 /** The maximum time that a member spends on a request. */
 const REQUEST_TIMEOUT_MAX_MS = 60_000;
 
@@ -67,7 +67,7 @@ export class SessionLink {
       if (failures > 0) await this.#pause(deadline, failures, attempts, last);
       const connection = await (this.current ?? this.#connection(deadline, attempts, last));
       // A retry that is interrupted by the deadline would turn a certain failure into an unknown outcome.
-      while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < Math.min(RESPONSE_MS, timeoutMs / 5))
+      while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < Math.min(RETRY_BUDGET_MIN_MS, timeoutMs / 5))
         await this.#pause(deadline, 0, attempts, last);
       attempts.check(deadline, this.cluster.restores);
       const sent = connection.request(request, () => {
@@ -99,16 +99,16 @@ export class SessionLink {
       }
       const error = errorOf(outcome);
       last = error;
-      attempts.refused(error);
+      attempts.rejected(error);
       if (error.outcome === "unknown" && attempts.repeatable) continue;
       // A member closes a session whose credential was revoked. Reconnecting shows whether the client has another.
       if (isRejection(error.code) && !connection.open) continue;
       // The member already waited for bootstrap, and a retry would time out. This error names the missing members.
       if (error.code === "CONCORD_FOUNDING" && deadline.leftMs < performance.now() - sentAt)
         throw attempts.failure(error);
-      if (attempts.goesWithoutNumber(error)) failures -= 1;
-      else if (ELSEWHERE.has(error.code)) this.leave(connection, error);
-      else if (AGAIN.has(error.code)) this.#stuck(connection, sentAt);
+      if (attempts.dropsDeduplication(error)) failures -= 1;
+      else if (RETRY_ELSEWHERE.has(error.code)) this.leave(connection, error);
+      else if (RETRY_ANYWHERE.has(error.code)) this.#stuck(connection, sentAt);
       else throw attempts.failure(error);
     }
   }

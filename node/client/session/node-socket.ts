@@ -72,11 +72,11 @@ async function rejectionOf(
   }
   const { statusCode: status = 0 } = response;
   // A body that is not a Concord error comes from a proxy, or from another program on this port.
-  return problemError(status, body, url) ?? new NoSession(url, status);
+  return problemError(status, body, url) ?? new UpgradeRejectedError(url, status);
 }
 
 /** The server or proxy does not support WebSockets. REST may still reach the member. */
-class NoSession extends ConcordError {
+class UpgradeRejectedError extends ConcordError {
   constructor(url: string, status: number) {
     super("CONCORD_UNREACHABLE", `${url} did not open a session: HTTP status ${status} instead of a WebSocket upgrade`);
   }
@@ -84,5 +84,5 @@ class NoSession extends ConcordError {
 
 /** Whether a session was rejected because it is a WebSocket, and not for credentials or the member's state. */
 export function isSessionRejected(error: unknown): boolean {
-  return error instanceof NoSession || (ConcordError.is(error) && error.code === "CONCORD_UPGRADE_REQUIRED");
+  return error instanceof UpgradeRejectedError || (ConcordError.is(error) && error.code === "CONCORD_UPGRADE_REQUIRED");
 }

@@ -16,7 +16,7 @@ import type {
 } from "../../contract/wire/types.ts";
 import { eventMessages } from "./event-messages.ts";
 import { type MemberConnection, type RequestOutcome, unreachable, type WatchListener } from "./member-connection.ts";
-import { freshnessOf, replyOf, replyOfNothing } from "./rest-response.ts";
+import { freshnessOf, replyOf, notFoundReply } from "./rest-response.ts";
 import { blameOlderMember } from "./rest-older-member.ts";
 import { callOf, watchCallOf } from "./rest-request.ts";
 
@@ -44,7 +44,7 @@ export class RestConnection implements MemberConnection {
   readonly #running = new InFlight<number, AbortController>();
   readonly #listeners = new Map<number, WatchListener>();
   /** Watches that are still starting. Later requests wait for them, so that they do not overtake them. */
-  readonly #beginnings = new Set<Promise<void>>();
+  readonly #startingWatches = new Set<Promise<void>>();
   #nextId = 0;
   #reason: ConcordError | undefined;
 
@@ -107,8 +107,8 @@ export class RestConnection implements MemberConnection {
     this.#listeners.set(id, listener);
     let onBegun = (): void => undefined;
     const begun = new Promise<void>((resolve) => (onBegun = resolve));
-    this.#beginnings.add(begun);
-    void begun.then(() => this.#beginnings.delete(begun));
+    this.#startingWatches.add(begun);
+    void begun.then(() => this.#startingWatches.delete(begun));
     this.#follow(id, watch, signal, onBegun)
       .catch((error: unknown) => {
         if (ConcordError.is(error) && isRejection(error.code)) this.#reportEnd(id, rejection(id, error));
@@ -145,7 +145,7 @@ export class RestConnection implements MemberConnection {
     settings: () => RequestSettings | undefined,
     signal: AbortSignal,
   ): Promise<RequestOutcome> {
-    while (this.#beginnings.size > 0) await Promise.all(this.#beginnings);
+    while (this.#startingWatches.size > 0) await Promise.all(this.#startingWatches);
     const current = signal.aborted ? undefined : settings();
     if (current === undefined) return undefined;
     const call = this.#pinned(callOf(request, current));
@@ -163,16 +163,16 @@ export class RestConnection implements MemberConnection {
     }
     if (status < 400) {
       const parsed = jsonOf(body);
-      if (parsed === undefined) return this.#strange(id, 502);
+      if (parsed === undefined) return this.#proxyResponse(id, 502);
       const replayed = headers["concord-replayed"] === "true";
       const reply = replyOf(request, parsed);
       return { type: "answer", id, revision: parsed.revision ?? 0, reply, replayed, freshness: freshnessOf(headers) };
     }
     const error = problemError(status, body, this.url);
-    if (error === undefined) return this.#strange(id, status);
+    if (error === undefined) return this.#proxyResponse(id, status);
     // The request was not executed. The next connection shows whether the client can follow this cluster.
     if (error.code === "CONCORD_CLUSTER_MISMATCH") return rejection(id, unreachable(this.url, error));
-    const reply = replyOfNothing(request, error.code);
+    const reply = notFoundReply(request, error.code);
     if (reply === undefined) return rejection(id, blameOlderMember(error, this.url));
     return { type: "answer", id, revision: 0, reply, replayed: false, freshness: undefined };
   }
@@ -201,7 +201,7 @@ export class RestConnection implements MemberConnection {
   }
 
   /** Handles a response that came from a proxy instead of the member. */
-  #strange(id: number, status: number): RequestOutcome {
+  #proxyResponse(id: number, status: number): RequestOutcome {
     const message = `HTTP status ${status} from a proxy or server that is not Concord`;
     if (status === 429) return rejection(id, new ConcordError("CONCORD_TOO_MANY_REQUESTS", message));
     if (status < 500) return rejection(id, new ConcordError("CONCORD_INVALID_ARGUMENT", message));

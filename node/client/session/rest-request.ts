@@ -210,14 +210,15 @@ function writeQuery({ compress }: RequestSettings): Query {
 }
 
 /** The REST API ignores these media types in a header, because HTTP clients send them by default. */
-const MUTE_TYPES = ["application/octet-stream", "application/x-www-form-urlencoded"];
+const IGNORED_MEDIA_TYPES = ["application/octet-stream", "application/x-www-form-urlencoded"];
 
-const fitsHeader = (contentType: string): boolean => isHeaderText(contentType) && !MUTE_TYPES.includes(contentType);
+const fitsHeader = (contentType: string): boolean =>
+  isHeaderText(contentType) && !IGNORED_MEDIA_TYPES.includes(contentType);
 
 /** Whether members of every release accept this put as a PUT request. */
 function isPlain({ previous, ignoreValue, ignoreLease, keepTtl, contentType }: PutOperation): boolean {
-  const sayable = contentType === undefined || fitsHeader(contentType);
-  return !previous && !ignoreValue && !ignoreLease && keepTtl !== true && sayable;
+  const isHeaderSafe = contentType === undefined || fitsHeader(contentType);
+  return !previous && !ignoreValue && !ignoreLease && keepTtl !== true && isHeaderSafe;
 }
 
 function putCall(put: PutOperation, settings: RequestSettings, condition: Query = {}): Call {

@@ -104,7 +104,7 @@ export function replyOf(request: SessionRequest, body: Body): SessionReply {
 }
 
 /** Converts a "not found" error from REST to the empty reply that a session returns in that case. */
-export function replyOfNothing({ type }: SessionRequest, code: ErrorCode): SessionReply | undefined {
+export function notFoundReply({ type }: SessionRequest, code: ErrorCode): SessionReply | undefined {
   if (type === "touch" && code === "CONCORD_KEY_NOT_FOUND") return { type, touched: false };
   if (type === "writeRevision" && code === "CONCORD_NOT_FOUND") return { type, writtenAt: undefined };
   if (type === "leader" && code === "CONCORD_ELECTION_NO_LEADER") return { type, row: undefined };

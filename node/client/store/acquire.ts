@@ -39,7 +39,7 @@ export interface CampaignOptions extends ContestOptions {
 }
 
 /** An acquired lock or leadership. */
-interface Won {
+interface Acquired {
   readonly name: string;
   readonly lease: Lease;
   /** Whether the lease was granted automatically. If so, it is renewed while held, and revoked afterwards. */
@@ -68,7 +68,7 @@ const TTL_SECONDS = 60;
 /** Maximum wait per request: proxies between a client and a member often time out after 30 s. */
 const WAIT_MS = 25_000;
 /** Time allowed for the response, in addition to the wait at the member. */
-const RESPONSE_MS = 5_000;
+const RESPONSE_MARGIN_MS = 5_000;
 /** Delay before retrying a request that the cluster could not serve. */
 const RETRY_MS = 200;
 
@@ -91,7 +91,7 @@ class Held {
   readonly #forget: () => void;
   readonly #ownLease: boolean;
 
-  constructor({ name, lease, key, fencingToken, ownLease }: Won, entries: QueueEntries) {
+  constructor({ name, lease, key, fencingToken, ownLease }: Acquired, entries: QueueEntries) {
     this.name = name;
     this.lease = lease;
     this.key = key;
@@ -126,8 +126,8 @@ class Held {
 export class Lock extends Held implements AsyncDisposable {
   readonly #backend: StoreBackend;
 
-  constructor(backend: StoreBackend, won: Won, entries: QueueEntries) {
-    super(won, entries);
+  constructor(backend: StoreBackend, acquired: Acquired, entries: QueueEntries) {
+    super(acquired, entries);
     this.#backend = backend;
   }
 
@@ -147,8 +147,8 @@ export class Lock extends Held implements AsyncDisposable {
 export class Leadership extends Held implements AsyncDisposable {
   readonly #backend: StoreBackend;
 
-  constructor(backend: StoreBackend, won: Won, entries: QueueEntries) {
-    super(won, entries);
+  constructor(backend: StoreBackend, acquired: Acquired, entries: QueueEntries) {
+    super(acquired, entries);
     this.#backend = backend;
   }
 
@@ -193,10 +193,10 @@ export class Leader extends Row {
  */
 export async function contend(
   backend: StoreBackend,
-  wish: { readonly type: "lock" } | { readonly type: "campaign"; readonly value: Uint8Array },
+  kind: { readonly type: "lock" } | { readonly type: "campaign"; readonly value: Uint8Array },
   name: string,
   options: LockOptions & { readonly waitMs: number },
-): Promise<Won> {
+): Promise<Acquired> {
   const { lease: given, ttlSeconds = TTL_SECONDS, waitMs, signal } = options;
   textOf("name", name);
   if (!(typeof waitMs === "number" && waitMs >= 0)) throw unexpected("waitMs", waitMs, "0 or more");
@@ -208,16 +208,19 @@ export async function contend(
   const over = new AbortController();
   // If renewal fails, the wait fails too and reports the error.
   if (given === undefined) lease.keepAlive(over.signal).catch(() => undefined);
-  let keptLocation = false;
-  let holder = wish.type === "lock" ? (options.holder ?? holderLabel()) : "";
+  let isStillQueued = false;
+  let holder = kind.type === "lock" ? (options.holder ?? holderLabel()) : "";
   try {
     for (;;) {
       const leftMs = Math.max(0, endsAt - performance.now());
       const keepPlace = leftMs > WAIT_MS;
       const stepMs = Math.ceil(Math.min(leftMs, WAIT_MS));
-      const request = { ...wish, name, lease: lease.id, ttlSeconds: 0, waitMs: stepMs, keepPlace, holder };
+      const request = { ...kind, name, lease: lease.id, ttlSeconds: 0, waitMs: stepMs, keepPlace, holder };
       try {
-        const { reply } = await send(backend, request.type, request, { signal, timeoutMs: stepMs + RESPONSE_MS });
+        const { reply } = await send(backend, request.type, request, {
+          signal,
+          timeoutMs: stepMs + RESPONSE_MARGIN_MS,
+        });
         if (given === undefined) checkNotRestored(backend, restores);
         return { name, lease, ownLease: given === undefined, key: reply.key, fencingToken: reply.fencingToken };
       } catch (error) {
@@ -226,21 +229,21 @@ export async function contend(
           holder = "";
           continue;
         }
-        if (!keepPlace || !passes(error)) throw error;
-        keptLocation = true;
+        if (!keepPlace || !isTransient(error)) throw error;
+        isStillQueued = true;
         if (!isHeld(error)) await pause(RETRY_MS, signal);
       }
     }
   } catch (error) {
     // If this cleanup fails too, the queue entry expires with the lease.
     if (given === undefined) await lease.revoke().catch(() => undefined);
-    else if (keptLocation || !isHeld(error))
+    else if (isStillQueued || !isHeld(error))
       await backend.carryOut({ type: "unlock", name, lease: lease.id }, {}).catch(() => undefined);
     const leftMs = endsAt - performance.now();
     const isLeaseLost = ConcordError.is(error) && error.code === "CONCORD_LEASE_NOT_FOUND";
     if (given !== undefined || !isLeaseLost || leftMs <= 0) throw error;
     // The lease is ours and there is time left: rejoin at the end of the queue with a new one.
-    return await contend(backend, wish, name, { ...options, waitMs: leftMs });
+    return await contend(backend, kind, name, { ...options, waitMs: leftMs });
   } finally {
     over.abort();
   }
@@ -274,7 +277,7 @@ export async function* observe(
 }
 
 /** Whether the error may be transient. A closed store stays closed. */
-function passes(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   if (!ConcordError.is(error) || error.code === "CONCORD_STOPPED") return false;
   return error.retryable || error.outcome === "unknown";
 }

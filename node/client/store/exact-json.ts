@@ -15,7 +15,7 @@ const EXPECTED = "a string, a finite number, a bigint, a boolean, null, an array
  * as `JSON.stringify` does, and rejects a bigint
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` with the path of the invalid value.
  */
-export function exactJson(name: string, whole: unknown, { safeNumbersOnly = false, isDocument = false } = {}): string {
+export function exactJson(name: string, root: unknown, { safeNumbersOnly = false, isDocument = false } = {}): string {
   const write = (given: unknown, location: string, depth: number): string => {
     const value = isDocument && hasToJson(given) ? given.toJSON() : given;
     if (typeof value === "bigint" && isDocument)
@@ -38,7 +38,7 @@ export function exactJson(name: string, whole: unknown, { safeNumbersOnly = fals
     });
     return `{${members.join(",")}}`;
   };
-  return write(whole, name, 0);
+  return write(root, name, 0);
 }
 
 function hasToJson(value: unknown): value is { toJSON(): unknown } {

@@ -2,7 +2,7 @@ import { ConcordError } from "../../contract/errors.ts";
 import { pause } from "./timers.ts";
 
 /** The maximum time that closing a store waits for releases. After that, the leases are left to expire. */
-const GIVE_UP_MS = 2_000;
+const RELEASE_TIMEOUT_MS = 2_000;
 
 /**
  * Tracks the locks and elections that a store holds or waits for. Closing the store releases them, so that the next
@@ -28,17 +28,17 @@ export class QueueEntries {
   }
 
   /** Registers a release to run on close, and returns a function that unregisters it. */
-  hold(giveUp: () => Promise<void>): () => void {
-    this.#held.add(giveUp);
-    return () => void this.#held.delete(giveUp);
+  hold(release: () => Promise<void>): () => void {
+    this.#held.add(release);
+    return () => void this.#held.delete(release);
   }
 
   async close(): Promise<void> {
     this.#closing.abort();
-    const leaving = [...this.#waits, ...[...this.#held].map((giveUp) => giveUp())];
+    const leaving = [...this.#waits, ...[...this.#held].map((release) => release())];
     if (leaving.length === 0) return;
     const over = new AbortController();
-    const timeout = pause(GIVE_UP_MS, over.signal);
+    const timeout = pause(RELEASE_TIMEOUT_MS, over.signal);
     await Promise.race([Promise.allSettled(leaving), timeout]);
     over.abort();
   }

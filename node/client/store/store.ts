@@ -353,10 +353,10 @@ export abstract class KeyValueStore implements AsyncDisposable {
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     const { waitMs = 0, ...rest } = lenientOptions("lock", options, ACQUIRE_OPTIONS, ACQUIRE_CONVERTERS);
     const { signal } = rest;
-    const won = await this.#entries.waiting(signalOf(signal), (ended) =>
+    const acquired = await this.#entries.waiting(signalOf(signal), (ended) =>
       contend(this.#backend, { type: "lock" }, queueName(name), { ...rest, waitMs, signal: ended }),
     );
-    return new Lock(this.#backend, won, this.#entries);
+    return new Lock(this.#backend, acquired, this.#entries);
   }
 
   /**
@@ -379,10 +379,10 @@ export abstract class KeyValueStore implements AsyncDisposable {
     const { waitMs = Infinity, ...rest } = lenientOptions("campaign", options, ACQUIRE_OPTIONS, ACQUIRE_CONVERTERS);
     const { signal } = rest;
     const request = { type: "campaign", value: bytesOf(value, "value") } as const;
-    const won = await this.#entries.waiting(signalOf(signal), (ended) =>
+    const acquired = await this.#entries.waiting(signalOf(signal), (ended) =>
       contend(this.#backend, request, queueName(name), { ...rest, waitMs, signal: ended }),
     );
-    return new Leadership(this.#backend, won, this.#entries);
+    return new Leadership(this.#backend, acquired, this.#entries);
   }
 
   /** Returns the leader of an election, or undefined if there is none. Linearizable. */

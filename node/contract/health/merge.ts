@@ -12,18 +12,18 @@ export interface View {
 
 /** Merges the members' reports. Each is the source for itself, and the leader, if it responds, for the others. */
 export function mergeViews(views: readonly View[]): Pick<ClusterInfo, "members" | "revision" | "awaited"> {
-  const isLeaders = ({ memberId, health }: View): boolean =>
+  const isLeaderView = ({ memberId, health }: View): boolean =>
     health.members.some(({ id, role }) => id === memberId && role === "leader");
   const ofCluster = views.filter(({ clusterId }) => clusterId !== "");
-  const base = ofCluster.find(isLeaders) ?? newest(ofCluster) ?? views[0];
+  const base = ofCluster.find(isLeaderView) ?? newest(ofCluster) ?? views[0];
   if (base === undefined) return { members: [], revision: 0, awaited: [] };
   const clocks = views.map(({ clockMs }) => clockMs).sort((a, b) => a - b);
   const median = clocks[Math.floor(clocks.length / 2)] ?? 0;
   const listed = new Set(base.health.members.map(({ id }) => id));
-  const strangers = views.flatMap(({ memberId, health }) =>
+  const unlisted = views.flatMap(({ memberId, health }) =>
     listed.has(memberId) ? [] : health.members.filter(({ id }) => id === memberId),
   );
-  const members = [...base.health.members, ...strangers].map((member): MemberHealth => {
+  const members = [...base.health.members, ...unlisted].map((member): MemberHealth => {
     const own = views.find(({ memberId }) => memberId === member.id);
     const itself = own?.health.members.find(({ id }) => id === member.id);
     if (own !== undefined && itself !== undefined) {

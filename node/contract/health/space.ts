@@ -13,10 +13,10 @@ const powerOf = (bytes: number): number => Math.min(UNITS.length - 1, Math.floor
 export const sizeText = (bytes: number): string => `${inUnit(bytes, powerOf(bytes))} ${UNITS[powerOf(bytes)] ?? ""}`;
 
 /** `310 of 512 MiB`, in the unit of the total. */
-export const shareText = (bytes: number, whole: number): string =>
-  `${inUnit(bytes, powerOf(whole))} of ${sizeText(whole)}`;
+export const shareText = (bytes: number, total: number): string =>
+  `${inUnit(bytes, powerOf(total))} of ${sizeText(total)}`;
 
-export const percent = (bytes: number, whole: number): number => Math.round((100 * bytes) / whole);
+export const percent = (bytes: number, total: number): number => Math.round((100 * bytes) / total);
 
 /** Share of the quota below which the alarm clears. Above it, the quota rather than the disk is the cause. */
 const NEARLY = 0.9;
