@@ -3,18 +3,18 @@ import ts from "typescript";
 
 const FOLDER = new URL("../../node/observability/", import.meta.url);
 
-/** One channel as its source describes it. */
+/** A diagnostics channel, as its source code describes it. */
 export interface ChannelReference {
   readonly name: string;
-  /** Interface of its events. */
+  /** The name of its events' interface. */
   readonly event: string;
-  /** What the interface says of itself. */
+  /** The doc comment of that interface. */
   readonly meaning: string;
-  /** Besides `node`. */
+  /** The event's fields, other than `node`. */
   readonly fields: readonly string[];
 }
 
-/** Every channel of `channels.ts`, in order, with what `events.ts` says of its events. */
+/** Lists the channels in `channels.ts`, in order, with the documentation of their events from `events.ts`. */
 export function channelReferences(): readonly ChannelReference[] {
   const interfaces = new Map<string, ts.InterfaceDeclaration>();
   visit(source("events.ts"), (node) => {
@@ -27,7 +27,7 @@ export function channelReferences(): readonly ChannelReference[] {
     const event = node.type.typeArguments?.[0]?.getText() ?? "";
     const declaration = interfaces.get(event);
     if (name === undefined || !ts.isStringLiteral(name) || declaration === undefined)
-      throw new Error(`There is no interface of the events of ${node.getText()}`);
+      throw new Error(`No event interface found for ${node.getText()}; declare it in events.ts`);
     found.push({ name: name.text, event, meaning: meaningOf(declaration), fields: fieldsOf(declaration) });
   });
   return found;
@@ -35,7 +35,7 @@ export function channelReferences(): readonly ChannelReference[] {
 
 function meaningOf(declaration: ts.InterfaceDeclaration): string {
   const comment = ts.getTextOfJSDocComment(ts.getJSDocCommentsAndTags(declaration).find(ts.isJSDoc)?.comment);
-  if (comment === undefined) throw new Error(`${declaration.name.text} does not say what it means`);
+  if (comment === undefined) throw new Error(`${declaration.name.text} has no doc comment; add one in events.ts`);
   return comment.replace(/\s+/g, " ");
 }
 

@@ -2,21 +2,21 @@ import { adviceFor } from "../../node/contract/advice.ts";
 import { ERROR_TABLE, type ErrorCode, exitStatus } from "../../node/contract/errors.ts";
 import { code, item, section, sentence } from "./markdown.ts";
 
-/** The codes in the order of the reference, with what the message of the table does not tell; empty where it tells all. */
+/** The error codes in the order of the reference, each with an optional explanation in addition to its message. */
 const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<ErrorCode, string>>>])[] = [
   [
-    "The cluster cannot answer now",
+    "The cluster is temporarily unavailable",
     {
-      CONCORD_NO_LEADER: "A majority of the members has to run and to reach each other.",
-      CONCORD_NOT_LEADER: "Another member leads now.",
-      CONCORD_LEADER_CHANGED: "The write did not happen.",
+      CONCORD_NO_LEADER: "A majority of the members must be running and able to reach each other.",
+      CONCORD_NOT_LEADER: "Another member is the leader now.",
+      CONCORD_LEADER_CHANGED: "The write was not applied.",
       CONCORD_UNHEALTHY: "",
-      CONCORD_UNREACHABLE: "There is no connection, or it ended before a read was answered.",
-      CONCORD_TIMEOUT: "A read, or a write that was certainly not carried out.",
-      CONCORD_STOPPED: "Ask another member.",
+      CONCORD_UNREACHABLE: "The connection failed, or it closed before a read got its response.",
+      CONCORD_TIMEOUT: "The request was a read, or a write that was certainly not applied.",
+      CONCORD_STOPPED: "Try another member.",
       CONCORD_FOUNDING: "",
       CONCORD_WAITING: "",
-      CONCORD_LEARNER_UNSUPPORTED: "Ask a member that has a vote.",
+      CONCORD_LEARNER_UNSUPPORTED: "Send the request to a voting member.",
     },
   ],
   [
@@ -25,19 +25,20 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_OUTCOME_UNKNOWN:
         "The write may have been applied, or may still be: " +
         "[repeat it safely](../develop/writes.md#repeat-a-write-safely).",
-      CONCORD_WRITE_ACKNOWLEDGED: "A late attempt at a write whose answer the client has already, or no longer wants.",
+      CONCORD_WRITE_ACKNOWLEDGED: "This is a late retry of a write that the client has already finished or abandoned.",
     },
   ],
   [
     "A limit was reached",
     {
-      CONCORD_NO_SPACE: "The store has used its quota: [what to do](../operate/troubleshooting.md#the-store-is-full).",
+      CONCORD_NO_SPACE:
+        "The store has reached its quota: see [what to do](../operate/troubleshooting.md#the-store-is-full).",
       CONCORD_TOO_MANY_REQUESTS:
-        "The member has as many requests, watches or sessions as it takes. Retry after a pause.",
-      CONCORD_REQUEST_TOO_LARGE: "A request, key, value or answer is longer than the [limits](limits.md) allow.",
-      CONCORD_TOO_MANY_OPERATIONS: "Divide the transaction.",
+        "The member has reached its limit on requests, watches or sessions. Retry with backoff.",
+      CONCORD_REQUEST_TOO_LARGE: "A request, key, value or response is larger than the [limits](limits.md) allow.",
+      CONCORD_TOO_MANY_OPERATIONS: "Split the transaction.",
       CONCORD_TOO_MANY_LEASES: "",
-      CONCORD_IDEMPOTENCY_FULL: "Known keys are still answered.",
+      CONCORD_IDEMPOTENCY_FULL: "Retries with existing idempotency keys still work.",
       CONCORD_URI_TOO_LONG: "",
       CONCORD_HEADERS_TOO_LARGE: "",
       CONCORD_REQUEST_TOO_SLOW: "",
@@ -47,16 +48,16 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
     "Keys, revisions and conditions",
     {
       CONCORD_KEY_NOT_FOUND: "",
-      CONCORD_CONDITION_FAILED: "The key has another revision than expected, or exists although it should not.",
+      CONCORD_CONDITION_FAILED: "The key is not at the expected revision, or exists although it should not.",
       CONCORD_VALUE_INVALID:
         "Raised by a [typed view](../develop/typed-json.md#invalid-values). Replace or delete the key.",
       CONCORD_COMPACTED: "That part of the history was discarded. Read the current keys, and watch from there.",
       CONCORD_FUTURE_REVISION: "",
       CONCORD_KEY_EMPTY: "",
       CONCORD_DUPLICATE_KEY: "A transaction may write each key only once.",
-      CONCORD_IDEMPOTENCY_CONFLICT: "Every write needs a key of its own.",
-      CONCORD_VALUE_PROVIDED: "A put that keeps the old value must not have one.",
-      CONCORD_LEASE_PROVIDED: "A put that keeps the old lease must not have one.",
+      CONCORD_IDEMPOTENCY_CONFLICT: "Use a new idempotency key for each write.",
+      CONCORD_VALUE_PROVIDED: "A put that keeps the current value must not include a value.",
+      CONCORD_LEASE_PROVIDED: "A put that keeps the current lease must not include a lease.",
       CONCORD_INVALID_SORT_OPTION: "",
       CONCORD_TTL_TOO_LARGE: "",
     },
@@ -64,13 +65,13 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
   [
     "Leases, locks and elections",
     {
-      CONCORD_LEASE_NOT_FOUND: "It has expired, was revoked, or never existed.",
+      CONCORD_LEASE_NOT_FOUND: "The lease has expired, was revoked, or never existed.",
       CONCORD_LEASE_EXISTS: "",
       CONCORD_LEASE_TTL_TOO_LARGE: "",
       CONCORD_LOCK_HELD: "",
       CONCORD_ELECTION_HELD: "",
       CONCORD_ELECTION_NO_LEADER: "",
-      CONCORD_ELECTION_NOT_LEADER: "The caller does not lead this election any more.",
+      CONCORD_ELECTION_NOT_LEADER: "The caller is no longer the leader of this election.",
       CONCORD_ELECTION_KEY_MISSING: "",
     },
   ],
@@ -79,33 +80,33 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
     {
       CONCORD_INVALID_ARGUMENT: "The message names the argument and what was expected.",
       CONCORD_USAGE: "",
-      CONCORD_FILE_FAILED: "This is about a file of a command, not the data of a member.",
+      CONCORD_FILE_FAILED: "This concerns a file that a command uses, not a member's data.",
       CONCORD_NOT_FOUND: "",
       CONCORD_METHOD_NOT_ALLOWED: "",
       CONCORD_UNSUPPORTED_MEDIA_TYPE: "",
       CONCORD_UPGRADE_REQUIRED: "",
       CONCORD_UNIMPLEMENTED: "",
-      CONCORD_CANCELLED: "The client has cancelled it.",
+      CONCORD_CANCELLED: "The client cancelled the request.",
     },
   ],
   [
-    "Permission",
+    "Authentication and permissions",
     {
       CONCORD_UNAUTHENTICATED: "",
       CONCORD_CREDENTIALS_MISSING:
-        "Auth is on, and the request has neither a token nor a certificate. REST has it in `type`, with the `code` `CONCORD_UNAUTHENTICATED`.",
-      CONCORD_TOKEN_INVALID: "It is unknown, expired or revoked, or its user is disabled.",
+        "Auth is on, and the request has neither a token nor a certificate. REST reports this code in `type`, and `CONCORD_UNAUTHENTICATED` in `code`.",
+      CONCORD_TOKEN_INVALID: "The token is unknown, expired or revoked, or its user is disabled.",
       CONCORD_LOGIN_FAILED: "",
       CONCORD_TOO_MANY_LOGINS: "See [Wrong passwords](../secure/users.md#wrong-passwords).",
       CONCORD_PERMISSION_DENIED:
-        "The user lacks [a right](../secure/users.md#rights), the request needs " +
+        "The user lacks [a permission](../secure/users.md#rights), the request needs " +
         "[an administrator](../secure/security.md#what-needs-an-administrator), or it comes from " +
         "[a web page](../secure/security.md#web-pages) that is not allowed.",
       CONCORD_AUTH_NOT_ENABLED: "",
     },
   ],
   [
-    "Changes of users, roles and tokens",
+    "Managing users, roles and tokens",
     {
       CONCORD_USER_NOT_FOUND: "",
       CONCORD_USER_EXISTS: "",
@@ -121,7 +122,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_TENANT_FULL: "See [Tenants](../secure/tenants.md#limits).",
       CONCORD_ISSUER_NOT_FOUND: "",
       CONCORD_ISSUER_UNREACHABLE: "See [JWTs](../secure/jwt.md#keep-its-keys-fresh).",
-      CONCORD_SUBJECT_TAKEN: "The subject of a JWT proves one user.",
+      CONCORD_SUBJECT_TAKEN: "A JWT subject can belong to only one user.",
       CONCORD_TOKEN_NOT_FOUND: "",
       CONCORD_ROOT_USER_MISSING: "",
       CONCORD_ROOT_ROLE_MISSING: "",
@@ -132,9 +133,9 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
     },
   ],
   [
-    "Changes of members",
+    "Membership changes",
     {
-      CONCORD_CHANGE_IN_PROGRESS: "Members change one at a time.",
+      CONCORD_CHANGE_IN_PROGRESS: "Only one membership change runs at a time.",
       CONCORD_WOULD_LOSE_QUORUM: "",
       CONCORD_MEMBER_NOT_FOUND: "",
       CONCORD_MEMBER_EXISTS: "",
@@ -145,18 +146,18 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_MEMBER_NOT_LEARNER: "",
       CONCORD_LEARNER_NOT_READY: "",
       CONCORD_TRANSFER_FAILED: "",
-      CONCORD_BAD_LEADER_TRANSFEREE: "The member that should lead has no vote, or is not a member.",
+      CONCORD_BAD_LEADER_TRANSFEREE: "The target is not a voting member.",
       CONCORD_ALREADY_FOUNDED: "",
       CONCORD_CLUSTER_MISMATCH:
         "The member belongs to another cluster. See [Clients after a restore](../operate/backups.md#clients-after-a-restore).",
       CONCORD_DOWNGRADE_VERSION_FORMAT: "",
-      CONCORD_DOWNGRADE_TARGET_INVALID: "There is no version of the data to go back to.",
+      CONCORD_DOWNGRADE_TARGET_INVALID: "There is no older data version to downgrade to.",
     },
   ],
   [
-    "A member does not run",
+    "A member fails to start or run",
     {
-      CONCORD_CONFIGURATION_INVALID: "The message names the setting, and the line of the file.",
+      CONCORD_CONFIGURATION_INVALID: "The message names the setting, and the line in the file.",
       CONCORD_DATA_DIR_LOCKED: "",
       CONCORD_DATA_NEWER: "Start the version that wrote it, or a newer one.",
       CONCORD_MEMBER_LOST_DATA: "",
@@ -164,7 +165,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_RESTORE_UNFINISHED: "",
       CONCORD_STORAGE_FAILED: "",
       CONCORD_STORAGE_DAMAGED: "See [Damaged data](../operate/troubleshooting.md#damaged-data).",
-      CONCORD_INTERNAL: "A bug in Concord. The log of the member has the details.",
+      CONCORD_INTERNAL: "This is a bug in Concord. The member's log has the details.",
     },
   ],
 ];
@@ -190,7 +191,7 @@ const GRPC_CODES = [
   "UNAUTHENTICATED",
 ];
 
-/** Every error code. @throws Error for one that is in no group. */
+/** Lists every error code. @throws Error if a code is in no group. */
 export function errorCodes(): string {
   const known = GROUPS.flatMap(([, codes]) => Object.keys(codes));
   const missing = Object.keys(ERROR_TABLE).filter((each) => !known.includes(each));

@@ -36,12 +36,12 @@ import { SORTED_ROWS_MAX } from "../../node/runtime/queries/requests.ts";
 import { LOGIN_LIMITS } from "../../node/service/access/password-checks.ts";
 import { TRANSPORT_LIMITS } from "../../node/transport/tcp/limits.ts";
 
-/** One limit of the design: what bounds it, what happens beyond it, and the metrics that show how near it is. */
+/** A limit: its value, what happens when it is exceeded, and the metrics that track it. */
 export interface LimitReference {
   readonly what: string;
-  /** The settings that name it; for a fixed one, its value. */
+  /** The settings that configure the limit, or its value if it is fixed. */
   readonly bound: readonly SettingName[] | string;
-  /** Sentences. */
+  /** Describes in full sentences what happens when the limit is exceeded. */
   readonly beyond: string;
   readonly metrics: readonly string[];
 }
@@ -53,29 +53,29 @@ const REQUESTS = "concord_requests_total";
 const UNREAD = "concord_query_unread_total";
 const MIB = 1 << 20;
 
-/** The limits of a member, in the order in which a client may meet them. */
+/** The limits of a member, in the order in which a request encounters them. */
 export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: readonly LimitReference[] }[] = [
   {
     title: "Connections and sessions",
     limits: [
       {
-        what: "Open connections at each client address",
+        what: "Open connections per client listener",
         bound: ["maxConnections"],
         beyond:
-          "The oldest connection that has never shown valid credentials is closed to make room. While auth is not on, " +
-          "only one that has never sent a request is. If there is none, the new one is closed. The log has a warning.",
+          "The oldest connection that has never authenticated is closed. Unless auth is on, " +
+          "this applies only to connections that have never sent a request. If there is none, the new connection is closed. The member logs a warning.",
         metrics: ["concord_connections_open"],
       },
       {
-        what: "Time in which an HTTP client reads nothing of its response",
+        what: "Time for which an HTTP client may stop reading its response",
         bound: `${STALLED_RESPONSE_MS / 1000} seconds`,
         beyond:
-          "The newest 4 such responses keep waiting, and older ones are aborted. Watches, other streams and downloads of backups wait without a limit.",
+          "The newest 4 stalled responses keep waiting, and older ones are aborted. Watches, other streams and backup downloads have no time limit.",
         metrics: ["concord_connections_open"],
       },
       {
-        what: "Requests that an HTTP/2 client cancels within a second, before their response",
-        bound: "10000 at once and 330 a second, or a tenth of that if they are cancelled as they are sent",
+        what: "HTTP/2 requests cancelled within a second, before their response",
+        bound: "a burst of 10000 and then 330 per second, or a tenth of that if they are cancelled as they are sent",
         beyond:
           "The client gets GOAWAY, and its requests in flight complete. Each response allows one more cancellation.",
         metrics: ["concord_connections_open"],
@@ -83,29 +83,29 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
       {
         what: "Open sessions",
         bound: ["maxSessions"],
-        beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`.",
+        beyond: "Additional ones are rejected with `CONCORD_TOO_MANY_REQUESTS`.",
         metrics: ["concord_sessions_open", SESSION_HITS],
       },
       {
-        what: "Unanswered requests of a session",
+        what: "Requests in flight per session",
         bound: ["maxSessionRequests"],
-        beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`.",
+        beyond: "Additional ones are rejected with `CONCORD_TOO_MANY_REQUESTS`.",
         metrics: ["concord_session_requests_in_flight", SESSION_HITS],
       },
       {
-        what: "Open watches of a session",
+        what: "Open watches per session",
         bound: ["maxSessionWatches"],
-        beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`.",
+        beyond: "Additional ones are rejected with `CONCORD_TOO_MANY_REQUESTS`.",
         metrics: ["concord_watches_open", SESSION_HITS],
       },
       {
-        what: "Frame of a session, which may hold many requests",
+        what: "Session frame size (a frame may hold many requests)",
         bound: ["maxSessionFrameBytes"],
-        beyond: "The default is 512 KiB more than `--max-request-bytes`. A larger frame ends the session.",
+        beyond: "The default is 512 KiB more than `--max-request-bytes`. A larger frame closes the session.",
         metrics: [SESSION_HITS],
       },
       {
-        what: "Data that waits for the client of a session to read it",
+        what: "Unread output buffered per session",
         bound: ["maxSessionBufferBytes"],
         beyond: "Requests and watches pause. After 10 seconds the watches end, with the revision to resume from.",
         metrics: ["concord_session_buffered_bytes", SESSION_HITS],
@@ -116,13 +116,13 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
     title: "Requests",
     limits: [
       {
-        what: "Request, and value",
+        what: "Request size and value size",
         bound: ["maxRequestBytes"],
-        beyond: "Refused with `CONCORD_REQUEST_TOO_LARGE`.",
+        beyond: "Rejected with `CONCORD_REQUEST_TOO_LARGE`.",
         metrics: [REJECTED],
       },
       {
-        what: "Fields of a request",
+        what: "Fields per request",
         bound: `${FIELDS_MAX}, counting list items and nested fields`,
         beyond:
           "Rejected with `CONCORD_REQUEST_TOO_LARGE`. A transaction of 500 puts has about 2,000. On etcd's API the limit " +
@@ -130,14 +130,14 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         metrics: [REQUESTS],
       },
       {
-        what: "Keys that the ranges of one write pass, all together",
+        what: "Total keys scanned by the ranges of one write",
         bound: `${REPEATED_VISITS_MAX} more than twice the keys in the store`,
         beyond:
           "Rejected with `CONCORD_REQUEST_TOO_LARGE`, because all later writes would wait for it. A key that is sorted counts twice.",
         metrics: [REQUESTS],
       },
       {
-        what: "Memory of one response",
+        what: "Memory per response",
         bound: `a quarter of the member's memory, and at least ${RESPONSE_BYTES_LEAST / MIB} MiB`,
         beyond:
           `Rejected with \`CONCORD_REQUEST_TOO_LARGE\`. Each key counts with its value and ${ROW_BYTES} bytes. A transaction ` +
@@ -146,97 +146,97 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         metrics: [REQUESTS],
       },
       {
-        what: "Key of an etcd client",
+        what: "Key size for etcd clients",
         bound: ["maxKeyBytes"],
-        beyond: "The default is `--max-request-bytes`. A longer key is refused with `CONCORD_REQUEST_TOO_LARGE`.",
+        beyond: "The default is `--max-request-bytes`. A longer key is rejected with `CONCORD_REQUEST_TOO_LARGE`.",
         metrics: [REJECTED],
       },
       {
-        what: "Key over REST, in a session and in the library",
+        what: "Key size over REST, in a session and in the library",
         bound: `${KEY_BYTES_MAX} bytes`,
-        beyond: "Refused with `CONCORD_INVALID_ARGUMENT`.",
-        metrics: ["concord_requests_total"],
+        beyond: "Rejected with `CONCORD_INVALID_ARGUMENT`.",
+        metrics: [REQUESTS],
       },
       {
-        what: "Operations in one branch of a transaction of an etcd client",
+        what: "Operations per transaction branch for etcd clients",
         bound: ["maxTxnOps"],
-        beyond: "Refused with `CONCORD_TOO_MANY_OPERATIONS`.",
+        beyond: "Rejected with `CONCORD_TOO_MANY_OPERATIONS`.",
         metrics: [REJECTED],
       },
       {
-        what: "Operations in one branch of a transaction over REST, in a session and in the library",
+        what: "Operations per transaction branch over REST, in a session and in the library",
         bound: String(BULK_ITEMS_MAX),
         beyond:
-          "The same holds for the items of a bulk request. Refused with `CONCORD_TOO_MANY_OPERATIONS`, over REST with " +
+          "The same limit applies to the items of a bulk request. Rejected with `CONCORD_TOO_MANY_OPERATIONS`, or over REST with " +
           "`CONCORD_INVALID_ARGUMENT`.",
         metrics: [REJECTED],
       },
       {
-        what: "Transactions inside transactions",
+        what: "Transaction nesting",
         bound: `${LIMIT_CEILINGS.nestingMax} levels`,
-        beyond: "Refused with `CONCORD_TOO_MANY_OPERATIONS`.",
+        beyond: "Rejected with `CONCORD_TOO_MANY_OPERATIONS`.",
         metrics: [REJECTED],
       },
       {
-        what: "Address of an HTTP request",
+        what: "HTTP request URL",
         bound: `${URL_BYTES_MAX / 1024} KiB`,
-        beyond: "Refused with `CONCORD_URI_TOO_LONG`.",
-        metrics: ["concord_requests_total"],
+        beyond: "Rejected with `CONCORD_URI_TOO_LONG`.",
+        metrics: [REQUESTS],
       },
       {
-        what: "Headers of an HTTP request",
-        bound: `${HEADER_BYTES_MAX / 1024} KiB, and ${HEADERS_MAX} of them`,
-        beyond: "Refused with `CONCORD_HEADERS_TOO_LARGE`.",
-        metrics: ["concord_requests_total"],
+        what: "HTTP request headers",
+        bound: `${HEADER_BYTES_MAX / 1024} KiB and ${HEADERS_MAX} headers`,
+        beyond: "Rejected with `CONCORD_HEADERS_TOO_LARGE`.",
+        metrics: [REQUESTS],
       },
       {
-        what: "Keys and values of one answer over REST and in a session",
+        what: "Keys and values per response over REST and in a session",
         bound: `${RESPONSE_BYTES_MAX / MIB} MiB`,
-        beyond: "Refused with `CONCORD_REQUEST_TOO_LARGE`. Read fewer keys at a time.",
-        metrics: ["concord_requests_total"],
+        beyond: "Rejected with `CONCORD_REQUEST_TOO_LARGE`. Read fewer keys at a time.",
+        metrics: [REQUESTS],
       },
       {
-        what: "Compressed values of one answer, at their original length",
+        what: "Uncompressed size of the compressed values in one response",
         bound: "1 GiB",
-        beyond: "Refused with `CONCORD_REQUEST_TOO_LARGE`. Read fewer keys at a time.",
-        metrics: ["concord_requests_total"],
+        beyond: "Rejected with `CONCORD_REQUEST_TOO_LARGE`. Read fewer keys at a time.",
+        metrics: [REQUESTS],
       },
       {
-        what: "Writes in the log that are not committed yet",
+        what: "Uncommitted writes in the log",
         bound: `${CORE_DEFAULTS.uncommittedBytesMax / MIB} MiB, or ${CORE_DEFAULTS.uncommittedEntriesMax} writes`,
-        beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`.",
+        beyond: "Additional ones are rejected with `CONCORD_TOO_MANY_REQUESTS`.",
         metrics: ["concord_writes_pending", REJECTED],
       },
       {
-        what: "Writes that wait for a leader",
+        what: "Writes waiting for a leader",
         bound: "20000",
-        beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`.",
+        beyond: "Additional ones are rejected with `CONCORD_TOO_MANY_REQUESTS`.",
         metrics: ["concord_writes_pending", REJECTED],
       },
     ],
   },
   {
-    title: "All requests together",
+    title: "Memory shared by all requests",
     limits: [
       {
         what: "Received bytes of unfinished requests",
         bound: `a quarter of the member's free memory, from ${REQUEST_POOL_BYTES / MIB} to ${UPLOAD_POOL_BYTES / MIB} MiB`,
         beyond:
-          "Uploads that have been incomplete for 2 seconds are rejected with `CONCORD_TOO_MANY_REQUESTS`, or else the " +
-          "new one is; a session is closed instead. Requests of up to 4 KiB are not affected.",
+          "Uploads that have been incomplete for 2 seconds are rejected with `CONCORD_TOO_MANY_REQUESTS`, or, if there are none, the " +
+          "new upload is; a session is closed instead. Requests of up to 4 KiB are not affected.",
         metrics: [LOAD],
       },
       {
         what: "Large requests that are being decoded and handled",
         bound: `${REQUEST_POOL_BYTES / MIB} MiB`,
-        beyond: "Further ones wait, and connections take turns. A larger request runs alone.",
+        beyond: "Further requests wait, and connections are served in turn. A larger request runs alone.",
         metrics: [LOAD],
       },
       {
         what: "Responses that are being built or sent",
         bound: `${RESPONSE_POOL_BYTES / MIB} MiB`,
         beyond:
-          "Further large ones wait, and connections take turns. A larger response runs alone. While another client " +
+          "Further large responses wait, and connections are served in turn. A larger response runs alone. While another client " +
           `waits, a connection that reads less than 256 KiB of its responses in ${STALL_MS / 1000} seconds is closed.`,
         metrics: [LOAD],
       },
@@ -246,58 +246,59 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
     title: "Queries and indexes",
     limits: [
       {
-        what: "A `where`",
+        what: "Size of a `where` filter",
         bound: `${WHERE_BYTES_MAX / 1024} KiB, ${TESTS_MAX} tests, ${LEVELS_MAX} levels, ${IN_VALUES_MAX} values in a list, and patterns of ${PATTERN_SIZE_MAX} parts`,
-        beyond: "Refused with `CONCORD_INVALID_ARGUMENT`.",
+        beyond: "Rejected with `CONCORD_INVALID_ARGUMENT`.",
         metrics: [REQUESTS],
       },
       {
         what: "JSON that is filtered, sorted or merged into",
         bound: `${JSON_BYTES_MAX / MIB} MiB, and ${TOKENS_MAX} names and values`,
         beyond:
-          "The row is [unread](../develop/queries.md#unread-rows). A merge is refused with `CONCORD_CONDITION_FAILED`.",
+          "The key is [skipped](../develop/queries.md#unread-rows). A merge is rejected with `CONCORD_CONDITION_FAILED`.",
         metrics: [UNREAD],
       },
       {
-        what: "Fields and elements that a path passes in one row",
+        what: "Fields and elements that a path visits per value",
         bound: String(VISITS_MAX),
-        beyond: "The row is unread.",
+        beyond: "The key is skipped.",
         metrics: [UNREAD],
       },
       {
         what: "Text that `contains` and `matches` search",
-        bound: `${SEARCHED_BYTES_MAX / 1024} KiB, and in one row ${SEARCH_STEPS_MAX} for its length times the size of the pattern`,
-        beyond: "The row is unread.",
+        bound: `${SEARCHED_BYTES_MAX / 1024} KiB, and ${SEARCH_STEPS_MAX} steps per value (text length times pattern size)`,
+        beyond: "The key is skipped.",
         metrics: [UNREAD],
       },
       {
-        what: "Rows of a query that is not in the order of keys",
+        what: "Results of a query that is not sorted by key",
         bound: String(SORTED_ROWS_MAX),
-        beyond: "A higher `limit` is refused with `CONCORD_INVALID_ARGUMENT`.",
+        beyond: "A higher `limit` is rejected with `CONCORD_INVALID_ARGUMENT`.",
         metrics: [REQUESTS],
       },
       {
-        what: "A page of a folder",
+        what: "Folder page size",
         bound: `${LIST_LIMIT_MAX} entries, and a separator of ${SEPARATOR_BYTES_MAX} bytes`,
-        beyond: "Refused with `CONCORD_INVALID_ARGUMENT`.",
+        beyond: "Rejected with `CONCORD_INVALID_ARGUMENT`.",
         metrics: [REQUESTS],
       },
       {
         what: "Separate ranges that a user may read within one folder",
         bound: String(FOLDER_RANGES_MAX),
-        beyond: "Refused with `CONCORD_REQUEST_TOO_LARGE`. Folders further down still open.",
+        beyond: "Rejected with `CONCORD_REQUEST_TOO_LARGE`. Its subfolders can still be listed.",
         metrics: [REQUESTS],
       },
       {
-        what: "Patch of a merge",
+        what: "Merge patch size",
         bound: `${JSON_BYTES_MAX / MIB} MiB, ${PATCH_LEVELS_MAX} levels and ${MEMBERS_MAX} fields`,
-        beyond: "Refused with `CONCORD_INVALID_ARGUMENT`.",
+        beyond: "Rejected with `CONCORD_INVALID_ARGUMENT`.",
         metrics: [REQUESTS],
       },
       {
         what: "Indexes",
-        bound: `${INDEXES_MAX}, with a tenth of the quota as additional memory. Besides, ${TENANT_INDEXES_MAX} for each tenant and ${ALL_TENANTS_INDEXES_MAX} for all tenants, with 5 % of the quota`,
-        beyond: "An [index](../develop/indexes.md) beyond that is `invalid` or has `noSpace`, and its queries scan.",
+        bound: `${INDEXES_MAX}, with a tenth of the quota as additional memory. In addition, ${TENANT_INDEXES_MAX} for each tenant and ${ALL_TENANTS_INDEXES_MAX} for all tenants, with 5 % of the quota`,
+        beyond:
+          "An [index](../develop/indexes.md) over the limit has the state `invalid` or `noSpace`, and its queries fall back to a scan.",
         metrics: ["concord_index_bytes", "concord_query_rows_looked_total"],
       },
     ],
@@ -309,7 +310,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Data, including history",
         bound: ["quotaBackendBytes"],
         beyond:
-          "By default it follows from memory and disk. Writes are refused with `CONCORD_NO_SPACE` until there is room: " +
+          "The default depends on the available memory and disk. Writes are rejected with `CONCORD_NO_SPACE` until space is freed: see " +
           "[what to do](../operate/troubleshooting.md#the-store-is-full).",
         metrics: ["concord_store_bytes", "concord_store_quota_bytes", "concord_alarms_active"],
       },
@@ -317,29 +318,29 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "History",
         bound: ["autoCompactionMode", "autoCompactionRetention"],
         beyond:
-          "By default one hour is kept, or everything if an `--initial-cluster` flag is given. Older history is discarded: reads and watches that begin there are refused with `CONCORD_COMPACTED`.",
+          "By default one hour is kept, or everything if an `--initial-cluster` flag is given. Older history is discarded: reads and watches that start in it are rejected with `CONCORD_COMPACTED`.",
         metrics: ["concord_store_revision", "concord_store_compact_revision"],
       },
       {
-        what: "History for watches that are open when it is discarded",
+        what: "Time for which compacted history is kept for open watches",
         bound: "10 seconds",
         beyond: "A watch that has not read it by then ends with `CONCORD_COMPACTED`.",
         metrics: ["concord_watches_open", "concord_store_bytes"],
       },
       {
-        what: "Values that are stored as they are",
+        what: "Size of values stored uncompressed",
         bound: ["compressValuesOver"],
-        beyond: "Longer ones are compressed, if that saves a quarter.",
+        beyond: "Larger values are compressed if that saves at least a quarter.",
         metrics: ["concord_store_compressed_values", "concord_store_saved_bytes"],
       },
       {
         what: "Leases",
         bound: String(LEASES_MAX),
-        beyond: "Further ones are refused with `CONCORD_TOO_MANY_LEASES`.",
+        beyond: "Additional ones are rejected with `CONCORD_TOO_MANY_LEASES`.",
         metrics: ["concord_store_leases", REJECTED],
       },
       {
-        what: "Keys with a time to live",
+        what: "Keys with a TTL",
         bound: ["quotaBackendBytes"],
         beyond: "They have no limit of their own.",
         metrics: ["concord_store_rows_with_end"],
@@ -348,12 +349,12 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Idempotency keys and write sessions",
         bound: ["idempotencyTtl", "idempotencyBytesMax"],
         beyond:
-          "They are forgotten after that time. While there is no room, which is half of the quota by default, writes with " +
-          "new ones are refused with `CONCORD_IDEMPOTENCY_FULL`.",
+          "They expire after the TTL. While they use all of their space (by default half of the quota), writes with " +
+          "new ones are rejected with `CONCORD_IDEMPOTENCY_FULL`.",
         metrics: ["concord_idempotency_bytes", "concord_idempotency_bytes_max", REJECTED],
       },
       {
-        what: "Writes of a write session, counted from its oldest unanswered one",
+        what: "Writes per write session, counted from the oldest pending one",
         bound: String(SESSION_WINDOW),
         beyond: "The client starts another write session.",
         metrics: ["concord_idempotency_sessions"],
@@ -365,38 +366,38 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
     limits: [
       {
         what: "Users, roles and tokens",
-        bound: `${ACCESS_LIMITS.objects.user}, ${ACCESS_LIMITS.objects.role} and ${ACCESS_LIMITS.objects.token}, together ${ACCESS_LIMITS.bytes / MIB} MiB`,
-        beyond: `A user has at most ${ACCESS_LIMITS.tokensOfUser} tokens. Further ones are refused with \`CONCORD_ACCESS_FULL\`.`,
+        bound: `${ACCESS_LIMITS.objects.user}, ${ACCESS_LIMITS.objects.role} and ${ACCESS_LIMITS.objects.token}, in total ${ACCESS_LIMITS.bytes / MIB} MiB`,
+        beyond: `A user has at most ${ACCESS_LIMITS.tokensOfUser} tokens. Additional ones are rejected with \`CONCORD_ACCESS_FULL\`.`,
         metrics: [REJECTED],
       },
       {
-        what: "Permissions of a role, roles of a user, and characters of a name",
+        what: "Permissions per role, roles per user, and characters per name",
         bound: `${ACCESS_LIMITS.permissionsOfRole}, ${ACCESS_LIMITS.rolesOfUser} and ${ACCESS_LIMITS.textLength}`,
-        beyond: "The change is refused with `CONCORD_INVALID_ARGUMENT`.",
+        beyond: "The change is rejected with `CONCORD_INVALID_ARGUMENT`.",
         metrics: [REQUESTS],
       },
       {
-        what: "Tenants, and the users, roles and tokens of one",
-        bound: `${ACCESS_LIMITS.objects.tenant}, and ${ACCESS_LIMITS.objectsOfTenant} of together ${ACCESS_LIMITS.bytesOfTenant / MIB} MiB`,
-        beyond: "Further ones are refused with `CONCORD_ACCESS_FULL`.",
+        what: "Tenants, and users, roles and tokens per tenant",
+        bound: `${ACCESS_LIMITS.objects.tenant}, and ${ACCESS_LIMITS.objectsOfTenant} totaling at most ${ACCESS_LIMITS.bytesOfTenant / MIB} MiB`,
+        beyond: "Additional ones are rejected with `CONCORD_ACCESS_FULL`.",
         metrics: [REJECTED],
       },
       {
-        what: "Issuers of JWTs, characters of one with its keys, and subjects of a user",
+        what: "JWT issuers, characters per issuer (including its keys), and subjects per user",
         bound: `${ACCESS_LIMITS.objects.issuer}, ${ACCESS_LIMITS.settingLength} and ${ACCESS_LIMITS.subjectsOfUser}`,
-        beyond: "The change is refused.",
+        beyond: "The change is rejected.",
         metrics: [REQUESTS],
       },
       {
-        what: "Passwords that wait to be checked",
+        what: "Queued password checks",
         bound: `${LOGIN_LIMITS.waiting}, and ${LOGIN_LIMITS.waitingOfAddress} from one address`,
-        beyond: "Further logins are refused with `CONCORD_TOO_MANY_LOGINS`.",
+        beyond: "Further logins are rejected with `CONCORD_TOO_MANY_LOGINS`.",
         metrics: [REQUESTS],
       },
       {
-        what: "Requests a second of a user, at each member",
+        what: "Requests per second per user, at each member",
         bound: "none, unless `concord user limit` sets one",
-        beyond: "Further ones are refused with `CONCORD_TOO_MANY_REQUESTS`. Starting a watch counts as a request.",
+        beyond: "Additional ones are rejected with `CONCORD_TOO_MANY_REQUESTS`. Starting a watch counts as a request.",
         metrics: [REQUESTS],
       },
     ],
@@ -405,19 +406,19 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
     title: "Between members",
     limits: [
       {
-        what: "Data that waits to be sent to another member",
+        what: "Send buffer per peer",
         bound: `${TRANSPORT_LIMITS.bufferBytesMax / MIB} MiB`,
-        beyond: "Further messages are dropped. Raft sends them again.",
+        beyond: "Further messages are dropped. Raft retransmits them.",
         metrics: ["concord_peer_buffered_bytes", "concord_peer_dropped_frames_total"],
       },
       {
         what: "Log that a member retains for a continuous backup",
         bound: "64 MiB, and for 60 seconds after the last request for it",
-        beyond: "The backup starts again with a complete one.",
+        beyond: "The shipper starts over with a full backup.",
         metrics: ["concord_process_resident_bytes"],
       },
       {
-        what: "Members with a vote",
+        what: "Voting members",
         bound: "3 to 7 are recommended",
         beyond: "More are possible, but every write waits for a majority of them.",
         metrics: ["concord_cluster_voters"],

@@ -20,7 +20,7 @@ import { channelReferences } from "./channels.ts";
 import { LIMIT_GROUPS, type LimitReference } from "./limits.ts";
 import { code, item, paragraph, section, sentence } from "./markdown.ts";
 
-/** Every setting of a member, in the groups of `concord node --help`. */
+/** Lists every member setting, grouped as in `concord node --help`. */
 export function nodeSettings(): string {
   return SETTING_GROUPS.map(({ title, properties }) => {
     const names = Object.keys(properties) as SettingName[];
@@ -39,13 +39,13 @@ function settingItem(name: SettingName): string {
   ]);
 }
 
-/** Facts about one thing as a sentence; empty ones are left out. */
+/** Joins the non-empty details into one sentence. */
 function joined(info: readonly string[]): string {
   const known = info.filter((fact) => fact !== "").join("; ");
   return known === "" ? "" : `${known.charAt(0).toUpperCase()}${known.slice(1)}.`;
 }
 
-/** Where the default follows from something else, the description says so; switches are off. */
+/** Omits empty defaults, which the description explains, and `false`, which is the default of switches. */
 function defaultOf({ default: value, placeholder }: SettingSchema): string {
   const text = Array.isArray(value) ? value.join(",") : String(value);
   if (text === "" || text === "false") return "";
@@ -66,23 +66,23 @@ function bytesText(bytes: number): string {
   return `${bytes / 1024 ** power} ${["bytes", "KiB", "MiB", "GiB"][power]}`;
 }
 
-/** Flags of etcd that are no settings. */
+/** Lists the etcd flags that are not Concord settings. */
 function etcdFlags(): string {
   const list = (flags: readonly string[]): string => flags.map((flag) => code(`--${flag}`)).join(", ");
   return section(
     3,
-    "Other flags of etcd",
+    "Other etcd flags",
     [
-      paragraph(`Accepted without effect, with a warning in the log: ${list(FLAGS_WITHOUT_EFFECT)}.`),
+      paragraph(`Ignored, with a warning in the log: ${list(FLAGS_WITHOUT_EFFECT)}.`),
       paragraph(
-        "Refused if they ask for something, because a member that ignored them would admit other clients or found " +
-          `another cluster: ${list(Object.keys(REJECTED_FLAGS))}.`,
+        "Rejected if they enable anything, because ignoring them would admit other clients or bootstrap " +
+          `a different cluster: ${list(Object.keys(REJECTED_FLAGS))}.`,
       ),
     ].join("\n"),
   );
 }
 
-/** Every flag of the operator. */
+/** Lists the operator's flags. */
 export function operatorSettings(): string {
   return operatorCommand()
     .options.map((option) => {
@@ -92,7 +92,7 @@ export function operatorSettings(): string {
     .join("");
 }
 
-/** Every flag of the hub's server. */
+/** Lists the flags of the hub's server. */
 export function hubSettings(): string {
   const options = allCommands().find(({ path }) => path === "hub")?.command.options ?? [];
   return options.map((option) => flagItem(option, option.description)).join("");
@@ -110,12 +110,12 @@ function flagItem(option: Option, description: string, depth = 0): string {
   return item([`${code(flags)}: ${[sentence(description, argChoices), joined(info)].join(" ").trim()}`], depth);
 }
 
-/** Programs of their own, with pages of their own. */
-const ELSEWHERE = ["node", "operator", "hub"];
+/** These commands run servers, and have their own pages. */
+const DOCUMENTED_ELSEWHERE = ["node", "operator", "hub"];
 
-/** Every command of the executable with its own flags. @throws Error for a command that is in no group. */
+/** Lists every command with its flags. @throws Error if a command is in no group. */
 export function commands(): string {
-  const all = allCommands().filter(({ path }) => !ELSEWHERE.includes(path));
+  const all = allCommands().filter(({ path }) => !DOCUMENTED_ELSEWHERE.includes(path));
   const wordOf = ({ path }: NamedCommand): string => path.split(" ")[0] ?? "";
   const known = COMMAND_TOPICS.flatMap(([, words]) => words);
   const missing = all.filter((each) => !known.includes(wordOf(each)));
@@ -127,7 +127,7 @@ export function commands(): string {
   }).join("\n");
 }
 
-/** @param described - flags of the group that were explained before, and are only named from then on */
+/** @param described - flags that were already explained in this group, which are only listed by name */
 function commandItem({ path, command }: NamedCommand, described: Set<string>): string {
   const shared = new Set(addClientOptions(new Command(), processIo({})).options.map(({ flags }) => flags));
   const parameters = command.registeredArguments.map((argument) => {
@@ -155,7 +155,7 @@ function commandItem({ path, command }: NamedCommand, described: Set<string>): s
 }
 
 interface NamedCommand {
-  /** As it is typed behind `concord`. */
+  /** The words that follow `concord`. */
   readonly path: string;
   readonly command: Command;
 }
@@ -165,7 +165,7 @@ const PROGRAM = await buildProgram(
   () => undefined,
 );
 
-/** Every command of the executable, without those that only hold others. */
+/** Returns every runnable command. */
 export function allCommands(): readonly NamedCommand[] {
   const elsewhere = new Map([
     ["operator", operatorCommand()],
@@ -177,31 +177,31 @@ export function allCommands(): readonly NamedCommand[] {
   }));
 }
 
-/** Commands that have none below them, and `hub`, which runs the server by itself. Each follows those below it. */
+/** Returns the commands without subcommands, plus `hub`, which also runs the server and follows its subcommands. */
 function leaves(command: Command, path: readonly string[] = []): readonly NamedCommand[] {
   const below = command.commands.flatMap((each) => leaves(each, [...path, each.name()]));
   return below.length === 0 || command.name() === "hub" ? [...below, { path: path.join(" "), command }] : below;
 }
 
-/** The first group that fits a metric has it. */
-const METRIC_GROUPS: readonly (readonly [title: string, fits: (metric: MetricDescription) => boolean])[] = [
-  ["Names of etcd for the same numbers", ({ help }) => help.startsWith(SAME)],
-  ["More metrics of etcd", ({ name }) => /^(etcd|grpc)_/.test(name)],
+/** A metric belongs to the first group that matches it. */
+const METRIC_GROUPS: readonly (readonly [title: string, matches: (metric: MetricDescription) => boolean])[] = [
+  ["etcd-compatible aliases", ({ help }) => help.startsWith(SAME)],
+  ["Other etcd metrics", ({ name }) => /^(etcd|grpc)_/.test(name)],
   ["Raft", ({ name }) => /^concord_(raft|cluster)_/.test(name)],
   ["Stored data", ({ name }) => /^concord_(store|idempotency|alarms)_/.test(name)],
   ["Queries and indexes", ({ name }) => /^concord_(query|reads|index)_/.test(name)],
   ["Clients", ({ name }) => /^concord_(auth|requests?|writes|watches|connections|sessions?)_/.test(name)],
-  ["Other members", ({ name }) => name.startsWith("concord_peer_")],
+  ["Peers", ({ name }) => name.startsWith("concord_peer_")],
   ["Disk", ({ name }) => /^concord_(log|checkpoint)_/.test(name)],
-  ["The process", () => true],
+  ["Process", () => true],
 ];
-const METRIC_ORDER = ["Raft", "Stored data", "Queries and indexes", "Clients", "Other members", "Disk", "The process"];
+const METRIC_ORDER = ["Raft", "Stored data", "Queries and indexes", "Clients", "Peers", "Disk", "Process"];
 const SAME = "Same as ";
 
-/** Every metric of a member, as it describes itself. */
+/** Returns the description of every member metric. */
 export function metricDescriptions(): readonly MetricDescription[] {
   const none = (): never => {
-    throw new Error("Nobody asks for values here");
+    throw new Error("The reference must not read metric values");
   };
   const metrics = new NodeMetrics({ name: "reference" }, none);
   const all = metrics.descriptions();
@@ -209,10 +209,11 @@ export function metricDescriptions(): readonly MetricDescription[] {
   return all;
 }
 
-/** Every metric of a member. */
+/** Lists every member metric, by group. */
 export function nodeMetrics(): string {
   const all = metricDescriptions();
-  const groupOf = (metric: MetricDescription): string => METRIC_GROUPS.find(([, fits]) => fits(metric))?.[0] ?? "";
+  const groupOf = (metric: MetricDescription): string =>
+    METRIC_GROUPS.find(([, matches]) => matches(metric))?.[0] ?? "";
   const etcd = METRIC_GROUPS.map(([title]) => title).filter((title) => !METRIC_ORDER.includes(title));
   return [...METRIC_ORDER, ...etcd.reverse()]
     .map((title) =>
@@ -234,7 +235,7 @@ function metricItem({ name, type, labels, help }: MetricDescription): string {
   return item([`${code(name)}${displayed === "" ? "" : ` (${displayed})`}: ${sentence(help)}`]);
 }
 
-/** Every limit of a member. */
+/** Lists every limit, by group. */
 export function nodeLimits(): string {
   return LIMIT_GROUPS.map(({ title, limits }) => section(2, title, limits.map(limitItem).join(""))).join("\n");
 }
@@ -246,12 +247,12 @@ function limitItem({ what, bound, beyond, metrics }: LimitReference): string {
 
 function boundingSetting(name: SettingName): string {
   const { default: value, placeholder } = settingSchema(name);
-  // An empty text and 0 are defaults that follow from something else.
+  // Empty text and 0 mean that the default is derived from something else.
   const displayed = placeholder === "size" && typeof value === "number" ? bytesText(value) : String(value);
   return `${code(`--${flagName(name)}`)}${value === "" || value === 0 ? "" : ` (default ${displayed})`}`;
 }
 
-/** Every channel of a member. */
+/** Lists every diagnostics channel. */
 export function nodeChannels(): string {
   return channelReferences()
     .map(({ name, event, meaning, fields }) =>
