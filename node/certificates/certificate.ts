@@ -112,7 +112,7 @@ export function readPair(certificate: PemSource, privateKey: PemSource): ReadPai
   }
   throw new ConcordError(
     privateKey.code ?? "CONCORD_INVALID_ARGUMENT",
-    `${privateKey.name} does not contain the private key for the certificate in ${certificate.name}`,
+    `${privateKey.name} does not contain the private key for the certificate in ${certificate.name.replace(/^The /, "the ")}`,
   );
 }
 

@@ -75,8 +75,8 @@ describe("private keys", () => {
     const chain = `${second}${ca}${leaf.certificate}`;
     const pair = readPair({ content: chain, name: "a" }, { content: leaf.privateKey, name: "b" });
     expect(pair.chain.map(({ subject }) => subject)).toEqual(["CN=m1", "CN=ca", "CN=other"]);
-    expect(() => readPair({ content: ca, name: '"a"' }, { content: leaf.privateKey, name: '"b"' })).toThrow(
-      '"b" does not contain the private key for the certificate in "a"',
+    expect(() => readPair({ content: ca, name: "The file a" }, { content: leaf.privateKey, name: '"b"' })).toThrow(
+      '"b" does not contain the private key for the certificate in the file a',
     );
   });
 });

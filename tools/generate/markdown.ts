@@ -16,7 +16,7 @@ const CODE = new RegExp(
     /(?<=^| )\/[a-z0-9/]+\b/,
     /\b(?:concord|etcd|grpc|process|os)_\w+/,
     /\b[A-Z0-9]+(?:_[A-Z0-9]+)+\b/,
-    /\b(?:etcdctl|concord) (?:(?:alarm|config|lease|members|snapshot) )?[a-z]+(?:-[a-z]+)*/,
+    /\b(?:etcdctl|concord) (?:(?:alarm|auth|config|issuer|lease|members|role|snapshot|tenant|token|user) )?[a-z]+(?:-[a-z]+)*/,
     /\bca\.(?:crt|key|crl)\b/,
     /(?<= )\.(?:zip|zst)\b/,
   ]
