@@ -29,10 +29,10 @@ test.each([
   expect(() => read(`{"id":[${text}]}`)).toThrow(`The number ${text} would be rounded`),
 );
 
-test("rejects a repeated field, invalid UTF-8 and half a surrogate pair", () => {
+test("rejects a repeated field, invalid UTF-8 and an unpaired surrogate", () => {
   expect(() => read('{"a":{"b":1,"\\u0062":2}}')).toThrow('the field "b" twice');
   expect(() => readJson(Buffer.from('"caf\xe9"', "latin1"))).toThrow("not valid UTF-8");
-  expect(() => read('"\\ud83d"')).toThrow("half a surrogate pair");
+  expect(() => read('"\\ud83d"')).toThrow("an unpaired surrogate");
 });
 
 test("skips a byte order mark, and keeps __proto__ as a field", () => {

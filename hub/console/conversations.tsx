@@ -17,7 +17,7 @@ export const chatLink = (person: string, conversation?: string): string =>
 export function Conversations(): VNode {
   const person = parameter("person");
   const [typed, setTyped] = useState("");
-  const nobody = <Empty title="No conversations yet" children={<a href="#/sandbox">Try the sandbox</a>} />;
+  const empty = <Empty title="No conversations yet" children={<a href="#/sandbox">Try the sandbox</a>} />;
   return (
     <Page title="Conversations">
       <div class={person === "" ? "columns people" : "columns people selected"}>
@@ -26,7 +26,7 @@ export function Conversations(): VNode {
             <Field label="Open by name" placeholder="telegram:4711" value={typed} onInput={setTyped} required />
             <button>Open</button>
           </Form>
-          <Paged<PersonInfo> path="v1/people" what="the people" empty={nobody}>
+          <Paged<PersonInfo> path="v1/people" what="the people" empty={empty}>
             {(people) => (
               <nav class="menu" aria-label="People list">
                 <div>

@@ -145,7 +145,7 @@ describe("limits and errors", () => {
     ["an unknown verb", "POST", "/v1/people/limits/tokens", { json: { verbs: ["own"] } }, ...INVALID],
     ["an unknown parameter", "GET", `${M}?converstaion=a`, {}, ...INVALID],
     ["a repeated parameter", "GET", `${M}?limit=1&limit=2`, {}, ...INVALID],
-    ["a limit that is no number", "GET", `${M}?limit=1e1`, {}, ...INVALID],
+    ["a limit that is not a number", "GET", `${M}?limit=1e1`, {}, ...INVALID],
     ["a limit of 0", "GET", `${M}?limit=0`, {}, ...INVALID],
     ["a name in path and query", "GET", `${M}?person=other`, {}, ...INVALID],
     ["invalid UTF-8 in the query", "GET", `${M}?conversation=%E9`, {}, ...INVALID],

@@ -59,7 +59,7 @@ describe("our own export", () => {
     expect(await importFile(hub.engine, "telegram:7", archive)).toMatchObject({ added: 0, known: 5, problems: [] });
   });
 
-  test("keeps ids, order, times, replies and attachments, and copies to nobody", async () => {
+  test("keeps ids, order, times, replies and attachments, and makes no copies for group members", async () => {
     const [ann, bob, member] = [person(), person(), person()];
     const file = await upload(ann.name, "a/conversations.json", "[]");
     await upload(ann.name, "unused.txt", "unused");

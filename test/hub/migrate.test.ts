@@ -64,7 +64,7 @@ test("an interrupted migration opens neither copy, and a repeated one finishes w
   rmSync(join(source.dataDir, "moved.json"));
   await using old = await History.open({ dataDir: source.dataDir, partitions: 2 });
   expect((await old.list("ann")).items).toHaveLength(1);
-  expect((await migrate()).err).toMatch(/is used by process \d+.* Stop the hub/);
+  expect((await migrate()).err).toMatch(/is in use by process \d+.* Stop the hub/);
 });
 
 test("a target that is in use is rejected before anything changes", async () => {

@@ -269,7 +269,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "hub/delivery/progress.ts",
     find: "rankOf(status) <= rankOf(old.status)",
     replace: "rankOf(status) === rankOf(old.status)",
-    foundBy: delivery("receiving", "for any sequence of news"),
+    foundBy: delivery("receiving", "for any sequence of status updates"),
   },
   {
     name: "a task ignores that its person was erased",

@@ -44,7 +44,7 @@ test("runs a query from a link, continues page by page, and reports its progress
   expect(await rows.innerText()).not.toContain("paid");
 
   await run('{"/total": {"above": 1}}');
-  await sees(page.getByRole("alert"), 'where["/total"].above is no operator');
+  await sees(page.getByRole("alert"), 'where["/total"].above is not an operator');
   await run('{"/status": "lost"}');
   await sees(rows, /Searched all 1,200 keys[^]*No keys match/);
 
