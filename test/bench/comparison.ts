@@ -37,7 +37,7 @@ export async function withClusters<T>(
   }
 }
 
-/** Measures the clusters in alternation, so that a disturbance of the machine affects all of them. Prints the result. */
+/** Measures the clusters in alternation, so that noise on the machine affects all of them. Prints the result. */
 export async function compare(subjects: readonly Subject[], row: Row, timing: Timing): Promise<Map<string, Median>> {
   const own = subjects.flatMap(({ pids }) => pids);
   const measured = new Map<string, Measurement[]>(subjects.map(({ name }) => [name, []]));

@@ -5,8 +5,8 @@ import { type Api, type Caller, keyOf, OPEN_CALLER, type Operation } from "./cal
 import { openMany } from "./load.ts";
 import { WatchConnection } from "./watch-connection.ts";
 
-// One side of `npm run bench -- cost`: three members and their clients in one process. The clients send a batch and wait for
-// all of it, so that the work does not depend on how busy the machine is.
+// One side of `npm run bench -- cost`: three members and their clients in one process. The clients send a batch and
+// wait for all of it, so that the work does not depend on how busy the machine is.
 
 /** The first message of the process lists the names. Its response to a request is the CPU time in microseconds. */
 export interface CostRequest {

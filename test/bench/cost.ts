@@ -16,7 +16,7 @@ import type { CostRequest } from "./cost-subject.ts";
 const BASELINE = "edccd5d2";
 /** The clients' share of the time stays the same, so a fifth more in the store shows as somewhat less. */
 const RATIO_MAX = 1.15;
-/** V8 compiles some processes worse than others, so an operation fails only if it is slower in every pair of processes. */
+/** V8 compiles some processes worse than others, so an operation fails only if it is slower in every pair. */
 const ATTEMPTS = 4;
 const SLICE_US = 10_000;
 const WARM_UP_SLICES = 40;

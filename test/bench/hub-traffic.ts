@@ -53,7 +53,7 @@ export class Traffic implements Disposable {
     );
   }
 
-  /** Runs messages at a fixed rate until all are complete. Returns the time until each response, from when it was due. */
+  /** Runs messages at a fixed rate until all are complete. Returns each latency, from when the message was due. */
   async steady(kind: Kind, perSecond: number, seconds: number, nextPerson: () => number): Promise<number[]> {
     const calls = await openLoop(perSecond, seconds, () => this.#start(kind, nextPerson()));
     await arrived(this.#complete, this.#messages);

@@ -99,7 +99,7 @@ async function sameCount(watchers: Watchers): Promise<number> {
   }
 }
 
-/** Thousands of loopback sockets can exhaust the kernel's TCP memory, and a retransmission then waits up to 120 seconds. */
+/** Thousands of loopback sockets can exhaust the kernel's TCP memory, and a retransmission then takes up to 120 s. */
 const STALLED_MS = 150_000;
 const POLL_MS = 50;
 

@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 const FIRST = 13_000;
 const LAST = 32_000;
 
-/** Returns a loopback port for a server whose address must be known before it starts. No other test gets the same one. */
+/** Returns a loopback port for a server whose address must be known before it starts. No other test gets it. */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = randomInt(FIRST, LAST);
@@ -15,8 +15,8 @@ export async function freePort(): Promise<number> {
 }
 
 /**
- * Reserves a TCP port until this process exits, also while no server listens on it: before a member starts, and while it
- * is down. The reservation is a UDP socket with the same number, which every test process sees.
+ * Reserves a TCP port until this process exits, even while no server listens on it: before a member starts, and while
+ * it is down. The reservation is a UDP socket with the same number, which every test process sees.
  *
  * @returns false if the port is reserved or in use
  */

@@ -8,7 +8,7 @@ const ISSUER_URL = "https://login.example.org";
 export const PASSWORD = "correct horse battery";
 export const JWT_CLAIMS = { iss: ISSUER_URL, aud: "concord", sub: "build-bot", exp: Date.UTC(2100, 0) / 1000 };
 
-/** Tokens that the release issued, and a JWT of the issuer that it trusts. They are valid only for the recorded data. */
+/** Tokens that the release issued, and a JWT from its trusted issuer. They are valid only for the recorded data. */
 export type Secrets = Readonly<Record<"root" | "web" | "reader" | "shop" | "revoked" | "disabled" | "jwt", string>>;
 
 export const bearer = (token: string): Readonly<Record<string, string>> => ({ authorization: `Bearer ${token}` });

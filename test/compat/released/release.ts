@@ -4,7 +4,7 @@ import type { Exchange } from "./replay.ts";
 
 const FOLDER = import.meta.dirname;
 
-/** The recorded data and responses of a release. Its folder is named by its version, plus the commit if that is ambiguous. */
+/** The recorded data and responses of a release. Its folder is named after its version and, if needed, its commit. */
 export class Release {
   readonly version: string;
 
