@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { x509Library } from "../certificates/x509-library.ts";
 import { connectionInfo, inspectConnection } from "./connection.ts";
 
-test("of several common names the last is the user, as it is the one that has to be allowed [C25]", async () => {
+test("uses the last of several common names as the user, since the allow list checks that one [C25]", async () => {
   const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
   const keys = await webcrypto.subtle.generateKey(signingAlgorithm, true, ["sign", "verify"]);
   const options = { name: "CN=root, CN=web", keys, signingAlgorithm };

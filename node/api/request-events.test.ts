@@ -4,7 +4,7 @@ import type { ApiRequest, NodeHandle } from "../observability/events.ts";
 import { listen } from "../observability/listen.ts";
 import { RequestEvents } from "./request-events.ts";
 
-test("every request is reported, and only a read that is not traced runs without its context", () => {
+test("reports every request, and skips the async context only for untraced reads", () => {
   const node = {} as NodeHandle;
   const finished: string[] = [];
   const trace = (request: ApiRequest) => {

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { until } from "./until.ts";
 
-test("a pause of the machine does not use up the time that clients have to leave", async ({ onTestFinished }) => {
+test("a process stall does not use up the grace period for clients to disconnect", async ({ onTestFinished }) => {
   let looks = 0;
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
   onTestFinished(() => now.mockRestore());

@@ -18,7 +18,7 @@ it.each<Actor>([
   expect(decodeProposal(encodeProposal(proposal))).toEqual(proposal);
 });
 
-it.each(["", "member", "member:x", "login:ann", "root:"])("%j is no actor", (text) => {
+it.each(["", "member", "member:x", "login:ann", "root:"])("rejects %j as an actor", (text) => {
   expect(() => readActor(new ByteReader(new ByteWriter().string(text).finish()))).toThrow(CodecError);
 });
 
@@ -45,14 +45,14 @@ it.each([
     "06 0100000074 0100000070 0100000000000000 0200000000000000 03000000",
   ],
   [auth("on"), "03 0400000061757468 020000006f6e"],
-])("object %# keeps the bytes of machine version 2", (object, hex) => {
+])("object %# keeps its machine version 2 encoding", (object, hex) => {
   const writer = new ByteWriter();
   writeObject(writer, object);
   expect(Buffer.from(writer.view()).toString("hex")).toBe(hex.replaceAll(" ", ""));
   expect(sizeOf(object)).toBe(writer.length);
 });
 
-it("a capability of a later version is not overlooked", () => {
+it("rejects a capability from a later version", () => {
   const bytes = new ByteWriter().u32(1).u8(0).string("r").u32(64).u32(0).finish();
   expect(() => readObjects(new ByteReader(bytes))).toThrow("Has unknown permission bits 64");
 });

@@ -246,7 +246,7 @@ function expectEveryCutRejected(encoded: Uint8Array, decode: (bytes: Uint8Array)
 }
 
 describe("command codec", () => {
-  it("gives back every command", () => {
+  it("round-trips every command", () => {
     fc.assert(
       fc.property(command, (value) => {
         const encoded = encodeCommand(value);
@@ -257,7 +257,7 @@ describe("command codec", () => {
     );
   });
 
-  it("gives back every outcome and member", () => {
+  it("round-trips every outcome and member", () => {
     fc.assert(
       fc.property(outcome, member, (value, who) => {
         const encoded = encodeOutcome(value);
@@ -271,7 +271,7 @@ describe("command codec", () => {
     );
   });
 
-  it("throws nothing but CodecError at arbitrary bytes", () => {
+  it("throws only CodecError for arbitrary bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.integer({ min: 0, max: 22 }), (garbage, type) => {
         for (const decode of [decodeCommand, decodeOutcome, (bytes: Uint8Array) => decodeAddition(bytes, "")])
@@ -285,7 +285,7 @@ describe("command codec", () => {
     );
   });
 
-  it("keeps the bytes of format 1", () => {
+  it("keeps the format 1 encoding", () => {
     const encoded = encodeCommand({
       type: "put",
       key: new Uint8Array([1, 2]),
@@ -298,7 +298,7 @@ describe("command codec", () => {
     expect(Buffer.from(encoded).toString("hex")).toBe("0101" + "0000000000000000" + "020000000102" + "0100000003");
   });
 
-  it("refuses nesting beyond its bound, both ways", () => {
+  it("rejects excessive nesting when encoding and decoding", () => {
     let nested: Operation = { type: "txn", compares: [], success: [], failure: [] };
     for (let depth = 1; depth < TXN_DEPTH_MAX; depth += 1)
       nested = { type: "txn", compares: [], success: [nested], failure: [] };
@@ -312,15 +312,15 @@ describe("command codec", () => {
 
   it.each([
     ["an unknown command", [77], "Command has type 77; this member supports 1 to 22"],
-    ["a change of login keys", [19, ...new Uint8Array(12), 1, 0, 0, 0, 4, 0, 0, 0, 0], "A change deletes login keys"],
+    ["a change to login keys", [19, ...new Uint8Array(12), 1, 0, 0, 0, 4, 0, 0, 0, 0], "A change deletes login keys"],
     ["an unknown flag", [1, 128], "Unknown flags 128 at byte 1; the known flags are 127"],
     ["an unknown code", [2, 0, 9], "Unknown code 9 at byte 2, expected 0 to 4"],
     ["a list longer than its bytes", [4, 255, 255, 255, 255], "List has 4294967295 elements, but 0 bytes remain"],
-  ])("refuses %s [C117]", (_name, content, message) => {
+  ])("rejects %s [C117]", (_name, content, message) => {
     expect(() => decodeCommand(new Uint8Array(content))).toThrow(message);
   });
 
-  it("refuses numbers it could not give back", () => {
+  it("rejects numbers that would not round-trip", () => {
     expect(() => encodeCommand({ type: "compact", revision: 2 ** 53 })).toThrow("9007199254740992 is not an integer");
     const writer = new ByteWriter().u8(5).u32(0).u32(0x20_0000);
     expect(() => decodeCommand(writer.finish())).toThrow("Number at byte 1 exceeds 2^53");

@@ -38,7 +38,7 @@ const header: fc.Arbitrary<EntryHeader> = fc.record(
 );
 
 describe("entry header", () => {
-  it("gives back every header, whatever is present", () => {
+  it("round-trips every combination of optional fields", () => {
     fc.assert(
       fc.property(header, (value) => {
         const encoded = encodeEntry(value, COMMAND);
@@ -50,13 +50,13 @@ describe("entry header", () => {
     );
   });
 
-  it("keeps the bytes of format 1", () => {
+  it("keeps the format 1 encoding", () => {
     expect(Buffer.from(encodeEntry(PLAIN, COMMAND)).toString("hex")).toBe(
       "01" + "00000000" + "01000000" + "0c00000000000000" + "0068e5cf8b010000" + "0000" + "050700000000000000",
     );
   });
 
-  it("refuses a newer format, an unknown presence bit and an unknown idempotency kind", () => {
+  it("rejects a newer format, an unknown presence bit and an unknown idempotency kind", () => {
     const newer = encodeEntry(PLAIN, COMMAND);
     newer[0] = 2;
     expect(() => decodeEntry(newer)).toThrow(NewerFormatError);
@@ -70,7 +70,7 @@ describe("entry header", () => {
     expect(() => decodeEntry(kind)).toThrow("Idempotency has kind 3; this member supports 1 and 2");
   });
 
-  it("refuses fields it could not give back", () => {
+  it("rejects fields that would not round-trip", () => {
     expect(() => encodeEntry({ ...PLAIN, trace: new Uint8Array(16) }, COMMAND)).toThrow(
       "Trace context has 16 bytes, expected 24",
     );

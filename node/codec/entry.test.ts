@@ -23,7 +23,7 @@ function encode(entry: Entry): Uint8Array {
 }
 
 describe("entry", () => {
-  it("reads back what it wrote, and states its length", () => {
+  it("round-trips, and reports its encoded length", () => {
     for (const entry of EXAMPLES) {
       const bytes = encode(entry);
       expect(bytes.length).toBe(entryBytes(entry));
@@ -33,7 +33,7 @@ describe("entry", () => {
     }
   });
 
-  it("refuses every prefix", () => {
+  it("rejects every truncation", () => {
     for (const entry of EXAMPLES) {
       const bytes = encode(entry);
       for (let length = 0; length < bytes.length; length += 1)
@@ -41,7 +41,7 @@ describe("entry", () => {
     }
   });
 
-  it("refuses an unknown type, an unknown change, index 0 and term 0", () => {
+  it("rejects an unknown type, an unknown change, index 0 and term 0", () => {
     const normal = encode(EXAMPLES[0]!);
     expect(() => readEntry(new ByteReader(normal.with(0, 0)))).toThrow("Unknown entry type 0 at byte 0");
     expect(() => readEntry(new ByteReader(normal.with(1, 0)))).toThrow("term 0");
@@ -49,7 +49,7 @@ describe("entry", () => {
     expect(() => readEntry(new ByteReader(encode(EXAMPLES[2]!).with(17, 3)))).toThrow("Unknown configuration change 3");
   });
 
-  it("does not believe a length that is beyond the end", () => {
+  it("rejects a length that extends past the end", () => {
     const bytes = encode(EXAMPLES[0]!);
     bytes.fill(0xff, 17, 21);
     expect(() => readEntry(new ByteReader(bytes))).toThrow(CodecError);
@@ -57,7 +57,7 @@ describe("entry", () => {
 });
 
 describe("crc32", () => {
-  it("is the checksum of zlib and continues", () => {
+  it("matches zlib's checksum and can be computed incrementally", () => {
     const check = new TextEncoder().encode("123456789");
     expect(crc32(check)).toBe(0xcbf43926);
     expect(crc32(check.subarray(4), crc32(check.subarray(0, 4)))).toBe(0xcbf43926);

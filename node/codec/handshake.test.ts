@@ -51,11 +51,11 @@ describe("hello", () => {
     HELLO,
     { ...HELLO, kind: "probe" as const, clusterId: "", to: { id: "", name: "" } },
     { ...HELLO, protocolVersion: 2, minimumVersion: 2, givenId: "0000000000000003" },
-  ])("reads back", (hello) => {
+  ])("round-trips", (hello) => {
     expect(decodeHello(encodeHello(hello))).toEqual(hello);
   });
 
-  it("is refused at every shorter length, and with bytes behind it", () => {
+  it("is rejected if it is truncated or has trailing bytes", () => {
     const bytes = encodeHello(HELLO);
     for (let length = 0; length < bytes.length; length += 1)
       expect(() => decodeHello(bytes.subarray(0, length))).toThrow(/^Ends at byte/);
@@ -68,33 +68,33 @@ describe("hello", () => {
     [{ from: { id: "", name: "m1" } }, "Hello has no sender id"],
     [{ from: { id: "0000000000000001", name: "x".repeat(257) } }, "Field has 257 bytes; the limit is 256"],
     [{ tokenHash: new Uint8Array(65) }, "Field has 65 bytes; the limit is 64"],
-  ])("with %j is refused", (fields, message) => {
+  ])("with %j is rejected", (fields, message) => {
     expect(() => decodeHello(encodeHello({ ...HELLO, ...fields }))).toThrow(message);
   });
 
-  it("of a newer sender that still speaks our version is read", () => {
+  it("is accepted from a newer sender that still supports this version", () => {
     expect(decodeHello(encodeHello({ ...HELLO, protocolVersion: 9 })).protocolVersion).toBe(9);
   });
 });
 
-describe("answer", () => {
-  it.each(RESPONSES)("$type reads back, and not in part", (response) => {
+describe("hello response", () => {
+  it.each(RESPONSES)("$type round-trips, and is rejected if it is truncated", (response) => {
     const bytes = encodeHelloResponse(response);
     expect(decodeHelloResponse(bytes)).toEqual(response);
     for (let length = 0; length < bytes.length; length += 1)
       expect(() => decodeHelloResponse(bytes.subarray(0, length))).toThrow(/^Ends at byte/);
   });
 
-  it("with a version that was not offered is refused", () => {
+  it("is rejected if it has a version that was not offered", () => {
     const bytes = encodeHelloResponse({ ...RESPONSES[0]!, protocolVersion: 9 } as HelloResponse);
     expect(() => decodeHelloResponse(bytes)).toThrow("Peer chose protocol version 9, which was not offered");
   });
 
-  it("of an unknown type is refused", () => {
+  it("is rejected if it has an unknown type", () => {
     expect(() => decodeHelloResponse(Buffer.of(9))).toThrow("Unknown hello response: 9");
   });
 
-  it("is bounded: long reasons and lists are cut by the writer", () => {
+  it("has a bounded size: the encoder truncates long reasons and lists", () => {
     const members = Array.from({ length: PROBE_MEMBERS_MAX + 1 }, () => ({
       id: "0000000000000001",
       name: "ü".repeat(128),

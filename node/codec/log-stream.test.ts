@@ -26,8 +26,8 @@ function read(stream: Uint8Array, chunkBytes = stream.length) {
   return { header: decoder.header, records, last: decoder.finish() };
 }
 
-describe("a stream of the log", () => {
-  it("reads back what was written, in chunks of any size", () => {
+describe("log stream", () => {
+  it("round-trips in chunks of any size", () => {
     for (const chunkBytes of [1, 7, 65_536, STREAM.length]) {
       const { header, records, last } = read(STREAM, chunkBytes);
       expect(header).toEqual(HEADER);
@@ -40,7 +40,7 @@ describe("a stream of the log", () => {
     }
   });
 
-  it("finds every end that came early, and every byte that is wrong", () => {
+  it("detects truncation and corrupted bytes", () => {
     for (const length of [0, 10, 40, STREAM.length - 30, STREAM.length - 1])
       expect(() => read(STREAM.subarray(0, length))).toThrow(/is truncated/);
     for (let at = 0; at < STREAM.length; at += at < 200 ? 1 : 997) {
@@ -50,7 +50,7 @@ describe("a stream of the log", () => {
     }
   });
 
-  it("has no entry twice and none missing", () => {
+  it("rejects duplicate and missing entries", () => {
     const stream = (...parts: Uint8Array[]) => Buffer.concat([encodeLogHeader(HEADER), ...parts]);
     expect(() => read(stream(encodeLogEntries([entry(8)])))).toThrow("entry 8 after entry 6");
     expect(() => read(stream(encodeLogEntries([entry(7), entry(7)])))).toThrow("entry 7 after entry 7");

@@ -136,8 +136,8 @@ function payload(groupId: number, message: PeerMessage): Uint8Array {
   return Uint8Array.from(Buffer.concat(encodeMessage(groupId, message)));
 }
 
-describe("messages between members", () => {
-  it.each(Object.entries(ARBITRARIES))("%s comes back as it was", (type, arbitrary) => {
+describe("peer messages", () => {
+  it.each(Object.entries(ARBITRARIES))("round-trips %s", (type, arbitrary) => {
     fc.assert(
       fc.property(arbitrary, fc.nat(0xffff_ffff), (message, groupId) => {
         expect(message.type).toBe(type);
@@ -147,7 +147,7 @@ describe("messages between members", () => {
     );
   });
 
-  it("refuses every payload that was cut short or is too long", () => {
+  it("rejects every truncated payload, and trailing bytes", () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         const whole = payload(1, message);
@@ -159,7 +159,7 @@ describe("messages between members", () => {
     );
   });
 
-  it("answers bytes of any kind with a message or a CodecError", () => {
+  it("returns a message or throws CodecError for corrupted bytes", () => {
     fc.assert(
       fc.property(anyMessage, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1 }), (message, changes) => {
         const damaged = payload(1, message);
@@ -174,7 +174,7 @@ describe("messages between members", () => {
     );
   });
 
-  it("keeps nothing of the frame, Buffer or not", () => {
+  it("keeps no reference to the frame, whether or not it is a Buffer", () => {
     fc.assert(
       fc.property(anyMessage, flag, (message, buffer) => {
         const frame = buffer ? Buffer.from(payload(0, message)) : payload(0, message);
@@ -186,7 +186,7 @@ describe("messages between members", () => {
     );
   });
 
-  it("does not copy a piece of a snapshot", () => {
+  it("does not copy snapshot chunk data", () => {
     const data = new Uint8Array(1000);
     const meta = { index: 1, term: 1, configuration: { voters: [], learners: [] } };
     const chunk = { type: "snapshotChunk", term: 1, transfer: 1, meta, sequence: 0, last: true, data } as const;
@@ -196,13 +196,17 @@ describe("messages between members", () => {
   it.each([
     ["an unknown version", [MESSAGE_VERSION + 1, 0, 0, 0, 0, 7], "format version 2, expected 1"],
     ["an unknown type", [MESSAGE_VERSION, 0, 0, 0, 0, 63], "unknown type 63"],
-    ["a type beyond the table", [MESSAGE_VERSION, 0, 0, 0, 0, 255], "unknown type 255"],
-    ["a flag of two", [MESSAGE_VERSION, 0, 0, 0, 0, 6, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0], "Flag is 2, expected 0 or 1"],
-  ])("names %s", (_, head, text) => {
+    ["a type code outside the table", [MESSAGE_VERSION, 0, 0, 0, 0, 255], "unknown type 255"],
+    [
+      "an invalid flag value",
+      [MESSAGE_VERSION, 0, 0, 0, 0, 6, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0],
+      "Flag is 2, expected 0 or 1",
+    ],
+  ])("reports %s", (_, head, text) => {
     expect(() => decodeMessage(Uint8Array.from(head))).toThrow(text);
   });
 
-  it("refuses entries that do not follow each other or are newer than their leader [C111]", () => {
+  it("rejects entries that are not consecutive or have a higher term than their leader [C111]", () => {
     const entry = (index: number, term: number): Entry => ({ type: "normal", index, term, data: Uint8Array.of(1) });
     const request = (entries: Entry[]): PeerMessage => {
       return { type: "appendRequest", term: 3, previousIndex: 4, previousTerm: 2, commit: 4, entries };
@@ -211,7 +215,7 @@ describe("messages between members", () => {
     expect(() => decodeMessage(payload(0, request([entry(5, 4)])))).toThrow("has term 4");
   });
 
-  it("cuts the text of an error that is too long for its receiver", () => {
+  it("truncates an error message that is too long for the receiver", () => {
     const result = { type: "failed", code: "CONCORD_INTERNAL", message: "é".repeat(10_000) } as const;
     const { message } = decodeMessage(payload(0, { type: "forwardAdminReply", requestId: 1, result }));
     expect(message).toMatchObject({ result: { message: "é".repeat(1365) } });

@@ -42,7 +42,7 @@ function decode(chunks: readonly Uint8Array[]): { readonly header: SnapshotHeade
 const join = (chunks: readonly Uint8Array[]): Uint8Array => Uint8Array.from(Buffer.concat(chunks));
 
 describe("snapshot stream", () => {
-  it("gives back header and pages, however it is cut", () => {
+  it("round-trips the header and pages in chunks of any size", () => {
     fc.assert(
       fc.property(anyPages, fc.integer({ min: 1, max: 700 }), fc.integer({ min: 1, max: 700 }), (pages, cut, recut) => {
         const chunks = encode(pages, cut);
@@ -57,7 +57,7 @@ describe("snapshot stream", () => {
     );
   });
 
-  it("owns the bytes of its pages", () => {
+  it("copies the bytes of its pages", () => {
     const decoder = new SnapshotDecoder();
     const stream = join(encode([{ number: 1, bytes: new Uint8Array(300).fill(5) }]));
     const pages = decoder.push(stream);
@@ -67,7 +67,7 @@ describe("snapshot stream", () => {
     expect(decoder.finish().machine).toEqual(HEADER.machine);
   });
 
-  it("notices every flipped bit of a small stream", () => {
+  it("detects every flipped bit in a small stream", () => {
     const whole = join(encode([1, 2, 3].map((number) => ({ number, bytes: new Uint8Array(20).fill(number) }))));
     for (let bit = 0; bit < whole.length * 8; bit += 1) {
       const damaged = whole.slice();
@@ -76,7 +76,7 @@ describe("snapshot stream", () => {
     }
   });
 
-  it("notices any damaged byte, missing range, repeated range and missing end [C100] [C112]", () => {
+  it("detects any damaged byte, missing range, repeated range and truncation [C100] [C112]", () => {
     const damage = fc.record({
       kind: fc.constantFrom("byte", "cut", "repeat", "drop"),
       at: fc.nat(),
@@ -99,7 +99,7 @@ describe("snapshot stream", () => {
     );
   });
 
-  it("notices pages that changed places or came from another snapshot", () => {
+  it("detects reordered, missing and repeated pages", () => {
     const page = (number: number): SnapshotPage => ({ number, bytes: new Uint8Array(47).fill(number) });
     const record = 1 + 8 + 4 + 47 + 4;
     const whole = join(encode([page(1), page(2)]));
@@ -116,14 +116,14 @@ describe("snapshot stream", () => {
     expect(() => decode([head, first, first, end])).toThrow(CodecError);
   });
 
-  it("stays refused after the first damage", () => {
+  it("keeps failing after the first error", () => {
     const decoder = new SnapshotDecoder();
     expect(() => decoder.push(new TextEncoder().encode("something"))).toThrow("Not a Concord snapshot");
     expect(() => decoder.push(new Uint8Array(0))).toThrow("Not a Concord snapshot");
     expect(() => decoder.finish()).toThrow("Not a Concord snapshot");
   });
 
-  it("says what it wanted of a newer format, of a page beyond the limit, and behind the end [C100]", () => {
+  it("explains a newer format, an oversized page, trailing bytes and truncation [C100]", () => {
     const whole = join(encode([{ number: 2 ** 40, bytes: new Uint8Array(1) }]));
     expect(() => new SnapshotDecoder().push(whole.with(8, 2))).toThrow("format version 2, expected 1");
     const header = join(encode([])).length - 29;
@@ -136,7 +136,7 @@ describe("snapshot stream", () => {
     expect(() => decode([whole.slice(0, -1)])).toThrow("it ends after 1 pages");
   });
 
-  it("makes full chunks of 256 KiB by default and passes large pages", () => {
+  it("emits full 256 KiB chunks by default, and supports large pages", () => {
     const encoder = new SnapshotEncoder(HEADER);
     const page = { number: 7, bytes: new Uint8Array(1_500_000).fill(3) };
     const full = encoder.push([page]);
@@ -164,7 +164,7 @@ describe("a long page", () => {
     expect(join(encode([...parts, after]))).toEqual(stream);
   });
 
-  it("is split again, however the stream is cut", () => {
+  it("is split into parts again for any chunk size", () => {
     for (let cut = 1; cut <= stream.length; cut += 1) expect(split(stream, cut)).toEqual([...parts, after]);
   });
 

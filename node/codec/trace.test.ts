@@ -5,7 +5,7 @@ import { decodeTrace, encodeTrace } from "./trace.ts";
 
 const TRACE = { traceId: "0af7651916cd43dd8448eb211c80319c", spanId: "00f067aa0ba902b7" };
 
-test("a trace context is 24 bytes, and the same again", () => {
+test("a trace context round-trips through 24 bytes", () => {
   const bytes = encodeTrace(TRACE);
   expect(bytes).toHaveLength(24);
   expect(decodeTrace(bytes)).toEqual(TRACE);
@@ -16,7 +16,7 @@ test("a trace context is 24 bytes, and the same again", () => {
     expect(() => encodeTrace(wrong)).toThrow(CodecError);
 });
 
-test("it goes with a write that is handed on", () => {
+test("a forwarded write carries its trace context", () => {
   const command = { type: "compact", revision: 7 } as const;
   expect(decodeProposal(encodeProposal({ command, trace: TRACE }))).toEqual({ command, trace: TRACE });
   expect(decodeProposal(encodeProposal({ command }))).toEqual({ command });

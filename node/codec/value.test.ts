@@ -7,7 +7,7 @@ import { compressedValue, COMPRESSION, decompressValue } from "./value.ts";
 const compress = (value: Uint8Array): Uint8Array => compressedValue(value.length, zstdCompressSync(value, COMPRESSION));
 
 describe("a compressed value", () => {
-  test("gives the plain one back, byte for byte", () => {
+  test("decompresses to the original bytes", () => {
     const value = fc.oneof(
       fc.uint8Array({ minLength: 1, maxLength: 2000 }),
       fc.tuple(fc.integer({ min: 1, max: 300_000 }), fc.nat(255)).map(([length, byte]) => Buffer.alloc(length, byte)),
@@ -21,7 +21,7 @@ describe("a compressed value", () => {
     );
   });
 
-  test("may be longer than what its frame looks back on", () => {
+  test("may be longer than the compression window", () => {
     const plain = Buffer.alloc(5_000_000, "a value of some length, again and again; ");
     expect(plain.equals(decompressValue(compress(plain))!)).toBe(true);
   });
@@ -32,20 +32,17 @@ describe("a compressed value", () => {
   const bomb = zstdCompressSync(Buffer.alloc(64 << 20), COMPRESSION);
   const wide = { params: { [constants.ZSTD_c_windowLog]: 26, [constants.ZSTD_c_contentSizeFlag]: 0 } };
   test.each<[string, Uint8Array]>([
-    ["no frame", compressedValue(1000, Buffer.from("no frame"))],
-    ["nothing", compressedValue(1000, new Uint8Array(0))],
-    ["a frame that is cut", whole.subarray(0, -1)],
-    ["a frame with something behind it", Buffer.concat([whole, Buffer.of(0)])],
-    ["a frame with a byte changed", Buffer.from(whole).fill(whole[20]! ^ 0x55, 20, 21)],
-    ["a length too short", compressedValue(999, frame)],
-    ["a length too long", compressedValue(1001, frame)],
-    ["the longest length there is", compressedValue(0xffff_ffff, frame)],
-    ["a bomb", compressedValue(1000, bomb)],
-    [
-      "a frame that wants 64 MiB to look back on",
-      compressedValue(9 << 20, zstdCompressSync(Buffer.alloc(9 << 20), wide)),
-    ],
-  ])("of %s gives nothing, and takes no memory [C66]", (_what, compressed) => {
+    ["an invalid frame", compressedValue(1000, Buffer.from("no frame"))],
+    ["empty input", compressedValue(1000, new Uint8Array(0))],
+    ["a truncated frame", whole.subarray(0, -1)],
+    ["a frame with trailing bytes", Buffer.concat([whole, Buffer.of(0)])],
+    ["a frame with a changed byte", Buffer.from(whole).fill(whole[20]! ^ 0x55, 20, 21)],
+    ["a declared length that is too short", compressedValue(999, frame)],
+    ["a declared length that is too long", compressedValue(1001, frame)],
+    ["the maximum declared length", compressedValue(0xffff_ffff, frame)],
+    ["a decompression bomb", compressedValue(1000, bomb)],
+    ["a frame that needs a 64 MiB window", compressedValue(9 << 20, zstdCompressSync(Buffer.alloc(9 << 20), wide))],
+  ])("fails to decompress %s, without allocating much memory [C66]", (_what, compressed) => {
     const before = process.memoryUsage().arrayBuffers;
     expect(decompressValue(compressed)).toBeUndefined();
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(4 << 20);

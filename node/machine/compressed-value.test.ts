@@ -23,8 +23,8 @@ const compressed = (text: string): Pick<PutOperation, "value" | "compressed"> =>
 const packed = (key: string, end: string, more: Partial<PutOperation> = {}): PutOperation =>
   put(key, "", { ...compressed(long(end)), ...more });
 
-describe("a machine with compressed values", () => {
-  it("keeps them as they came, and says so of their rows", () => {
+describe("a state machine with compressed values", () => {
+  it("stores them unchanged and marks their entries as compressed", () => {
     const at = new Fixture();
     const command = packed("a", "1", { contentType: "text/plain" });
     at.apply(command);
@@ -48,7 +48,7 @@ describe("a machine with compressed values", () => {
     expect(at.machine.stats()).toMatchObject({ compressed: 0, savedBytes: 0 });
   });
 
-  it("compares what they say", () => {
+  it("compares their decompressed content", () => {
     const at = new Fixture();
     at.apply(packed("a", "5"));
     const held = (result: CompareResult): boolean[] =>
@@ -68,7 +68,7 @@ describe("a machine with compressed values", () => {
     expect(held("less")).toEqual([false, false, true, false, true]);
   });
 
-  it("sorts by what they say, in slices, however many there are", () => {
+  it("sorts any number of them by decompressed content, in slices", () => {
     const at = new Fixture();
     const ends = Array.from({ length: 700 }, (_, number) => String((number * 37) % 700).padStart(3, "0"));
     for (const [number, end] of ends.entries())
@@ -82,7 +82,7 @@ describe("a machine with compressed values", () => {
     expect(slices).toBeGreaterThan(10);
   });
 
-  it("comes back with them from its pages, and has another hash without them", () => {
+  it("reloads them from pages, and includes the compressed flag in the hash", () => {
     const at = new Fixture();
     at.apply(packed("a", "1", { ttlMs: 5000 }));
     at.apply(packed("a", "2"));
@@ -101,7 +101,7 @@ describe("a machine with compressed values", () => {
     expect(hashOf(put("a", value))).not.toBe(hashOf(put("a", value, { compressed: true })));
   });
 
-  it("judges them by the length that they were put with, too", () => {
+  it("applies the value size limit to their decompressed length too", () => {
     const at = new Fixture();
     const lying = put("a", compressedValue(OPTIONS.limits.valueBytesMax + 1, Buffer.from("x")), { compressed: true });
     expect(at.machine.check(lying)).toMatchObject({ reason: "valueTooLong" });
@@ -109,7 +109,7 @@ describe("a machine with compressed values", () => {
     expect(at.say(put("a", value, { compressed: true }))).toBe("valueTooLong");
   });
 
-  it("takes one that is damaged for an empty one, and finds it when it is asked to", () => {
+  it("treats a damaged one as empty, and detects it when loading with checkValues", () => {
     const at = new Fixture();
     at.apply(put("a", compressedValue(2000, Buffer.from("damaged")), { compressed: true }));
     at.apply(put("b", "plain"));

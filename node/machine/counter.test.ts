@@ -24,7 +24,7 @@ beforeEach(() => {
 });
 
 test.each(["", "-", "-0", "+1", "01", " 1", "1\n", "1.0", "1e3", "0x10", '"1"', String(MAX + 1n), String(MIN - 1n)])(
-  "%j is no counter, and a txn that adds to it changes nothing",
+  "%j is not a counter, and a txn that adds to it changes nothing",
   (value) => {
     at.apply(put("n", value));
     const hash = at.hash();
@@ -44,7 +44,7 @@ test.each([
   expect(at.say(add("n", -step))).toEqual({ type: "add", sum: end - step });
 });
 
-test("an add is refused where a put would be", () => {
+test("an add is rejected in the same cases as a put", () => {
   expect(at.say(add("", 1n))).toBe("keyEmpty");
   expect(at.machine.check(add("k".repeat(OPTIONS.limits.keyBytesMax + 1), 1n))).toMatchObject({ reason: "keyTooLong" });
   for (const other of [add("n", 1n), put("n", "1"), remove("a", "z")])
@@ -55,7 +55,7 @@ test("an add is refused where a put would be", () => {
 });
 
 test.each([add("n", 1n), put("n", "2", { keepTtl: true })])(
-  "$type keeps the end of a row, also one that its txn has set",
+  "$type keeps a key's expiry time, including one set in the same txn",
   (write) => {
     const ends = (): number[] => at.machine.endedRows(Infinity, 9).map(({ endMs }) => endMs);
     at.apply(put("n", "1", { ttlMs: 5000 }));
@@ -77,7 +77,7 @@ test("a put cannot both keep and set the time to live", () => {
 test.each([
   ["an idempotency key", named(1)],
   ["a write session", named(1, 0, { inSession: { sequence: 1, acknowledgedBelow: 1 } })],
-])("a retry with %s gets the first sums, after a compaction and a restart too", (_, idempotency) => {
+])("a retry with %s returns the original sums, even after a compaction and a restart", (_, idempotency) => {
   const write = txn([], [add("a", MIN), range("a", "z"), remove("x"), add("b", 2n)]);
   const first = at.once(write, idempotency);
   at.apply(put("a", "no counter"));
@@ -88,7 +88,7 @@ test.each([
   expect(at.say(add("b", 0n))).toMatchObject({ sum: 2n });
 });
 
-test("the compare count leaves out deleted keys, and does not walk its range", () => {
+test("a count compare excludes deleted keys and does not scan its range", () => {
   for (let key = 1000; key < 2000; key += 1) at.apply(put(String(key), ""));
   at.apply(remove("15", "16"));
   const compares = [count("11", "19", "equal", 700), count("1000", "", "equal", 1), count("1500", "", "equal", 0)];

@@ -13,15 +13,15 @@ import {
 import type { Operation } from "../contract/operations.ts";
 import type { Command } from "./commands.ts";
 
-/** The fixture's cluster time is the index of the entry, ms. */
+/** The fixture's cluster time in ms is the entry's index. */
 const touch = (key: string, ttlMs: number): Operation => ({ type: "touch", key: bytes(key), ttlMs });
 const expire = (at: Fixture, nowMs: number): Command => ({
   type: "expireRows",
   rows: at.machine.endedRows(nowMs, 100),
 });
 
-describe("rows with a time to live", () => {
-  it("end only when their end has come and has not moved, all in one revision", () => {
+describe("keys with a TTL", () => {
+  it("expire in one revision, and only if their deadline has passed and has not changed", () => {
     const at = new Fixture();
     for (const key of ["a", "b", "c", "d"]) at.apply(put(key, "1", { ttlMs: 10 }));
     expect(at.machine.rowsWithEnd).toBe(4);
@@ -41,7 +41,7 @@ describe("rows with a time to live", () => {
     at.machine.checkInvariants();
   });
 
-  it("are touched without a revision, a version or a change", () => {
+  it("can be touched without a new revision, version or event", () => {
     const at = new Fixture();
     at.apply(put("a", "1"));
     const { revision } = at.machine;
@@ -56,7 +56,7 @@ describe("rows with a time to live", () => {
     expect(at.machine.rowsWithEnd).toBe(0);
   });
 
-  it("are in the next checkpoint when only their end has changed", () => {
+  it("are included in the next checkpoint if only their expiry time changed", () => {
     const at = new Fixture();
     for (let n = 100; n < 200; n += 1) at.apply(put(`k${n}`, "v".repeat(1000), { ttlMs: 10_000 }));
     const whole = at.machine.freeze({ onlyDirty: false });
@@ -79,7 +79,7 @@ describe("rows with a time to live", () => {
     expect(ended).not.toContain("k150");
   });
 
-  it("live for at most etcd's longest lease", () => {
+  it("are limited to etcd's maximum lease TTL", () => {
     const at = new Fixture();
     expect(at.say(put("a", "1", { ttlMs: 9_000_000_000_001 }))).toBe("ttlTooLarge");
     expect(at.say(touch("a", 9_000_000_000_001))).toBe("ttlTooLarge");

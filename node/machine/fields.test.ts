@@ -35,7 +35,7 @@ const read = (reader: FieldReader): unknown[] => [
 ];
 
 describe("fields", () => {
-  it("come back as they were written, wherever the buffer had to grow", () => {
+  it("round-trip for any initial buffer capacity", () => {
     const expected = [255, 65_535, 0xffff_ffff, 2 ** 53 - 1, -1, 2n ** 64n - 1n, -5n, [1, 2], "é", [9]];
     const whole = write(new FieldWriter(256)).finish();
     for (let capacity = 1; capacity <= whole.length; capacity += 1) {
@@ -48,7 +48,7 @@ describe("fields", () => {
     }
   });
 
-  it("that are cut off anywhere are refused, and none is read beyond the end", () => {
+  it("are rejected if truncated, without reading past the end", () => {
     const whole = write(new FieldWriter(256)).finish();
     for (let length = 0; length < whole.length; length += 1)
       expect(() => read(new Reader(whole.subarray(0, length)))).toThrow(
@@ -58,21 +58,21 @@ describe("fields", () => {
   });
 
   it.each<[string, (writer: FieldWriter) => FieldWriter, (reader: FieldReader) => unknown, string]>([
-    ["-1 where none is meant", (w) => w.u53(-1), (r) => r.u53(), "number at byte 0 is out of range, expected 0 to"],
+    ["-1 where it is not allowed", (w) => w.u53(-1), (r) => r.u53(), "number at byte 0 is out of range, expected 0 to"],
     ["a number below -1", (w) => w.i64(-2n), (r) => r.u53(-1), "number at byte 0 is out of range, expected -1 to"],
-    ["a number beyond 2^53", (w) => w.u64(2n ** 53n), (r) => r.u53(), "number at byte 0 is out of range"],
+    ["a number above 2^53 - 1", (w) => w.u64(2n ** 53n), (r) => r.u53(), "number at byte 0 is out of range"],
     [
-      "bytes over their limit",
+      "a byte string over its limit",
       (w) => w.bytes(new Uint8Array(5)),
       (r) => r.bytes(4),
       "field has 5 bytes; the limit is 4",
     ],
     ["text that is not UTF-8", (w) => w.bytes(Uint8Array.of(0xff)), (r) => r.string(), "text is not valid UTF-8"],
-  ])("%s is refused", (_what, given, taken, message) => {
+  ])("are rejected for %s", (_what, given, taken, message) => {
     expect(() => taken(new Reader(given(new FieldWriter(16)).finish()))).toThrow(message);
   });
 
-  it("can be patched, filled in place and begun anew", () => {
+  it("can be patched, filled in place and reset", () => {
     const writer = new FieldWriter(2).u32(0);
     const space = writer.reserve(2);
     space.bytes.set([7, 8], space.offset);

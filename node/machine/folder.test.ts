@@ -6,7 +6,7 @@ import { Permissions, permissionsOfRole } from "./access/permissions.ts";
 import type { Command } from "./commands.ts";
 import type { FolderPage } from "./folder.ts";
 
-// Keys are Latin-1 text here, whose order is that of the bytes.
+// Keys are Latin-1 strings here, so they sort in byte order.
 const text = (key: Uint8Array): string => Buffer.from(key).toString("latin1");
 const name = (minLength: number, maxLength: number) =>
   fc.string({ unit: fc.constantFrom("/", "/", "a", "0", "\0", "\xfe", "\xff"), minLength, maxLength });
@@ -14,7 +14,7 @@ const interval = fc
   .tuple(name(1, 3), name(1, 3))
   .map((bounds) => bounds.sort())
   .filter(([from, to]) => from !== to);
-/** The long values make leaves split, and branches too. */
+/** The long values cause both leaves and branches to split. */
 const write = fc.record({ key: name(1, 5), length: fc.constantFrom(0, 1, 7, 300, 9000) });
 const step = fc.record({
   puts: fc.uniqueArray(write, { selector: ({ key }) => key, maxLength: 100, size: "max" }),
@@ -72,7 +72,7 @@ function format(page: FolderPage) {
   return { ...page, entries };
 }
 
-test("a folder is what a look at every key gives, also while a command is half applied", () => {
+test("a folder listing matches a full scan, even while a command is partly applied", () => {
   const property = fc.property(
     fc.array(step, { minLength: 1, maxLength: 8 }),
     fc.array(question, { minLength: 4, maxLength: 4 }),

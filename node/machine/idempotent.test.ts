@@ -14,7 +14,7 @@ const sayOf = (outcome: Outcome): unknown =>
   outcome.ok ? { revision: outcome.revision, ...(plain(outcome.reply) as object) } : outcome.reason;
 
 describe("a write with an idempotency key", () => {
-  it("is applied once, and its retry gets the same answer at the same revision", () => {
+  it("is applied once, and a retry gets the same response and revision", () => {
     const at = new Fixture();
     const first = at.once(put("a", "1"), named(1));
     at.apply(put("a", "2"));
@@ -25,14 +25,14 @@ describe("a write with an idempotency key", () => {
     expect(at.machine.writeRevision(named(2).key)).toBeUndefined();
   });
 
-  it("conflicts with another request under its key", () => {
+  it("conflicts with a different request that uses the same key", () => {
     const at = new Fixture();
     at.once(put("a", "1"), named(1));
     expect(at.once(put("b", "1"), named(1, 1))).toMatchObject({ ok: false, reason: "idempotencyConflict" });
     expect(at.say(range("b"))).toMatchObject({ rows: [] });
   });
 
-  it("leaves nothing behind when it is refused, so that its retry is judged anew", () => {
+  it("is not recorded if it is rejected, so a retry is evaluated again", () => {
     const at = new Fixture();
     const hung = put("a", "1", { lease: 7n });
     expect(at.once(hung, named(1))).toMatchObject({ ok: false, reason: "leaseNotFound" });
@@ -40,7 +40,7 @@ describe("a write with an idempotency key", () => {
     expect(at.once(hung, named(1))).toMatchObject({ ok: true, revision: 2 });
   });
 
-  it("tells a lease's id and time, what a delete deleted and which branch ran", () => {
+  it("replays the outcomes of lease grants, revocations, compactions and txns", () => {
     const at = new Fixture();
     const grant = { type: "leaseGrant", id: 9n, ttlSeconds: 60 } as const;
     const granted = at.once(grant, named(1));
@@ -56,7 +56,7 @@ describe("a write with an idempotency key", () => {
     expect(at.once(create, named(4))).toEqual({ ...created, replayed: true });
   });
 
-  it("is remembered for its time, and forgotten then", () => {
+  it("is retained until its TTL expires", () => {
     const at = new Fixture();
     at.once(put("a", "1"), named(1), 1000);
     expect(at.once(put("a", "1"), named(1), 1000 + HOUR_MS - 1)).toMatchObject({ revision: 2, replayed: true });
@@ -73,7 +73,7 @@ describe("a write with an idempotency key", () => {
     expect(at.machine.writeRevision(named(1).key)).toBe(at.machine.revision);
   });
 
-  it("is refused when there is no room for its key, and retries of others are still recognised", () => {
+  it("is rejected if the idempotency table is full, while retries of recorded writes still work", () => {
     const at = new Fixture();
     const tight = { budgetBytes: 1 };
     at.once(put("a", "1"), named(1, 0, tight));
@@ -82,7 +82,7 @@ describe("a write with an idempotency key", () => {
     expect(at.once(put("a", "2"), named(2, 0, tight), 2 * HOUR_MS)).toMatchObject({ ok: true, revision: 3 });
   });
 
-  it("leaves rows out of a repeated answer when they have been compacted", () => {
+  it("omits compacted entries from a replayed response", () => {
     const at = new Fixture();
     at.apply(put("a", "1"));
     const replaced = put("a", "2", { previous: true });
@@ -131,8 +131,8 @@ const command: fc.Arbitrary<Operation> = fc.oneof(
     ),
 );
 
-describe("answers to retries", () => {
-  it("are those of the first attempt, whatever was written since and however the state was reloaded", () => {
+describe("responses to retries", () => {
+  it("match the first attempt's, despite later writes and reloads", () => {
     fc.assert(
       fc.property(
         fc.array(command, { minLength: 1, maxLength: 25 }),
@@ -159,8 +159,8 @@ describe("answers to retries", () => {
   });
 });
 
-describe("records in a checkpoint", () => {
-  it("come back from the dirty pages of several, without those that were forgotten", () => {
+describe("idempotency records in a checkpoint", () => {
+  it("are restored from several incremental checkpoints, without the expired ones", () => {
     const at = new Fixture();
     const pages = new Map<number, Uint8Array>();
     let meta = new Uint8Array();
@@ -189,7 +189,7 @@ describe("records in a checkpoint", () => {
   });
 });
 
-it("refuses another request with the same digest if the recorded outcome does not fit it", () => {
+it("rejects a different request with the same digest if the recorded outcome does not match it", () => {
   const commands = [
     put("a", "1"),
     remove("a"),

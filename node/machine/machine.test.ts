@@ -17,13 +17,13 @@ import type { KeyRange } from "../contract/operations.ts";
 import type { Command } from "./commands.ts";
 import { type Changes, Machine } from "./machine.ts";
 
-describe("applying", () => {
+describe("applying commands", () => {
   it("starts at revision 1 with nothing compacted", () => {
     const { machine } = new Fixture();
     expect([machine.revision, machine.compactRevision, machine.appliedIndex, machine.version]).toEqual([1, -1, 1, 1]);
   });
 
-  it("gives one revision to a command that writes, and none to one that does not", () => {
+  it("creates one revision for a command that writes, and none for one that does not", () => {
     const at = new Fixture();
     const revisionAfter = (command: Command): number => {
       at.apply(command);
@@ -39,7 +39,7 @@ describe("applying", () => {
     expect(at.say(range("b"))).toMatchObject({ rows: [{ modRevision: 4, version: 1 }] });
   });
 
-  it("counts versions from the creation, and anew after a delete", () => {
+  it("counts versions from a key's creation, and restarts the count after a delete", () => {
     const at = new Fixture();
     for (const command of [put("a", "1"), put("a", "2"), remove("a"), put("a", "3")]) at.apply(command);
     expect(at.say(range("a"))).toMatchObject({ rows: [{ createRevision: 5, modRevision: 5, version: 1 }] });
@@ -49,7 +49,7 @@ describe("applying", () => {
     expect(at.say(range("a", "", { revision: 4 }))).toMatchObject({ rows: [], count: 0 });
   });
 
-  it("shows readers the state before a command until it is finished", () => {
+  it("shows readers the previous state until a command is finished", () => {
     const at = new Fixture();
     for (let i = 0; i < 100; i += 1) at.apply(put(`k${i}`, "x"));
     const before = at.machine.revision;
@@ -71,7 +71,7 @@ describe("applying", () => {
     expect(plain(scan.advance(1e9))).toMatchObject({ revision: before, reply: { count: 100 } });
   });
 
-  it("keeps what a reader holds while single keys come and go", () => {
+  it("keeps a reader's view stable while keys are added and deleted", () => {
     const at = new Fixture();
     for (let i = 0; i < 100; i += 1) at.apply(put(`k${i}`, "x"));
     const { revision: before } = at.machine;
@@ -82,14 +82,14 @@ describe("applying", () => {
     expect(plain(scan.advance(1e9))).toMatchObject({ revision: before, reply: { count: 100 } });
   });
 
-  it("keeps its clocks from going back", () => {
+  it("never moves its clocks backwards", () => {
     const { machine } = new Fixture();
     machine.apply({ index: 2, clusterTimeMs: 100, wallTimeMs: 1000 }, put("a", "1"));
     machine.apply({ index: 3, clusterTimeMs: 50, wallTimeMs: 500 }, put("a", "1"));
     expect([machine.clusterTimeMs, machine.wallTimeMs]).toEqual([100, 1000]);
   });
 
-  it("applies no entry twice, and moves on past entries without a command", () => {
+  it("never applies an entry twice, and advances past entries without a command", () => {
     const { machine } = new Fixture();
     machine.applyEmpty(7);
     expect(machine.appliedIndex).toBe(7);
@@ -99,7 +99,7 @@ describe("applying", () => {
     );
   });
 
-  it("halts at a bug and leaves the state before it in force [C116]", () => {
+  it("halts on an internal error and keeps serving the previous state [C116]", () => {
     const at = new Fixture();
     at.apply(put("a", "1"));
     const command = txn([], [put("a", "2"), put("b", "1"), { type: "nonsense" } as never]);
@@ -113,7 +113,7 @@ describe("applying", () => {
     );
   });
 
-  it("halts rather than run a machine version it does not know [C117]", () => {
+  it("halts rather than run an unknown machine version [C117]", () => {
     const at = new Fixture();
     const newer: Command = { type: "raiseVersion", version: Machine.versionMax + 1 };
     expect(at.machine.check(newer)).toMatchObject({ ok: false, reason: "unknownVersion" });
@@ -142,7 +142,7 @@ describe("compaction", () => {
     expect(at.read(range("a", "", { revision: 2 }))).toBe("compacted");
   });
 
-  it("frees what nobody can reach, and tombstones with the compaction after theirs", () => {
+  it("frees unreachable versions, and frees tombstones at the next compaction", () => {
     const at = new Fixture();
     for (let i = 0; i < 10; i += 1) at.apply(put("a", `${i}`));
     at.apply(put("b", "1"));
@@ -165,7 +165,7 @@ describe("compaction", () => {
     at.machine.checkInvariants();
   });
 
-  it("waits for those who still read", () => {
+  it("waits for active readers", () => {
     const at = new Fixture();
     for (let i = 0; i < 20; i += 1) at.apply(put(`k${i}`, "old"));
     const then = at.machine.revision;
@@ -186,7 +186,7 @@ describe("compaction", () => {
     at.machine.checkInvariants();
   });
 
-  it("frees what was before the compacted revision at once, and takes up a sweep that was not finished", () => {
+  it("frees versions before the compacted revision immediately, and resumes an unfinished sweep", () => {
     const at = new Fixture();
     for (let i = 0; i < 50; i += 1) at.apply(put(`k${i}`, "1"));
     at.apply(remove("k", "l"));
@@ -206,7 +206,7 @@ describe("compaction", () => {
 });
 
 describe("changes", () => {
-  it("come in order, whole revisions at a time, with the rows before them", () => {
+  it("are returned in order, in complete revisions, with their previous entries", () => {
     const at = new Fixture();
     at.apply(put("a", "1"));
     at.apply(txn([], [put("a", "2"), put("b", "1"), put("x", "1")]));
@@ -236,7 +236,7 @@ describe("changes", () => {
     expect(slice(first.next, 9, ALL, 1)).toMatchObject({ next: part.next - 1, partial: true });
   });
 
-  it("that are held outlive a compaction, and the sweep", () => {
+  it("survive a compaction and a sweep while they are held", () => {
     const at = new Fixture();
     for (const value of ["1", "2", "3"]) at.apply(put("a", value));
     const { changes } = at.machine;
@@ -257,7 +257,7 @@ describe("changes", () => {
     return plain(events.map(({ type, row }, i) => [row.modRevision, type, row.key, previousRows[i]?.value]));
   };
 
-  it("of the compacted revision are given, without the rows before them; older ones are not", () => {
+  it("are returned for the compacted revision, without previous entries, but not for older revisions", () => {
     const at = new Fixture();
     for (const command of [put("a", "1"), put("b", "1"), put("c", "1")]) at.apply(command);
     at.apply(txn([], [put("a", "2"), remove("b"), put("d", "1")]));
@@ -284,7 +284,7 @@ describe("changes", () => {
     expect(() => changesFrom(at.machine, 5)).toThrow("compacted");
   });
 
-  it("begin with revision 2: asked from 0 or 1, or after a compaction of the empty store, nothing is missing", () => {
+  it("start at revision 2, so reading from 0 or 1, or after compacting revision 1, misses nothing", () => {
     const at = new Fixture();
     at.apply(put("a", "1"));
     for (const from of [0, 1, 2]) expect(changed(at.machine, from)).toEqual([[2, "put", "a", undefined]]);
@@ -294,8 +294,8 @@ describe("changes", () => {
   });
 });
 
-describe("what is refused", () => {
-  it("everything before the founding, and a second founding", () => {
+describe("rejections", () => {
+  it("rejects all commands before the bootstrap, and a second bootstrap", () => {
     const at = new Fixture(OPTIONS, "none");
     expect(at.say(put("a", "1"))).toBe("notFounded");
     expect(at.say(range("a"))).toBe("notFounded");
@@ -304,7 +304,7 @@ describe("what is refused", () => {
     expect(at.machine).toMatchObject({ clusterId: "00000000000000c1", clusterUid: "uid" });
   });
 
-  it("client writes until as many members vote as were asked for", () => {
+  it("rejects client writes until the requested number of members vote", () => {
     const awaited = [memberOf(2), memberOf(3)].map(({ name, peerUrls }) => ({ name, peerUrls }));
     const at = new Fixture(OPTIONS, { ...BOOTSTRAP, size: 3, awaited });
     const { machine } = at;
@@ -332,7 +332,7 @@ describe("what is refused", () => {
     expect(at.say(put("a", "1"))).toMatchObject({ type: "put" });
   });
 
-  it("puts while a member has no space; the rest goes on [C93]", () => {
+  it("rejects puts during a NOSPACE alarm, but allows deletes and compactions [C93]", () => {
     const at = new Fixture();
     const alarm = { type: "alarm", alarm: "noSpace", member: memberOf(1).id } as const;
     at.apply(put("a", "1"));
@@ -347,7 +347,7 @@ describe("what is refused", () => {
     expect(at.say(put("a", "2"))).toMatchObject({ type: "put" });
   });
 
-  it("tells when the quota is exceeded, and when it is not any more", () => {
+  it("reports when the quota is exceeded and when it no longer is", () => {
     const at = new Fixture({ ...OPTIONS, quotaBytes: 100_000 });
     for (let i = 0; i < 20; i += 1) at.apply(put("a", new Uint8Array(9000)));
     expect(at.machine.overQuota).toBe(true);

@@ -4,7 +4,7 @@ import type { Compare, Operation, RangeOperation } from "../contract/operations.
 import type { Command, RejectionReason } from "./commands.ts";
 import { checkCommand, checkLimits, LIMIT_CEILINGS } from "./limits.ts";
 
-/** c (mod 2, version 1), b (mod 5, version 2, create 3), a (mod 4), d (mod 6); values in another order. */
+/** Creates c (mod 2), a (mod 4), b (create 3, mod 5, version 2) and d (mod 6). Their values sort in another order. */
 function filled(): Fixture {
   const at = new Fixture();
   for (const [key, value] of [
@@ -23,11 +23,11 @@ describe("ranges", () => {
 
   it.each<[string, RangeOperation, string]>([
     ["one key", range("b"), "b"],
-    ["a key that is not there", range("bb"), ""],
-    ["an interval without its end", range("a", "c"), "ab"],
-    ["from a key on", range("b", "\0"), "bcd"],
-    ["everything", range("\0", "\0"), "abcd"],
-    ["an interval that ends before it begins", range("c", "a"), ""],
+    ["a missing key", range("bb"), ""],
+    ["an interval, excluding its end", range("a", "c"), "ab"],
+    ["an open-ended range", range("b", "\0"), "bcd"],
+    ["all keys", range("\0", "\0"), "abcd"],
+    ["an inverted interval", range("c", "a"), ""],
     ["limited", range("a", "z", { limit: 2 }), "ab"],
     ["descending", range("a", "z", { sortOrder: "descend" }), "dcba"],
     ["descending and limited", range("a", "z", { sortOrder: "descend", limit: 2 }), "dc"],
@@ -39,9 +39,9 @@ describe("ranges", () => {
       "d",
     ],
     ["by create revision", range("a", "z", { sortTarget: "create", sortOrder: "ascend" }), "cbad"],
-    ["by version, equals in key order", range("a", "z", { sortTarget: "version", sortOrder: "ascend" }), "acdb"],
+    ["by version, with ties in key order", range("a", "z", { sortTarget: "version", sortOrder: "ascend" }), "acdb"],
     [
-      "by version descending, equals in key order",
+      "by version descending, with ties in key order",
       range("a", "z", { sortTarget: "version", sortOrder: "descend" }),
       "bacd",
     ],
@@ -49,29 +49,29 @@ describe("ranges", () => {
     ["filtered by mod revision", range("a", "z", { minModRevision: 4, maxModRevision: 5 }), "ab"],
     ["filtered by create revision", range("a", "z", { minCreateRevision: 3, maxCreateRevision: 4 }), "ab"],
     ["filtered before the limit", range("a", "z", { minModRevision: 5, limit: 1 }), "b"],
-    ["in the past", range("a", "z", { revision: 3 }), "bc"],
-    ["a single key that a filter hides", range("b", "", { maxModRevision: 4 }), ""],
+    ["at an earlier revision", range("a", "z", { revision: 3 }), "bc"],
+    ["a single key that a filter excludes", range("b", "", { maxModRevision: 4 }), ""],
   ])("%s", (_name, operation, keys) => {
     for (const units of [1, 2, 1e9])
       expect((at.read(operation, units) as { rows: { key: string }[] }).rows.map(({ key }) => key).join("")).toBe(keys);
   });
 
   it.each<[string, RangeOperation, number, boolean]>([
-    ["ignores the limit and says that there are more", range("a", "z", { limit: 2 }), 4, true],
-    ["has no more when the limit fits exactly", range("a", "z", { limit: 4 }), 4, false],
+    ["ignores the limit and sets more", range("a", "z", { limit: 2 }), 4, true],
+    ["does not set more if it equals the limit", range("a", "z", { limit: 4 }), 4, false],
     ["ignores filters", range("a", "z", { minModRevision: 6 }), 4, false],
-    ["and more, which is about what passed", range("a", "z", { minModRevision: 5, limit: 1 }), 4, true],
-    ["alone", range("a", "c", { countOnly: true }), 2, false],
-    ["alone, with a limit", range("a", "z", { countOnly: true, limit: 1 }), 4, false],
-    ["alone, in the past", range("a", "z", { countOnly: true, revision: 3 }), 2, false],
-    ["in the past, with a limit", range("a", "z", { revision: 4, limit: 1 }), 3, true],
+    ["ignores filters, while more respects them", range("a", "z", { minModRevision: 5, limit: 1 }), 4, true],
+    ["only", range("a", "c", { countOnly: true }), 2, false],
+    ["only, with a limit", range("a", "z", { countOnly: true, limit: 1 }), 4, false],
+    ["only, at an earlier revision", range("a", "z", { countOnly: true, revision: 3 }), 2, false],
+    ["at an earlier revision, with a limit", range("a", "z", { revision: 4, limit: 1 }), 3, true],
     ["of one key", range("a", "", { countOnly: true }), 1, false],
-    ["of one key that a filter hides", range("a", "", { minModRevision: 9 }), 1, false],
+    ["of one key that a filter excludes", range("a", "", { minModRevision: 9 }), 1, false],
   ])("count %s", (_name, operation, count, more) => {
     expect(at.read(operation)).toMatchObject({ count, more });
   });
 
-  it("leaves values out when only keys are asked for", () => {
+  it("omits values with keysOnly", () => {
     expect(at.read(range("b", "", { keysOnly: true }))).toMatchObject({ rows: [{ key: "b", value: "", version: 2 }] });
   });
 });
@@ -88,18 +88,18 @@ describe("compares", () => {
     ["mod not equal", compare("mod", "notEqual", 5), false],
     ["value equal", compare("value", "equal", bytes("y")), true],
     ["value greater", compare("value", "greater", bytes("x")), true],
-    ["value less, a prefix first", compare("value", "less", bytes("yy")), true],
+    ["value less than a longer value with the same prefix", compare("value", "less", bytes("yy")), true],
     ["lease of a key without one", compare("lease", "equal", 0n), true],
-    ["lease against another", compare("lease", "less", 5n), true],
-    ["version 0 of a key that is not there", compare("version", "equal", 0, "nope"), true],
-    ["create of a key that is not there", compare("create", "greater", 0, "nope"), false],
-    ["lease of a key that is not there", compare("lease", "equal", 0n, "nope"), true],
-    ["value of a key that is not there", compare("value", "notEqual", bytes("q"), "nope"), false],
-    ["all keys of a range", compare("mod", "greater", 1, "a", "z"), true],
-    ["not all keys of a range", compare("mod", "greater", 2, "a", "z"), false],
-    ["a range without keys, a number", compare("mod", "equal", 0, "x", "z"), true],
-    ["a range without keys, a value", compare("value", "notEqual", bytes("q"), "x", "z"), false],
-    ["everything", compare("version", "less", 3, "\0", "\0"), true],
+    ["lease less", compare("lease", "less", 5n), true],
+    ["version 0 of a missing key", compare("version", "equal", 0, "nope"), true],
+    ["create of a missing key", compare("create", "greater", 0, "nope"), false],
+    ["lease of a missing key", compare("lease", "equal", 0n, "nope"), true],
+    ["value of a missing key", compare("value", "notEqual", bytes("q"), "nope"), false],
+    ["true for all keys in a range", compare("mod", "greater", 1, "a", "z"), true],
+    ["false for one key in a range", compare("mod", "greater", 2, "a", "z"), false],
+    ["mod of an empty range", compare("mod", "equal", 0, "x", "z"), true],
+    ["value of an empty range", compare("value", "notEqual", bytes("q"), "x", "z"), false],
+    ["version of all keys", compare("version", "less", 3, "\0", "\0"), true],
   ])("%s", (_name, condition, succeeded) => {
     expect(at.read(txn([condition], [range("a")], [range("b")]), 1)).toMatchObject({ succeeded });
   });
@@ -115,7 +115,7 @@ describe("txns", () => {
     });
   });
 
-  it("read what they wrote, and older revisions as they were", () => {
+  it("read their own writes, and see earlier revisions unchanged", () => {
     const at = filled();
     expect(
       at.say(txn([], [put("a", "new"), remove("b"), range("a", "z"), range("a", "z", { revision: 6 }), range("a")])),
@@ -131,12 +131,12 @@ describe("txns", () => {
   });
 
   it.each<[string, Operation, RejectionReason]>([
-    ["a lease that is not there", put("z", "1", { lease: 5n }), "leaseNotFound"],
-    ["a value to keep that is not there", put("z", "", { ignoreValue: true }), "keyNotFound"],
-    ["a lease to keep that is not there", put("z", "1", { ignoreLease: true }), "keyNotFound"],
-    ["a revision in the future", range("a", "", { revision: 99 }), "futureRevision"],
+    ["a missing lease", put("z", "1", { lease: 5n }), "leaseNotFound"],
+    ["ignoreValue on a missing key", put("z", "", { ignoreValue: true }), "keyNotFound"],
+    ["ignoreLease on a missing key", put("z", "1", { ignoreLease: true }), "keyNotFound"],
+    ["a future revision", range("a", "", { revision: 99 }), "futureRevision"],
     ["a compacted revision", range("a", "", { revision: 2 }), "compacted"],
-  ])("fail as a whole for %s, however deep, and only on the way taken", (_name, operation, reason) => {
+  ])("fail atomically for %s at any depth, but only in the branch that runs", (_name, operation, reason) => {
     const at = filled();
     at.apply({ type: "compact", revision: 3 });
     const { revision } = at.machine;
@@ -148,7 +148,7 @@ describe("txns", () => {
     at.machine.checkInvariants();
   });
 
-  it("keep value or lease when told so", () => {
+  it("keep the value or lease on request", () => {
     const at = filled();
     expect(at.say(put("a", "", { ignoreValue: true, previous: true }))).toMatchObject({ previous: { value: "x" } });
     expect(at.say(put("a", "2", { ignoreLease: true }))).toMatchObject({ type: "put" });
@@ -172,33 +172,33 @@ describe("shape and limits", () => {
     ["a range without a key", range("", "\0"), "keyEmpty"],
     ["a delete without a key", remove(""), "keyEmpty"],
     ["a compare without a key", txn([{ ...compares(1)[0]!, key: bytes("") }], []), "keyEmpty"],
-    ["a key of the largest length", put("abcd", "1"), undefined],
-    ["a key beyond it", put("abcde", "1"), "keyTooLong"],
-    ["a bound right behind the largest key", range("abcd\0", "\0"), undefined],
-    ["a bound beyond that", remove("abcd\0\0", "\0"), "keyTooLong"],
-    ["a value beyond its length", put("a", "123456789"), "valueTooLong"],
+    ["a key of the maximum length", put("abcd", "1"), undefined],
+    ["a key over the limit", put("abcde", "1"), "keyTooLong"],
+    ["a range bound just after the longest key", range("abcd\0", "\0"), undefined],
+    ["a range bound over the limit", remove("abcd\0\0", "\0"), "keyTooLong"],
+    ["a value over the limit", put("a", "123456789"), "valueTooLong"],
     ["a value together with ignoreValue", put("a", "1", { ignoreValue: true }), "valueProvided"],
     ["a lease together with ignoreLease", put("a", "1", { ignoreLease: true, lease: 1n }), "leaseProvided"],
     ["as many operations as allowed", txn([], [range("a"), range("a"), range("a")]), undefined],
-    ["one more", txn([], [], [range("a"), range("a"), range("a"), range("a")]), "tooManyOperations"],
+    ["one operation too many", txn([], [], [range("a"), range("a"), range("a"), range("a")]), "tooManyOperations"],
     ["too many compares", txn(compares(4), []), "tooManyOperations"],
-    ["nested operations that fit below the outer ones", txn([], [txn([], [range("a"), range("a")])]), undefined],
-    ["nested ones that do not", txn([], [txn([], [range("a"), range("a"), range("a")])]), "tooManyOperations"],
-    ["txns nested too deep", txn([], [txn([], [txn([], [])])]), "nestedTooDeep"],
+    ["nested operations within the limit", txn([], [txn([], [range("a"), range("a")])]), undefined],
+    ["nested operations over the limit", txn([], [txn([], [range("a"), range("a"), range("a")])]), "tooManyOperations"],
+    ["txns nested too deeply", txn([], [txn([], [txn([], [])])]), "nestedTooDeep"],
     ["a nested put without a key", txn([], [], [txn([], [], [put("", "1")])]), "keyEmpty"],
     [
-      "a compare with a number that no entry can hold",
+      "a compare with an operand that cannot be encoded",
       txn([{ ...compares(1)[0]!, target: "mod", operand: 2 ** 53 }], []),
       "numberInvalid",
     ],
-    ["a nested limit that is no whole number", txn([], [txn([], [range("a", "", { limit: 0.5 })])]), "numberInvalid"],
-    ["a revision that is no number", { type: "compact", revision: Number.NaN }, "numberInvalid"],
+    ["a nested limit that is not an integer", txn([], [txn([], [range("a", "", { limit: 0.5 })])]), "numberInvalid"],
+    ["a revision that is NaN", { type: "compact", revision: Number.NaN }, "numberInvalid"],
     ["a key put twice", txn([], [put("a", "1"), put("a", "2")]), "duplicateKey"],
   ])("%s", (_name, command, reason) => {
     expect(checkCommand(command, limits)).toBe(reason);
   });
 
-  it("are checked before a command is proposed, by this member's limits, and at apply by the ceilings of all", () => {
+  it("use this member's limits before a command is proposed, and the shared ceilings when it is applied", () => {
     const at = new Fixture({ ...OPTIONS, limits });
     expect(at.machine.check(put("abcde", "1"))).toMatchObject({ ok: false, reason: "keyTooLong", revision: 1 });
     expect(at.machine.check(put("abcd", "1"))).toBeUndefined();
@@ -212,7 +212,7 @@ describe("shape and limits", () => {
     expect(at.machine.get(bytes(""))).toMatchObject({ ok: false, reason: "keyEmpty" });
   });
 
-  it("have to be positive and below their ceilings", () => {
+  it("must be positive and within their ceilings", () => {
     expect(() => checkLimits({ ...limits, nestingMax: 17 })).toThrow("Limit nestingMax is 17, expected 1 to 16");
     expect(() => checkLimits({ ...limits, keyBytesMax: 0 })).toThrow("Limit keyBytesMax is 0");
   });

@@ -10,14 +10,14 @@ describe("duplicate keys in a txn", () => {
     ["one key put twice", txn([], [put("a", "1"), put("a", "2")]), true],
     ["two keys put", txn([], [put("a", "1"), put("b", "2")]), false],
     ["a put and a delete of it", txn([], [put("a", "1"), remove("a")]), true],
-    ["a delete and a put behind it", txn([], [remove("a"), put("a", "1")]), true],
+    ["a delete followed by a put", txn([], [remove("a"), put("a", "1")]), true],
     ["a put inside a deleted range", txn([], [put("b", "1"), remove("a", "c")]), true],
-    ["a put at the end of a deleted range, which is not in it", txn([], [put("c", "1"), remove("a", "c")]), false],
-    ["a put behind an open delete", txn([], [put("z", "1"), remove("a", "\0")]), true],
-    ["a put before an open delete", txn([], [put("a", "1"), remove("b", "\0")]), false],
+    ["a put at the exclusive end of a deleted range", txn([], [put("c", "1"), remove("a", "c")]), false],
+    ["a put inside an open-ended delete", txn([], [put("z", "1"), remove("a", "\0")]), true],
+    ["a put before an open-ended delete", txn([], [put("a", "1"), remove("b", "\0")]), false],
     ["a put in the gap between two deletes", txn([], [put("c", "1"), remove("a", "b"), remove("d", "e")]), false],
-    ["a put of a key that a deleted key begins", txn([], [put("a\0", "1"), remove("a")]), false],
-    ["a range that is empty because it ends before it begins", txn([], [put("b", "1"), remove("c", "a")]), false],
+    ["a put of a key that extends a deleted key", txn([], [put("a\0", "1"), remove("a")]), false],
+    ["an inverted, and therefore empty, range", txn([], [put("b", "1"), remove("c", "a")]), false],
     ["one key deleted twice", txn([], [remove("a"), remove("a", "b")]), false],
     ["a range and a put of the same key", txn([], [range("a"), put("a", "1")]), false],
     ["the same key in both branches", txn([], [put("a", "1")], [put("a", "2")]), false],
@@ -28,16 +28,16 @@ describe("duplicate keys in a txn", () => {
     ["a nested delete of the outer put", txn([], [put("a", "1"), txn([], [remove("a")])]), true],
     ["the branches of a nested txn", txn([], [txn([], [put("a", "1")], [put("a", "2")])]), false],
     ["a put and a delete in the branches of a nested txn", txn([], [txn([], [put("a", "1")], [remove("a")])]), false],
-    ["two nested txns side by side", txn([], [txn([], [put("a", "1")]), txn([], [put("a", "2")])]), true],
-    ["side by side, the second deleting", txn([], [txn([], [put("a", "1")]), txn([], [remove("a")])]), true],
-    ["side by side, the first deleting", txn([], [txn([], [remove("a")]), txn([], [put("a", "1")])]), true],
-    ["side by side in different branches", txn([], [txn([], [put("a", "1")])], [txn([], [put("a", "2")])]), false],
-    ["deep down", txn([], [put("a", "1"), txn([], [txn([], [txn([], [put("a", "2")])])])]), true],
+    ["sibling txns that put the same key", txn([], [txn([], [put("a", "1")]), txn([], [put("a", "2")])]), true],
+    ["sibling txns where the second deletes", txn([], [txn([], [put("a", "1")]), txn([], [remove("a")])]), true],
+    ["sibling txns where the first deletes", txn([], [txn([], [remove("a")]), txn([], [put("a", "1")])]), true],
+    ["nested txns in different branches", txn([], [txn([], [put("a", "1")])], [txn([], [put("a", "2")])]), false],
+    ["a deeply nested put", txn([], [put("a", "1"), txn([], [txn([], [txn([], [put("a", "2")])])])]), true],
   ])("%s", (_name, operation, expected) => {
     expect(hasDuplicateKey(operation)).toBe(expected);
   });
 
-  it("agrees with trying every way through the branches", () => {
+  it("agrees with an exhaustive search of the branches", () => {
     const name = fc.constantFrom("a", "b", "c", "d", "e");
     const { nested } = fc.letrec<{ operation: Operation; nested: TxnOperation }>((tie) => ({
       operation: fc.oneof(
@@ -63,7 +63,7 @@ describe("duplicate keys in a txn", () => {
     expect(duplicates).toBeLessThan(1800);
   });
 
-  it("takes time in proportion to the operations, not to their pairs", () => {
+  it("does not take quadratic time", () => {
     const key = (i: number): string => i.toString().padStart(6, "0");
     const inner = (i: number): TxnOperation =>
       txn(

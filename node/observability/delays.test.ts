@@ -3,7 +3,7 @@ import { CHANNELS } from "./channels.ts";
 import { Delays } from "./delays.ts";
 import { SILENT_LOGGER } from "./log.ts";
 
-test("slow writes to the log are told once a minute, and remembered for one or two", () => {
+test("logs slow log writes once a minute, and reports the slowest for one to two minutes", () => {
   const node = { name: "a" };
   const lines: unknown[] = [];
   let now = 0;

@@ -43,7 +43,7 @@ const requestAt = (node: { name: string }, door: ApiRequest["door"], operation: 
   trace: undefined,
 });
 
-test("calls are counted as gRPC servers in Go do, those of the gateway too", async () => {
+test("counts calls as Go's gRPC servers do, including gateway calls", async () => {
   const lines = await linesAfter((node) => {
     for (const api of ["etcd", "gateway", "http"] as const) {
       const request = requestAt(node, api, "Put");
@@ -80,7 +80,7 @@ test("calls are counted as gRPC servers in Go do, those of the gateway too", asy
     expect(lines).toContain(line);
 });
 
-test("leaders, failed writes, disk and network are counted from what the node says", async () => {
+test("derives leader, failed write, disk and network metrics from the node's events", async () => {
   const lines = await linesAfter((node) => {
     const responded = { node, operation: "put", durationMs: 1, request: undefined };
     CHANNELS.leader.publish({ node, leaderId: "", previous: "b2", term: 2 });
@@ -120,7 +120,7 @@ test("leaders, failed writes, disk and network are counted from what the node sa
   expect(lines.join()).not.toContain("00000000000000c3");
 });
 
-test("members, versions and alarms are in labels, ids as etcd writes them", async () => {
+test("exposes members, versions and alarms as labels, with ids in etcd's format", async () => {
   const lines = await linesAfter(() => undefined);
   for (const line of [
     'etcd_server_version{server_version="3.6.0"} 1',
@@ -137,7 +137,7 @@ test("members, versions and alarms are in labels, ids as etcd writes them", asyn
     expect(lines).toContain(line);
 });
 
-test("leases that end are counted by the leader, and whole states by the members that they go to and come from", async () => {
+test("counts expired leases on the leader, and snapshot transfers by peer", async () => {
   const lines = await linesAfter((node) => {
     const expired = { node, kind: "lease", leaseId: "1", deleted: 2, revision: 3 } as const;
     // The snapshot reports this member as the leader.

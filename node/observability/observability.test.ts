@@ -5,7 +5,7 @@ import type { ApiRequest, NodeHandle } from "./events.ts";
 import { jsonLogger } from "./log.ts";
 import { NodeMetrics } from "./metrics.ts";
 
-test("nodes in one process count their own requests only, and stop with close", async () => {
+test("nodes in one process count only their own requests, and stop counting when closed", async () => {
   const [left, right]: [NodeHandle, NodeHandle] = [{ name: "left" }, { name: "right" }];
   const leftMetrics = new NodeMetrics(left, () => snapshot);
   const rightMetrics = new NodeMetrics(right, () => ({ ...snapshot, term: 4 }));
@@ -37,7 +37,7 @@ test("nodes in one process count their own requests only, and stop with close", 
   expect(looks).toBe(0);
 });
 
-test("what watched etcd finds its numbers under etcd's names", async () => {
+test("exposes metrics under etcd's names for existing dashboards", async () => {
   const metrics = new NodeMetrics({ name: "a" }, () => snapshot);
   const { text } = await metrics.text();
   metrics.close();
@@ -55,7 +55,7 @@ test("what watched etcd finds its numbers under etcd's names", async () => {
     expect(text.split("\n")).toContain(line);
 });
 
-test("traffic is told by peer, and a peer that is gone is not told any more", async () => {
+test("reports traffic by peer, and drops the series of a removed peer", async () => {
   const peer = {
     memberId: "00000000000000b2",
     connected: true,
@@ -101,7 +101,7 @@ test("traffic is told by peer, and a peer that is gone is not told any more", as
   metrics.close();
 });
 
-test("every metric is named concord_<noun>_<unit>, or as etcd has it", async () => {
+test("every metric is named concord_<noun>_<unit> or has its etcd name", async () => {
   const metrics = new NodeMetrics({ name: "a" }, () => snapshot);
   const names = [...(await metrics.text()).text.matchAll(/^# TYPE (\S+)/gm)].map((match) => match[1]);
   metrics.close();
@@ -109,27 +109,27 @@ test("every metric is named concord_<noun>_<unit>, or as etcd has it", async () 
   for (const name of names) expect(name).toMatch(/^(concord|etcd|grpc|process|os)_[a-z]+(_[a-z]+)+$/);
 });
 
-test("log lines are JSON objects; what others wrote cannot begin a new line [C96]", () => {
+test("log lines are JSON objects, and untrusted input cannot start a new line [C96]", () => {
   const lines: string[] = [];
   const logger = jsonLogger({ level: "info", fields: { member: "a" }, stream: { write: (line) => lines.push(line) } });
   logger.debug("Hidden");
-  logger.warn("Connection refused", {
+  logger.warn("Connection rejected", {
     remote: 'x\n{"level":"error"}\u001b[31m',
     error: new Error("outer", { cause: new Error("inner") }),
   });
   expect(lines).toHaveLength(1);
   expect(lines[0]?.indexOf("\n")).toBe((lines[0]?.length ?? 0) - 1);
   const line = JSON.parse(lines[0] ?? "") as Record<string, unknown>;
-  expect(line).toMatchObject({ level: "warn", message: "Connection refused", member: "a" });
+  expect(line).toMatchObject({ level: "warn", message: "Connection rejected", member: "a" });
   expect(new Date(String(line["time"])).getTime()).toBeGreaterThan(0);
   expect(JSON.stringify(line["error"])).toContain("inner");
   expect(lines[0]).not.toContain("\u001b");
 });
 
-test("etcd's levels above error say nothing, for no message is that bad", () => {
+test("etcd's log levels above error suppress all messages", () => {
   for (const level of ["dpanic", "panic", "fatal"] as const) {
     const lines: string[] = [];
-    jsonLogger({ level, stream: { write: (line) => lines.push(line) } }).error("The worst there is");
+    jsonLogger({ level, stream: { write: (line) => lines.push(line) } }).error("An error");
     expect(lines).toEqual([]);
   }
 });

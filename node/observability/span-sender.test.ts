@@ -8,7 +8,7 @@ import { wantsTraces } from "./otlp-endpoint.ts";
 import { SpanSender } from "./span-sender.ts";
 import { traceVariables } from "./trace-variables.ts";
 
-// The standard variables of OpenTelemetry, which its SDK reads.
+// These tests cover the standard OpenTelemetry environment variables, which the SDK reads.
 
 const warnings: unknown[] = [];
 const logger = { ...SILENT_LOGGER, warn: (_: string, fields = {}) => void warnings.push(Object.values(fields).join()) };
@@ -39,7 +39,7 @@ async function sendOne(options: Parameters<typeof sender>[0]): Promise<void> {
   await sends.close();
 }
 
-test("the environment names cluster and service, and a setting wins over it", async () => {
+test("reads resource attributes from the environment, and lets a setting override the service name", async () => {
   const receiver = await SpanReceiver.open();
   try {
     vi.stubEnv("OTEL_RESOURCE_ATTRIBUTES", "deployment.environment.name=prod,service.name=shop");
@@ -59,7 +59,7 @@ test("the environment names cluster and service, and a setting wins over it", as
   }
 });
 
-test("the sampler of the environment takes the place of ours", async () => {
+test("a sampler from the environment replaces the built-in one", async () => {
   const receiver = await SpanReceiver.open();
   try {
     vi.stubEnv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", `${receiver.url}v1/traces`);
@@ -95,7 +95,7 @@ test("headers and protocol come from the environment", async () => {
   }
 });
 
-test("gRPC takes an address without a scheme", async () => {
+test("gRPC accepts an address without an HTTP scheme", async () => {
   const paths: unknown[] = [];
   const server = createHttp2Server((request) => {
     paths.push(request.url);
@@ -114,7 +114,7 @@ test("gRPC takes an address without a scheme", async () => {
   }
 });
 
-test("every exporter of a list gets the spans, and what is not understood is a warning", async () => {
+test("sends spans to every listed exporter, and warns about invalid values", async () => {
   const receiver = await SpanReceiver.open();
   const printed = vi.spyOn(console, "dir").mockReturnValue();
   try {
@@ -138,7 +138,7 @@ test.each([
     { EXPORTER_OTLP_ENDPOINT: "127.0.0.1:1", EXPORTER_OTLP_PROTOCOL: "grpc", EXPORTER_OTLP_HEADERS: "a=%0a" },
     "Tracing is disabled",
   ],
-])("%o turns traces off with a warning", (env, reason) => {
+])("%o disables tracing with a warning", (env, reason) => {
   setVariables(env);
   expect(sender({ endpoint: env.EXPORTER_OTLP_ENDPOINT }).tracer.startSpan("one").isRecording()).toBe(false);
   expect(warnings).toEqual([expect.stringContaining(reason)]);
@@ -151,12 +151,12 @@ test.each([
   ["[::1]:4317", "[::1]:4317"],
   ["unix:/run/otel.sock", "unix:///run/otel.sock"],
   ["https://collector:4317/", "https://collector:4317"],
-])("the gRPC target %s is %s", (target, url) => {
+])("resolves the gRPC target %s to %s", (target, url) => {
   const env = { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: target, OTEL_EXPORTER_OTLP_PROTOCOL: "grpc" };
   expect(traceVariables("", env)).toMatchObject({ exporters: ["otlp"], url, warnings: [] });
 });
 
-test("the setting wins over the variable for traces, which wins over the general one", () => {
+test("the setting overrides the traces endpoint variable, which overrides the general one", () => {
   const env = { OTEL_EXPORTER_OTLP_ENDPOINT: "http://general/", OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "http://traces/" };
   expect(traceVariables("http://own", env).url).toBe("http://own/v1/traces");
   expect(traceVariables("http://general", env).url).toBe("http://traces/");
@@ -170,6 +170,6 @@ test.each<[boolean, string, Record<string, string>]>([
   [true, "", { OTEL_TRACES_EXPORTER: "console" }],
   [true, "", { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "http://localhost:4318/v1/traces" }],
   [false, "", { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "" }],
-])("traces are wanted: %s, for the endpoint '%s' and %o", (expected, endpoint, env) => {
+])("tracing is enabled: %s, for the endpoint '%s' and %o", (expected, endpoint, env) => {
   expect(wantsTraces(endpoint, env)).toBe(expected);
 });

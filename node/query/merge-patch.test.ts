@@ -19,7 +19,7 @@ test.each([
   ['{"a":1}', '"null"', '"null"'],
   ['{"id":9007199254740993,"2":1.10}', '{"1":1e999}', '{"id":9007199254740993,"2":1.10,"1":1e999}'],
   ["{}", '{"__proto__":{"a":1}}', '{"__proto__":{"a":1}}'],
-])("%s with %s is %s", (value, patch, expected) => expect(merged(value, patch)).toBe(expected));
+])("%s patched with %s is %s", (value, patch, expected) => expect(merged(value, patch)).toBe(expected));
 
 test.each([
   ["The value is not JSON", "text", "{}"],
@@ -30,4 +30,4 @@ test.each([
   ['The patch is a JSON Patch ("op": "replace")', "{}", '\ufeff [{"op":"replace","path":"/a","value":2}]'],
   ['The patch is a JSON Patch ("op": "remove")', "[1]", '[{"op":"set","path":"a"},{"\\u006fp":"remove","path":"/0"}]'],
   ["The patch is nested more than 64 levels", "{}", `${'{"a":'.repeat(65)}1${"}".repeat(65)}`],
-])("refuses: %s", (message, value, patch) => expect(() => merged(value, patch)).toThrow(message));
+])("rejects invalid input: %s", (message, value, patch) => expect(() => merged(value, patch)).toThrow(message));

@@ -9,7 +9,7 @@ test("types are ordered: null, false, true, numbers, strings", () => {
   expect([...new Set(encoded)].sort()).toEqual(encoded);
 });
 
-test("numbers keep their order, and strings get that of their UTF-8 bytes", () => {
+test("numbers sort numerically, and strings by their UTF-8 bytes", () => {
   const number = fc.double({ noNaN: true });
   const text = fc.string({ unit: fc.constantFrom("a", "é", "\uffff", "😀", "\0"), maxLength: 3 });
   fc.assert(

@@ -43,7 +43,7 @@ test.each<[object, string, boolean | undefined]>([
   [{ not: { "/id": 1 } }, LONG, undefined],
   [{ "/id": 1, "/a": 2 }, LONG, false],
   [{ or: [{ "/id": 1 }, { "/a": 1 }] }, LONG, true],
-])("%j on value %# is as expected", (where, value, expected) => expect(decision(where, value)).toBe(expected));
+])("evaluates %j on sample value %#", (where, value, expected) => expect(decision(where, value)).toBe(expected));
 
 test.each([
   ['{"/id": 9007199254740993}', true],
@@ -52,12 +52,12 @@ test.each([
   ['{"/id": {"gt": 9007199254740992, "lt": 9007199254740994}}', true],
   ['{"/id": {"gt": 9007199254740993}}', false],
   ['{"/id": {"lte": 9007199254740993}}', true],
-])("a long operand is exact: %s is %s", (where, expected) =>
+])("compares a large integer exactly: %s is %s", (where, expected) =>
   expect(parseWhere(where).test(subjectOf(BIG))).toBe(expected),
 );
 
-describe("is unknown", () => {
-  test("for JSON beyond its limit, and for a value that could not be decompressed", () => {
+describe("the result is unknown", () => {
+  test("for JSON over the size limit, and for a value that could not be decompressed", () => {
     expect(decision({ "/a": 1 }, '{"a": 1}'.padEnd(JSON_BYTES_MAX))).toBe(true);
     expect(decision({ "/a": 1 }, '{"a": 1}'.padEnd(JSON_BYTES_MAX + 1))).toBeUndefined();
     expect(decision({ "/0": 1 }, JSON.stringify(Array(TOKENS_MAX - 1).fill(1)))).toBe(true);
@@ -66,20 +66,20 @@ describe("is unknown", () => {
     expect(decision({ value: "x" }, "x", { compressed: true })).toBeUndefined();
   });
 
-  test("for a path through too many values, however deep they are nested", () => {
+  test("for a path that visits too many values, at any depth", () => {
     const nested = (levels: number): string => `${"[".repeat(levels)}1${"]".repeat(levels)}`;
     expect(decision({ "": 1 }, nested(VISITS_MAX))).toBe(true);
     expect(decision({ "": 1 }, nested(VISITS_MAX + 1))).toBeUndefined();
   });
 
-  test("for a search that would take too long; (a*)*b is decided on 4 KiB", () => {
+  test("for a search that would take too long, but not for (a*)*b on 4 KiB", () => {
     expect(decision({ value: { matches: "(a*)*b$" } }, `b${"a".repeat(4095)}`)).toBe(false);
     expect(decision({ value: { contains: "b" } }, "a".repeat(4097))).toBeUndefined();
     expect(decision({ value: { matches: "a[ab]{250}c" } }, "a".repeat(4096))).toBeUndefined();
   });
 });
 
-test("a row costs more units the longer it is, and its JSON is read once", () => {
+test("a longer value costs more units, and its JSON is parsed once", () => {
   const [short, long] = [subjectOf('{"a": 1}'), subjectOf('{"a": 1}'.padEnd(100_000))];
   for (const subject of [short, long]) parseWhere('{"/a": 1}').test(subject);
   const { units } = long;
@@ -88,7 +88,7 @@ test("a row costs more units the longer it is, and its JSON is read once", () =>
   expect(long.units).toBe(units);
 });
 
-test("an index may rely only on comparisons outside of or and not", () => {
+test("an index may use only comparisons outside `or` and `not`", () => {
   const where = {
     and: [{ "/a": { in: [3, 1, 2, 3], gt: 1 } }],
     or: [{ "/b": 1 }],
@@ -119,7 +119,7 @@ test.each([
   ["more than 8 levels", `${'{"not":'.repeat(8)}{}${"}".repeat(8)}`],
   ["where has 4097 bytes", "{}".padEnd(4097)],
   ["where.key.matches is not a valid RE2 pattern", matching("(a)\\1")],
-])("refuses: %s", (message, text) => expect(() => parseWhere(text)).toThrow(message));
+])("rejects an invalid filter: %s", (message, text) => expect(() => parseWhere(text)).toThrow(message));
 
 test.each([
   "(abc){500}",
@@ -129,7 +129,7 @@ test.each([
   "(abcd[(]){300}",
   "(?i)[b-\\x{1e900}]",
   "\\pL{100}",
-])("the pattern %s is refused before it is compiled", (pattern) =>
+])("rejects the pattern %s before compiling it", (pattern) =>
   expect(() => parseWhere(matching(pattern))).toThrow("is too large"),
 );
 
@@ -137,4 +137,4 @@ test.each([
   "^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\\.){1,8}[a-z]{2,63}$",
   "(?i)^[а-я\\pN]+$",
   "^(\\d{1,3}\\.){3}\\d{1,3}$",
-])("the everyday pattern %s is accepted", (pattern) => expect(decision({ key: { matches: pattern } }, "")).toBe(false));
+])("accepts the common pattern %s", (pattern) => expect(decision({ key: { matches: pattern } }, "")).toBe(false));

@@ -17,7 +17,7 @@ function termsOf(log: RaftLog): (Term | undefined)[] {
   return Array.from({ length: log.lastIndex - log.firstIndex + 1 }, (_, i) => log.termAt(log.firstIndex + i));
 }
 
-describe("append at the follower", () => {
+describe("append on a follower", () => {
   test.each<{
     why: string;
     log: Term[];
@@ -26,28 +26,35 @@ describe("append at the follower", () => {
     matched: Index | undefined;
     after: Term[];
   }>([
-    { why: "at the end", log: [1, 1], previous: [2, 1], terms: [2], matched: 3, after: [1, 1, 2] },
-    { why: "behind a gap", log: [1, 1], previous: [3, 1], terms: [1], matched: undefined, after: [1, 1] },
-    { why: "with a wrong previous term", log: [1, 1], previous: [2, 2], terms: [2], matched: undefined, after: [1, 1] },
-    { why: "again", log: [1, 1, 1], previous: [1, 1], terms: [1], matched: 2, after: [1, 1, 1] },
+    { why: "appends at the end", log: [1, 1], previous: [2, 1], terms: [2], matched: 3, after: [1, 1, 2] },
+    { why: "rejects a gap", log: [1, 1], previous: [3, 1], terms: [1], matched: undefined, after: [1, 1] },
     {
-      why: "late and shorter: nothing is cut",
+      why: "rejects a wrong previous term",
+      log: [1, 1],
+      previous: [2, 2],
+      terms: [2],
+      matched: undefined,
+      after: [1, 1],
+    },
+    { why: "accepts a repeated request", log: [1, 1, 1], previous: [1, 1], terms: [1], matched: 2, after: [1, 1, 1] },
+    {
+      why: "does not truncate for a late, shorter request",
       log: [1, 2, 2],
       previous: [0, 0],
       terms: [1],
       matched: 1,
       after: [1, 2, 2],
     },
-    { why: "with a conflict", log: [1, 1, 1], previous: [1, 1], terms: [2], matched: 2, after: [1, 2] },
+    { why: "truncates at a conflict", log: [1, 1, 1], previous: [1, 1], terms: [2], matched: 2, after: [1, 2] },
     {
-      why: "with a conflict behind a match",
+      why: "truncates at a conflict after a match",
       log: [1, 1, 1],
       previous: [0, 0],
       terms: [1, 3],
       matched: 2,
       after: [1, 3],
     },
-    { why: "nothing", log: [1, 1], previous: [1, 1], terms: [], matched: 1, after: [1, 1] },
+    { why: "accepts an empty request", log: [1, 1], previous: [1, 1], terms: [], matched: 1, after: [1, 1] },
   ])("$why", ({ log: terms, previous: [index, term], terms: added, matched, after }) => {
     const log = logOf(terms);
     expect(
@@ -61,7 +68,7 @@ describe("append at the follower", () => {
     log.checkInvariants();
   });
 
-  test("a committed entry is never cut", () => {
+  test("never truncates a committed entry", () => {
     const log = logOf([1, 1]);
     log.commitTo(2);
     expect(() => log.maybeAppend(1, 1, [entry(2, 2)])).toThrow(InvariantError);
@@ -75,7 +82,7 @@ test.each<[Term[], Index, Term, Index]>([
   [[1, 1, 1, 4, 4, 5], 2, 3, 2],
   [[2, 2], 2, 1, 0],
   [[], 5, 3, 0],
-])("in %j the last index up to %i with a term up to %i is %i", (terms, index, term, expected) => {
+])("in %j, the last index at or below %i with a term of at most %i is %i", (terms, index, term, expected) => {
   expect(logOf(terms).lastIndexNotAbove(index, term)).toBe(expected);
 });
 
@@ -85,7 +92,7 @@ test.each<[Index, Term, boolean]>([
   [2, 2, false],
   [1, 3, true],
   [9, 1, false],
-])("a log that ends with %i of term %i is up to date: %s", (index, term, expected) => {
+])("a log that ends at index %i and term %i is up to date: %s", (index, term, expected) => {
   expect(logOf([1, 2, 2]).isUpToDate(index, term)).toBe(expected);
 });
 
@@ -98,7 +105,7 @@ test("slices are bounded by bytes and count, and never empty", () => {
   expect(log.slice(2, Infinity, 9, 3).map((e) => e.index)).toEqual([2, 3]);
 });
 
-test("compaction keeps what is not applied, and terms at the boundary", () => {
+test("compaction keeps unapplied entries and the term at the boundary", () => {
   const log = logOf(Array.from({ length: 5000 }, () => 1));
   log.commitTo(4000);
   log.takeCommitted(Infinity, Infinity);
@@ -111,7 +118,7 @@ test("compaction keeps what is not applied, and terms at the boundary", () => {
   log.checkInvariants();
 });
 
-test("a report about entries that were cut meanwhile does not count", () => {
+test("ignores a durability report for entries that have since been truncated", () => {
   const log = logOf([1]);
   log.maybeAppend(1, 1, [entry(2, 2), entry(3, 2)]);
   log.takeUnhanded(1);
@@ -128,14 +135,14 @@ test("a report about entries that were cut meanwhile does not count", () => {
 describe("installing a snapshot", () => {
   const configuration = { voters: ["a"], learners: [] };
 
-  test("keeps a log that agrees", () => {
+  test("keeps a log that matches the snapshot", () => {
     const log = logOf([1, 1, 2, 2]);
     log.install({ index: 3, term: 2, configuration });
     expect([log.firstIndex, log.lastIndex, log.commit, log.applied]).toEqual([1, 4, 3, 3]);
     log.checkInvariants();
   });
 
-  test("replaces a log that does not", () => {
+  test("replaces a log that conflicts with the snapshot", () => {
     const log = logOf([1, 1, 1, 1]);
     log.install({ index: 3, term: 2, configuration });
     expect([log.firstIndex, log.lastIndex, log.commit, log.durable]).toEqual([4, 3, 3, 3]);
@@ -144,7 +151,7 @@ describe("installing a snapshot", () => {
   });
 });
 
-test("a second configuration entry proves the first committed, also after a restart", () => {
+test("a second configuration entry implies that the first is committed, even after a restart", () => {
   const data = new Uint8Array(0);
   const add = (index: Index): Entry => ({
     type: "configuration",
@@ -164,14 +171,14 @@ describe("the recorded commit index", () => {
   const change = { type: "addLearner", member: "m" } as const;
   const added: Entry = { type: "configuration", index: 2, term: 1, data: new Uint8Array(0), change };
 
-  test("is where a restart begins, as far as the log reaches", () => {
+  test("is restored on restart, up to the end of the log", () => {
     const entries = [entry(1, 1), added, entry(3, 1)];
     expect(new RaftLog({ index: 0, term: 0 }, entries, 0, 2).commit).toBe(2);
     expect(new RaftLog({ index: 0, term: 0 }, entries, 0, 9).commit).toBe(3);
     expect(new RaftLog({ index: 0, term: 0 }, entries, 1, 0).commit).toBe(1);
   });
 
-  test("names only what the log store was given", () => {
+  test("covers only entries that were passed to the log store", () => {
     const log = logOf([1]);
     log.push(entry(2, 1));
     log.commitTo(2);
@@ -180,7 +187,7 @@ describe("the recorded commit index", () => {
     expect(log.recordableCommit).toBe(2);
   });
 
-  test("covers a configuration before that is handed out", () => {
+  test("must cover a configuration entry before that entry is applied", () => {
     const log = new RaftLog({ index: 0, term: 0 }, [entry(1, 1), added, entry(3, 1)], 0);
     log.commitTo(1);
     expect(log.awaitsRecord(0)).toBe(false);

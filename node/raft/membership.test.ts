@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { applyChange, type PeerView, rejectionOf } from "./membership.ts";
 import type { Configuration, ConfigurationChange } from "./types.ts";
 
-/** `a b c / d` are three voters and a learner. */
+/** Parses a configuration. For example, `a b c / d` has three voters and a learner. */
 function parse(text: string): Configuration {
   const [voters = "", learners = ""] = text.split("/");
   const ids = (part: string): string[] => part.split(" ").filter((id) => id !== "");
@@ -27,13 +27,13 @@ test.each([
   ["a b", "remove x", "a b"],
   ["a / b", "remove a", "a / b"],
   ["a", "remove a", "a"],
-])("%s, %s: %s", (before, what, after) => {
+])("%s after %s is %s", (before, what, after) => {
   const once = applyChange(parse(before), change(what));
   expect(once).toEqual(parse(after));
-  expect(applyChange(once, change(what)), "a second time changes nothing").toEqual(parse(after));
+  expect(applyChange(once, change(what)), "applying the change again has no effect").toEqual(parse(after));
 });
 
-describe("refusals", () => {
+describe("rejected changes", () => {
   const view = (silent: string, caughtUp: string): PeerView => ({
     isActive: (member) => !silent.includes(member),
     isCaughtUp: (member) => caughtUp.includes(member),
@@ -48,7 +48,7 @@ describe("refusals", () => {
     ["a b / c", "", "", "promote c", "learnerBehind"],
     ["a b / c", "", "", "promote b", "notLearner"],
     ["a b / c", "", "", "promote x", "unknownMember"],
-    // Only one of three voters would be alive, which is no majority.
+    // Only one of three voters would be alive, which is not a majority.
     ["a b / c", "bc", "c", "promote c", "wouldLoseQuorum"],
     ["a b / c", "b", "c", "promote c", undefined],
     ["a b c", "", "", "remove c", undefined],

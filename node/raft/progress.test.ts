@@ -3,14 +3,14 @@ import { Progress, Window } from "./progress.ts";
 
 const LIMITS = { messagesMax: 3, bytesMax: 100 };
 
-describe("the window of requests under way", () => {
-  test("is full by messages, and frees what is answered", () => {
+describe("the in-flight window", () => {
+  test("fills up by message count, and frees acknowledged requests", () => {
     const window = new Window(LIMITS);
     for (const last of [1, 2, 3]) window.add(last, 10);
     expect(window.full()).toBe(true);
     window.freeTo(2);
     expect([window.count, window.bytes, window.full()]).toEqual([1, 10, false]);
-    // Around the end of the ring.
+    // These wrap around the end of the ring buffer.
     for (const last of [4, 5]) window.add(last, 20);
     window.freeTo(4);
     expect([window.count, window.bytes]).toEqual([1, 20]);
@@ -18,14 +18,14 @@ describe("the window of requests under way", () => {
     expect([window.count, window.bytes]).toEqual([0, 0]);
   });
 
-  test("is full by bytes", () => {
+  test("fills up by bytes", () => {
     const window = new Window(LIMITS);
     window.add(1, 100);
     expect(window.full()).toBe(true);
   });
 });
 
-describe("a refused append", () => {
+describe("a rejected append", () => {
   test.each([
     // state, match, next, rejected, hint, next afterwards (undefined: the rejection is stale)
     ["replicate", 5, 10, 5, 5, undefined],
@@ -38,7 +38,7 @@ describe("a refused append", () => {
     ["probe", 4, 10, 9, 1, 5],
     ["snapshot", 0, 10, 9, 2, undefined],
   ] as const)(
-    "%s match %i next %i, refused %i with hint %i: next %s",
+    "%s match %i next %i, rejected %i with hint %i: next %s",
     (state, match, next, rejected, hint, expected) => {
       const progress = new Progress(next, LIMITS);
       progress.match = match;
@@ -49,7 +49,7 @@ describe("a refused append", () => {
   );
 });
 
-test("an old acceptance moves nothing back", () => {
+test("a stale acknowledgement does not move progress backwards", () => {
   const progress = new Progress(10, LIMITS);
   expect(progress.maybeUpdate(9)).toBe(true);
   expect(progress.maybeUpdate(4)).toBe(false);

@@ -14,8 +14,8 @@ test.each([
   expect(quorumOf(voters)).toBe(expected);
 });
 
-describe("the index that a majority has", () => {
-  // One row per set of voters; a voter that has reported nothing counts as 0.
+describe("the highest index on a majority", () => {
+  // Each case lists the voters' match indexes; a voter that has reported nothing counts as 0.
   test.each<[number[], number]>([
     [[], 0],
     [[0], 0],
@@ -40,7 +40,7 @@ describe("the index that a majority has", () => {
     [[1, 2, 3, 4, 5, 6, 7], 4],
     [[7, 6, 5, 4, 3, 2, 1], 4],
   ])("%j is %i", (matches, expected) => {
-    // Checked against the definition: the highest index that enough voters have reached.
+    // The result is also checked against the definition: the highest index that a majority has reached.
     const reached = (index: number): boolean =>
       matches.filter((match) => match >= index).length >= quorumOf(matches.length);
     const byDefinition = Math.max(0, ...matches.filter(reached));
@@ -90,7 +90,7 @@ describe("the result of an election", () => {
     expect(voteResult(voters, votes)).toBe(expected);
   });
 
-  test("answers of members that are no voters do not count", () => {
+  test("ignores votes from members that are not voters", () => {
     const votes = new Map([
       ["a", true],
       ["learner", true],

@@ -19,7 +19,7 @@ const row = ({ key, value, compressed }: PutOperation): KeyValue => ({
 });
 
 describe("a write", () => {
-  test("with a long value carries it compressed, and everything else as it was", async () => {
+  test("with a long value has it compressed, and its other fields unchanged", async () => {
     const command = put("k", LONG, { lease: 7n, contentType: "text/plain" });
     const { value, compressed, ...others } = await packed(command);
     expect([compressed, value.length < LONG.length / 4, Buffer.compare(LONG, decompressValue(value)!) === 0]).toEqual([
@@ -30,12 +30,12 @@ describe("a write", () => {
     expect({ ...others, value: LONG }).toEqual(command);
   });
 
-  test("without one goes through as it is, at once", () => {
+  test("without a long value is returned unchanged and synchronously", () => {
     for (const command of [put("k", LONG.subarray(0, 1000)), remove("k"), txn([], [put("k", "v")])])
       expect(values.pack(command, undefined)).toBe(command);
   });
 
-  test("may want it otherwise", async () => {
+  test("can override the compression threshold", async () => {
     expect(values.pack(put("k", LONG), false)).toMatchObject({ value: LONG });
     expect((await packed(put("k", LONG.subarray(0, 500)), true)).compressed).toBe(true);
     const off = new ValueCompression({ compressValuesOver: 0 });
@@ -43,19 +43,19 @@ describe("a write", () => {
     expect(await off.pack(put("k", LONG), true)).toMatchObject({ compressed: true });
   });
 
-  test("whose value does not become clearly smaller keeps it", async () => {
+  test("stays uncompressed if compression saves too little", async () => {
     const command = put("k", NOISE);
     expect(await packed(command)).toBe(command);
   });
 
-  test("may have them in txns, of any depth and in either branch", async () => {
+  test("has values compressed in nested txns and in both branches", async () => {
     const inner = txn([], [put("b", "short"), put("c", LONG)]);
     const { success, failure } = (await values.pack(txn([], [inner], [put("a", LONG)]), undefined)) as typeof inner;
     expect(failure).toMatchObject([{ compressed: true }]);
     expect(success).toMatchObject([{ success: [{ value: bytes("short") }, { compressed: true }] }]);
   });
 
-  test("is ready after all that came before it in the same turn", async () => {
+  test("stays in order with earlier writes from the same event loop iteration", async () => {
     const ready: string[] = [];
     const write = async (name: string, value: Uint8Array): Promise<void> => {
       const command = values.pack(put(name, value), undefined);
@@ -74,7 +74,7 @@ describe("a write", () => {
   });
 });
 
-describe("an answer", () => {
+describe("a response", () => {
   let long: KeyValue;
   const short = row(put("s", "short"));
   beforeEach(async () => (long = row(await packed(put("k", LONG)))));
@@ -99,17 +99,17 @@ describe("an answer", () => {
     },
   ];
 
-  test("has plain values, wherever its rows are", async () => {
+  test("has its values decompressed in every reply type", async () => {
     const expected = replies([short, { ...row(put("k", LONG)) }, short]);
     for (const [at, reply] of replies([short, long, short]).entries())
       expect(await values.plain(reply)).toStrictEqual(expected[at]);
   });
 
-  test("without compressed ones is given back itself, at once", () => {
+  test("without compressed values is returned unchanged and synchronously", () => {
     for (const reply of [...replies([short, short]), { type: "ok" } as const]) expect(values.plain(reply)).toBe(reply);
   });
 
-  test("beyond a GiB is refused before anything is done for it", () => {
+  test("over 1 GiB is rejected before any decompression", () => {
     const claims = { ...long, value: compressedValue(1 << 29, Buffer.from("no matter what")) };
     const range = { type: "range", rows: [claims, claims], count: 2, more: false } as const;
     expect(() => values.plain(range)).toThrow(expect.objectContaining({ code: "CONCORD_REQUEST_TOO_LARGE" }) as Error);
@@ -117,16 +117,16 @@ describe("an answer", () => {
 
   const frameOf = ({ value }: KeyValue): Uint8Array => value.subarray(4);
   test.each<[string, (whole: KeyValue) => Uint8Array]>([
-    ["that is no frame", () => compressedValue(LONG.length, Buffer.from("no frame"))],
-    ["that is cut", (whole) => compressedValue(LONG.length, frameOf(whole).subarray(0, -1))],
+    ["that is not a zstd frame", () => compressedValue(LONG.length, Buffer.from("no frame"))],
+    ["that is truncated", (whole) => compressedValue(LONG.length, frameOf(whole).subarray(0, -1))],
+    ["that has trailing bytes", (whole) => compressedValue(LONG.length, Buffer.concat([frameOf(whole), Buffer.of(0)]))],
     [
-      "with something behind it",
-      (whole) => compressedValue(LONG.length, Buffer.concat([frameOf(whole), Buffer.of(0)])),
+      "that has a changed byte",
+      (whole) => compressedValue(LONG.length, Buffer.from(frameOf(whole)).fill(0x55, 20, 21)),
     ],
-    ["with a byte changed", (whole) => compressedValue(LONG.length, Buffer.from(frameOf(whole)).fill(0x55, 20, 21))],
-    ["that is longer than it says", (whole) => compressedValue(LONG.length - 1, frameOf(whole))],
-    ["that is shorter than it says", (whole) => compressedValue(LONG.length + 1, frameOf(whole))],
-  ])("with a value %s fails, and the next ones are right", async (_what, damage) => {
+    ["that is longer than declared", (whole) => compressedValue(LONG.length - 1, frameOf(whole))],
+    ["that is shorter than declared", (whole) => compressedValue(LONG.length + 1, frameOf(whole))],
+  ])("with a value %s fails without affecting later responses", async (_what, damage) => {
     const bad = { ...long, value: damage(long) };
     const requested = [bad, long, bad, long, long].map(async (previous) => values.plain({ type: "put", previous }));
     const responses = await Promise.allSettled(requested);
@@ -143,7 +143,7 @@ describe("an answer", () => {
   });
 });
 
-test("events of a watch are plain, and given back themselves when they were", async () => {
+test("watch events are decompressed, and returned synchronously if none is compressed", async () => {
   const short = { event: { type: "put", row: row(put("s", "short")), sub: 0 }, previous: undefined } as const;
   const long = row(await packed(put("k", LONG)));
   const events = [short, { event: { type: "delete", row: short.event.row, sub: 1 }, previous: long }] as const;

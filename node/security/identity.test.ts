@@ -16,7 +16,7 @@ async function identityOf(...uris: string[]) {
   return certificateIdentity(new X509Certificate(leaf.certificate));
 }
 
-describe("the owner of a certificate", () => {
+describe("a certificate's identity", () => {
   it.each([
     [memberUri("7f-3A", "c-m1.0"), { type: "member", clusterUid: "7f-3A", name: "c-m1.0" }],
     [roleUri("7f", "admin"), { type: "role", clusterUid: "7f", role: "admin" }],
@@ -26,7 +26,7 @@ describe("the owner of a certificate", () => {
     expect(await identityOf("spiffe://other/id", uri)).toEqual({ ok: true, identity });
   });
 
-  it("is nobody without such a URI", async () => {
+  it("is undefined without a Concord URI", async () => {
     expect(await identityOf()).toEqual({ ok: true, identity: undefined });
     expect(await identityOf("spiffe://u/member/m1")).toEqual({ ok: true, identity: undefined });
   });
@@ -44,14 +44,14 @@ describe("the owner of a certificate", () => {
     "concord://u/role/admin?x",
     "CONCORD://u/role/admin",
     "concord:u",
-  ])("is refused as %s [C25]", async (uri) => {
+  ])("is rejected for the URI %s [C25]", async (uri) => {
     expect(await identityOf(uri)).toEqual({
       ok: false,
       reason: `the certificate's URI does not identify a member or role: ${JSON.stringify(uri)}`,
     });
   });
 
-  it("is refused when there are several", async () => {
+  it("is rejected if there are several Concord URIs", async () => {
     expect(await identityOf(memberUri("u", "m1"), memberUri("u", "m2"))).toEqual({
       ok: false,
       reason: "the certificate has 2 identity URIs, expected one",
@@ -64,7 +64,7 @@ describe("the owner of a certificate", () => {
     ['URI:"concord://u/role/admin\\n"', false],
     ['DNS:"x, URI:concord://u/role/admin"', true],
     ["DNS:x,URI:concord://u/role/admin", true],
-  ])("is not taken from inside %s [C25]", (subjectAltName, ok) => {
+  ])("cannot be injected through %s [C25]", (subjectAltName, ok) => {
     const found = certificateIdentity({ subjectAltName });
     expect(found.ok).toBe(ok);
     if (found.ok) expect(found.identity).toBeUndefined();

@@ -37,7 +37,7 @@ function verified(token: string, rules: Partial<IssuerRequest> = {}) {
   return jwt && new JwtVerifier({ url: CLAIMS.iss, audiences: ["concord"], keys: KEYS, ...rules }).verify(jwt);
 }
 
-test.each(JwtAlgorithm.enum)("%s is verified, and no damaged token passes that jose refuses", async (alg) => {
+test.each(JwtAlgorithm.enum)("verifies %s, and accepts no damaged token that jose rejects", async (alg) => {
   const token = await signed({}, { alg });
   const keys = [jwkOf(pairOf(alg).publicKey)];
   expect(verified(token)).toMatchObject({ subjects: ["ann"], expiresMs: CLAIMS.exp * 1000 });
@@ -48,7 +48,7 @@ test.each(JwtAlgorithm.enum)("%s is verified, and no damaged token passes that j
   }
 });
 
-test("a signature has one spelling: neither a letter more nor other spare bits", async () => {
+test("rejects a non-canonical signature with an extra character or different unused bits", async () => {
   // 132 bytes fill their last base64url character, and 64 leave four bits of it unused.
   const [whole, padded] = [await signed({}, { alg: "ES512" }), await signed({}, { alg: "ES256" })];
   const next = String.fromCharCode(padded.charCodeAt(padded.length - 1) + 1);
@@ -85,7 +85,7 @@ test.each([
   [{ nbf: null }, "nbf"],
   [{ sub: undefined }, "sub"],
   [{ sub: 7 }, "sub"],
-])("[C14] a signed token with %o proves nobody", async (claims, word) => {
+])("[C14] a signed token with %o does not authenticate", async (claims, word) => {
   expect(verified(await signed(claims))).toEqual({ flaw: expect.stringContaining(word) });
 });
 
@@ -96,7 +96,7 @@ test("subjects come from the chosen claim, and an email address only if it is ve
   expect(verified(token, { subjectClaim: "constructor" })).toHaveProperty("flaw");
 });
 
-test("only public keys that are fit for signatures are stored", () => {
+test("stores only public keys that can verify signatures", () => {
   const useless = [
     jwkOf(generateKeyPairSync("rsa", { modulusLength: 1024 }).publicKey),
     jwkOf(rsa.publicKey, { use: "enc" }),
@@ -124,7 +124,7 @@ test.each<[string, string, object]>([
   ["Kubernetes", "kubernetes.io.namespace", { "kubernetes.io": { namespace: "ops" } }],
   ["a flat name before a path", "a.b", { "a.b": "ops", a: { b: "other" } }],
   ["a flat name before a pointer", "/a", { "/a": "ops", a: "other" }],
-])("the subject claim is found: %s", async (_provider, subjectClaim, claims) => {
+])("finds the subject claim: %s", async (_provider, subjectClaim, claims) => {
   expect(verified(await signed(claims), { subjectClaim })).toMatchObject({ subjects: ["ops"] });
 });
 
@@ -183,13 +183,13 @@ test("every key without an id is tried, and so is every key with the token's id"
   }
 });
 
-test("nulls and odd entries in a key set do not hide its usable keys", () => {
+test("nulls and invalid entries in a key set do not hide its usable keys", () => {
   const odd = [null, 7, "key", [], {}, { kty: null }, { kty: "oct", k: "c2VjcmV0" }, { kty: "RSA", n: 1 }];
   const withNulls = jwkOf(rsa.publicKey, { d: null, p: null, use: null, alg: "", kid: null });
   expect(keysToStore([...odd, withNulls])).toEqual([jwkOf(rsa.publicKey)]);
 });
 
-test("Ed25519 is stored as EdDSA, which older members know, and both names verify", async () => {
+test("Ed25519 is stored as EdDSA, which older members support, and both names verify", async () => {
   const keys = keysToStore([jwkOf(pairOf("EdDSA").publicKey, { alg: "Ed25519" })], ["Ed25519"]);
   expect([keys[0]?.alg, algorithmsToStore(["Ed25519", "EdDSA"])]).toEqual(["EdDSA", ["EdDSA"]]);
   for (const alg of ["EdDSA", "Ed25519"])

@@ -52,8 +52,8 @@ function start(pollIntervalMs = 3_600_000): TlsSource {
   return source;
 }
 
-describe("content", () => {
-  it("is offered with modern settings, and says whose it is", () => {
+describe("TLS files", () => {
+  it("are served with modern settings, and expose their identity", () => {
     const source = start();
     expect(source.material()).toMatchObject({
       minVersion: "TLSv1.2",
@@ -72,17 +72,17 @@ describe("content", () => {
     ["a missing file", () => rmSync(files.privateKeyFile), /Cannot read ".*tls\.key": ENOENT/],
     ["no certificate", () => writeFileSync(files.certificateFile, "hello"), /tls\.crt" holds no PEM certificate/],
     [
-      "a key of another certificate",
+      "another certificate's key",
       () => writeFileSync(files.privateKeyFile, second.privateKey),
       /tls\.key" does not hold the private key/,
     ],
-    ["no authority", () => writeFileSync(files.trustedCaFile, ""), /ca\.crt" is empty/],
-  ])("with %s is refused at the start", (_, spoil, message) => {
+    ["no CA", () => writeFileSync(files.trustedCaFile, ""), /ca\.crt" is empty/],
+  ])("with %s are rejected at startup", (_, spoil, message) => {
     spoil();
     expect(() => start()).toThrow(message);
   });
 
-  it("that is doubtful is used, with a warning [C29]", async () => {
+  it("are used with a warning if they are expired, untrusted or readable by others [C29]", async () => {
     const stranger = await createCa({ commonName: "ca", days: 1 });
     write(await leaf([], 1, new Date(Date.now() - 2 * 86_400_000)), stranger.certificate);
     chmodSync(files.privateKeyFile, 0o644);
@@ -95,8 +95,8 @@ describe("content", () => {
   });
 });
 
-describe("a change", () => {
-  it("is noticed by itself, and given to attached servers", async () => {
+describe("a change to the TLS files", () => {
+  it("is detected automatically and applied to attached servers", async () => {
     const source = start();
     const given: unknown[] = [];
     const detach = source.attach({ setSecureContext: (material) => void given.push(material.cert) });
@@ -111,7 +111,7 @@ describe("a change", () => {
     expect(given).toHaveLength(2);
   });
 
-  it("of a Kubernetes volume, which swaps one link, is noticed", async () => {
+  it("is detected in a Kubernetes volume, which swaps a symlink", async () => {
     const volume = join(directory, "volume");
     const generation = (name: string, pair: KeyPair) => {
       mkdirSync(join(volume, name), { recursive: true });
@@ -130,7 +130,7 @@ describe("a change", () => {
     expect(source.status.certificate).toBe(fingerprint(second));
   });
 
-  it("is found by the poll where the file system says nothing", async () => {
+  it("is detected by polling if the file system sends no event", async () => {
     const elsewhere = mkdtempSync(join(tmpdir(), "concord-tls-"));
     const target = join(elsewhere, "target");
     writeFileSync(target, first.certificate);
@@ -140,14 +140,14 @@ describe("a change", () => {
     writeFileSync(files.privateKeyFile, first.privateKey);
     const source = start(20);
     const changed = once(source, "changed");
-    // The directory that is watched does not change; the trusted bundle and the key stay.
+    // The watched directory does not change, and neither do the CA bundle and the key.
     writeFileSync(target, `${first.certificate}${renewed.certificate}`);
     await changed;
     expect(source.material().cert).toContain(renewed.certificate);
     rmSync(elsewhere, { recursive: true });
   });
 
-  it("to something that makes no sense is reported once, and the old content stays", async () => {
+  it("is reported once if it is invalid, and the previous files stay in use", async () => {
     const source = start();
     const rejected: string[] = [];
     source.on("rejected", (error) => void rejected.push(error.message));
@@ -166,7 +166,7 @@ describe("a change", () => {
     expect(source.status.certificate).toBe(fingerprint(second));
   });
 
-  it("to a certificate that has ended is not taken while the old one is good", async () => {
+  it("to an expired certificate is rejected while the previous one is valid", async () => {
     const source = start();
     const rejected = once(source, "rejected") as Promise<[Error]>;
     write(await leaf(undefined, 1, new Date(Date.now() - 2 * 86_400_000)));
@@ -176,10 +176,10 @@ describe("a change", () => {
   });
 });
 
-describe("judgement of peers", () => {
+describe("peer verification", () => {
   const read = (pair: KeyPair) => new X509Certificate(pair.certificate);
 
-  it("between members goes by cluster and usage, and tells the name", async () => {
+  it("checks the cluster of a member certificate, and returns the member's name", async () => {
     const source = start();
     expect(source.checkPeer(read(await leaf([memberUri("u", "m2")])), "server", "any")).toEqual({
       ok: true,
@@ -194,7 +194,7 @@ describe("judgement of peers", () => {
       expect(source.checkPeer(read(await leaf([...uris])), "client", "")).toEqual({ ok: false, reason });
   });
 
-  it("between certificates without names goes by host", async () => {
+  it("checks the host if the certificates have no identity URI", async () => {
     write(await leaf([]));
     const source = start();
     const plain = read(await leaf([]));

@@ -37,7 +37,7 @@ async function holder(path: string): Promise<{ pid: number; kill: () => Promise<
 }
 
 describe("data directory", () => {
-  it("is refused, as it is, when it holds the data of etcd", async () => {
+  it("is rejected and left unchanged if it contains etcd data", async () => {
     mkdirSync(join(root, "member/wal"), { recursive: true });
     await expect(openDataDirectory(root)).rejects.toMatchObject({
       code: "CONCORD_CONFIGURATION_INVALID",
@@ -49,7 +49,7 @@ describe("data directory", () => {
     (await openDataDirectory(root)).close();
   });
 
-  it("is created for the owner alone, with its parents", async () => {
+  it("is created with its parents, accessible only to its owner", async () => {
     const directory = await openDataDirectory(join(root, "a", "b"));
     expect(directory.path).toBe(join(root, "a", "b"));
     expect(statSync(directory.path).mode & 0o777).toBe(0o700);
@@ -57,7 +57,7 @@ describe("data directory", () => {
     directory.close();
   });
 
-  it("is closed to others, with a warning, where it was open [C30]", async () => {
+  it("is restricted to its owner, with a warning, if others had access [C30]", async () => {
     chmodSync(root, 0o755);
     const directory = await openDataDirectory(root);
     expect(statSync(root).mode & 0o777).toBe(0o700);
@@ -65,7 +65,7 @@ describe("data directory", () => {
     directory.close();
   });
 
-  it("is used by one instance of a process at a time", async () => {
+  it("can be opened only once within a process", async () => {
     const first = await openDataDirectory(root);
     await expect(openDataDirectory(root)).rejects.toMatchObject({
       code: "CONCORD_DATA_DIR_LOCKED",
@@ -77,7 +77,7 @@ describe("data directory", () => {
     second.close();
   });
 
-  it("is used by one process at a time, and is free once that was killed", async () => {
+  it("is locked by one process at a time, and released when that process is killed", async () => {
     const other = await holder(root);
     await expect(openDataDirectory(root)).rejects.toMatchObject({
       code: "CONCORD_DATA_DIR_LOCKED",
@@ -89,7 +89,7 @@ describe("data directory", () => {
     directory.close();
   });
 
-  it("cannot be a file, or hold a lock file that is something else", async () => {
+  it("cannot be a file, or contain an invalid lock file", async () => {
     const file = join(root, "file");
     writeFileSync(file, "");
     await expect(openDataDirectory(file)).rejects.toMatchObject({ code: "CONCORD_STORAGE_FAILED" });

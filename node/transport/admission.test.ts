@@ -25,16 +25,16 @@ function respond(requested: Hello, removed = false): HelloResponse {
 }
 
 describe("a member at machine version 2", () => {
-  it("demands protocol 3 in every hello", () => {
+  it("requires protocol 3 in every hello", () => {
     const hellos = [sessionHello(RAISED, B), sessionHello(RAISED, { ...B, drawnId: A.id }), probeHello(RAISED, 2)];
     expect(hellos.map(({ minimumVersion }) => minimumVersion)).toEqual([3, 3, 3]);
   });
 
-  it("accepts a member that has not heard of the raise yet", () => {
+  it("accepts a member that has not applied the version change yet", () => {
     expect(respond(sessionHello(BEHIND, A)).type).toBe("accepted");
   });
 
-  it.each([1, 2])("refuses protocol %i, whoever dials", (protocolVersion) => {
+  it.each([1, 2])("rejects protocol %i, regardless of which side dials", (protocolVersion) => {
     expect(respond({ ...sessionHello(BEHIND, A), protocolVersion })).toEqual({ type: "refused", reason: TOO_OLD });
     expect(respond({ ...probeHello(BEHIND), protocolVersion })).toMatchObject({ reply: { reason: TOO_OLD } });
     const accepted = {
@@ -47,7 +47,7 @@ describe("a member at machine version 2", () => {
     expect(checkResponse(RAISED, B, accepted, undefined)).toEqual({ type: "refused", reason: TOO_OLD });
   });
 
-  it("still tells an old member that it was removed", () => {
+  it("still notifies an old member that it was removed", () => {
     expect(respond({ ...sessionHello(BEHIND, A), protocolVersion: 1 }, true).type).toBe("removed");
   });
 });

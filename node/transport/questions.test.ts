@@ -17,7 +17,7 @@ function pair(): readonly [PeerQuestions, PeerQuestions] {
   return [a, b];
 }
 
-test("a reply comes back, unless it is too large or does not fit its schema", async () => {
+test("delivers a reply, unless it is too large or does not match its schema", async () => {
   const [a] = pair();
   expect(await a.ask("b", REPEAT, 2, FOREVER_MS)).toEqual({ type: "replied", body: "xx" });
   expect(await a.ask("b", REPEAT, ASIDE_BYTES_MAX, FOREVER_MS)).toEqual({ type: "silent" });
@@ -25,7 +25,7 @@ test("a reply comes back, unless it is too large or does not fit its schema", as
   expect(await a.ask("b", other, 2, FOREVER_MS)).toEqual({ type: "silent" });
 });
 
-test("a question of another kind or form is unsupported", async () => {
+test("a question of an unknown kind or shape is unsupported", async () => {
   const [a] = pair();
   for (const kind of ["new", "repeat"]) {
     const question = peerQuestion(kind, Type.String(), Type.String());
@@ -33,7 +33,7 @@ test("a question of another kind or form is unsupported", async () => {
   }
 });
 
-test("nonsense is dropped, and so is the reply of another member", async () => {
+test("drops malformed messages, and replies from the wrong member", async () => {
   const [a] = pair();
   for (const text of ["", "{", "null", "7", '{"id":"1"}', '{"id":1}']) a.receive("b", Buffer.from(text));
   expect(await a.ask("c", REPEAT, 1, 1)).toEqual({ type: "silent" });

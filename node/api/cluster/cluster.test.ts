@@ -13,7 +13,7 @@ const step = (at: number, more: Partial<MemberStep> = {}): MemberStep => ({
 const steps = (length: number, more: (at: number) => Partial<MemberStep>): MemberStep[] =>
   Array.from({ length }, (_, at) => step(at, more(at)));
 
-test("a member that hangs is silent since its last sign of life", () => {
+test("reports a hung member as unresponsive since its last contact", () => {
   const contacts = new Contacts();
   const look = (answers: boolean, nowMs: number) =>
     contacts.look({ members: [{ id: "b", answers }], commitIndex: nowMs }, nowMs);
@@ -26,7 +26,7 @@ test("a member that hangs is silent since its last sign of life", () => {
   expect(look(true, 21_000)).toEqual([{ id: "b", answers: true, atMs: 21_000 }]);
 });
 
-test("a trouble counts after five minutes, and one good step does not end it", () => {
+test("reports a problem after five minutes, and does not clear it after one good sample", () => {
   const isSlow = ({ syncP99Ms = 0 }: MemberStep): boolean => syncP99Ms > 25;
   const slow = steps(40, (at) => ({ syncP99Ms: at >= 10 && at < 39 ? 30 : 1 }));
   expect(lastingSince(slow.slice(0, 25), isSlow, undefined)).toBeUndefined();
@@ -35,7 +35,7 @@ test("a trouble counts after five minutes, and one good step does not end it", (
   expect(lastingSince(slow, () => false, 7)).toBeUndefined();
 });
 
-test("growth is forecast, but not what compaction takes back", () => {
+test("forecasts growth, excluding the space that compaction reclaims", () => {
   const growing = steps(360, (at) => ({ databaseBytes: at }));
   expect(fullInMs(growing, 1_359)).toBe(10_000_000);
   expect(fullInMs(growing.slice(0, 60), 1_359)).toBeUndefined();
@@ -43,7 +43,7 @@ test("growth is forecast, but not what compaction takes back", () => {
   expect(fullInMs(compacted, 40)).toBeUndefined();
 });
 
-test("the history has each event once, adds up steps, and tells what is new", () => {
+test("the history deduplicates events, sums samples across members and returns only new items", () => {
   const history = new History();
   const stopped = (seenBy: string, atMs: number) => ({ type: "stoppedResponding", member: "c", seenBy, atMs });
   history.add("a", { events: [stopped("a", 1), stopped("a", 9), { type: "newer" }], steps: [step(1), step(2)] });
@@ -58,7 +58,7 @@ test("the history has each event once, adds up steps, and tells what is new", ()
   expect(new History().positionOf(first.cursor)).toBeUndefined();
 });
 
-test("settings tell where they come from and where they differ", () => {
+test("settings report their source and where members differ", () => {
   const a = loadConfiguration(["--name=a", "--log-level=info"], {});
   const readFile = () => Buffer.from("log-level: debug");
   const b = loadConfiguration(["--config-file=b.yaml"], { CONCORD_NAME: "b" }, { readFile });

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { PeerQuestions } from "../../transport/questions.ts";
 import { Renewers } from "./renewers.ts";
 
-test("the newest renewer wins, fifty viewers cause one question, and a silent member is not waited for", async () => {
+test("picks the latest renewer, sends one query for fifty viewers, and does not wait for an unresponsive member", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const members = ["a", "b", "silent"].map((name) => ({ id: name, name }));

@@ -74,11 +74,11 @@ describe.each(["Put", "Range"] as const)("%s", (name) => {
     try {
       return JSON.parse(JSON.stringify(decode(input)));
     } catch {
-      return "refused";
+      return "rejected";
     }
   };
 
-  test("requests mean what the generic codec reads in them", () => {
+  test("decodes requests as the generic codec does", () => {
     const sample: fc.Arbitrary<object> = requests[name];
     fc.assert(
       fc.property(sample, (request) => {
@@ -88,7 +88,7 @@ describe.each(["Put", "Range"] as const)("%s", (name) => {
     );
   });
 
-  test("so do damaged, repeated and foreign ones", () => {
+  test("decodes damaged requests and repeated or unknown fields as the generic codec does", () => {
     const sample: fc.Arbitrary<object> = requests[name];
     const damage = fc.tuple(sample, fc.nat(), fc.uint8Array({ maxLength: 12 }), fc.boolean());
     fc.assert(
@@ -106,12 +106,12 @@ describe.each(["Put", "Range"] as const)("%s", (name) => {
     );
   });
 
-  test("a boolean in an over-long form is judged alike", () => {
+  test("decodes an overlong boolean as the generic codec does", () => {
     const overlong = Buffer.from([0x20, 0x80, 0x80, 0x80, 0x80, 0x80, 0x00]);
     expect(outcome(ours.decode, overlong)).toEqual(outcome(theirs.requestDeserialize, overlong));
   });
 
-  test("responses are read by the generic codec as they were meant", () => {
+  test("encodes responses that the generic codec decodes correctly", () => {
     const sample: fc.Arbitrary<object> = responses[name];
     fc.assert(
       fc.property(sample, (response) => {

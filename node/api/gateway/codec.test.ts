@@ -21,8 +21,8 @@ function rejection(message: string, json: string): string {
   throw new Error(`${json} was read`);
 }
 
-describe("reading", () => {
-  test("fields have their name in rpc.proto, or the same in camel case", () => {
+describe("decoding", () => {
+  test("accepts field names from rpc.proto and their camel-case forms", () => {
     const expected = { key: Buffer.from("foo"), range_end: Buffer.from("fop"), keys_only: true };
     expect(read("RangeRequest", '{"key":"Zm9v","range_end":"Zm9w","keys_only":true}')).toEqual(expected);
     expect(read("RangeRequest", '{"key":"Zm9v","rangeEnd":"Zm9w","keysOnly":true}')).toEqual(expected);
@@ -41,7 +41,7 @@ describe("reading", () => {
     ["1.5e1", "15"],
     ["-0", "0"],
     ["0e999", "0"],
-  ])("the 64-bit number %s is exactly %s", (json, text) => {
+  ])("parses the 64-bit integer %s exactly as %s", (json, text) => {
     expect(read("LeaseGrantRequest", `{"ID":${json}}`)).toEqual({ ID: text });
   });
 
@@ -61,11 +61,11 @@ describe("reading", () => {
     "{}",
     "[1]",
     `1${"0".repeat(100_000)}1`,
-  ])("%s is no 64-bit number", (json) => {
+  ])("rejects %s as a 64-bit integer", (json) => {
     expect(rejection("LeaseGrantRequest", `{"ID":${json}}`)).toMatch(/^ID is .*, expected a 64-bit integer$/);
   });
 
-  test("uint64 has no sign", () => {
+  test("rejects a negative uint64", () => {
     expect(read("MemberRemoveRequest", '{"ID":"18446744073709551615"}')).toEqual({ ID: "18446744073709551615" });
     expect(rejection("MemberRemoveRequest", '{"ID":-1}')).toContain("unsigned");
   });
@@ -78,15 +78,15 @@ describe("reading", () => {
     ["_-8=", "\xff\xef"],
     ["/+8", "\xff\xef"],
     ["", ""],
-  ])("base64 %j", (text, bytes) => {
+  ])("decodes the base64 string %j", (text, bytes) => {
     expect(read("PutRequest", `{"key":"${text}"}`)).toEqual({ key: Buffer.from(bytes, "latin1") });
   });
 
-  test.each(["Zg=", "Z", "Zm9v!", "_+8=", "====", "Zg==Zg==", "Zm 9v", "é"])("%j is no base64", (text) => {
+  test.each(["Zg=", "Z", "Zm9v!", "_+8=", "====", "Zg==Zg==", "Zm 9v", "é"])("rejects %j as base64", (text) => {
     expect(rejection("PutRequest", `{"key":"${text}"}`)).toContain("expected a base64 string");
   });
 
-  test("enums by name or number; names that are not known are passed over, as etcd does", () => {
+  test("accepts enums by name or number, and ignores unknown names as etcd does", () => {
     const order = (json: string): unknown => read("RangeRequest", `{"sort_order":${json}}`);
     expect(order('"DESCEND"')).toEqual({ sort_order: 2 });
     expect(order("2")).toEqual({ sort_order: 2 });
@@ -98,7 +98,7 @@ describe("reading", () => {
     expect(read("AlarmRequest", '{"alarm":"NOSPACE","action":"ACTIVATE"}')).toEqual({ alarm: 1, action: 1 });
   });
 
-  test("null is absent, unknown fields are passed over, and names of a prototype are unknown fields", () => {
+  test("treats null as absent, and ignores unknown fields, including prototype property names", () => {
     expect(read("RangeRequest", '{"key":null,"sort_order":null,"limit":null}')).toEqual({});
     expect(read("RangeRequest", '{"x":{"y":[1,{}]},"x":2}')).toEqual({});
     const message = read("RangeRequest", '{"__proto__":{"key":"Zm9v","polluted":1},"constructor":1,"toString":2}');
@@ -107,21 +107,21 @@ describe("reading", () => {
     expect(({} as Record<string, unknown>)["polluted"]).toBeUndefined();
   });
 
-  test("a field given twice, under any of its names, is refused", () => {
+  test("rejects a duplicate field under either of its names", () => {
     expect(rejection("RangeRequest", '{"key":"Zm9v","key":"Zm9w"}')).toBe("key is specified more than once");
     expect(rejection("RangeRequest", '{"rangeEnd":"Zm9w","range_end":null}')).toBe(
       "range_end is specified more than once",
     );
   });
 
-  test("of a oneof there is one, and an empty one counts", () => {
+  test("allows only one field of a oneof, even if it is empty", () => {
     const two = '{"success":[{"request_put":{"key":"Zm9v"},"requestRange":{}}]}';
     expect(rejection("TxnRequest", two)).toBe("success[0].requestRange and request_put are mutually exclusive");
     expect(read("RequestOp", '{"request_put":null,"request_range":{}}')).toEqual({ request_range: {} });
     expect(read("Compare", '{"target":"VALUE","value":""}')).toEqual({ target: 3, value: Buffer.alloc(0) });
   });
 
-  test("the form of Go's structs, with an object around the chosen field", () => {
+  test("accepts Go's struct form, which wraps a oneof field in an object", () => {
     const txn = `{"compare":[{"target":1,"key":"Zm9v","TargetUnion":{"create_revision":3}}],
       "success":[{"Request":{"request_put":{"key":"Zm9v"}}}]}`;
     expect(read("TxnRequest", txn)).toEqual({
@@ -145,7 +145,7 @@ describe("reading", () => {
       'success[0].request_put.prev_kv is "true", expected true or false',
     ],
     ['{"compare":[{"key":1}]}', "compare[0].key is 1, expected a base64 string"],
-  ])("%s: the sentence names the field", (json, sentence) => {
+  ])("names the invalid field in the error for %s", (json, sentence) => {
     expect(rejection("TxnRequest", json)).toBe(sentence);
   });
 
@@ -167,16 +167,16 @@ describe("reading", () => {
     "{}{}",
     "",
     "NaN",
-  ])("%j is no JSON", (json) => {
+  ])("rejects %j as invalid JSON", (json) => {
     expect(rejection("TxnRequest", json)).toMatch(/^The body is not valid JSON/);
   });
 
-  test("half a surrogate pair is refused, a whole one is not", () => {
+  test("rejects an unpaired surrogate and accepts a pair", () => {
     expect(rejection("DowngradeRequest", '{"version":"\\ud800"}')).toContain("surrogate");
     expect(read("DowngradeRequest", '{"version":"\\ud83d\\ude00"}')).toEqual({ version: "😀" });
   });
 
-  test("nesting has a limit", () => {
+  test("limits the nesting depth", () => {
     const nested = (levels: number): string => `{"x":${"[".repeat(levels - 1)}${"]".repeat(levels - 1)}}`;
     expect(read("TxnRequest", nested(JSON_NESTING_MAX))).toEqual({});
     expect(rejection("TxnRequest", nested(JSON_NESTING_MAX + 1))).toContain("nested too deeply");
@@ -184,8 +184,8 @@ describe("reading", () => {
   });
 });
 
-describe("writing", () => {
-  test("64-bit numbers are texts, bytes base64, enums names, and zeros are left out", () => {
+describe("encoding", () => {
+  test("writes 64-bit integers as strings, bytes as base64 and enums as names, and omits zero values", () => {
     const header = { cluster_id: "18446744073709551615", member_id: "0", revision: 7, raft_term: 0 };
     const row = {
       key: Buffer.from("k"),
@@ -217,14 +217,14 @@ describe("writing", () => {
     );
   });
 
-  test("an empty message that is there is written; texts are escaped", () => {
+  test("writes empty messages that are present, and escapes strings", () => {
     expect(write("TxnResponse", { header: {}, responses: [{ response_put: {} }, {}] })).toBe(
       '{"header":{},"responses":[{"response_put":{}},{}]}',
     );
     expect(write("WatchResponse", { cancel_reason: 'a"\n\u2028' })).toBe('{"cancel_reason":"a\\"\\n\u2028"}');
   });
 
-  test("bytes in the middle of a buffer, and answers longer than one piece", () => {
+  test("encodes buffer slices and responses that span several chunks", () => {
     const value = Buffer.from("xxvalue").subarray(2);
     const kvs = Array.from({ length: 5000 }, () => ({ key: new Uint8Array([1, 2, 3]), value }));
     const parsed = JSON.parse(write("RangeResponse", { kvs, count: 5000 })) as { kvs: object[]; count: string };
@@ -233,7 +233,7 @@ describe("writing", () => {
   });
 });
 
-test("what was read is what gRPC would have sent, for every method", () => {
+test("decoded requests serialize to the gRPC bytes, for every method", () => {
   expect(GATEWAY_PATHS).toHaveLength(51);
   for (const path of GATEWAY_PATHS) {
     const { request, serialize } = gatewayRoute(path)!;

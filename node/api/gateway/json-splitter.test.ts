@@ -11,13 +11,13 @@ function split(text: string, chunkBytes: number, bytesMax = 1000): string[] {
   return found;
 }
 
-test.each([1, 2, 3, 7, 1000])("objects are found whatever the chunks (%d bytes)", (chunkBytes) => {
+test.each([1, 2, 3, 7, 1000])("splits objects regardless of chunk size (%d bytes)", (chunkBytes) => {
   const objects = ["{}", '{"a":"}{"}', '{"b":"\\"}\\\\"}', '{"é":[{"x":[]}]}'];
   expect(split(objects.join(""), chunkBytes)).toEqual(objects);
   expect(split(` \n${objects.join("\r\n\t ")}\n`, chunkBytes)).toEqual(objects);
 });
 
-test("an object that has not ended is kept", () => {
+test("buffers an incomplete object", () => {
   const splitter = new JsonSplitter(1000);
   expect([...splitter.push(Buffer.from('{"a":'))]).toEqual([]);
   expect(splitter.midway).toBe(true);
@@ -25,11 +25,11 @@ test("an object that has not ended is kept", () => {
   expect(splitter.midway).toBe(false);
 });
 
-test.each(["x", "[]", "}", ",", '"{"', "null"])("%s is no object", (text) => {
+test.each(["x", "[]", "}", ",", '"{"', "null"])("rejects %s, which is not an object", (text) => {
   expect(() => split(`{} ${text}`, 100)).toThrow("JSON objects");
 });
 
-test("an object may be as large as the limit, and bytes must be UTF-8", () => {
+test("enforces the size limit and valid UTF-8", () => {
   expect(split('{"a":1}{"b":2}', 3, 7)).toHaveLength(2);
   expect(() => split('{"a":10}', 3, 7)).toThrow("request is too large");
   const splitter = new JsonSplitter(1000);

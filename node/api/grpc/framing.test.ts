@@ -20,8 +20,8 @@ function read(chunks: readonly Buffer[]): { readonly found: readonly (string | n
   return { found, midway: reader.midway };
 }
 
-describe("messages are put together", () => {
-  test("whatever frames they come in", () => {
+describe("message reassembly", () => {
+  test("works for any frame size", () => {
     const bytes = Buffer.concat([HELLO, EMPTY, WORLD]);
     for (let size = 1; size <= bytes.length; size += 1) {
       const chunks: Buffer[] = [];
@@ -30,34 +30,34 @@ describe("messages are put together", () => {
     }
   });
 
-  test("frames without bytes mean nothing", () => {
+  test("ignores empty frames", () => {
     expect(read([Buffer.alloc(0), HELLO, Buffer.alloc(0)])).toEqual({ found: ["hello"], midway: false });
   });
 
-  test.each([1, 4, 5, 9])("a message of which only %i bytes came has begun", (count) => {
+  test.each([1, 4, 5, 9])("reports a partial message after only %i bytes", (count) => {
     expect(read([WORLD, HELLO.subarray(0, count)])).toEqual({ found: ["world"], midway: true });
   });
 
-  test("the flag tells that one is compressed", () => {
+  test("reads the compressed flag", () => {
     const compressed = Buffer.from(HELLO);
     compressed[0] = 1;
     expect(read([compressed, WORLD]).found).toEqual(["compressed hello", "world"]);
   });
 });
 
-describe("what is refused", () => {
-  test("a message over the limit, before its bytes come; one of the limit passes", () => {
+describe("invalid messages", () => {
+  test("accepts a message at the limit, and rejects a larger one before its payload arrives", () => {
     const largest = frameMessage(Buffer.alloc(BYTES_MAX, "x"));
     expect(read([largest]).found).toEqual(["x".repeat(BYTES_MAX)]);
     const larger = frameMessage(Buffer.alloc(BYTES_MAX + 1, "x"));
     expect(read([HELLO, larger.subarray(0, 5)]).found).toEqual(["hello", 8]);
   });
 
-  test("a length of four gibibytes", () => {
+  test("rejects a length of 4 GiB", () => {
     expect(read([Buffer.from([0, 0xff, 0xff, 0xff, 0xff])]).found).toEqual([8]);
   });
 
-  test("a flag that means nothing", () => {
+  test("rejects an unknown flag", () => {
     expect(read([Buffer.from([2, 0, 0, 0, 0])]).found).toEqual([13]);
   });
 });

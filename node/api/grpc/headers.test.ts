@@ -20,7 +20,7 @@ test.each<[string | undefined, number | undefined]>([
   ["1s", undefined],
   ["1S, 2S", undefined],
   ["", undefined],
-])("the timeout %j is %j ms", (value, expected) => {
+])("parses the timeout %j as %j ms", (value, expected) => {
   expect(parseTimeout(value)).toBe(expected);
 });
 
@@ -31,7 +31,7 @@ test.each<[string | undefined, boolean]>([
   ["application/grpc-web", false],
   ["application/json", false],
   [undefined, false],
-])("the content type %j is gRPC's: %j", (type, expected) => {
+])("the content type %j is gRPC: %j", (type, expected) => {
   expect(isGrpc(type === undefined ? {} : { "content-type": type })).toBe(expected);
 });
 
@@ -46,7 +46,7 @@ describe("the status in trailers", () => {
     expect(decodeURIComponent(encoded)).toBe(details);
   });
 
-  test("is never longer than a client takes", () => {
+  test("is truncated to a length that clients accept", () => {
     expect(String(trailersOf({ code: 3, details: "x".repeat(100_000) })["grpc-message"])).toHaveLength(2048);
     const encoded = String(trailersOf({ code: 3, details: "森".repeat(100_000) })["grpc-message"]);
     expect(encoded.length).toBeLessThanOrEqual(4096);

@@ -18,17 +18,25 @@ function rejection(body: string): string | undefined {
   }
 }
 
-describe("a large body is checked", () => {
+describe("validation of a large body", () => {
   const wide = times(10, { txn: { success: times(500, GET) } });
   const wrong = [...wide, { get: { keyText: 1 } }];
   const deep = times(15, 0).reduce<object>((inner) => ({ success: [{ txn: inner }] }), { success: wrong });
 
   test.each([
-    ["a right one", { success: wide }, undefined],
-    ["wrong at its end", { success: wrong }, "/success/10/get/keyText is 1, expected string"],
-    ["wrong at its end, far down", deep, `${"/success/0/txn".repeat(15)}/success/10/get/keyText is 1, expected string`],
-    ["too long a list", { success: times(5000, GET) }, "/success has 5000 items; the limit is 500. Split the request"],
-    ["an unknown field", { header: {} }, "/header is not a known field; expected compare, success, failure"],
+    ["accepts a valid body", { success: wide }, undefined],
+    ["finds an error at the end", { success: wrong }, "/success/10/get/keyText is 1, expected string"],
+    [
+      "finds a deeply nested error",
+      deep,
+      `${"/success/0/txn".repeat(15)}/success/10/get/keyText is 1, expected string`,
+    ],
+    [
+      "rejects a long list",
+      { success: times(5000, GET) },
+      "/success has 5000 items; the limit is 500. Split the request",
+    ],
+    ["rejects an unknown field", { header: {} }, "/header is not a known field; expected compare, success, failure"],
   ])("%s", (_, value, mismatch) => {
     expect(rejection(JSON.stringify(value))).toBe(mismatch && `The body is not as expected: ${mismatch}`);
   });
@@ -40,7 +48,7 @@ describe("a large body is checked", () => {
   });
 });
 
-test("a field that is given twice is rejected, unless both values are the same", () => {
+test("rejects a duplicate field unless both values are equal", () => {
   const compare = '"compare":[{"keyText":"k","target":"version","version":1}]';
   expect(rejection(`{"success":[{"txn":{${compare},"compare":[]}}]}`)).toBe(
     "The body contains /success/0/txn/compare twice, with different values; specify it once",
@@ -48,7 +56,7 @@ test("a field that is given twice is rejected, unless both values are the same",
   expect(rejection(`{${compare},${compare}}`)).toBeUndefined();
 });
 
-describe("the place that is named is one that the interpreter of schemas finds, too", () => {
+describe("the reported error path agrees with the schema interpreter", () => {
   const ODD = [null, true, -1, 0.5, 1e30, "", "x", [], {}, [{}], { put: {}, get: {} }];
   const NAMES = ["keyText", "txn", "limit", "verbs", "unknown", "constructor", "__proto__"];
 

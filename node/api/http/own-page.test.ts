@@ -48,7 +48,7 @@ describe("a request without an origin", () => {
     "KV.Example.org.:80",
     "ops.example.org",
     "desk.example.net",
-  ])("is served on this machine for %s", (host) => {
+  ])("is allowed over a local connection for the host %s", (host) => {
     expect(pages.refusal({ host, origin: undefined, local: true })).toBeUndefined();
   });
 
@@ -70,7 +70,7 @@ describe("a request without an origin", () => {
     ["::1", "exactly one Host header"],
     ["[::1", "exactly one Host header"],
     ["[localhost.example]", "exactly one Host header"],
-  ])("is refused on this machine for %j, and served on others", (host, sentence) => {
+  ])("with the host %j is rejected over a local connection and allowed over a remote one", (host, sentence) => {
     expect(pages.refusal({ host, origin: undefined, local: true })).toContain(sentence);
     expect(pages.refusal({ host, origin: undefined, local: false })).toBeUndefined();
   });
@@ -93,7 +93,7 @@ describe("a request with an origin", () => {
     ["https://ops.example.org", "127.0.0.1:2379"],
     ["HTTPS://OPS.example.org.:443", "10.0.0.7"],
     ["http://desk.example.net:8080", "whatever.example"],
-  ])("of %s at %s is served", (origin, host) => {
+  ])("from %s to %s is allowed", (origin, host) => {
     expect(rejection(origin, host)).toEqual([undefined, undefined]);
   });
 
@@ -108,7 +108,7 @@ describe("a request with an origin", () => {
     ["https://any.example.com", "any.example.com:80"],
     ["http://ops.example.org", "127.0.0.1:2379"],
     ["http://desk.example.net", "127.0.0.1:2379"],
-  ])("of %s at %j is refused, with what would allow it", (origin, host) => {
+  ])("from %s to %j is rejected with advice on how to allow it", (origin, host) => {
     const sentence = `${origin} may not use this member. To allow it, add it to --console-origins`;
     expect(rejection(origin, host)).toEqual([sentence, sentence]);
   });
@@ -121,16 +121,16 @@ describe("a request with an origin", () => {
     "file://",
     "http://a.example, http://localhost",
     "ftp://localhost",
-  ])("of %j is refused", (origin) => {
+  ])("is rejected if the origin is %j", (origin) => {
     const sentence = "A web page with an opaque origin may not use this member; serve the page over HTTP or HTTPS";
     expect(rejection(origin, "localhost")).toEqual([sentence, sentence]);
   });
 });
 
-describe("what a request says", () => {
+describe("request checks", () => {
   const denied = (code: string): object => expect.objectContaining({ code }) as object;
 
-  test("with two headers Host it names no machine, however they are written", () => {
+  test("rejects a local request with two Host headers, in any letter case", () => {
     const twice = [
       ["Host", "localhost"],
       ["hOST", "pages.example"],
@@ -140,13 +140,13 @@ describe("what a request says", () => {
     expect(() => pages.check(requestOf("10.0.0.7", twice))).not.toThrow();
   });
 
-  test("over TLS a name was compared with a certificate", () => {
+  test("accepts any host name over TLS, since the client has verified it against a certificate", () => {
     const headers = [["Host", "any.example.com"]] as const;
     expect(() => pages.check(requestOf("127.0.0.1", headers, true))).not.toThrow();
     expect(() => pages.check(requestOf("127.0.0.1", headers))).toThrow(denied("CONCORD_PERMISSION_DENIED"));
   });
 
-  test("a door without pages refuses this member's own too", () => {
+  test("an API that is closed to web pages also rejects the member's own origin", () => {
     const own = [
       ["Host", "localhost:2379"],
       ["Origin", "http://localhost:2379"],
@@ -157,21 +157,24 @@ describe("what a request says", () => {
   });
 });
 
-describe("the rights of this machine", () => {
+describe("local privileges", () => {
   const isLocal = (remoteAddress: string, tls: boolean, ...headers: (readonly [string, string])[]): boolean =>
     requestInfo(requestOf(remoteAddress, headers, tls)).local;
 
-  test.each(["localhost", "LOCALHOST.:2379", "127.0.0.1:2379", "[::1]:2379"])("are there for %s", (host) => {
-    expect(isLocal("127.0.0.1", false, ["Host", host])).toBe(true);
-    expect(isLocal("127.0.0.1", true, ["Host", host])).toBe(false);
-    expect(isLocal("10.0.0.7", false, ["Host", host])).toBe(false);
-    expect(isLocal("127.0.0.1", false, ["Host", host], ["X-Forwarded-For", "10.0.0.9"])).toBe(false);
-    expect(isLocal("127.0.0.1", false, ["Host", host], ["Forwarded", ""])).toBe(false);
-    expect(isLocal("127.0.0.1", false, ["Host", host], ["Host", host])).toBe(false);
-  });
+  test.each(["localhost", "LOCALHOST.:2379", "127.0.0.1:2379", "[::1]:2379"])(
+    "apply to direct local requests for %s",
+    (host) => {
+      expect(isLocal("127.0.0.1", false, ["Host", host])).toBe(true);
+      expect(isLocal("127.0.0.1", true, ["Host", host])).toBe(false);
+      expect(isLocal("10.0.0.7", false, ["Host", host])).toBe(false);
+      expect(isLocal("127.0.0.1", false, ["Host", host], ["X-Forwarded-For", "10.0.0.9"])).toBe(false);
+      expect(isLocal("127.0.0.1", false, ["Host", host], ["Forwarded", ""])).toBe(false);
+      expect(isLocal("127.0.0.1", false, ["Host", host], ["Host", host])).toBe(false);
+    },
+  );
 
   test.each(["laptop", "kv.example.org", "127.0.0.2", "10.0.0.7", "[::ffff:127.0.0.1]", "", "localhost.example"])(
-    "are not there for %j",
+    "do not apply to the host %j",
     (host) => expect(isLocal("127.0.0.1", false, ["Host", host])).toBe(false),
   );
 
@@ -184,7 +187,7 @@ describe("the rights of this machine", () => {
     ["::ffff:10.0.0.1", false],
     ["127.0.0.1.evil.example", false],
     [undefined, false],
-  ])("an address %s is one of this machine: %s", (remoteAddress, local) => {
+  ])("the remote address %s is local: %s", (remoteAddress, local) => {
     expect(connectionInfo(Object.create(null, { remoteAddress: { value: remoteAddress } }) as Socket).local).toBe(
       local,
     );

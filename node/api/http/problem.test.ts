@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { ConcordError } from "../../contract/errors.ts";
 import { sendProblem } from "./problem.ts";
 
-test("Retry-After is the pause that the error names", async () => {
+test("sets Retry-After from the error's details", async () => {
   const error = new ConcordError("CONCORD_TOO_MANY_LOGINS", undefined, { details: { retryAfterSeconds: 32 } });
   await using server = createServer((_request, response) => sendProblem(response, error));
   await once(server.listen(0, "127.0.0.1"), "listening");

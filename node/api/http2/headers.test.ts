@@ -22,7 +22,7 @@ describe("the examples of RFC 7541, appendix C", () => {
     { ...REQUEST, ":scheme": "https", ":path": "/index.html", "custom-key": "custom-value" },
   ];
 
-  test("C.3: as text, with what the client has named before", () => {
+  test("C.3: requests without Huffman coding", () => {
     const blocks = [
       hex("8286 8441 0f77 7777 2e65 7861 6d70 6c65 2e63 6f6d"),
       hex("8286 84be 5808 6e6f 2d63 6163 6865"),
@@ -31,7 +31,7 @@ describe("the examples of RFC 7541, appendix C", () => {
     expect(read(...blocks)).toEqual(expected);
   });
 
-  test("C.4: the same in Huffman code", () => {
+  test("C.4: requests with Huffman coding", () => {
     const blocks = [
       hex("8286 8441 8cf1 e3c2 e5f2 3a6b a0ab 90f4 ff"),
       hex("8286 84be 5886 a8eb 1064 9cbf"),
@@ -41,7 +41,7 @@ describe("the examples of RFC 7541, appendix C", () => {
   });
 });
 
-test("the same bytes mean something else once the table has changed", () => {
+test("decodes the same bytes differently after the dynamic table changes", () => {
   const name = hex("40 01 61 01 62"); // a: b, entry 62 from now on
   const next = hex("40 01 63 01 64"); // c: d, and a: b is 63
   const newest = hex("be");
@@ -54,13 +54,13 @@ test("the same bytes mean something else once the table has changed", () => {
   ]);
 });
 
-test("a table that was made smaller forgets, and may grow again as far as it could before", () => {
+test("shrinking the dynamic table evicts entries, and it can grow back only to its original size", () => {
   const name = hex("40 01 61 01 62");
   expect(read(name, hex("20 3f e1 1f"), hex("be"))).toEqual([{ a: "b" }, {}, "broken"]);
   expect(read(hex("3f e2 1f"))).toEqual(["broken"]);
 });
 
-test("values of a name that comes more than once are joined, whatever the name", () => {
+test("joins the values of a repeated header, regardless of its name", () => {
   const twice = Buffer.concat([encodeHeaders({ __proto__x: "1" }), encodeHeaders({ __proto__x: "2" })]);
   expect(read(twice)).toEqual([{ __proto__x: "1, 2" }]);
   const prototype = Buffer.concat([hex("00 09"), Buffer.from("__proto__"), hex("01 31")]);
@@ -68,41 +68,41 @@ test("values of a name that comes more than once are joined, whatever the name",
 });
 
 test.each([
-  ["an entry that is not there", "be"],
-  ["entry 0", "80"],
-  ["a string that ends too early", "00 05 61"],
+  ["an unknown table index", "be"],
+  ["index 0", "80"],
+  ["a truncated string", "00 05 61"],
   ["a name without a value", "00 01 61"],
-  ["a number without an end", "7f ff ff ff ff ff ff"],
-  ["a length of four gibibytes", "00 7f ff ff ff ff 0f"],
-  ["a change of the table's size behind a header", "82 20"],
-  ["filling bits that are no ones", "00 81 18 01 61"],
-  ["more filling bits than a byte has", "00 82 1f ff 01 61"],
-  ["the end of a string within one", "00 84 ff ff ff ff 01 61"],
-])("nobody can read on behind %s", (_what, block) => {
+  ["an unterminated integer", "7f ff ff ff ff ff ff"],
+  ["a length of 4 GiB", "00 7f ff ff ff ff 0f"],
+  ["a table size update after a header", "82 20"],
+  ["padding that is not all ones", "00 81 18 01 61"],
+  ["padding longer than 7 bits", "00 82 1f ff 01 61"],
+  ["an EOS symbol inside a string", "00 84 ff ff ff ff 01 61"],
+])("reports a decoding error for %s", (_what, block) => {
   expect(read(hex(block))).toEqual(["broken"]);
 });
 
-describe("what is read and not allowed", () => {
+describe("malformed headers", () => {
   test.each<[string, Record<string, string>]>([
-    ["capital letters in a name", { Accept: "a" }],
-    ["a name without letters", { "": "a" }],
+    ["uppercase letters in a name", { Accept: "a" }],
+    ["an empty name", { "": "a" }],
     ["a line break in a value", { a: "b\r\nc: d" }],
-    ["headers of a connection", { connection: "close" }],
-    ["what a server answers with", { ":status": "200" }],
-    ["anything else that begins with a colon", { ":protocol": "websocket" }],
-    ["encodings of a connection", { te: "gzip" }],
-  ])("%s", (_what, headers) => {
+    ["a connection-specific header", { connection: "close" }],
+    ["a response pseudo-header", { ":status": "200" }],
+    ["an unknown pseudo-header", { ":protocol": "websocket" }],
+    ["a te header other than trailers", { te: "gzip" }],
+  ])("rejects %s", (_what, headers) => {
     expect(read(encodeHeaders(headers))).toEqual(["malformed"]);
   });
 
-  test("a path behind other headers, or two of them", () => {
+  test("rejects a :path that follows a regular header or is repeated", () => {
     const path = encodeHeaders({ ":path": "/" });
     expect(read(Buffer.concat([encodeHeaders({ a: "b" }), path]))).toEqual(["malformed"]);
     expect(read(Buffer.concat([path, path]))).toEqual(["malformed"]);
   });
 });
 
-test("a request has a method, a scheme and a path", () => {
+test("a request must have a method, a scheme and a path", () => {
   const isRequest = (headers: Record<string, string>): boolean => {
     const found = new HeaderReader(BYTES_MAX).read(encodeHeaders(headers));
     return found.type === "headers" && found.isRequest;
@@ -112,7 +112,7 @@ test("a request has a method, a scheme and a path", () => {
   expect(isRequest({ "grpc-status": "0" })).toBe(false);
 });
 
-test("the limit is for names and values, also when each is named by a byte", () => {
+test("the size limit counts decoded names and values, including indexed ones", () => {
   expect(read(encodeHeaders({ a: "x".repeat(BYTES_MAX - 33) }))).toEqual([{ a: "x".repeat(BYTES_MAX - 33) }]);
   expect(read(encodeHeaders({ a: "x".repeat(BYTES_MAX - 32) }))).toEqual(["large"]);
   const entry = Buffer.concat([hex("40 01 61 7f 11"), Buffer.alloc(144, "x")]);

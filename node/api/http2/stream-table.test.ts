@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { StreamTable } from "./stream-table.ts";
 
-test("a table holds what a map would hold, also when ids share a slot", () => {
+test("behaves like a Map, even when ids share a slot", () => {
   const id = fc.tuple(fc.nat({ max: 3 }), fc.constantFrom(0, 256, 512, 2 ** 30)).map(([low, high]) => low + high);
   fc.assert(
     fc.property(fc.array(fc.tuple(id, fc.boolean()), { size: "medium" }), (steps) => {

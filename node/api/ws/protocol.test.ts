@@ -197,7 +197,7 @@ const EXAMPLES = new Map(
 );
 
 describe("examples", () => {
-  test("are those that are tried here", () => {
+  test("are all covered by this test", () => {
     expect([...EXAMPLES.keys()].sort()).toEqual([...Object.keys(CLIENT), ...Object.keys(SERVER)].sort());
   });
 
@@ -216,7 +216,7 @@ describe("examples", () => {
   });
 });
 
-test("the tables name every kind", () => {
+test("the tables list every record kind", () => {
   const documented = new Map(
     [...DOCUMENT.matchAll(/^\| `([0-9a-f]{2})` +\| ([a-zA-Z]+) /gm)].map(([, code = "", name = ""]) => [
       Number.parseInt(code, 16),
@@ -235,7 +235,7 @@ test("the tables name every kind", () => {
   expect([...documented].sort(([a], [b]) => a - b)).toEqual(described.sort(([a], [b]) => a - b));
 });
 
-test("the numbers it names are those of the server", () => {
+test("the documented limits match the server's", () => {
   expect(DOCUMENT).toContain(`at most ${RESPONSE_BYTES_MAX / 1024 / 1024} MiB`);
   expect(DOCUMENT).toContain(`1 to ${TIMEOUT_MAX_MS} ms`);
   expect(DOCUMENT).toContain(`at most ${SESSION_WINDOW - 1} ahead`);

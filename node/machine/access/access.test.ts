@@ -11,8 +11,8 @@ const APP = role("app", [allow("a", "c")]);
 const withAnn = (): AccessFixture => new AccessFixture([...AUTH_ON, APP, user("ann", ["app"]), token("t", "ann")]);
 const many = <T>(count: number, one: (name: string) => T): T[] => Array.from({ length: count }, (_, n) => one(`n${n}`));
 
-describe("a change", () => {
-  it("needs machine version 2, and the epoch of the state", () => {
+describe("an access change", () => {
+  it("requires machine version 2 and the current epoch", () => {
     const at = new Fixture();
     const command: Command = { type: "access", epoch: 0, puts: [APP], deletes: [] };
     expect(at.machine.check(command)).toMatchObject({ reason: "unknownVersion" });
@@ -31,14 +31,14 @@ describe("a change", () => {
     ["rootRequired", { deletes: [role(ROOT)] }],
     ["rootRequired", { puts: [user(ROOT, ["app"])] }],
     ["rootRequired", { puts: [user(ROOT, [ROOT], { disabled: true })] }],
-  ])("is refused as a whole: %s (%#)", (reason, change) => {
+  ])("is rejected atomically: %s (%#)", (reason, change) => {
     const at = withAnn();
     const { writes, epoch, authRevision } = at.machine.access;
     expect(at.change(change)).toBe(reason);
     expect(at.machine.access).toMatchObject({ writes, epoch, authRevision });
   });
 
-  it("enables auth only with root, and counts the auth revision as etcd does", () => {
+  it("enables auth only if root exists, and counts the auth revision as etcd does", () => {
     const at = new AccessFixture([]);
     const steps = [auth("on"), user(ROOT), auth("on"), user(ROOT, [ROOT]), auth("on"), auth("off")];
     expect(steps.map((object) => `${at.change({ puts: [object] })} ${at.machine.access.authRevision}`)).toEqual([
@@ -51,7 +51,7 @@ describe("a change", () => {
     ]);
   });
 
-  it("does not hand a certificate more rights by deleting its user", () => {
+  it("cannot give a certificate more permissions by deleting its user", () => {
     const at = withAnn();
     const fallback = { kind: "setting", name: "certificateUser", value: "ann" } as const;
     at.add([{ ...role("admin"), capabilities: ["access"] }, user("bob", ["admin"]), fallback]);
@@ -62,7 +62,7 @@ describe("a change", () => {
     expect(leave()).toBe("ok");
   });
 
-  it("leaves nothing of a deleted role or user to the next one of that name", () => {
+  it("does not let a recreated role or user inherit anything from the deleted one", () => {
     const at = withAnn();
     at.change({ deletes: [APP] });
     at.add([APP]);
@@ -72,7 +72,7 @@ describe("a change", () => {
     expect(at.verdict(TOKEN, put("a", ""))).toBe("unauthenticated");
   });
 
-  it("of one's own password and tokens needs a login and no capability", () => {
+  it("to one's own password or tokens requires a login, but no capability", () => {
     const at = withAnn();
     const own = { puts: [user("ann", ["app"], { passwordHash: "new" }), token("second", "ann")] };
     expect(at.change(own, TOKEN)).toBe("beyondOwnRights");
@@ -83,7 +83,7 @@ describe("a change", () => {
     expect(at.change({ deletes: [token("t", "ann")] }, TOKEN)).toBe("ok");
   });
 
-  it("may hand on what several roles of its actor allow together", () => {
+  it("may delegate the combined permissions of the actor's roles", () => {
     const at = withAnn();
     at.add([role("admin", [allow("c", "e")], ["access"]), user("ann", ["app", "admin"])]);
     expect(at.change({ puts: [role("new", [allow("b", "e")]), user("bob", ["new"])] }, ANN)).toBe("ok");
@@ -96,18 +96,18 @@ describe("limits", () => {
     ["an empty name", [user("")]],
     ["a long name", [user("n".repeat(ACCESS_LIMITS.textLength + 1))]],
     ["a line break", [user("a\nb")]],
-    ["half a surrogate", [user("\uD800")]],
+    ["an unpaired surrogate", [user("\uD800")]],
     ["a byte order mark", [user("\uFEFFroot")]],
     ["a colon in a login id", [user("ann", [], { loginId: "a:b" })]],
-    ["an object twice", [APP, APP]],
+    ["a duplicate object", [APP, APP]],
     ["an unknown mode", [auth("maybe")]],
     ["a negative time", [token("t", ROOT, { expiresMs: -1 })]],
     ["an empty range [C47]", [role("r", [allow("b", "b")])]],
-    ["a range that ends before it begins [C47]", [role("r", [allow("b", "a")])]],
+    ["an inverted range [C47]", [role("r", [allow("b", "a")])]],
     ["too many permissions", [role("r", many(ACCESS_LIMITS.permissionsOfRole + 1, allow))]],
     ["too many objects", many(ACCESS_LIMITS.objectsOfChange + 1, user)],
-    ["a token that takes the room of many", [token("t", ROOT, { roles: many(100, (name) => name.padEnd(100)) })]],
-  ])("refuse %s before it is proposed", (_, puts) => {
+    ["an oversized token", [token("t", ROOT, { roles: many(100, (name) => name.padEnd(100)) })]],
+  ])("reject %s before it is proposed", (_, puts) => {
     expect(new AccessFixture().machine.check({ type: "access", epoch: 1, puts, deletes: [] })).toMatchObject({
       reason: "accessMalformed",
     });
@@ -116,14 +116,14 @@ describe("limits", () => {
   it.each<[string, number, (name: string) => AccessObject]>([
     ["tokens of a user", ACCESS_LIMITS.tokensOfUser, (name) => token(name, ROOT)],
     ["roles", ACCESS_LIMITS.objects.role, role],
-  ])("refuse more %s, but no replacement [C93]", (_, count, one) => {
+  ])("reject additional %s at the limit, but allow replacements [C93]", (_, count, one) => {
     const at = new AccessFixture();
     at.add(many(count, one));
     expect(at.change({ puts: [one("more")] })).toBe("accessFull");
     expect(at.change({ puts: [one("n0"), one("more")], deletes: [one("n1")] })).toBe("ok");
   });
 
-  it("refuse more bytes than a page of a snapshot could hold", () => {
+  it("reject more bytes than fit in a snapshot page", () => {
     const at = new AccessFixture();
     const large = [allow("k".repeat(ACCESS_LIMITS.bytesOfChange - 100))];
     at.add(
@@ -136,7 +136,7 @@ describe("limits", () => {
 });
 
 describe("apply", () => {
-  it("refuses 500 writes for one that is forbidden [C38]", () => {
+  it("rejects a txn of 500 writes if one is forbidden [C38]", () => {
     const at = withAnn();
     expect(at.verdict(ANN, txn([], [...many(499, (name) => put(`a${name}`, "")), put("c", "")]))).toBe(
       "permissionDenied",
@@ -144,7 +144,7 @@ describe("apply", () => {
     expect(at.machine.revision).toBe(1);
   });
 
-  it("replays an outcome only to a user who still has the right", () => {
+  it("replays an outcome only to a user who still has the permission", () => {
     const at = withAnn();
     const retry = (): unknown => at.applyAs(ANN, put("a", "", { previous: true }), named(1));
     retry();
@@ -158,7 +158,7 @@ describe("apply", () => {
     expect(new AccessFixture([auth(mode)]).verdict(undefined, put("a", ""))).toBe("ok");
   });
 
-  it("keeps the last two login keys of a member, until it is removed", () => {
+  it("keeps a member's last two login keys until it is removed", () => {
     const at = new AccessFixture();
     const { machine } = at;
     const member = memberOf(2).id;

@@ -12,10 +12,10 @@ function verified({ machine }: AccessFixture, name: string): Actor {
 }
 
 it.each([
-  ["the keys of its issuer change", { puts: [ISSUER] }],
+  ["its issuer's keys change", { puts: [ISSUER] }],
   ["its issuer is deleted", { deletes: [ISSUER] }],
   ["its subject moves to another user", { puts: [having("bob", "id:1"), having("ann")] }],
-])("[C52] a write with a JWT is refused if %s while it is on its way", (_what, change) => {
+])("[C52] rejects a write with a JWT if %s while the write is in flight", (_what, change) => {
   const at = withAnn();
   const actor = verified(at, "ann");
   expect(at.verdict(actor, put("a", ""))).toBe("ok");
@@ -23,7 +23,7 @@ it.each([
   expect(at.verdict(actor, put("a", ""))).toBe("unauthenticated");
 });
 
-it("a subject has one user, and can move in one change", () => {
+it("a subject belongs to one user, and can move to another in a single change", () => {
   const at = withAnn();
   expect(at.change({ puts: [having("bob", "id:1")] })).toBe("subjectTaken");
   expect(at.change({ puts: [having("bob", "id:2"), having("eve", "id:2")] })).toBe("subjectTaken");
@@ -31,7 +31,7 @@ it("a subject has one user, and can move in one change", () => {
   expect(at.verdict(verified(at, "bob"), put("a", ""))).toBe("ok");
 });
 
-it("only root gives a subject to a user", () => {
+it("only root can add a subject to a user", () => {
   const at = withAnn();
   at.add([role("app", [allow("a", "c")], ["access"])]);
   expect(at.change({ puts: [having("bob")] }, login("ann"))).toBe("ok");

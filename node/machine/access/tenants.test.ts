@@ -20,15 +20,15 @@ const withShop = (): AccessFixture =>
 describe("a tenant", () => {
   it.each<[string, Partial<AccessChange>, string]>([
     ["a prefix inside another", { puts: [tenant("new", "s/1")] }, "tenantConflict"],
-    ["a prefix around another", { puts: [tenant("new", "s")] }, "tenantConflict"],
-    ["one prefix twice", { puts: [tenant("a", "n"), tenant("b", "n")] }, "tenantConflict"],
-    ["a new prefix", { puts: [tenant("shop", "n")] }, "tenantConflict"],
-    ["the name of a role", { puts: [tenant("all", "n")] }, "tenantConflict"],
-    ["losing its role", { deletes: [role("shop")] }, "tenantConflict"],
+    ["a prefix that contains another", { puts: [tenant("new", "s")] }, "tenantConflict"],
+    ["a duplicate prefix", { puts: [tenant("a", "n"), tenant("b", "n")] }, "tenantConflict"],
+    ["a changed prefix", { puts: [tenant("shop", "n")] }, "tenantConflict"],
+    ["the name of an existing role", { puts: [tenant("all", "n")] }, "tenantConflict"],
+    ["the deletion of its role", { deletes: [role("shop")] }, "tenantConflict"],
     ["a user that would outlive it", { puts: [user("shop/new")], deletes: [SHOP] }, "tenantConflict"],
     ["the name root", { puts: [tenant(ROOT, "n")] }, "accessMalformed"],
     ["an empty prefix", { puts: [tenant("new", "")] }, "accessMalformed"],
-  ])("is refused %s", (_, change, reason) => {
+  ])("change is rejected for %s", (_, change, reason) => {
     const at = withShop();
     const { writes } = at.machine.access;
     expect([at.change(change), at.machine.access.writes, at.verdict(MEMBER, put("n", ""))]).toEqual([
@@ -38,7 +38,7 @@ describe("a tenant", () => {
     ]);
   });
 
-  it("takes its users, roles and tokens along, if the actor may delete each of them", () => {
+  it("is deleted with its users, roles and tokens, if the actor may delete each of them", () => {
     const at = withShop();
     at.add([user("shop/boss", [ROOT])]);
     expect(at.change({ deletes: [SHOP] }, login("bob"))).toBe("beyondOwnRights");
@@ -49,18 +49,18 @@ describe("a tenant", () => {
     expect(access.get("user", "bob")?.roles).toEqual(["all"]);
   });
 
-  it("that does not exist gives its administrator nothing to manage", () => {
+  it("that does not exist gives its administrator no permissions", () => {
     const at = new AccessFixture([...AUTH_ON, role("shop/admin", [], ["access"]), user("shop/ann", ["shop/admin"])]);
     for (const name of ["new", "shop/new"]) expect(at.change({ puts: [user(name)] }, ANN)).toBe("beyondOwnRights");
   });
 
-  it("deletes its own users also where unknown certificates have all keys", () => {
+  it("can delete its own users even if unknown certificates have access to all keys", () => {
     const at = withShop();
     at.add([{ kind: "setting", name: "certificateUser", value: "bob" }, user("shop/web")]);
     expect(at.change({ deletes: [user("shop/web")] }, ANN)).toBe("ok");
   });
 
-  it("cannot use up the room for users and roles", () => {
+  it("cannot exhaust the cluster's capacity for users and roles", () => {
     const at = withShop();
     const half = [allow(`s/${"k".repeat(ACCESS_LIMITS.bytesOfTenant / 2)}`)];
     expect(["shop/a", "shop/b"].map((name) => at.change({ puts: [role(name, half)] }, ANN))).toEqual([
@@ -71,7 +71,7 @@ describe("a tenant", () => {
     expect(["shop/more", "more"].map((name) => at.change({ puts: [user(name)] }))).toEqual(["accessFull", "ok"]);
   });
 
-  it("decides a refused write anew when it is retried", () => {
+  it("has a rejected write evaluated again when it is retried", () => {
     const at = withShop();
     at.applyAs(ANN, put("s/1", ""));
     expect(at.applyAs(ANN, put("s/2", ""), named(1))).toMatchObject({ reason: "tenantFull" });
@@ -79,7 +79,7 @@ describe("a tenant", () => {
     expect(at.applyAs(ANN, put("s/2", ""), named(1))).toMatchObject({ ok: true });
   });
 
-  it("counts existing keys in slices, and is not there before it has them all", () => {
+  it("counts existing keys in slices, and becomes visible only when the count is complete", () => {
     const at = new AccessFixture([]);
     const { machine } = at;
     for (let n = 1000; n < 2000; n += 1) at.apply(put(`s/${n}`, "v"));

@@ -23,7 +23,7 @@ function filled(): AccessFixture {
   return at;
 }
 
-it("a founding and a state of machine version 1 have the bytes that release 088451d writes", () => {
+it("a bootstrap command and a machine version 1 state have the same bytes as in release 088451d", () => {
   const at = new Fixture();
   at.apply({ type: "leaseGrant", id: 7n, ttlSeconds: 60 });
   at.apply(put("a", "1", { lease: 7n }));
@@ -35,7 +35,7 @@ it("a founding and a state of machine version 1 have the bytes that release 0884
   expect(hash.digest("hex")).toBe("bcab8d59f7309463875b0c26dd627cc5be69c19f47f06ba3eb06b8181b9319f9");
 });
 
-it("a state is not loaded if any page of users is missing or misplaced [C17]", () => {
+it("a state fails to load if any access page is missing or misplaced [C17]", () => {
   const frozen = filled().machine.freeze({ onlyDirty: false });
   const pages = pagesOf(frozen);
   const ofUsers = pages.filter(({ number }) => isAccessPage(number));
@@ -49,7 +49,7 @@ it("a state is not loaded if any page of users is missing or misplaced [C17]", (
   }
 });
 
-it("what changes while a checkpoint is written is in the next one, and nothing else is", () => {
+it("the next checkpoint contains only the changes made while the previous one was written", () => {
   const at = filled();
   const frozen = at.machine.freeze({ onlyDirty: true });
   at.change({ deletes: [token("t", "ann")] });
@@ -58,7 +58,7 @@ it("what changes while a checkpoint is written is in the next one, and nothing e
   expect(pagesOf(at.machine.freeze({ onlyDirty: true }))).toHaveLength(1);
 });
 
-it.each([1, 2])("a restoration for member %i keeps users, roles and tokens, and no login key", (member) => {
+it.each([1, 2])("a restore for member %i keeps users, roles and tokens, but no login keys", (member) => {
   const at = filled();
   const frozen = at.machine.freeze({ onlyDirty: false });
   const restoration = { revisionBump: 0, clusterId: "00000000000000c2", clusterUid: "", members: [memberOf(member)] };

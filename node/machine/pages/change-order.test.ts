@@ -29,8 +29,8 @@ function table(changes: readonly (readonly [revision: number, sub: number])[]): 
   return { versions, slots: Uint32Array.from(slots) };
 }
 
-describe("order of changes", () => {
-  it("sorts by revision and place, both with many", () => {
+describe("change order", () => {
+  it("sorts by revision and sub-revision, with many of each", () => {
     const changes: [number, number][] = [];
     for (let revision = 11; revision <= 70_100; revision += 1) changes.push([revision, 0]);
     for (let sub = 0; sub < 66_000; sub += 1) changes.push([70_101, sub]);
@@ -42,7 +42,7 @@ describe("order of changes", () => {
 
   it.each([
     [
-      "a whole revision",
+      "an entire revision",
       [
         [2, 0],
         [4, 0],
@@ -63,7 +63,7 @@ describe("order of changes", () => {
       "Revision 2 is missing a change",
     ],
     ["everything", [], 2, "Revision 2 has no changes"],
-  ] as const)("notices that %s is missing", (_name, changes, revision, message) => {
+  ] as const)("detects that %s is missing", (_name, changes, revision, message) => {
     const { versions, slots } = table(changes);
     const sort = (): unknown =>
       atOnce(sortChanges(versions, slots, { compactRevision: -1, revision }, Budget.endless()));

@@ -39,7 +39,7 @@ function rowsOf(machine: Machine, keys: readonly string[]): readonly unknown[] {
   });
 }
 
-test("rows keep their revisions, and changes follow on them", () => {
+test("imported entries keep their revisions, and later changes apply on top", () => {
   const store = new ImportedStore(OPTIONS.decompress, 9);
   const first = [row("a", [3, 8, 2]), row("b", [4, 4, 1]), row("c", [9, 9, 1], 5n)];
   expect(first.map((each) => store.add(each))).toEqual([true, true, true]);
@@ -60,7 +60,7 @@ test("rows keep their revisions, and changes follow on them", () => {
   );
 });
 
-test("rows and changes that cannot be are refused", () => {
+test("rejects inconsistent entries and changes", () => {
   const store = new ImportedStore(OPTIONS.decompress, 9);
   expect(store.add(row("b", [3, 8, 2]))).toBe(true);
   const wrong = [
@@ -85,7 +85,7 @@ test("rows and changes that cannot be are refused", () => {
   expect(twice.change([put("b", [10, 10, 1]), deleted("b", 10)])).toBe(false);
 });
 
-test("without a change behind the rows two revisions that change nothing are put there", () => {
+test("adds two no-op revisions if no change follows the base entries", () => {
   const store = new ImportedStore(OPTIONS.decompress, 9);
   store.add(row("\0", [3, 8, 2]));
   const machine = machineOf(store);
@@ -93,14 +93,14 @@ test("without a change behind the rows two revisions that change nothing are put
   expect(machine.stats().keys).toBe(1);
 });
 
-test("keys of a lease that ended meanwhile have one that ends at once", () => {
+test("attaches keys whose lease ended during the import to a lease that expires immediately", () => {
   const store = new ImportedStore(OPTIONS.decompress, 9);
   store.add(row("a", [3, 8, 2], 5n));
   store.change([put("b", [10, 10, 1])]);
   expect(machineOf(store).leases.due(1, 10)).toEqual([{ id: 5n, ttlSeconds: 2, deadlineMs: 1 }]);
 });
 
-test("a long history is compacted as it comes", () => {
+test("compacts a long history during the import", () => {
   const store = new ImportedStore(OPTIONS.decompress, 9);
   store.add(row("a", [3, 9, 2]));
   for (let revision = 10; revision < 110_000; revision += 1) store.change([put("a", [3, revision, revision - 7])]);
@@ -109,7 +109,7 @@ test("a long history is compacted as it comes", () => {
   expect(machine.revision - machine.compactRevision).toBeGreaterThan(49_000);
 });
 
-test("a lock may change hands while it is imported", () => {
+test("a lock can change holders during the import", () => {
   const store = new ImportedStore(OPTIONS.decompress, 9);
   expect([store.add(row("job/5", [3, 3, 1], 5n)), store.add(row("job/6", [4, 4, 1], 6n))]).toEqual([true, true]);
   expect(store.change([deleted("job/5", 10)])).toBe(true);

@@ -7,13 +7,13 @@ function scattered(at = new Fixture()): Fixture {
   return at;
 }
 
-test("pages come by ascending number", () => {
+test("pages are returned in ascending order", () => {
   const numbers = pagesOf(scattered().machine.freeze({ onlyDirty: false })).map(({ number }) => number);
   expect(numbers.length).toBeGreaterThan(1024);
   expect(numbers).toEqual(numbers.toSorted((a, b) => a - b));
 });
 
-test("the estimate counts changed pages, and leaves out compacted versions that are not swept yet", () => {
+test("the estimate counts changed pages, and excludes compacted versions that are not yet swept", () => {
   const at = scattered();
   at.apply({ type: "compact", revision: at.machine.revision });
   at.machine.sweep(Infinity);

@@ -48,7 +48,7 @@ function checkpoint(at: Fixture, stored: Map<number, PageBytes>, isReported = tr
 }
 
 describe("a long history", () => {
-  it("is split into short parts that add up to the whole page", () => {
+  it("is split into short parts that add up to the complete page", () => {
     const parts = stateOf(rewritten()).pages.filter(({ number }) => isPart(number));
     const [whole] = stateOf(rewritten({ ...SMALL, pageBytesMax: Infinity })).pages;
     expect(Math.max(...parts.map((part) => part.bytes.length))).toBeLessThan(PAGE_BYTES_MAX);
@@ -102,14 +102,14 @@ describe("a long history", () => {
     expect(checkpoint(at, stored)).toEqual([]);
   });
 
-  it("is split by the next checkpoint if an older release stored it whole", () => {
+  it("is split by the next checkpoint if an older release stored it as one page", () => {
     const state = stateOf(rewritten({ ...SMALL, pageBytesMax: Infinity }, 300));
     const stored = new Map(state.pages.map((page) => [page.number, page]));
     expect(checkpoint(loaded(state), stored)).toContain(partNumber(1, 0));
     expect(stored.has(1)).toBe(false);
   });
 
-  it("needs a log that release 0.1.0 rejects, and a short one does not", () => {
+  it("requires a log format that release 0.1.0 rejects, unlike a short one", () => {
     expect(rewritten(SMALL, 20).machine.logFormat).toBe(1);
     const at = rewritten(SMALL, 300);
     expect([at.machine.version, at.machine.logFormat, loaded(stateOf(at)).machine.logFormat]).toEqual([1, 2, 2]);

@@ -18,7 +18,7 @@ import { plain } from "../../../test/model/naive-machine.ts";
 import type { Command } from "../commands.ts";
 import { CorruptPageError, type FrozenState, type Machine, type PageBytes } from "../machine.ts";
 
-/** Enough for some tens of pages, with history, tombstones and a compaction in the middle. */
+/** Fills a few dozen pages, with history, tombstones and a compaction in the middle. */
 function filled(): Fixture {
   const at = new Fixture();
   for (let i = 0; i < 300; i += 1) at.apply(put(`k${i % 150}`, new Uint8Array(1000).fill(i)));
@@ -35,7 +35,7 @@ function snapshot(at: Fixture): { pages: PageBytes[]; meta: Uint8Array } {
   return { pages, meta: frozen.meta };
 }
 
-/** A checkpoint: what the store of pages would hold. */
+/** Models the contents of a checkpoint store. */
 class Checkpoint {
   readonly pages = new Map<number, Uint8Array>();
   meta = new Uint8Array(0);
@@ -57,7 +57,7 @@ class Checkpoint {
 }
 
 describe("pages", () => {
-  it("give back the same machine, in any order", () => {
+  it("restore the same state when loaded in any order", () => {
     const at = filled();
     const { pages, meta } = snapshot(at);
     expect(pages.length).toBeGreaterThan(10);
@@ -74,7 +74,7 @@ describe("pages", () => {
     expect(again.say(put("a", "2", { previous: true }))).toEqual(at.say(put("a", "2", { previous: true })));
   });
 
-  it("keep the deletes of the compacted revision, which nothing else tells of", () => {
+  it("keep the deletes of the compacted revision, which are recorded nowhere else", () => {
     const at = filled();
     at.apply({ type: "compact", revision: at.machine.revision });
     const frozen = at.machine.freeze({ onlyDirty: false });
@@ -93,7 +93,7 @@ describe("pages", () => {
     at.machine.checkInvariants();
   });
 
-  it("keep what the machine knows about the cluster", () => {
+  it("keep the cluster's metadata", () => {
     const at = new Fixture(OPTIONS, {
       ...BOOTSTRAP,
       size: 2,
@@ -121,7 +121,7 @@ describe("pages", () => {
     expect(loaded.isRemoved(memberOf(4).id)).toBe(true);
   });
 
-  it("of a checkpoint hold only what changed since the last one", () => {
+  it("in a checkpoint contain only the changes since the previous one", () => {
     const at = filled();
     const checkpoint = new Checkpoint();
     const write = (): number => {
@@ -146,7 +146,7 @@ describe("pages", () => {
     expect(loaded.hash()).toBe(at.hash());
   });
 
-  it("stay dirty when the checkpoint fails, and what changes during the write is in the next one", () => {
+  it("stay dirty if the checkpoint fails, and changes during a write go into the next checkpoint", () => {
     const at = filled();
     const checkpoint = new Checkpoint();
     const failed = at.machine.freeze({ onlyDirty: true });
@@ -171,7 +171,7 @@ describe("pages", () => {
     expect(loaded.hash()).toBe(at.hash());
   });
 
-  it("come in slices of about the bytes that were asked for", () => {
+  it("are returned in slices of about the requested size", () => {
     const frozen = filled().machine.freeze({ onlyDirty: false });
     const sizes: number[] = [];
     for (let batch = frozen.nextPages(30_000); batch !== undefined; batch = frozen.nextPages(30_000))
@@ -180,7 +180,7 @@ describe("pages", () => {
     expect(sizes.length).toBeGreaterThan(3);
   });
 
-  it("cannot be called durable before all were taken, or for another machine", () => {
+  it("cannot be marked durable before all were read, or on another state machine", () => {
     const at = filled();
     const frozen = at.machine.freeze({ onlyDirty: true });
     expect(() => at.machine.checkpointed(frozen)).toThrow("Frozen state still has unread pages");
@@ -189,23 +189,23 @@ describe("pages", () => {
   });
 });
 
-describe("a load refuses", () => {
+describe("loading rejects", () => {
   const at = filled();
   const { pages, meta } = snapshot(at);
   const other = snapshot(new Fixture());
 
-  it("a page that is missing, wherever it is", () => {
+  it("any missing page", () => {
     for (let i = 0; i < pages.length; i += 1) expect(() => load(pages.toSpliced(i, 1), meta)).toThrow(CorruptPageError);
   });
 
-  it("a page in the place of another", () => {
+  it("a page stored under another page's number", () => {
     for (let i = 1; i < pages.length; i += 1) {
       const swapped = pages.with(i, { number: pages[i]!.number, bytes: pages[i - 1]!.bytes });
       expect(() => load(swapped, meta)).toThrow(CorruptPageError);
     }
   });
 
-  it("a page of an older state than its neighbours, when changes went missing with it", () => {
+  it("pages and meta from different revisions", () => {
     const before = new Fixture();
     before.apply(put("a", "1"));
     const old = snapshot(before);
@@ -216,16 +216,16 @@ describe("a load refuses", () => {
   });
 
   it.each<[string, () => PageBytes[], Uint8Array, string]>([
-    ["the same page twice", () => [...pages, pages[0]!], meta, "appears twice"],
+    ["a duplicate page", () => [...pages, pages[0]!], meta, "appears twice"],
     ["the meta of another state", () => pages, other.meta, "Meta declares 1 pages"],
-    ["a page number that is none", () => [{ number: 0, bytes: pages[0]!.bytes }], meta, "Page number 0"],
+    ["an invalid page number", () => [{ number: 0, bytes: pages[0]!.bytes }], meta, "Page number 0"],
     [
-      "another format of pages",
+      "an unknown page format",
       () => [{ number: 1, bytes: Uint8Array.of(9, 0, 0, 0, 0) }],
       meta,
       "has format version 9",
     ],
-    ["another format of meta", () => pages, Uint8Array.of(9), "Meta: has format version 9"],
+    ["an unknown meta format", () => pages, Uint8Array.of(9), "Meta: has format version 9"],
     [
       "a newer machine version",
       () => pages,
@@ -238,7 +238,7 @@ describe("a load refuses", () => {
     expect(loading).toThrow(message);
   });
 
-  it("garbage with nothing but CorruptPageError, and never hangs on a length", () => {
+  it("corrupted bytes with CorruptPageError only, and never hangs on an invalid length", () => {
     const small = snapshot(
       (() => {
         const one = new Fixture();
@@ -272,7 +272,7 @@ describe("a load refuses", () => {
 });
 
 describe("hash", () => {
-  it("does not depend on pages, slices, sweep or the way the state came to be", () => {
+  it("does not depend on slicing or sweeping", () => {
     const at = filled();
     const hash = at.hash();
     const task = at.machine.hash();
@@ -283,7 +283,7 @@ describe("hash", () => {
     expect(at.hash()).toBe(hash);
   });
 
-  it("is of the moment it began", () => {
+  it("covers the state at the moment that hashing started", () => {
     const at = filled();
     const hash = at.hash();
     const task = at.machine.hash();
@@ -295,7 +295,7 @@ describe("hash", () => {
     expect(at.hash()).not.toBe(hash);
   });
 
-  it("tells every field of a row, its history and its key apart", () => {
+  it("distinguishes keys, values, content types and histories", () => {
     const hashOf = (...commands: Command[]): string => {
       const at = new Fixture();
       for (const command of commands) at.apply(command);

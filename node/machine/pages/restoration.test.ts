@@ -33,7 +33,7 @@ function restored(at: Fixture, revisionBump: number): Fixture {
   return again;
 }
 
-/** Three versions of `a`, a key that is gone, and one that was written last, or whatever `last` does. */
+/** Writes three versions of `a`, creates and deletes `gone`, and then applies `last`. */
 function filled(last: Command = put("last", "1")): Fixture {
   const at = new Fixture();
   for (const value of ["1", "2", "3"]) at.apply(put("a", value));
@@ -43,8 +43,8 @@ function filled(last: Command = put("last", "1")): Fixture {
   return at;
 }
 
-describe("a restored machine", () => {
-  it("has every revision higher, and nothing before the newest one", () => {
+describe("a restored state machine", () => {
+  it("has all revisions bumped, and no history before the newest one", () => {
     const at = filled();
     const { revision } = at.machine;
     const again = restored(at, BUMP);
@@ -62,14 +62,14 @@ describe("a restored machine", () => {
     expect(again.machine.get(bytes("a"), revision + BUMP)).toMatchObject({ ok: true });
   });
 
-  it("is of the new cluster, complete, at the index behind which its log begins", () => {
+  it("belongs to the new cluster, is fully bootstrapped, and is at index 1", () => {
     const { machine } = restored(filled(), BUMP);
     expect(machine).toMatchObject({ clusterId: "00000000000000c2", clusterUid: "uid", appliedIndex: 1, alarms: [] });
     expect(machine.founding).toEqual({ size: 2, complete: true, awaited: [] });
     expect(machine.members().map(({ id }) => id)).toEqual(["00000000000000b1", "00000000000000b2"]);
   });
 
-  it("goes on, whatever the last write was, and can be frozen and restored again", () => {
+  it("accepts writes and can be restored again, regardless of the last write", () => {
     for (const last of [put("last", "1"), remove("a"), remove("a", "z")]) {
       const again = restored(restored(filled(last), BUMP), BUMP);
       const { revision } = again.machine;
@@ -79,19 +79,19 @@ describe("a restored machine", () => {
     }
   });
 
-  it("keeps revisions and history when nothing is added", () => {
+  it("keeps revisions and history without a revision bump", () => {
     const at = filled();
     const again = restored(at, 0);
     expect(again.hash()).toBe(at.hash());
     expect(again.machine.get(bytes("a"), 2)).toEqual(at.machine.get(bytes("a"), 2));
   });
 
-  it("stays empty when nothing was ever written", () => {
+  it("stays empty if nothing was ever written", () => {
     const { machine } = restored(new Fixture(), BUMP);
     expect(machine).toMatchObject({ revision: 1, compactRevision: -1 });
   });
 
-  it("leaves idempotency keys and write sessions behind, keeps leases and the ends of rows", () => {
+  it("drops idempotency keys and write sessions, but keeps leases and key TTLs", () => {
     const at = new Fixture();
     at.apply({ type: "leaseGrant", id: 7n, ttlSeconds: 60 });
     at.apply({ ...put("leased", "1"), lease: 7n });
@@ -107,7 +107,7 @@ describe("a restored machine", () => {
     again.machine.checkInvariants();
   });
 
-  it("is refused when its revision would not be a number any more", () => {
+  it("is rejected if its revision would exceed the safe integer range", () => {
     expect(() => restored(filled(), Number.MAX_SAFE_INTEGER)).toThrow(CorruptPageError);
   });
 });

@@ -6,7 +6,7 @@ import { Slab } from "./slab.ts";
 
 const keyOf = (number: number) => bytes(`key/${number}`);
 
-test("nearly all keys have a hint, and a freed slot leaves none behind", () => {
+test("nearly all keys have a hint, and freeing a slot removes its hint", () => {
   const table = new KeyTable(new Slab(), new KeyHints());
   const slots = Array.from({ length: 50_000 }, (_, at) => table.add(keyOf(at)));
   const hinted = slots.map((_, at) => table.hinted(keyOf(at)));
@@ -20,7 +20,7 @@ test("nearly all keys have a hint, and a freed slot leaves none behind", () => {
   );
 });
 
-test("a full bucket leaves further keys out", () => {
+test("a full bucket skips further keys", () => {
   const hints = new KeyHints();
   const hashes = Array.from({ length: 100 }, (_, at) => (at + 1) << 20);
   for (const [at, hash] of hashes.entries()) hints.add(hash, at + 1);

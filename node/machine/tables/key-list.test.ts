@@ -38,8 +38,8 @@ class Plain {
   }
 }
 
-describe("list of keys", () => {
-  it("finds the place of any key, however keys came and went", () => {
+describe("key list", () => {
+  it("finds the position of any key after any sequence of inserts and removals", () => {
     const step = fc.tuple(fc.constantFrom("add", "add", "remove", "copy", "anew"), keyBytes);
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), fc.array(keyBytes, { maxLength: 8 }), (steps, sought) => {
@@ -58,7 +58,7 @@ describe("list of keys", () => {
     );
   });
 
-  it("leaves a copy as it was", () => {
+  it("does not modify a copy", () => {
     const plain = new Plain();
     for (const text of ["aab", "aac"]) plain.add(Buffer.from(text));
     const before = plain.list.copy();

@@ -6,7 +6,7 @@ import { bucketOf, LEASE_BUCKETS, Leases } from "./leases.ts";
 
 /** The fixture's cluster time is the entry's index in ms, which is negligible next to a lease's time to live. */
 describe("leases", () => {
-  it("are granted once, for at least two seconds and at most etcd's longest time", () => {
+  it("are granted once per id, with a TTL from two seconds to etcd's maximum", () => {
     const at = new Fixture();
     expect(at.say({ type: "leaseGrant", id: 7n, ttlSeconds: 60 })).toEqual({
       type: "leaseGrant",
@@ -20,7 +20,7 @@ describe("leases", () => {
     expect(at.machine.revision).toBe(1);
   });
 
-  it("take their keys with them, in one revision and in the order of the keys", () => {
+  it("delete their keys when revoked, in one revision and in key order", () => {
     const at = new Fixture();
     at.apply({ type: "leaseGrant", id: 7n, ttlSeconds: 60 });
     for (const key of ["c", "a", "b"]) at.apply(put(key, "1", { lease: 7n }));
@@ -35,7 +35,7 @@ describe("leases", () => {
     at.machine.checkInvariants();
   });
 
-  it("lose a key that is put without them, put with another, or deleted", () => {
+  it("detach a key that is put without a lease or with another one", () => {
     const at = new Fixture();
     for (const id of [1n, 2n]) at.apply({ type: "leaseGrant", id, ttlSeconds: 60 });
     for (const key of ["a", "b", "c", "d"]) at.apply(put(key, "1", { lease: 1n }));
@@ -48,13 +48,13 @@ describe("leases", () => {
     expect(keysOf(3n)).toEqual({ type: "leaseTimeToLive", ttlSeconds: -1, grantedSeconds: 0, keys: [] });
   });
 
-  it("are missed by a whole txn, in whichever place", () => {
+  it("fail the entire txn if one is missing, at any depth", () => {
     const at = new Fixture();
     expect(at.say(txn([], [put("a", "1"), txn([], [put("b", "1", { lease: 9n })])]))).toBe("leaseNotFound");
     expect(at.keys(range("\0", "\0"))).toEqual([]);
   });
 
-  it("end only when their end has come and has not moved", () => {
+  it("expire only if their deadline has passed and has not been extended", () => {
     const { machine } = new Fixture();
     let index = machine.appliedIndex;
     const at = (clusterTimeMs: number, command: Parameters<typeof machine.apply>[1]): unknown =>
@@ -71,7 +71,7 @@ describe("leases", () => {
     expect(machine.leases.count).toBe(0);
   });
 
-  it("are in checkpoints with what changed of them, and nothing else", () => {
+  it("are checkpointed incrementally", () => {
     const at = new Fixture();
     for (let id = 1n; id <= 3000n; id += 1n) at.apply({ type: "leaseGrant", id, ttlSeconds: 60 });
     at.apply(put("a", "1", { lease: 5n }));
@@ -95,14 +95,14 @@ describe("leases", () => {
     expect(loaded.leases.due(Infinity, 1)).toMatchObject([{ id: 2n }]);
   });
 
-  it("are refused when a page lies about them", () => {
+  it("fail to load from missing or inconsistent pages", () => {
     const at = new Fixture();
     at.apply({ type: "leaseGrant", id: 5n, ttlSeconds: 60 });
     at.apply(put("a", "1", { lease: 5n }));
     const frozen = at.machine.freeze({ onlyDirty: false });
     const pages = pagesOf(frozen);
     const leasePage = pages.at(-1);
-    if (leasePage === undefined) throw new Error("There is no page of leases");
+    if (leasePage === undefined) throw new Error("There is no lease page");
     expect(() => load(pages.slice(0, -1), frozen.meta)).toThrow("which does not exist");
     expect(() => load([...pages, { ...leasePage, number: leasePage.number + 1 }], frozen.meta)).toThrow(
       "which belongs on another page",
@@ -111,7 +111,7 @@ describe("leases", () => {
     expect(() => load([...pages.slice(0, -1), newer], frozen.meta)).toThrow("has format version 9");
   });
 
-  it("spread over the pages, whether their ids are counted or drawn", () => {
+  it("spread evenly across pages for sequential and etcd-style ids", () => {
     for (const ids of [
       Array.from({ length: 10_000 }, (_, i) => BigInt(i)),
       Array.from({ length: 10_000 }, (_, i) => 0x694d71ddacfda201n + BigInt(i) * 0x100000000n),
@@ -122,7 +122,7 @@ describe("leases", () => {
     }
   });
 
-  it("leave nothing behind when they come and go before their end", () => {
+  it("do not leak queue entries when revoked before they expire", () => {
     const leases = new Leases();
     for (let i = 0n; i < 1000n; i += 1n) {
       leases.set({ id: i, ttlSeconds: 1e9, deadlineMs: 1e12 });
@@ -134,7 +134,7 @@ describe("leases", () => {
 });
 
 describe("deadline queue", () => {
-  it("gives what is due in order, however ends move", () => {
+  it("returns due items in order, however their deadlines change", () => {
     const move = fc.record({ id: fc.nat(20), atMs: fc.nat(100), gone: fc.boolean() });
     fc.assert(
       fc.property(

@@ -11,7 +11,7 @@ function bootstrapped(): Members {
 }
 
 describe("members", () => {
-  it("are listed in the order of their ids, and a listing never changes", () => {
+  it("are listed in id order, and an earlier listing is immutable", () => {
     const members = bootstrapped();
     const before = members.state.members;
     for (const n of [9, 3, 5]) members.change("addLearner", idOf(n), memberOf(n));
@@ -19,7 +19,7 @@ describe("members", () => {
     expect(before).toEqual([memberOf(1)]);
   });
 
-  it("learn first and vote when promoted", () => {
+  it("join as learners and vote once promoted", () => {
     const members = bootstrapped();
     members.change("addLearner", idOf(2), memberOf(2));
     expect(members.state.members[1]).toMatchObject({ name: "m2", learner: true, joined: false });
@@ -28,7 +28,7 @@ describe("members", () => {
     expect(members.state.members[1]).toMatchObject({ name: "m2", learner: false });
   });
 
-  it("tell name and URLs by publishing, and are awaited no more", () => {
+  it("publish their name and URLs, and are then no longer awaited", () => {
     const members = new Members();
     members.found({ ...BOOTSTRAP, awaited: [{ name: "m2", peerUrls: [] }] });
     members.change("addLearner", idOf(2), undefined);
@@ -40,7 +40,7 @@ describe("members", () => {
     expect(members.publish({ ...reported, id: idOf(7) })).toBe(false);
   });
 
-  it("are remembered when removed, with their alarms gone, up to a bound", () => {
+  it("are recorded when removed, up to a limit, and lose their alarms", () => {
     const members = bootstrapped();
     members.change("addLearner", idOf(2), memberOf(2));
     members.setAlarm({ member: idOf(2), alarm: "noSpace" });
@@ -62,7 +62,7 @@ describe("members", () => {
     ]);
   });
 
-  it("lose all alarms when nobody is named", () => {
+  it("have all alarms cleared if no member is specified", () => {
     const members = bootstrapped();
     members.setAlarm({ member: idOf(1), alarm: "noSpace" });
     members.setAlarm({ member: idOf(1), alarm: "noSpace" });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RowEnds } from "./row-ends.ts";
 
-test("ends are seen when the writer commits, in the order in which they come", () => {
+test("expiry times become visible on commit, and are due in deadline order", () => {
   const ends = new RowEnds();
   ends.stage(700, 30);
   ends.stage(3, 10);
@@ -20,7 +20,7 @@ test("ends are seen when the writer commits, in the order in which they come", (
   expect(ends.due(50, 10)).toEqual([700, 4]);
 });
 
-test("a frozen moment stays as it was", () => {
+test("a frozen view does not change", () => {
   const ends = new RowEnds();
   ends.set(1, 10);
   const frozen = ends.freeze();
@@ -31,7 +31,7 @@ test("a frozen moment stays as it was", () => {
   expect([1, 2, 5000].map((slot) => ends.get(slot))).toEqual([20, 30, 30]);
 });
 
-test("ends that come and go leave a queue of bounded length", () => {
+test("the queue stays bounded when expiry times are repeatedly set and cleared", () => {
   const ends = new RowEnds();
   for (let slot = 1; slot <= 10; slot += 1) ends.set(slot, 1_000_000);
   for (let round = 1; round <= 1000; round += 1) {

@@ -5,7 +5,7 @@ import { offsetOf, Slab } from "./slab.ts";
 const filled = (length: number, byte: number): Uint8Array => new Uint8Array(length).fill(byte);
 
 describe("slab", () => {
-  it("keeps every block apart, whatever is stored and freed", () => {
+  it("never overlaps blocks, for any sequence of stores and frees", () => {
     const length = fc.oneof(
       fc.integer({ min: 0, max: 600 }),
       fc.constantFrom(8, 256, 257, 65_535, 65_536, 65_537, 300_000),
@@ -32,13 +32,13 @@ describe("slab", () => {
     );
   });
 
-  it("begins every block at a multiple of 8 bytes, and has no address for nothing", () => {
+  it("aligns blocks to 8 bytes, and returns address 0 for empty content", () => {
     const slab = new Slab();
     expect(slab.store(new Uint8Array(0))).toBe(0);
     for (let length = 1; length < 1000; length += 37) expect(offsetOf(slab.store(filled(length, 1))) % 8).toBe(0);
   });
 
-  it("uses freed memory again, for other sizes too", () => {
+  it("reuses freed memory, including for other sizes", () => {
     const slab = new Slab();
     const fill = (length: number): number[] => Array.from({ length: 4000 }, () => slab.store(filled(length, 1)));
     const first = fill(256);
@@ -51,7 +51,7 @@ describe("slab", () => {
     expect(slab.reservedBytes).toBeLessThanOrEqual(reservedBytes + 6 * 262_144);
   });
 
-  it("gives large blocks back at once", () => {
+  it("releases large blocks immediately", () => {
     const slab = new Slab();
     const before = slab.reservedBytes;
     const address = slab.store(filled(1_000_000, 3));
@@ -61,7 +61,7 @@ describe("slab", () => {
     expect(() => slab.read(address, 1_000_000)).toThrow("Address is not in the slab");
   });
 
-  it("compares raw bytes: unsigned, a prefix first", () => {
+  it("compares bytes as unsigned, and sorts a prefix first", () => {
     const slab = new Slab();
     const low = slab.store(Uint8Array.of(1, 127));
     const high = slab.store(Uint8Array.of(1, 128));

@@ -70,7 +70,7 @@ function check(node: Node): void {
 }
 
 describe("tree", () => {
-  it("grows to many levels and back to an empty leaf, in any order", () => {
+  it("grows to several levels and shrinks back to an empty leaf, in any key order", () => {
     const keys = new Keys();
     const count = 10_000;
     const shuffled = Array.from({ length: count }, (_, i) => (i * 7919) % count);
@@ -99,7 +99,7 @@ describe("tree", () => {
     expect(depthOf(keys.tree.root)).toBe(1);
   });
 
-  it("agrees with a sorted list, and old roots stay as they were", () => {
+  it("matches a sorted list, and leaves old roots unchanged", () => {
     const step = fc.tuple(
       fc.nat(400),
       fc.constantFrom(100, 3000, 9000, 20_000),
@@ -136,7 +136,7 @@ describe("tree", () => {
     );
   });
 
-  it("keeps pages within their size and gives every leaf a page of its own", () => {
+  it("keeps pages within their size limit and gives every leaf its own page", () => {
     const keys = new Keys();
     for (let n = 0; n < 3000; n += 1) keys.insert(number((n * 31) % 3000), 200 + ((n * 17) % 900));
     const leaves = keys.leaves();
@@ -147,14 +147,14 @@ describe("tree", () => {
     }
   });
 
-  it("leaves full pages behind when keys arrive in order", () => {
+  it("fills pages when keys arrive in order", () => {
     const keys = new Keys();
     for (let n = 0; n < 2000; n += 1) keys.insert(number(n), 1000);
     const leaves = keys.leaves();
     expect(leaves.slice(0, -1).every(({ weight }) => weight > LEAF_BYTES_MAX * 0.9)).toBe(true);
   });
 
-  it("puts a key that is larger than a page into a page of its own", () => {
+  it("puts a key that is larger than a page on its own page", () => {
     const keys = new Keys();
     for (const [n, weight] of [
       [1, 100],
@@ -165,7 +165,7 @@ describe("tree", () => {
     expect(keys.leaves().map((leaf) => leaf.keys.length)).toEqual([1, 1, 1]);
   });
 
-  it("names the pages that are gone, by the epoch they went in", () => {
+  it("tracks removed pages by the epoch of their removal", () => {
     const keys = new Keys();
     for (let n = 0; n < 100; n += 1) keys.insert(number(n), 9000);
     const before = new Set(keys.leaves().map(({ page }) => page));
@@ -183,7 +183,7 @@ describe("tree", () => {
     expect(keys.tree.removedPages.length).toBeGreaterThan(0);
   });
 
-  it("stamps a leaf when something in it changes", () => {
+  it("stamps a leaf when its content changes", () => {
     const keys = new Keys();
     for (let n = 0; n < 10; n += 1) keys.insert(number(n), 9000);
     const epoch = keys.tree.nextEpoch();

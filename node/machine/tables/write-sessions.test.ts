@@ -7,7 +7,7 @@ import { PAGE_SESSIONS, SESSION_WINDOW } from "./write-sessions.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** The write of a session with this number. */
+/** Returns the idempotency data of a session write with this sequence number. */
 function numbered(
   sequence: number,
   acknowledgedBelow: number,
@@ -23,7 +23,7 @@ function numbered(
 const acknowledged = { ok: false, reason: "writeAcknowledged" };
 
 describe("a write in a session", () => {
-  it("is applied once, and its retry gets the same answer at the same revision", () => {
+  it("is applied once, and a retry gets the same response and revision", () => {
     const at = new Fixture();
     const first = at.once(put("a", "1"), numbered(1, 1));
     at.apply(put("a", "2"));
@@ -33,7 +33,7 @@ describe("a write in a session", () => {
     expect(at.machine.writeRevision(named(1).key)).toBeUndefined();
   });
 
-  it("may come in any order, and each is still known", () => {
+  it("may arrive in any order, and is still deduplicated", () => {
     const at = new Fixture();
     const order = [5, 2, 9, 1, 3, 8, 4];
     const first = new Map(order.map((sequence) => [sequence, at.once(put("a", ""), numbered(sequence, 1))]));
@@ -42,7 +42,7 @@ describe("a write in a session", () => {
     for (const sequence of [6, 7]) expect(at.once(put("a", ""), numbered(sequence, 1))).not.toHaveProperty("replayed");
   });
 
-  it("that its client has acknowledged is neither done again nor said to be undone", () => {
+  it("is neither applied again nor reported as not applied once its client has acknowledged it", () => {
     const at = new Fixture();
     for (const sequence of [1, 2, 3]) at.once(put("a", String(sequence)), numbered(sequence, 1));
     at.once(put("a", "4"), numbered(4, 3));
@@ -54,7 +54,7 @@ describe("a write in a session", () => {
     expect(at.say(range("a"))).toMatchObject({ rows: [{ value: "7" }] });
   });
 
-  it("leaves nothing behind when it is refused, but what it acknowledges is forgotten", () => {
+  it("is not recorded if it is rejected, but its acknowledgements take effect", () => {
     const at = new Fixture();
     const hung = put("a", "1", { lease: 7n });
     expect(at.once(hung, numbered(1, 1))).toMatchObject({ reason: "leaseNotFound" });
@@ -66,14 +66,14 @@ describe("a write in a session", () => {
     expect(at.once(hung, numbered(3, 3))).toMatchObject({ ok: true, revision: 3 });
   });
 
-  it("is refused when its number is too far ahead, or behind what it acknowledges itself", () => {
+  it("is rejected if its sequence number is too far ahead, or below its own acknowledgement", () => {
     const at = new Fixture();
     expect(at.once(put("a", ""), numbered(SESSION_WINDOW, 1))).toMatchObject({ ok: true });
     for (const wrong of [numbered(SESSION_WINDOW + 1, 1), numbered(1, 2)])
       expect(at.once(put("a", ""), wrong)).toMatchObject({ reason: "numberInvalid" });
   });
 
-  it("takes the place of those before it: memory grows with the clients, not with their writes", () => {
+  it("replaces acknowledged writes, so memory grows with the number of clients, not of writes", () => {
     const at = new Fixture();
     const write = (count: number, from: number): void => {
       for (let sequence = from; sequence < from + count; sequence += 1)
@@ -88,7 +88,7 @@ describe("a write in a session", () => {
 });
 
 describe("a session", () => {
-  it("is remembered until nothing was written in it for its time", () => {
+  it("is retained until it has been idle for its TTL", () => {
     const at = new Fixture();
     at.once(put("a", ""), numbered(1, 1), 1000);
     at.once(put("a", ""), numbered(2, 1), 1000 + HOUR_MS - 1);
@@ -103,7 +103,7 @@ describe("a session", () => {
     });
   });
 
-  it("that is over goes with the next writes, a few with each", () => {
+  it("is removed after it expires, a few sessions with each later write", () => {
     const at = new Fixture();
     for (let session = 0; session < 100; session += 1) at.once(put("a", ""), numbered(1, 1, { session }));
     at.once(put("a", ""), numbered(1, 1, { session: 100 }), 2 * HOUR_MS);
@@ -113,7 +113,7 @@ describe("a session", () => {
     expect(at.machine.stats().sessions).toBe(1);
   });
 
-  it("is refused when there is no room for it, and others go on", () => {
+  it("is rejected if the session table is full, while existing sessions keep working", () => {
     const at = new Fixture();
     const tight = { budgetBytes: 1 };
     at.once(put("a", ""), numbered(1, 1, tight));
@@ -127,7 +127,7 @@ describe("a session", () => {
 describe("sessions in a checkpoint", () => {
   const count = 20 * PAGE_SESSIONS;
 
-  /** The next write of a session, which acknowledges all but one of those before. */
+  /** Returns a function that sends a session's next write, acknowledging all earlier writes except the last. */
   function writer(): (at: Fixture, session: number, atMs: number) => Outcome {
     const sequences = new Map<number, number>();
     return (at, session, atMs) => {
@@ -137,7 +137,7 @@ describe("sessions in a checkpoint", () => {
     };
   }
 
-  it("come back from the dirty pages of several, and go on and are forgotten as they would have been", () => {
+  it("are restored from several incremental checkpoints, and then behave and expire as before", () => {
     const at = new Fixture();
     const write = writer();
     const pages = new Map<number, Uint8Array>();
@@ -176,7 +176,7 @@ describe("sessions in a checkpoint", () => {
     again.machine.checkInvariants();
   });
 
-  it("that are all gone leave nothing in it", () => {
+  it("leave no trace once they have expired", () => {
     const at = new Fixture();
     const write = writer();
     for (let session = 0; session < PAGE_SESSIONS; session += 1) write(at, session, 0);

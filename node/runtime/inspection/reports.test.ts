@@ -40,7 +40,7 @@ function reloaded(machine: Machine): Machine {
   return loader.finish(frozen.meta);
 }
 
-test("pages of queues and leases show what a scan of all rows finds, also after a load", () => {
+test("pages of queues and leases match a full scan, even after a reload", () => {
   const random = new Prng(7);
   const state = member();
   const NAMES = ["", "a", "a", "a", "a", "a", "a", "a/b", "a-", "ab", "b"];
@@ -94,7 +94,7 @@ test("pages of queues and leases show what a scan of all rows finds, also after 
   expect(below.queues.map(({ name }) => text(name))).toEqual(["a", "a/b"]);
 });
 
-test("a page of queues ends when its work is done, and cuts a value between characters", () => {
+test("a page of queues ends when its work budget is spent, and truncates values at character boundaries", () => {
   const state = member();
   state.apply(grant(1n));
   for (let at = 0; at < 600; at += 1) state.apply(put(`q${at}/1`, 1n, "€".repeat(100)));
@@ -103,7 +103,7 @@ test("a page of queues ends when its work is done, and cuts a value between char
   expect(text(queues[0]!.contenders[0]!.valueStart)).toBe("€".repeat(85));
 });
 
-test("an origin is told for the changes of a key alone, and for its creation after a compaction", () => {
+test("reports origins only for a key's own changes, and for its creation even after a compaction", () => {
   const state = member();
   const key = Buffer.from("k");
   const known = (...revisions: number[]): boolean[] =>
@@ -115,7 +115,7 @@ test("an origin is told for the changes of a key alone, and for its creation aft
   for (let count = 0; count < 10; count += 1) state.apply(put("k"));
   const last = state.machine.revision;
   expect(known(created, other, second, last, last + 1, 0)).toEqual([true, false, true, true, false, false]);
-  // No budget is needed to pass the later versions.
+  // Skipping the later versions needs no budget.
   expect(state.machine.changes.hasChanged(key, second, new Budget())).toBe(true);
   state.apply({ type: "compact", revision: last });
   state.machine.sweep(1000);
@@ -127,7 +127,7 @@ test("an origin is told for the changes of a key alone, and for its creation aft
   expect(reportOrigins(state, []).oldest).toEqual({ revision: ahead, timeMs: undefined });
 });
 
-test("a lease that expires is the cause of its deletes, and its renewer is forgotten", () => {
+test("an expired lease is recorded as the cause of its deletes, and its renewer is dropped", () => {
   const state = member();
   state.apply(grant(1n));
   state.provenance.renewed(1n, "ann", "10.0.0.1");
@@ -143,7 +143,7 @@ test("a lease that expires is the cause of its deletes, and its renewer is forgo
   expect(state.provenance.renewerOf(1n)).toBeUndefined();
 });
 
-test("origins are forgotten oldest first, and a run of equal ones takes no room", () => {
+test("origins are evicted oldest first, and a run of equal origins takes no extra space", () => {
   const origins = new Origins(200_000);
   const originOf = (revision: number) => ({
     timeMs: NOW_MS,
@@ -160,7 +160,7 @@ test("origins are forgotten oldest first, and a run of equal ones takes no room"
     expect(origins.of(revision)).toEqual(originOf(revision));
 });
 
-test("the bounds for a time include its whole second, and every revision whose time is unknown", () => {
+test("the bounds for a time include its entire second, and every revision whose time is unknown", () => {
   const origins = new Origins();
   expect(origins.boundsAt(NOW_MS, 9)).toEqual({ earliest: 1, latest: 9 });
   for (const [at, second] of [0, 0, 2, 2, undefined, 5].entries())

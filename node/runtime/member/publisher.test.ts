@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { Publisher } from "./publisher.ts";
 
-test("a member that applies its publication together with an update of its peer URLs keeps the update", () => {
+test("a member keeps an update of its peer URLs that is applied together with its own publish command", () => {
   const own = { name: "n4", peerUrls: ["http://old:2380"], clientUrls: ["http://n4:2379"] };
   let members = [{ id: 4, ...own, joined: false }];
   const timer = vi.fn<(ms: number, run: () => void) => void>();

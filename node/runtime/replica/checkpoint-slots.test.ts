@@ -7,7 +7,7 @@ async function opened(open: (done: (error: Error | undefined, slot: CheckpointSl
 }
 
 // Otherwise a partly received snapshot could end up where the log expects the state.
-test("the name of a checkpoint that is gone is not given out again", async () => {
+test("the name of a missing checkpoint is not reused", async () => {
   const slots = new CheckpointSlots(new MemoryCheckpoints(setImmediate).factory());
   expect(await opened((done) => slots.open("checkpoint-7", done))).toBe("checkpoint-7");
   expect(await opened((done) => slots.openNew(done))).toBe("checkpoint-8");

@@ -3,8 +3,8 @@ import { MemoryCheckpoints } from "../../storage/memory/checkpoint-store.ts";
 import type { CheckpointStore } from "../../storage/checkpoint-store.ts";
 import { writeFrozen } from "./checkpoint-writing.ts";
 
-// On a full disk the last step is the one that fails, and the next try needs the store again.
-test("a write whose commit fails is given up: the store takes the next one", async () => {
+// On a full disk, the commit is the step that fails, and the next attempt needs the store again.
+test("aborts a write whose commit fails, so that the store accepts the next one", async () => {
   const checkpoints = new MemoryCheckpoints(setImmediate);
   const store = await new Promise<CheckpointStore>((resolve, reject) =>
     checkpoints

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { LogHolds } from "./log-holds.ts";
 
-test("a reader finds what it was sent in the last minute, for a minute after it is gone", () => {
+test("retains the last minute of entries sent to a reader, until a minute after the reader disconnects", () => {
   let seconds = 0;
   const holds = new LogHolds({ now: () => seconds * 1000 });
   expect(holds.wantedAfter).toBe(Infinity);
@@ -22,7 +22,7 @@ test("a reader finds what it was sent in the last minute, for a minute after it 
   expect(holds.wantedAfter).toBe(Infinity);
 });
 
-test("the reader that is furthest behind counts", () => {
+test("the reader that is furthest behind determines the hold", () => {
   const holds = new LogHolds({ now: () => 0 });
   holds.open(7).release();
   holds.open(5);

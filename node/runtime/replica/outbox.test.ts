@@ -49,7 +49,7 @@ test("merges held messages for each member, and sends them when the timer expire
   expect(clock.timers.size).toBe(0);
 });
 
-test("a message is held for its own time, and merging does not extend that", () => {
+test("holds each message for its own delay, which merging does not extend", () => {
   const { sent, clock, hold, expire } = setUp();
   hold("a", heartbeat(1));
   clock.now += 3;
@@ -71,8 +71,8 @@ test("an append that cannot wait replaces a held commit", () => {
 
 test.each([
   ["repeats entries", append(4, 2, 4)],
-  ["is of another term", append(6, 1, 4, { term: 2 })],
-  ["is of another type", heartbeat(1)],
+  ["has another term", append(6, 1, 4, { term: 2 })],
+  ["has another type", heartbeat(1)],
 ])("keeps the order if the next message %s", (_, next) => {
   const { sent, hold, expire } = setUp();
   hold("a", append(4, 2, 4));

@@ -3,7 +3,7 @@ import { Pending } from "./pending.ts";
 
 const LARGE = 2 ** 51;
 
-test("it gives back what has a number, once", () => {
+test("returns each request by its number, only once", () => {
   const pending = new Pending<{ name: string }>();
   pending.set(7, { name: "a" });
   pending.set(LARGE, { name: "b" });
@@ -16,7 +16,7 @@ test("it gives back what has a number, once", () => {
   expect(pending.size).toBe(0);
 });
 
-test("the entries are those of the moment", () => {
+test("entries() returns a snapshot that is safe to iterate while removing", () => {
   const pending = new Pending<{ name: string }>();
   for (const number of [LARGE, 3, LARGE + 1]) pending.set(number, { name: String(number) });
   const seen: number[] = [];
@@ -28,7 +28,7 @@ test("the entries are those of the moment", () => {
   expect(pending.entries()).toEqual([]);
 });
 
-test("keeps requests apart whose numbers share a bucket", () => {
+test("distinguishes requests whose numbers share a bucket", () => {
   const pending = new Pending<{ number: number }>();
   const numbers = [5, 5 + 1024, 5 + 2 ** 32, 5 + LARGE];
   for (const number of numbers) pending.set(number, { number });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { PersistQueue } from "./persist-queue.ts";
 
-test("a ready without anything to write waits for those before it", () => {
+test("a Ready with nothing to write waits for the earlier ones", () => {
   const order: number[] = [];
   const queue = new PersistQueue();
   const first = queue.writing(1, () => order.push(1));

@@ -6,7 +6,7 @@ import { type Proposal, Proposals } from "./proposals.ts";
 const OUTCOME: Outcome = { ok: true, revision: 7, reply: { type: "ok" } };
 const LEADER = "00000000000000aa";
 
-describe("what becomes of a write", () => {
+describe("the outcome of a write", () => {
   let proposals: Proposals;
   let responses: string[];
 
@@ -25,7 +25,7 @@ describe("what becomes of a write", () => {
     return proposal;
   }
 
-  test("it is applied at its place in its term", () => {
+  test("succeeds when its index is applied with its term", () => {
     proposals.proposed(5, 2, write("a"));
     proposals.applied(4, 2, OUTCOME);
     expect(responses).toEqual([]);
@@ -33,13 +33,13 @@ describe("what becomes of a write", () => {
     expect(responses).toEqual(["a ok"]);
   });
 
-  test("an entry of another term at its place means that it never happens", () => {
+  test("fails when its index is applied with another term", () => {
     proposals.proposed(5, 2, write("a"));
     proposals.applied(5, 3, OUTCOME);
     expect(responses).toEqual(["a CONCORD_LEADER_CHANGED"]);
   });
 
-  test("a place that is taken again was cut off before", () => {
+  test("fails when its index is reused after a truncation", () => {
     proposals.proposed(5, 2, write("old"));
     proposals.proposed(5, 4, write("new"));
     expect(responses).toEqual(["old CONCORD_LEADER_CHANGED"]);
@@ -47,14 +47,14 @@ describe("what becomes of a write", () => {
     expect(responses).toEqual(["old CONCORD_LEADER_CHANGED", "new ok"]);
   });
 
-  test("a snapshot jumps over it: nobody here knows", () => {
+  test("is unknown when a snapshot skips its index", () => {
     proposals.proposed(5, 2, write("a"));
     proposals.proposed(9, 2, write("b"));
     proposals.skippedTo(7);
     expect(responses).toEqual(["a CONCORD_OUTCOME_UNKNOWN"]);
   });
 
-  test("sent to the leader: the answer decides, a refusal sends it again", () => {
+  test("follows the leader's response if forwarded, and is retried if the leader declines it", () => {
     const [a, b, c] = [write("a"), write("b"), write("c")];
     const ids = [proposals.sent(LEADER, a), proposals.sent(LEADER, b), proposals.sent(LEADER, c)];
     proposals.answered(ids[0]!, { outcome: OUTCOME });
@@ -65,7 +65,7 @@ describe("what becomes of a write", () => {
     expect(proposals.take()).toEqual([c]);
   });
 
-  test("the leader is lost: what was sent to it is unknown, what waits still waits", () => {
+  test("is unknown if it was forwarded to a lost leader, while queued writes keep waiting", () => {
     proposals.sent(LEADER, write("sent"));
     proposals.sent("00000000000000bb", write("elsewhere"));
     proposals.add(write("waiting"));
@@ -74,7 +74,7 @@ describe("what becomes of a write", () => {
     expect(proposals.unresolved).toBe(2);
   });
 
-  test("over its deadline: failed while it waits, unknown once it was proposed or sent", () => {
+  test("after its deadline is a failure if still queued, and unknown if proposed or forwarded", () => {
     proposals.add(write("waiting", 10));
     proposals.proposed(5, 2, write("in the log", 10));
     proposals.sent(LEADER, write("sent", 10));

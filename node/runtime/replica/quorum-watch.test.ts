@@ -29,7 +29,7 @@ function watched(electionTimeoutTicks = 30) {
 
 const LOST = "No leader: 1 of 3 voters is responding, 2 are needed; missing n-b, n-c";
 
-test("an election is waited for in silence; a lost majority is told, ever more rarely, and its end once", () => {
+test("logs nothing during an election, logs a lost quorum with exponential backoff, and logs recovery once", () => {
   const { seen, lines, watch } = watched();
   expect(watch.look(0)).toEqual({ noLeader: LOST, isLost: false });
   expect(watch.look(1_999).isLost).toBe(false);
@@ -50,7 +50,7 @@ test("an election is waited for in silence; a lost majority is told, ever more r
   expect(lines).toEqual(["info The cluster has a leader again"]);
 });
 
-test("with a majority there, requests wait for the election however long it takes", () => {
+test("while a majority is reachable, requests wait for the election however long it takes", () => {
   const { seen, lines, watch } = watched();
   seen.connected.add("b");
   watch.look(0);
@@ -63,10 +63,10 @@ test("with a majority there, requests wait for the election however long it take
 
 test.each([
   ["without a majority", 30, [], 2_000],
-  ["with a majority that elects nobody", 30, ["b"], 3_000],
+  ["with a majority that elects no leader", 30, ["b"], 3_000],
   ["with a majority and a long election timeout", 500, ["b"], 15_000],
 ])(
-  "%s, a member counts as cut off after a bounded time, and until it knows a leader",
+  "%s, a member counts as cut off after a bounded time, until it has a leader again",
   (_, ticks, connected, afterMs) => {
     const { seen, watch } = watched(ticks);
     for (const id of connected) seen.connected.add(id);

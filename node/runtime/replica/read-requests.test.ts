@@ -9,7 +9,7 @@ function requests(): { reads: ReadRequests; answers: string[]; add: (name: strin
   return { reads, answers, add };
 }
 
-test("reads of a turn share one confirmation, and wait until its index is applied", () => {
+test("reads from one event loop iteration share a confirmation, and wait until its index is applied", () => {
   const { reads, answers, add } = requests();
   add("a");
   add("b");
@@ -23,7 +23,7 @@ test("reads of a turn share one confirmation, and wait until its index is applie
   expect(reads.unresolved).toBe(1);
 });
 
-test("reads that lost their leader are asked again", () => {
+test("reads are retried after the leader is lost", () => {
   const { reads, answers, add } = requests();
   add("a");
   const lost = reads.ask();
@@ -39,7 +39,7 @@ test("reads that lost their leader are asked again", () => {
   expect(answers).toEqual(["a ok"]);
 });
 
-test("a read over its deadline has failed, wherever it is", () => {
+test("a read fails at its deadline, at any stage", () => {
   const { reads, answers, add } = requests();
   add("confirmed", 10);
   reads.confirmed(reads.ask(), 9);

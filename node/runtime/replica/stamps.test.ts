@@ -13,7 +13,7 @@ function environmentAt(times: { now: number; wall: number }): Environment {
   };
 }
 
-test("cluster time goes on from the last stamp by the leader's own clock", () => {
+test("cluster time continues from the last timestamp, using the leader's monotonic clock", () => {
   const times = { now: 5_000, wall: 1_000_000 };
   const clock = new LeaderClock(environmentAt(times), { clusterTimeMs: 70, wallTimeMs: 0 });
   expect(clock.stamps()).toEqual({ clusterTimeMs: 70, wallTimeMs: 1_000_000 });
@@ -21,7 +21,7 @@ test("cluster time goes on from the last stamp by the leader's own clock", () =>
   expect(clock.stamps().clusterTimeMs).toBe(82);
 });
 
-test("neither stamp runs back when a clock does", () => {
+test("neither timestamp goes backwards when a clock does", () => {
   const times = { now: 5_000, wall: 1_000_000 };
   const clock = new LeaderClock(environmentAt(times), { clusterTimeMs: 70, wallTimeMs: 2_000_000 });
   times.now += 100;

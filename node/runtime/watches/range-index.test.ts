@@ -12,7 +12,7 @@ const range: fc.Arbitrary<KeyRange> = fc.oneof(
   prefix,
 );
 
-test("finds what contains a key, and nothing else, while ranges come and go", () => {
+test("finds exactly the ranges that contain a key, as ranges are added and removed", () => {
   fc.assert(
     fc.property(
       fc.array(range, { maxLength: 12 }),

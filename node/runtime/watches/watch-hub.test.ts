@@ -108,7 +108,7 @@ describe("a watch", () => {
     return found;
   }
 
-  test("begins with the next change, and is woken by it once", () => {
+  test("starts at the next change, and is woken once", () => {
     put("a", "1");
     const cursor = watch();
     expect(seen(cursor)).toEqual([]);
@@ -120,7 +120,7 @@ describe("a watch", () => {
     expect(cursor.deliveredRevision).toBe(4);
   });
 
-  test("among many waits a moment after a round of calls, and then gets all changes of that time together", () => {
+  test("is delayed briefly after many watches were woken, and then receives that interval's changes in one batch", () => {
     const cursors = Array.from({ length: 100 }, () => watch());
     const takeAll = () => cursors.map((cursor) => cursor.take()?.events.length);
     put("a", "1");
@@ -140,7 +140,7 @@ describe("a watch", () => {
     expect([woken, turns.timers]).toEqual([300, []]);
   });
 
-  test("that begins while the hub is behind gets the next change", () => {
+  test("receives the next change if it starts while the hub is behind", () => {
     watch({ key: bytes("z"), rangeEnd: new Uint8Array() });
     const success = Array.from({ length: 3_000 }, (_, number) => putOf(String(number), "1"));
     apply({ type: "txn", compares: [], success, failure: [] });
@@ -151,14 +151,14 @@ describe("a watch", () => {
     expect(late.take()?.events).toHaveLength(1);
   });
 
-  test("with a where is tested within the hub's time, even if it takes its changes later", () => {
+  test("has its where filter evaluated in the hub's time slice, even if it reads its changes later", () => {
     watch({ where: '{"": 1}' });
     put("a", JSON.stringify(Array<number>(10_001).fill(1)));
     turns.passAll();
     expect(hub.unread).toBe(1);
   });
 
-  test("is not woken by what concerns others, and has come as far all the same", () => {
+  test("is not woken by changes to other keys, but still makes progress", () => {
     const cursor = watch({ key: bytes("a/"), rangeEnd: bytes("a0") });
     put("b", "1");
     put("a", "1");
@@ -171,7 +171,7 @@ describe("a watch", () => {
     expect(seen(cursor)).toEqual(["4 put a/b"]);
   });
 
-  test("gets the same batch as others that watch the same", () => {
+  test("shares its batch with identical watches", () => {
     const cursors = [watch(), watch(), watch({ previous: true }), watch({ startRevision: 3 })];
     put("a", "1");
     put("a", "2");
@@ -183,7 +183,7 @@ describe("a watch", () => {
     expect(future?.events).toEqual([first?.events[1]]);
   });
 
-  test("goes back to a start revision, and sees its own keys alone", () => {
+  test("replays only its own keys from a past start revision", () => {
     put("a", "1");
     put("b", "1");
     put("a", "2");
@@ -193,7 +193,7 @@ describe("a watch", () => {
     ]);
   });
 
-  test("a start in the future gets nothing earlier", () => {
+  test("with a future start revision receives nothing earlier", () => {
     const cursor = watch({ startRevision: 4 });
     put("a", "1");
     put("b", "1");
@@ -202,14 +202,14 @@ describe("a watch", () => {
     expect(seen(cursor)).toEqual(["4 put c"]);
   });
 
-  test("leaves out what it filters", () => {
+  test("omits filtered event types", () => {
     const cursor = watch({ filterPut: true });
     put("a", "1");
     remove("a");
     expect(seen(cursor)).toEqual(["3 delete a"]);
   });
 
-  test("continues when its changes are compacted in the turn that they were applied in", () => {
+  test("continues if its changes are compacted in the event loop iteration that applied them", () => {
     const cursor = watch();
     apply(putOf("a", "1"), putOf("a", "2"), compact(3));
     hub.tick();
@@ -222,7 +222,7 @@ describe("a watch", () => {
     expect(seen(cursor)).toEqual(["4 put a"]);
   });
 
-  test("ends when it stays behind a compaction for too long, and gives the memory back", () => {
+  test("ends if it stays behind a compaction for too long, and releases the memory", () => {
     const late = watch();
     put("a", "1");
     put("a", "2");
@@ -239,7 +239,7 @@ describe("a watch", () => {
     expect(seen(late)).toEqual(["ended compacted 3"]);
   });
 
-  test("cannot begin before a compaction, though others still read what it took", () => {
+  test("cannot start before a compaction, even while other watches still read the compacted changes", () => {
     const reading = watch({ startRevision: 1 });
     put("a", "1");
     put("a", "2");
@@ -249,7 +249,7 @@ describe("a watch", () => {
     expect(seen(reading)).toEqual(["2 put a", "3 put a"]);
   });
 
-  test("from the compacted revision is served, puts and deletes alike", () => {
+  test("can start at the compacted revision, for both puts and deletes", () => {
     put("a", "1");
     put("a", "2");
     const overtaken = watch({ startRevision: 3 });
@@ -264,7 +264,7 @@ describe("a watch", () => {
     expect(seen(watch({ startRevision: 3 }))).toEqual(["ended compacted 4"]);
   });
 
-  test("from revision 1 sees everything, from 0 only what comes", () => {
+  test("sees all changes from revision 1, and only new ones from revision 0", () => {
     put("a", "1");
     const [all, next] = [watch({ startRevision: 1 }), watch({ startRevision: 0 })];
     put("b", "1");
@@ -272,7 +272,7 @@ describe("a watch", () => {
     expect(seen(next)).toEqual(["3 put b"]);
   });
 
-  test("ends with the member", () => {
+  test("ends when the member stops", () => {
     const cursor = watch();
     expect(seen(cursor)).toEqual([]);
     hub.stop();
@@ -282,7 +282,7 @@ describe("a watch", () => {
     expect(hub.count).toBe(0);
   });
 
-  test("gets a long history in slices, with a turn for others between them", () => {
+  test("receives a long history in slices, yielding to other work between them", () => {
     for (let change = 0; change < 2_500; change += 1) put("a", String(change));
     turns.passAll();
     const cursor = watch({ startRevision: 1 });
@@ -295,7 +295,7 @@ describe("a watch", () => {
     expect(batches).toEqual([1_000, 1_000, 500]);
   });
 
-  test("gets a revision of any size in parts, and has not delivered it before the last one", () => {
+  test("receives a large revision in parts, and counts it as delivered only after the last part", () => {
     const keys = Array.from({ length: 2_500 }, (_, number) => `k${number}`);
     apply({ type: "txn", compares: [], success: keys.map((key) => putOf(key, "1")), failure: [] });
     const cursor = watch();
@@ -317,7 +317,7 @@ describe("a watch", () => {
     expect(some.deliveredRevision).toBe(4);
   });
 
-  test("that got a part of a revision is told of its end, though the rest is for others", () => {
+  test("is notified when a partly received revision is complete, even if the rest does not match", () => {
     const keys = Array.from({ length: 1_500 }, (_, number) => String(10_000 + number));
     const cursor = watch({ key: bytes("10"), rangeEnd: bytes("11") });
     apply({ type: "txn", compares: [], success: keys.map((key) => putOf(key, "1")), failure: [] });
@@ -332,7 +332,7 @@ describe("a watch", () => {
     ]);
   });
 
-  test("continues on the state of a snapshot, within a revision too, unless that begins later", () => {
+  test("continues after a snapshot is installed, even mid-revision, unless the snapshot's history starts later", () => {
     const keys = Array.from({ length: 1_500 }, (_, number) => String(number));
     const [reading, waiting, lost] = [watch(), watch({ key: bytes("z"), rangeEnd: new Uint8Array() }), watch()];
     put("a", "1");
@@ -351,7 +351,7 @@ describe("a watch", () => {
     expect(seen(lost)).toEqual(["ended compacted 3"]);
   });
 
-  test("has not come further than what it gave, while values are decompressed", async () => {
+  test("does not report progress beyond the delivered events while values are being decompressed", async () => {
     const text = "a value that says the same; ".repeat(9);
     put("a", "1");
     const value = compressedValue(text.length, zstdCompressSync(text, COMPRESSION));

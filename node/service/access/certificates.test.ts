@@ -3,7 +3,7 @@ import { AccessFixture, AUTH_ON, user } from "../../../test/model/access/fixture
 import { CERTIFICATE_USER_SETTING, type Tenant } from "../../machine/access/objects.ts";
 import { userOfCertificate } from "./certificates.ts";
 
-it("the certificates of a deleted tenant do not count as the user of unknown certificates", () => {
+it("a deleted tenant's certificates do not fall back to the user for unknown certificates", () => {
   const limits = { keys: 0, bytes: 0, requestsPerSecond: 0 };
   const shop: Tenant = { kind: "tenant", name: "shop", prefix: "shop/", limits };
   const at = new AccessFixture([...AUTH_ON, { kind: "setting", name: CERTIFICATE_USER_SETTING, value: "client" }]);

@@ -23,13 +23,13 @@ function checker() {
 describe("passwords", () => {
   test.each([
     ["a user", RIGHT.hash],
-    ["a name that is nobody's", ""],
-  ])("[C15] of 1000 guesses at once for %s, five are checked", async (_, hash) => {
+    ["an unknown user", ""],
+  ])("[C15] only five of 1000 concurrent guesses for %s are checked", async (_, hash) => {
     const responses = await checker().guess(1000, { hash });
     expect(responses).toEqual(responses.map((_, at) => (at < 5 ? false : PAUSED)));
   });
 
-  test("pauses double, and do not show whether a guess is a password that others have used", async () => {
+  test("the backoff doubles, and does not reveal whether a guess is a password that others have used", async () => {
     const { clock, attempt, guess } = checker();
     await guess(5);
     expect([await attempt({ address: "127.0.0.1" }), await attempt()]).toEqual([true, PAUSED]);
@@ -41,7 +41,7 @@ describe("passwords", () => {
     expect(await attempt()).toBe(true);
   });
 
-  test.each(["::1", "127.0.0.1"])("a full queue gives %s no free guesses at a remembered password", async (address) => {
+  test.each(["::1", "127.0.0.1"])("a full queue gives %s no free guesses at a cached password", async (address) => {
     const { queue, attempt, guess } = checker();
     expect(await attempt()).toBe(true);
     while (queue.waiting < LOGIN_LIMITS.waitingOfAddress)
@@ -50,7 +50,7 @@ describe("passwords", () => {
     expect(await attempt({ address })).toBe(PAUSED);
   });
 
-  test("strangers behind the same address do not lock out a client that has signed in", async () => {
+  test("unauthenticated clients at the same address do not lock out a client that has signed in", async () => {
     const { attempt, guess } = checker();
     expect(new Set(await Promise.all(Array.from({ length: 100 }, async () => attempt())))).toEqual(new Set([true]));
     expect((await guess(6)).at(-1)).toBe(PAUSED);
@@ -58,7 +58,7 @@ describe("passwords", () => {
   });
 });
 
-test("an address with many passwords to check delays another by one of them [C86]", async () => {
+test("an address with many pending password checks delays another address by only one check [C86]", async () => {
   const queue = new FairQueue(2);
   const order: string[] = [];
   const lanes = ["a", "a", "a", "a", "a", "b", "b"];
@@ -66,7 +66,7 @@ test("an address with many passwords to check delays another by one of them [C86
   expect([order.join(""), queue.waiting]).toEqual(["aaababa", 0]);
 });
 
-test("a user's requests are limited to its rate, and idle time saves up one second's worth", () => {
+test("a user's requests are limited to its rate, with a burst of one second's worth", () => {
   const rates = new RequestRates();
   const user = { ...newUser("ann"), requestsPerSecond: 10 };
   for (const [nowMs, allowed] of [
@@ -79,7 +79,7 @@ test("a user's requests are limited to its rate, and idle time saves up one seco
   }
 });
 
-test("the users of a tenant share its rate, and what a user's own limit refuses costs the others nothing", () => {
+test("a tenant's users share its rate, and requests rejected by a user's own limit do not count against it", () => {
   const rates = new RequestRates();
   const shop = tenant("shop", "s/", { requestsPerSecond: 2 });
   const ann = { ...newUser("shop/ann"), requestsPerSecond: 1 };
@@ -89,7 +89,7 @@ test("the users of a tenant share its rate, and what a user's own limit refuses 
   expect(() => rates.count([shop], 0)).toThrow('The tenant "shop" is limited');
 });
 
-test("a request that may be delayed reserves its turn, but only so far ahead", () => {
+test("a request that may be delayed reserves capacity, up to its maximum delay", () => {
   const rates = new RequestRates();
   const shop = [tenant("shop", "s/", { requestsPerSecond: 2 })];
   expect([1, 2, 3, 4].map(() => rates.count(shop, 0, 1000))).toEqual([0, 0, 500, 1000]);

@@ -18,7 +18,7 @@ function observe(accesses: readonly Access[]) {
   return { keys: permissions.map(permittedKeys), morePermissions };
 }
 
-test("keys of one folder become its prefix, and other keys stay apart", () => {
+test("merges the keys of one folder into its prefix, and keeps other keys separate", () => {
   const accesses = [read("shop/a/1"), read("shop/a/2"), read("shop/b", "shop0"), read("/x"), read("/y"), read("/x")];
   expect(observe(accesses).keys).toEqual([{ keyText: "shop/", prefix: true }, { keyText: "/x" }, { keyText: "/y" }]);
 });
@@ -28,7 +28,7 @@ test("many or long keys take bounded space", () => {
   expect([keys.length, keys[0], morePermissions]).toEqual([10, { keyText: "0".padEnd(256, "x"), prefix: true }, true]);
 });
 
-test("a client's name is short, printable and without tokens", () => {
+test("a client's name is short, printable and free of token secrets", () => {
   const observations = new Observations();
   observations.wouldDeny("", from(`\u009b cnc_${"a".repeat(12)}_${"b".repeat(64)} ${"x".repeat(999)}`), "status");
   expect(observations.list()[0]?.client).toBe(`? cnc_${"a".repeat(12)} `.padEnd(100, "x"));

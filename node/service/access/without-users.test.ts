@@ -37,19 +37,19 @@ function touched(operation: Operation): readonly string[] {
   );
 }
 
-describe("what an operation touches", () => {
+describe("the accesses of an operation", () => {
   test.each<[string, Operation, readonly string[]]>([
     ["a range reads", range("a"), ["read a"]],
     ["a put writes", put("a"), ["write a"]],
-    ["a put that returns the old row reads it", put("a", { previous: true }), ["write a", "read a"]],
+    ["a put that returns the previous entry reads it", put("a", { previous: true }), ["write a", "read a"]],
     ["a put that keeps the old value reads it", put("a", { ignoreValue: true }), ["write a", "read a"]],
     ["a delete deletes", remove("a", false), ["delete a"]],
-    ["a delete that returns rows reads them", remove("a", true), ["delete a", "read a"]],
+    ["a delete that returns entries reads them", remove("a", true), ["delete a", "read a"]],
   ])("%s", (_what, operation, expected) => {
     expect(touched(operation)).toEqual(expected);
   });
 
-  test("a txn touches its compares and both branches, to any depth", () => {
+  test("a txn includes its compares and both branches, at any depth", () => {
     const compare = { key: bytes("c"), rangeEnd: bytes(""), result: "equal", target: "version", operand: 0 } as const;
     const inner: Operation = { type: "txn", compares: [compare], success: [range("d")], failure: [put("e")] };
     const operation: Operation = {
@@ -64,7 +64,7 @@ describe("what an operation touches", () => {
   });
 });
 
-describe("who may do what", () => {
+describe("authorization without users", () => {
   const nobody = { kind: "anonymous", local: false, secure: false, clusterUid: "uid" } as const;
   const client = { kind: "client", name: "app", identity: undefined, clusterUid: "uid" } as const;
   const withRole = (role: "backup" | "monitor", clusterUid: string) =>
@@ -77,7 +77,7 @@ describe("who may do what", () => {
     secure: { ...nobody, secure: true },
     backup: withRole("backup", "uid"),
     monitor: withRole("monitor", "uid"),
-    "another's backup": withRole("backup", "other"),
+    "other cluster's backup": withRole("backup", "other"),
     // These belong to a cluster that was started with etcd's flags, and so has no uid.
     "open client": { ...client, clusterUid: "" },
     "open monitor": { ...withRole("monitor", "uid"), clusterUid: "" },
@@ -106,7 +106,7 @@ describe("who may do what", () => {
     ["monitor", ["admin", "local", "backup", "monitor", "open client", "open monitor", "open secure"]],
     ["backup", ["admin", "local", "backup", "open client", "open secure"]],
     ["operate", ["admin", "local", "open client", "open secure"]],
-  ])("%s: %j", (type, expected) => {
+  ])("allows %s for %j", (type, expected) => {
     const access = { type, range: { key: bytes("k"), rangeEnd: bytes("") } } as Access;
     const who = everybody.filter((name) => allowed(principals[name]!, access));
     expect(who).toEqual(expected);
@@ -121,12 +121,12 @@ describe("who may do what", () => {
       'but the certificate of "app" has "concord://uid/member/a"',
     ],
     ["no certificate", nobody, "but none was presented"],
-  ])("a refusal names the certificate that is wanted, and what was shown: %s", (_what, principal, displayed) => {
+  ])("a denial names the required certificate and the presented one: %s", (_what, principal, displayed) => {
     const expected = 'permission denied: this requires a client certificate with the URI "concord://uid/role/admin", ';
     expect(() => authorize(principal, [{ type: "operate" }])).toThrow(`${expected}${displayed}`);
   });
 
-  test("a refusal names the least role that is enough, and what a certificate is for", () => {
+  test("a denial names the least sufficient role, and what a limited certificate is for", () => {
     expect(() => authorize(client, [{ type: "backup" }])).toThrow(
       'the URI "concord://uid/role/backup" (or the role admin), but',
     );
@@ -136,22 +136,22 @@ describe("who may do what", () => {
     expect(() => authorize(principals["monitor"]!, [{ type: "backup" }])).toThrow('of "app" is for monitoring only');
   });
 
-  test("one forbidden access among many refuses the whole request", () => {
+  test("one forbidden access rejects the entire request", () => {
     expect(() => authorize(principals["client"]!, [{ type: "status" }, { type: "operate" }])).toThrow(ConcordError);
   });
 });
 
-describe("who asks", () => {
+describe("principals", () => {
   const admin = { subject: "op", identity: { type: "role", clusterUid: "uid", role: "admin" } } as const;
 
-  test("an admin's certificate counts for its own cluster alone", () => {
+  test("an admin certificate is valid only for its own cluster", () => {
     const info = { local: false, secure: true, certificate: admin };
     expect(principalOf(info, "uid").kind).toBe("admin");
     expect(principalOf(info, "other").kind).toBe("client");
     expect(principalOf(info, "").kind).toBe("client");
   });
 
-  test.each([true, false])("without a certificate nobody is known, local: %s", (local) => {
+  test.each([true, false])("a client without a certificate is anonymous (local: %s)", (local) => {
     const info = { local, secure: false };
     expect(principalOf({ ...info, certificate: undefined }, "uid")).toEqual({
       kind: "anonymous",

@@ -64,7 +64,7 @@ describe("a pool", () => {
   });
 });
 
-describe("uploads beyond the limit", () => {
+describe("uploads over the limit", () => {
   function upload(load: Load, bytes: number) {
     const request = load.begin(client());
     const state: { request: typeof request; error?: ConcordError } = { request };
@@ -83,7 +83,7 @@ describe("uploads beyond the limit", () => {
     expect([complete.error, stalled.error?.code]).toEqual([undefined, "CONCORD_TOO_MANY_REQUESTS"]);
   });
 
-  test("are rejected sooner when the process is short of memory, but one alone never is", () => {
+  test("are rejected sooner when the process is low on memory, but a single upload never is", () => {
     const load = new Load(1);
     expect(upload(load, UPLOAD_POOL_BYTES / 4).error).toBeUndefined();
     expect(upload(load, 1).error?.code).toBe("CONCORD_TOO_MANY_REQUESTS");

@@ -16,7 +16,7 @@ function row(number: number, generation: number, contents: Uint8Array | undefine
   return [key, pageValue(GROUP, key, contents).value];
 }
 
-describe("rows of a checkpoint", () => {
+describe("checkpoint rows", () => {
   it("sort by page number, then by generation", () => {
     const numbers = [0, 1, 255, 256, 2 ** 32 - 1, 2 ** 32, 2 ** 40 + 7, Number.MAX_SAFE_INTEGER];
     const keys = numbers.flatMap((number) => [pageKey(number, 1), pageKey(number, 2 ** 33)]);
@@ -24,7 +24,7 @@ describe("rows of a checkpoint", () => {
     for (const number of numbers) expect(readPageKey(pageKey(number, 5))).toEqual({ number, generation: 5 });
   });
 
-  it("come back as they were", () => {
+  it("round-trip", () => {
     const [key, value] = row(7, 2);
     expect(readPageRow(GROUP, key, value)).toMatchObject({ number: 7, generation: 2, removed: false, bytes });
     const [gone, mark] = row(7, 2, new Uint8Array(0));
@@ -35,7 +35,7 @@ describe("rows of a checkpoint", () => {
     expect(readMetaRow(GROUP, metaValue(GROUP, meta))).toEqual(meta);
   });
 
-  it("are refused in another place, in another group, and with any bit flipped", () => {
+  it("are rejected under another key, in another group, or with any bit flipped", () => {
     const [key, value] = row(7, 2);
     expect(() => readPageRow(GROUP, pageKey(8, 2), value)).toThrow("Checksum mismatch in page 8 of generation 2");
     expect(() => readPageRow(GROUP, pageKey(7, 1), value)).toThrow("Checksum mismatch in page 7 of generation 1");
@@ -49,7 +49,7 @@ describe("rows of a checkpoint", () => {
   });
 });
 
-describe("reading all rows of a checkpoint", () => {
+describe("a checkpoint scan", () => {
   const scanOf = (rows: readonly Row[]): CheckpointScan => {
     const generation = 2;
     const totals = new PageTotals();
@@ -63,7 +63,7 @@ describe("reading all rows of a checkpoint", () => {
     return scan;
   };
 
-  it("takes the newest visible row of each page and names the others", () => {
+  it("returns the newest visible row of each page, and lists the others as obsolete", () => {
     const scan = scanOf([row(1, 1), row(1, 3)]);
     expect(scan.rows([row(2, 1), row(2, 2)])).toEqual([{ number: 1, bytes }]);
     expect(scan.rows([row(3, 3)])).toEqual([{ number: 2, bytes }]);
@@ -76,15 +76,15 @@ describe("reading all rows of a checkpoint", () => {
   });
 
   it.each<[string, Row[], string]>([
-    ["a page that is missing", [row(1, 1)], "Found 1 pages and 40 bytes, but the meta row declares 2 and 80"],
-    ["a page too many", [row(1, 1), row(2, 2), row(3, 1)], "3 pages and 120 bytes"],
-    ["a page of an earlier generation", [row(1, 1), row(2, 1)], "hash of all pages does not match"],
-    ["a page that stands in for another", [row(1, 1), row(3, 2)], "hash of all pages does not match"],
-  ])("notices %s", (_, rows, reason) => {
+    ["a missing page", [row(1, 1)], "Found 1 pages and 40 bytes, but the meta row declares 2 and 80"],
+    ["an extra page", [row(1, 1), row(2, 2), row(3, 1)], "3 pages and 120 bytes"],
+    ["a page from an earlier generation", [row(1, 1), row(2, 1)], "hash of all pages does not match"],
+    ["a page that replaces another", [row(1, 1), row(3, 2)], "hash of all pages does not match"],
+  ])("detects %s", (_, rows, reason) => {
     expect(() => scanOf(rows).end()).toThrow(reason);
   });
 
-  it("notices rows out of order, unknown keys, and a meta row that is gone", () => {
+  it("detects rows out of order, unknown keys and a missing meta row", () => {
     expect(() => scanOf([row(2, 2), row(1, 1)])).toThrow("Page 1 of generation 1 is out of order");
     expect(() => scanOf([row(2, 2), row(2, 2)])).toThrow("out of order");
     expect(() => scanOf([[Uint8Array.of(0x7a), bytes]])).toThrow("unknown key 7a");

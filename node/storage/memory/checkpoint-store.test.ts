@@ -8,7 +8,7 @@ function metaAt(index: number) {
   return { snapshot: { index, term: 1, configuration: { voters: [], learners: [] } }, machine: Uint8Array.of(index) };
 }
 
-describe("checkpoints in memory", () => {
+describe("in-memory checkpoints", () => {
   let tasks: (() => void)[];
   let checkpoints: MemoryCheckpoints;
   /** Runs the scheduled tasks in reverse order, as a scheduler may. */
@@ -49,7 +49,7 @@ describe("checkpoints in memory", () => {
   it.each([
     [true, 2],
     [false, 1],
-  ])("a crash during a commit: kept %s, then index %i", (keepUnfinishedCommits, index) => {
+  ])("a crash during a commit with keepUnfinishedCommits %s recovers index %i", (keepUnfinishedCommits, index) => {
     const store = open();
     write(store, 1, [1]);
     drain();
@@ -61,7 +61,7 @@ describe("checkpoints in memory", () => {
     expect(checkpoints.pages(DIRECTORY)).toEqual(index === 2 ? [1, 2] : [1]);
   });
 
-  it("a crash after the completion of a commit never takes it back", () => {
+  it("a completed commit survives a crash", () => {
     const completions = write(open(), 1, [1]);
     drain();
     expect(completions).toEqual([undefined, undefined]);
@@ -69,7 +69,7 @@ describe("checkpoints in memory", () => {
     expect(load(open())).toEqual({ type: "loaded", meta: metaAt(1) });
   });
 
-  it("a killed process hears nothing more and cannot write", () => {
+  it("a killed process gets no more callbacks and cannot write", () => {
     const store = open();
     const old = checkpoints.factory();
     checkpoints.crash({ keepUnfinishedCommits: true });
@@ -85,7 +85,7 @@ describe("checkpoints in memory", () => {
     ["a flipped bit", (name) => checkpoints.flipBit(name, 2, 3), "Checksum mismatch in page 2"],
     ["a lost page", (name) => checkpoints.losePage(name, 2), "Found 2 pages, but the meta row declares 3"],
     ["a lost meta row", (name) => checkpoints.loseMeta(name), "The meta row is missing, but there are 3 pages"],
-  ])("tells of %s", (_, damage, reason) => {
+  ])("loading reports %s", (_, damage, reason) => {
     const store = open();
     write(store, 1, [1, 2, 3]);
     drain();

@@ -30,7 +30,7 @@ function inSegment(bytes: Uint8Array): Uint8Array {
 }
 
 describe("group", () => {
-  it("fills whole sectors, none of them all zero, and reads back", () => {
+  it("fills complete sectors, none of them all zeros, and round-trips", () => {
     const encoder = new GroupEncoder();
     fc.assert(
       fc.property(fc.array(length, { minLength: 1, maxLength: 4 }), fc.constantFrom(0, 0, 0xff), (lengths, fill) => {

@@ -9,7 +9,7 @@ const GENERATION = 5;
 const SEGMENT_BYTES = 16_384;
 const IDENTITY = { groupId: 0, clusterId: "", memberId: "00000000000000a1", memberName: "alpha" };
 
-/** A segment of a start and two groups of three sectors each, without a watermark. */
+/** Builds a segment with a start group and two groups of three sectors each, without a watermark. */
 function segment(): { bytes: Uint8Array; offsets: number[] } {
   const bytes = new Uint8Array(SEGMENT_BYTES);
   bytes.set(encodeSegmentHeader({ format: 1, generation: GENERATION, bytes: SEGMENT_BYTES, identity: IDENTITY }));
@@ -53,7 +53,7 @@ describe("scan", () => {
     expect(endOf(zeroed(last, end))).toEqual({ type: "clean", offset: last });
   });
 
-  it("takes any lost sectors of the last group for a torn write", () => {
+  it("treats lost sectors in the last group as a torn write", () => {
     for (let lost = 1; lost < 7; lost += 1) {
       const torn = bytes.slice();
       for (let sector = 0; sector < 3; sector += 1)
@@ -62,7 +62,7 @@ describe("scan", () => {
     }
   });
 
-  it("takes lost sectors of a group that another follows for damage", () => {
+  it("treats lost sectors as damage if another group follows", () => {
     expect(endOf(zeroed(second, second + SECTOR_BYTES))).toEqual({
       type: "damaged",
       offset: second,
@@ -75,13 +75,13 @@ describe("scan", () => {
     });
   });
 
-  it("takes a wrong byte in the last group for damage: all of its sectors were written", () => {
+  it("treats a wrong byte in the last group as damage, since all its sectors were written", () => {
     expect(endOf(bytes.with(last + 600, 1))).toMatchObject({ type: "damaged", offset: last });
     expect(endOf(bytes.with(last + 20, 1))).toMatchObject({ type: "damaged", offset: last });
     expect(endOf(bytes.with(end, 1))).toMatchObject({ type: "damaged", offset: end });
   });
 
-  it("does not follow a group that belongs behind another one", () => {
+  it("rejects a group that is chained to a different predecessor", () => {
     const place = { groupId: 0, generation: GENERATION, offset: last, previousCrc: 1 };
     const stranger = bytes.slice();
     stranger.fill(0, last);

@@ -11,7 +11,7 @@ describe("peer URLs", () => {
     ["unix:///run/peers.sock", { secure: false, host: "localhost", port: 0, path: "/run/peers.sock" }],
     ["unix:peers.sock", { secure: false, host: "localhost", port: 0, path: "peers.sock" }],
     ["unixs://node-1:2380", { secure: true, host: "node-1", port: 0, path: "node-1:2380" }],
-  ])("%s", (url, address) => {
+  ])("parses and formats %s", (url, address) => {
     expect(parsePeerUrl(url)).toEqual(address);
     expect(parsePeerUrl(formatPeerUrl(address))).toEqual(address);
   });
@@ -27,13 +27,13 @@ describe("peer URLs", () => {
     "http://u@a:1",
     "http://::1:1",
     "http://a b:1",
-  ])("%s is refused", (url) => {
+  ])("rejects %s", (url) => {
     expect(() => parsePeerUrl(url)).toThrow(`"${url}" is not a peer URL`);
   });
 });
 
 // If localhost resolves to ::1 first, the server would otherwise listen only there.
-it("binds localhost where etcd does, and everything else as it is written", () => {
+it("binds localhost to 127.0.0.1 as etcd does, and other hosts unchanged", () => {
   expect(["localhost", "::1", "0.0.0.0", "node-1.example"].map(bindHost)).toEqual([
     "127.0.0.1",
     "::1",

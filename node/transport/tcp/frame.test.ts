@@ -18,7 +18,7 @@ function decoder(bytesMax = 1024) {
 }
 
 describe("frames", () => {
-  it("read back at every cut", () => {
+  it("round-trip when split at any byte", () => {
     const bytes = Buffer.concat([
       encode("message", Buffer.from("one")),
       encode("ping"),
@@ -32,7 +32,7 @@ describe("frames", () => {
     }
   });
 
-  it("that lie in one piece are not copied", () => {
+  it("are not copied if they arrive in one chunk", () => {
     const bytes = encode("message", Buffer.from("abc"));
     let seen: Uint8Array | undefined;
     new FrameDecoder(GROUP, 1024, (_, payload) => (seen = payload)).push(bytes);
@@ -40,7 +40,7 @@ describe("frames", () => {
     expect(seen?.byteOffset).toBe(bytes.byteOffset + FRAME_HEADER_BYTES);
   });
 
-  it("up to the limit are taken; the limit may be raised between two", () => {
+  it("are accepted up to the limit, which can be raised between frames", () => {
     const reading = decoder(3);
     reading.decoder.push(encode("message", Buffer.from("abc")));
     reading.decoder.bytesMax = 4;
@@ -59,7 +59,7 @@ describe("frames", () => {
     [3, 1, "Frame has 16777219 bytes; the limit is 1024"],
     [12, 0, /Frame has checksum \d+, but its header declares \d+/],
     [16, 0, /Frame has checksum \d+, but its header declares \d+/],
-  ])("with byte %i set to %i are refused", (at, value, message) => {
+  ])("with byte %i set to %i are rejected", (at, value, message) => {
     const bytes = encode("message", Buffer.from("abc"));
     bytes[at] = value;
     expect(() => decoder().decoder.push(bytes)).toThrow(message);

@@ -11,6 +11,6 @@ it.each([
   [{ frameBytesMax: 1 }, "Limit frameBytesMax is 1, expected 65536 to 1073741824"],
   [{ idleTimeoutMs: 3000 }, "Limit idleTimeoutMs is 3000, expected at least twice pingIntervalMs"],
   [{ reconnectMaxMs: 49 }, "Limit reconnectMaxMs is 49, expected at least reconnectMinMs"],
-])("limits that contradict each other are refused: %j", (limits, message) => {
+])("rejects invalid or inconsistent limits: %j", (limits, message) => {
   expect(() => transportLimits(limits)).toThrow(message);
 });

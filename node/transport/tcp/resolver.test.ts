@@ -14,7 +14,7 @@ describe("resolv.conf", () => {
     ["domain a\nsearch b c ; comment", { search: ["b", "c"], dots: 1 }],
     ["options ndots:99", { search: [], dots: 15 }],
     ["", { search: [], dots: 1 }],
-  ])("%j", (text, expected) => {
+  ])("parses %j", (text, expected) => {
     expect(parseResolvConf(text)).toEqual(expected);
   });
 
@@ -23,12 +23,12 @@ describe("resolv.conf", () => {
     ["m1.peers.ns.svc", 3, ["m1.peers.ns.svc", "m1.peers.ns.svc.ns.test", "m1.peers.ns.svc.test"]],
     ["m1", 1, ["m1.ns.test", "m1.test", "m1"]],
     ["m1.", 5, ["m1"]],
-  ])("%s with ndots %i", (host, dots, expected) => {
+  ])("expands %s with ndots %i", (host, dots, expected) => {
     expect(candidateNames(host, { search: ["ns.test", "test."], dots })).toEqual(expected);
   });
 });
 
-it("a hosts file gives all addresses of a name", () => {
+it("returns all addresses of a name from a hosts file", () => {
   const text = "127.0.0.1 localhost\n10.0.0.1 a.b A # c\n::2\tx a\nnonsense a\n";
   expect(hostsAddresses(text, "a")).toEqual([
     { address: "10.0.0.1", family: 4 },
@@ -66,7 +66,7 @@ describe("resolving", () => {
       resolver.resolve(host, (error, addresses) => (error === undefined ? done(addresses) : fail(error)));
     });
 
-  it("takes literal addresses, localhost and listed names as they are", async () => {
+  it("resolves IP literals, localhost and hosts file entries without DNS", async () => {
     expect(await resolve("::1")).toEqual([{ address: "::1", family: 6 }]);
     expect(await resolve("127.0.0.1")).toEqual([{ address: "127.0.0.1", family: 4 }]);
     expect((await resolve("localhost")).map(({ address }) => address)).toEqual(["127.0.0.1", "::1"]);
@@ -74,7 +74,7 @@ describe("resolving", () => {
     expect(server.asked).toEqual([]);
   });
 
-  it("applies the search list, anew each time", async () => {
+  it("applies the search list, without caching", async () => {
     expect(await resolve("m1.peers.ns.svc")).toEqual([{ address: "10.1.1.1", family: 4 }]);
     expect([...new Set(server.asked)]).toEqual([
       "m1.peers.ns.svc.ns.svc.test",
@@ -85,7 +85,7 @@ describe("resolving", () => {
     expect(await resolve("m1.peers.ns.svc")).toEqual([{ address: "10.1.1.2", family: 4 }]);
   });
 
-  it("finds the members of a service, by the search list too", async () => {
+  it("resolves a service's members, also through the search list", async () => {
     const found = (name: string): Promise<readonly ServiceTarget[]> =>
       new Promise((done, fail) => {
         resolver.resolveService(name, (error, targets) => (error === undefined ? done(targets) : fail(error)));
@@ -98,7 +98,7 @@ describe("resolving", () => {
     await expect(found("_other._tcp.peers.ns.svc")).rejects.toThrow(Error);
   });
 
-  it("fails for a name that nobody knows", async () => {
+  it("fails for an unknown name", async () => {
     await expect(resolve("unknown.invalid.")).rejects.toThrow(Error);
   });
 });
