@@ -66,7 +66,7 @@ export interface Proposed extends NodeEvent {
   readonly trace: TraceContext | undefined;
 }
 
-/** A member has forwarded a write of its client to the leader. */
+/** This member has forwarded a client's write to the leader. */
 export interface Forwarded extends NodeEvent {
   readonly leaderId: string;
   readonly operation: string;
@@ -106,7 +106,7 @@ export interface Applied extends NodeEvent {
   readonly trace: TraceContext | undefined;
 }
 
-/** A write that this member received has its outcome. */
+/** A write that this member received has completed. */
 export interface Answered extends NodeEvent {
   readonly operation: string;
   readonly outcome: "ok" | "failed" | "unknown";
@@ -116,14 +116,14 @@ export interface Answered extends NodeEvent {
   readonly request: ApiRequest | undefined;
 }
 
-/** This member has another role in Raft. */
+/** This member's Raft role has changed. */
 export interface RoleChanged extends NodeEvent {
   readonly role: "follower" | "preCandidate" | "candidate" | "leader";
   readonly previous: RoleChanged["role"];
   readonly term: number;
 }
 
-/** This member follows another leader. */
+/** The leader known to this member has changed. */
 export interface LeaderChanged extends NodeEvent {
   /** Empty if no leader is known. */
   readonly leaderId: string;
@@ -131,15 +131,15 @@ export interface LeaderChanged extends NodeEvent {
   readonly term: number;
 }
 
-/** This member is in another term. */
+/** This member's term has changed. */
 export interface TermChanged extends NodeEvent {
   readonly term: number;
   readonly previous: number;
 }
 
 /**
- * A step of an election: this member asks for votes (`campaign`), was elected (`won`) or gives up (`lost`), or as
- * leader has applied an entry of its own term (`office`): from then on its state is current.
+ * An election step: this member requests votes (`campaign`), is elected (`won`) or stops campaigning (`lost`), or, as
+ * leader, has applied an entry from its own term (`office`), after which its state is current.
  */
 export interface Election extends NodeEvent {
   readonly step: "campaign" | "won" | "lost" | "office";
@@ -155,7 +155,7 @@ export interface MembershipChanged extends NodeEvent {
   readonly learners: number;
 }
 
-/** A snapshot of the state: for a backup (`taken`), for another member (`sending`, `sent`) or from the leader. */
+/** A snapshot step: for a backup (`taken`), to another member (`sending`, `sent`), or from the leader. */
 export interface SnapshotMoved extends NodeEvent {
   readonly step: "taken" | "sending" | "sent" | "receiving" | "received" | "failed";
   /** The other member; empty for `taken`. */
@@ -164,7 +164,7 @@ export interface SnapshotMoved extends NodeEvent {
   readonly index: number;
 }
 
-/** This member writes a checkpoint to its disk. */
+/** This member has started, written or failed to write a checkpoint. */
 export interface Checkpointed extends NodeEvent {
   readonly step: "started" | "written" | "failed";
   readonly index: number;
@@ -174,10 +174,10 @@ export interface Checkpointed extends NodeEvent {
   readonly commitMs: number;
 }
 
-/** A lease has expired, or keys with a time to live. */
+/** A lease, or keys with a TTL, have expired. */
 export interface Expired extends NodeEvent {
   readonly kind: "lease" | "row";
-  /** Empty for rows. */
+  /** Empty for keys with a TTL. */
   readonly leaseId: string;
   /** Number of deleted keys. */
   readonly deleted: number;
@@ -196,7 +196,7 @@ export interface AlarmChanged extends NodeEvent {
   readonly memberId: string;
 }
 
-/** Another member has answered a ping, over one of the connections with it. */
+/** Another member has responded to a ping on one of its connections. */
 export interface PeerAnswered extends NodeEvent {
   readonly memberId: string;
   readonly durationMs: number;

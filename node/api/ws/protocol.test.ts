@@ -44,7 +44,7 @@ const CLIENT: Readonly<Record<string, readonly ClientMessage[]>> = {
   "get k, eventual, not older than revision 5": [
     { type: "request", id: 2, request: range, settings: { level: "eventual", minRevision: 5 } },
   ],
-  "put k when it is missing, else get it": [
+  "put k if it is missing, otherwise get it": [
     {
       type: "request",
       id: 3,
@@ -52,7 +52,7 @@ const CLIENT: Readonly<Record<string, readonly ClientMessage[]>> = {
       settings: {},
     },
   ],
-  "put k = v1 as the third write of a client that waits for the second": [
+  "put k = v1 as write 3 of a write session, while write 2 is pending": [
     {
       type: "request",
       id: 7,
@@ -70,7 +70,7 @@ const CLIENT: Readonly<Record<string, readonly ClientMessage[]>> = {
     { type: "request", id: 4, request: { type: "leaseKeepAlive", id: 0x7eedn }, settings: {} },
     { type: "request", id: 5, request: { type: "status" }, settings: {} },
   ],
-  "lead the election e as n7, on a lease": [
+  "campaign in the election e with the value n7 and an existing lease": [
     {
       type: "request",
       id: 9,
@@ -86,7 +86,7 @@ const CLIENT: Readonly<Record<string, readonly ClientMessage[]>> = {
       settings: {},
     },
   ],
-  "watch what begins with k, from revision 5": [
+  "watch the prefix k from revision 5": [
     {
       type: "watch",
       id: 6,
@@ -101,7 +101,7 @@ const CLIENT: Readonly<Record<string, readonly ClientMessage[]>> = {
       },
     },
   ],
-  "the first ten rows that begin with k and fit": [
+  "query the first ten matching keys with the prefix k": [
     {
       type: "request",
       id: 8,
@@ -138,7 +138,7 @@ const SERVER: Readonly<Record<string, readonly ServerMessage[]>> = {
     },
   ],
   leaving: [{ type: "leaving", id: 0 }],
-  "k was put": [
+  "response to a put": [
     {
       type: "answer",
       id: 1,
@@ -148,7 +148,7 @@ const SERVER: Readonly<Record<string, readonly ServerMessage[]>> = {
       freshness: undefined,
     },
   ],
-  "k is v1": [
+  "response to a get": [
     {
       type: "answer",
       id: 2,
@@ -158,7 +158,7 @@ const SERVER: Readonly<Record<string, readonly ServerMessage[]>> = {
       freshness: { level: "eventual", term: 2, stalenessMs: 0 },
     },
   ],
-  "nothing was done": [
+  "error: lease not found": [
     {
       type: "error",
       id: 3,
@@ -168,8 +168,8 @@ const SERVER: Readonly<Record<string, readonly ServerMessage[]>> = {
       compactRevision: 0,
     },
   ],
-  "the watch began": [{ type: "watching", id: 6, revision: 5 }],
-  "k was put, then deleted": [
+  "the watch started": [{ type: "watching", id: 6, revision: 5 }],
+  "changes: a put and a delete of k": [
     {
       type: "changes",
       id: 6,

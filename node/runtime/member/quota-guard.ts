@@ -8,8 +8,8 @@ const TIMEOUT_MS = 5_000;
 
 /**
  * Raises the NOSPACE alarm through the log when this member's machine holds more than its quota, or more than its
- * volume has room to checkpoint. From then on writes are rejected everywhere; reads, deletes and compaction still work.
- * Once there is room again, the alarm is cleared. An alarm that a client raised stays until a client clears it or this
+ * volume has checkpoint space. From then on writes are rejected everywhere; reads, deletes and compaction still work.
+ * Once there is space again, the alarm is cleared. An alarm that a client raised stays until a client clears it or this
  * member restarts: the state does not record who raised an alarm.
  */
 export class QuotaGuard {
