@@ -38,10 +38,10 @@ export function inspectConnection(
       ? { refused: "a client certificate is required, but none was presented" }
       : {};
   if (!socket.authorized) {
-    const whose = `the client certificate "${certificate.subject.replaceAll("\n", ", ")}"`;
+    const description = `the client certificate "${certificate.subject.replaceAll("\n", ", ")}"`;
     // The declared type is Error, but the value is the error code as a string.
     const code = String(socket.authorizationError);
-    const fault = certificateFault(code, whose) ?? `${whose} was not accepted (${code})`;
+    const fault = certificateFault(code, description) ?? `${description} was not accepted (${code})`;
     return certificates === "required" ? { refused: fault } : { ignored: fault };
   }
   const found = certificateIdentity(certificate);

@@ -161,13 +161,13 @@ export class Port {
 
   /** @returns Whether a connection was evicted. */
   #makeSpace(): boolean {
-    const stranger = this.#connections.oldestUnauthenticated(this.#options.isAuthOn());
-    if (stranger === undefined) return false;
+    const unauthenticated = this.#connections.oldestUnauthenticated(this.#options.isAuthOn());
+    if (unauthenticated === undefined) return false;
     this.#rejections.refused(
-      stranger,
+      unauthenticated,
       "too many connections: this unauthenticated connection was closed to admit a new one",
     );
-    this.#connections.cut(stranger);
+    this.#connections.cut(unauthenticated);
     return true;
   }
 
@@ -200,7 +200,7 @@ export class Port {
     }, HANDSHAKE_STEP_MS);
     giveUp.unref();
     let head = Buffer.alloc(0);
-    const look = (): void => {
+    const inspect = (): void => {
       const chunk = socket.read() as Buffer | null;
       if (chunk === null) return;
       head = Buffer.concat([head, chunk]);
@@ -218,9 +218,9 @@ export class Port {
     const stop = (): void => {
       this.#undecided.delete(socket);
       clearInterval(giveUp);
-      socket.off("readable", look).off("end", abandon).off("close", stop);
+      socket.off("readable", inspect).off("end", abandon).off("close", stop);
     };
-    socket.on("readable", look).once("end", abandon).once("close", stop);
+    socket.on("readable", inspect).once("end", abandon).once("close", stop);
   }
 
   #handOver(socket: Socket, speaksTls: boolean, isPreface: boolean): void {

@@ -51,17 +51,17 @@ const ENTRIES_HEAD_BYTES = 1 + 4;
 const MARK_BYTES = 1 + 3 * 8;
 
 export function encodeLogHeader({ groupId, clusterId, after }: LogStreamHeader): Uint8Array {
-  return sealed(new ByteWriter().raw(MAGIC).u8(LOG_STREAM_VERSION).u32(groupId).id(clusterId).u53(after));
+  return withChecksum(new ByteWriter().raw(MAGIC).u8(LOG_STREAM_VERSION).u32(groupId).id(clusterId).u53(after));
 }
 
 export function encodeLogEntries(entries: readonly Entry[]): Uint8Array {
   const writer = new ByteWriter(4096).u8(ENTRIES_TAG).u32(0);
   for (const entry of entries) writeEntry(writer, entry);
-  return sealed(writer.patchU32(1, writer.length - ENTRIES_HEAD_BYTES));
+  return withChecksum(writer.patchU32(1, writer.length - ENTRIES_HEAD_BYTES));
 }
 
 export function encodeLogMark({ index, revision, wallTimeMs }: LogMark): Uint8Array {
-  return sealed(new ByteWriter(MARK_BYTES + CRC_BYTES).u8(MARK_TAG).u53(index).u53(revision).u53(wallTimeMs));
+  return withChecksum(new ByteWriter(MARK_BYTES + CRC_BYTES).u8(MARK_TAG).u53(index).u53(revision).u53(wallTimeMs));
 }
 
 /** @param piece - the header or one record */
@@ -144,12 +144,12 @@ export class LogStreamDecoder {
 }
 
 /** Appends the checksum and returns a copy of the record. */
-function sealed(writer: ByteWriter): Uint8Array {
+function withChecksum(writer: ByteWriter): Uint8Array {
   return copyBytes(writer.u32(crc32(writer.view())).view());
 }
 
 /** Returns the header's length without its checksum, after validating the bytes received so far. */
-function headerLength(bytes: Uint8Array): number | undefined {
+function headerLength(bytes: Uint8Array): number {
   const seen = Math.min(bytes.length, MAGIC.length);
   for (let i = 0; i < seen; i += 1) if (bytes[i] !== MAGIC[i]) throw new CodecError("Not a Concord log");
   const version = bytes[MAGIC.length];

@@ -127,9 +127,9 @@ describe("snapshot stream", () => {
     const whole = join(encode([{ number: 2 ** 40, bytes: new Uint8Array(1) }]));
     expect(() => new SnapshotDecoder().push(whole.with(8, 2))).toThrow("format version 2, expected 1");
     const header = join(encode([])).length - 29;
-    const lying = whole.slice();
-    new DataView(lying.buffer).setUint32(header + 9, SNAPSHOT_PAGE_BYTES_MAX + 1, true);
-    expect(() => new SnapshotDecoder().push(lying)).toThrow(`Page has ${SNAPSHOT_PAGE_BYTES_MAX + 1} bytes`);
+    const oversized = whole.slice();
+    new DataView(oversized.buffer).setUint32(header + 9, SNAPSHOT_PAGE_BYTES_MAX + 1, true);
+    expect(() => new SnapshotDecoder().push(oversized)).toThrow(`Page has ${SNAPSHOT_PAGE_BYTES_MAX + 1} bytes`);
     expect(() => new SnapshotDecoder().push(join([whole, Uint8Array.of(1)]))).toThrow(
       "1 unexpected bytes after the end",
     );

@@ -85,8 +85,8 @@ export class ChangeHistory {
     let position = changes.firstAt(revision);
     for (let at = slot === 0 ? 0 : keys.head(slot); at !== 0; at = versions.previous(at), position += 1) {
       if (versions.modRevision(at) === revision || versions.createRevision(at) === revision) return true;
-      const isOfRevision = position < this.end && this.revisionAt(position) === revision;
-      if (isOfRevision && versions.key(changes.at(position)) === slot) return true;
+      const isInRevision = position < this.end && this.revisionAt(position) === revision;
+      if (isInRevision && versions.key(changes.at(position)) === slot) return true;
       if (versions.modRevision(at) < revision || budget.spend()) return false;
     }
     return false;

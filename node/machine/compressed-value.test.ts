@@ -103,8 +103,10 @@ describe("a state machine with compressed values", () => {
 
   it("applies the value size limit to their decompressed length too", () => {
     const at = new Fixture();
-    const lying = put("a", compressedValue(OPTIONS.limits.valueBytesMax + 1, Buffer.from("x")), { compressed: true });
-    expect(at.machine.check(lying)).toMatchObject({ reason: "valueTooLong" });
+    const oversized = put("a", compressedValue(OPTIONS.limits.valueBytesMax + 1, Buffer.from("x")), {
+      compressed: true,
+    });
+    expect(at.machine.check(oversized)).toMatchObject({ reason: "valueTooLong" });
     const { value } = put("a", compressedValue(64 * 1024 * 1024 + 1, Buffer.from("x")));
     expect(at.say(put("a", value, { compressed: true }))).toBe("valueTooLong");
   });

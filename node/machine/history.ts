@@ -24,8 +24,8 @@ export function* readHistory(
   for (let at = slot === 0 ? 0 : store.keys.head(slot); at !== 0; at = versions.previous(at)) {
     const revision = versions.modRevision(at);
     // A tombstone this old may already be swept, and is equivalent to no row.
-    const displayed = revision >= compactRevision || !versions.isTombstone(at);
-    if (revision < operation.fromRevision || !displayed) break;
+    const isVisible = revision >= compactRevision || !versions.isTombstone(at);
+    if (revision < operation.fromRevision || !isVisible) break;
     if (revision <= newest) {
       if (rows.length === limit) return { type: "history", rows, more: true };
       if (!budget.reply.add(rowBytes(store, at, view.valueBytesMax))) break;

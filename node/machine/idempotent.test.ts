@@ -10,7 +10,7 @@ import { SEGMENT_RECORDS } from "./tables/write-records.ts";
 
 const HOUR_MS = 3_600_000;
 
-const sayOf = (outcome: Outcome): unknown =>
+const summaryOf = (outcome: Outcome): unknown =>
   outcome.ok ? { revision: outcome.revision, ...(plain(outcome.reply) as object) } : outcome.reason;
 
 describe("a write with an idempotency key", () => {
@@ -34,10 +34,10 @@ describe("a write with an idempotency key", () => {
 
   it("is not recorded if it is rejected, so a retry is evaluated again", () => {
     const at = new Fixture();
-    const hung = put("a", "1", { lease: 7n });
-    expect(at.once(hung, named(1))).toMatchObject({ ok: false, reason: "leaseNotFound" });
+    const leased = put("a", "1", { lease: 7n });
+    expect(at.once(leased, named(1))).toMatchObject({ ok: false, reason: "leaseNotFound" });
     at.apply({ type: "leaseGrant", id: 7n, ttlSeconds: 60 });
-    expect(at.once(hung, named(1))).toMatchObject({ ok: true, revision: 2 });
+    expect(at.once(leased, named(1))).toMatchObject({ ok: true, revision: 2 });
   });
 
   it("replays the outcomes of lease grants, revocations, compactions and txns", () => {
@@ -86,8 +86,8 @@ describe("a write with an idempotency key", () => {
     const at = new Fixture();
     at.apply(put("a", "1"));
     const replaced = put("a", "2", { previous: true });
-    expect(sayOf(at.once(replaced, named(1)))).toMatchObject({ revision: 3, previous: { value: "1" } });
-    expect(sayOf(at.once(replaced, named(1)))).toMatchObject({ revision: 3, previous: { value: "1" } });
+    expect(summaryOf(at.once(replaced, named(1)))).toMatchObject({ revision: 3, previous: { value: "1" } });
+    expect(summaryOf(at.once(replaced, named(1)))).toMatchObject({ revision: 3, previous: { value: "1" } });
     at.apply(put("a", "3"));
     at.apply({ type: "compact", revision: 3 });
     at.sweepAll();
@@ -148,7 +148,7 @@ describe("responses to retries", () => {
           for (const [number, each] of commands.entries()) {
             const first = firsts[number] as Outcome;
             if (!first.ok || isReadOnly(each)) continue;
-            expect(sayOf(at.once(each, nameOf(number)))).toEqual(sayOf(first));
+            expect(summaryOf(at.once(each, nameOf(number)))).toEqual(summaryOf(first));
             expect(at.machine.revision).toBe(revision);
           }
           at.machine.checkInvariants();

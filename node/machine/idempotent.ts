@@ -57,7 +57,8 @@ export function* once(
   };
   records.expire(times.nowSeconds);
   sessions.expire(times.nowSeconds);
-  const memory = inSession === undefined ? ofKey(records, key, times) : ofSession(sessions, key, inSession, times);
+  const memory =
+    inSession === undefined ? keyMemory(records, key, times) : sessionMemory(sessions, key, inSession, times);
   if (typeof memory === "string") return rejection(store, memory);
   const { known } = memory;
   if (known !== undefined) {
@@ -96,7 +97,7 @@ interface Memory {
   readonly keep: (kept: Kept) => void;
 }
 
-function ofKey(records: WriteRecords, key: Bytes, { nowSeconds, expiresAtSeconds }: Times): Memory {
+function keyMemory(records: WriteRecords, key: Bytes, { nowSeconds, expiresAtSeconds }: Times): Memory {
   return {
     known: records.find(key, nowSeconds),
     needsSpace: true,
@@ -105,7 +106,7 @@ function ofKey(records: WriteRecords, key: Bytes, { nowSeconds, expiresAtSeconds
 }
 
 /** Regardless of the write's outcome, its session continues and the outcomes it acknowledges are dropped. */
-function ofSession(
+function sessionMemory(
   sessions: WriteSessions,
   id: Bytes,
   { sequence, acknowledgedBelow }: WriteNumber,

@@ -45,11 +45,11 @@ export function* readRange(store: Store, view: View, operation: RangeOperation, 
 export function readSingle(store: Store, view: View, operation: RangeOperation, budget: Budget): RangeReply {
   const version = store.find(view, operation.key);
   if (version === 0) return { type: "range", rows: [], count: 0, more: false };
-  const displayed =
+  const isReturned =
     !operation.countOnly && passes(store, version, operation) && mayReturn(store, view, version, operation, budget);
   return {
     type: "range",
-    rows: displayed ? [store.rowIn(view, version, operation.keysOnly)] : [],
+    rows: isReturned ? [store.rowIn(view, version, operation.keysOnly)] : [],
     count: 1,
     more: false,
   };

@@ -68,8 +68,8 @@ function* read(store: Store, views: FrozenViews, operation: ReadOperation, budge
     return views.reply(yield* applyOperation(store, views, operation, budget));
   }
   const plan = yield* planTxn(store, views.viewAt(0), operation, budget);
-  const refused = checkPlan(store, views, plan);
-  if (refused !== undefined) return views.refusal(readReason(refused));
+  const rejection = checkPlan(store, views, plan);
+  if (rejection !== undefined) return views.refusal(readReason(rejection));
   return views.reply(yield* applyPlan(store, views, plan, budget));
 }
 

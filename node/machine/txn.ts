@@ -55,8 +55,8 @@ export function* operate(store: Store, operation: Operation, budget: Budget): Sl
     store.commit();
     return reply;
   }
-  const refused = checkApplicable(store, store, operation);
-  if (refused !== undefined) return refused;
+  const rejection = checkApplicable(store, store, operation);
+  if (rejection !== undefined) return rejection;
   if (hasTenants && (yield* overfills(store, [operation], budget))) return "tenantFull";
   store.begin(operation.type === "put" || operation.type === "add");
   let reply: Reply;

@@ -72,10 +72,10 @@ export function addGrpcMetrics(
     addSeries(registers, { name, help, type: "counter", labelNames: LABEL_NAMES }, () =>
       traffic().map((method) => ({ sharedLabels: labelsOf(method).method, value: value(method) })),
     );
-  const ofMethod = (method: GrpcTraffic): readonly Operation[] =>
+  const operationsOf = (method: GrpcTraffic): readonly Operation[] =>
     operations().filter(({ service, name }) => service === method.service && name === method.name);
   counter("grpc_server_started_total", "Started etcd API calls, over gRPC or the JSON gateway", (method) =>
-    sum(ofMethod(method), ({ started }) => started),
+    sum(operationsOf(method), ({ started }) => started),
   );
   addSeries(
     registers,
@@ -87,7 +87,7 @@ export function addGrpcMetrics(
     },
     () =>
       traffic().flatMap((method) => {
-        const server = ofMethod(method);
+        const server = operationsOf(method);
         return labelsOf(method).codes.map((sharedLabels, code) => ({
           sharedLabels,
           value: sum(server, ({ finished }) => finished.get(code) ?? 0),
@@ -105,7 +105,7 @@ export function addGrpcMetrics(
     },
     () =>
       traffic().flatMap((method) => {
-        const server = ofMethod(method);
+        const server = operationsOf(method);
         if (server.length === 0) return [];
         const tally = new Tally(DURATION_BUCKETS);
         for (const { durations } of server) tally.merge(durations);

@@ -31,10 +31,10 @@ test("nodes in one process count only their own requests, and stop counting when
   leftMetrics.close();
   rightMetrics.close();
   // Other tests in this process may have their own nodes, so count only reads of this event.
-  let looks = 0;
+  let reads = 0;
   const event = { node: left, request, durationMs: 2 };
-  CHANNELS.finished.publish(Object.defineProperty(event, "status", { get: () => (looks += 1) }));
-  expect(looks).toBe(0);
+  CHANNELS.finished.publish(Object.defineProperty(event, "status", { get: () => (reads += 1) }));
+  expect(reads).toBe(0);
 });
 
 test("exposes metrics under etcd's names for existing dashboards", async () => {

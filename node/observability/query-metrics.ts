@@ -14,7 +14,7 @@ export interface QuerySnapshot {
   }[];
 }
 
-const OF_MEMBER = [
+const MEMBER_SERIES = [
   ["looked", "counter", "concord_query_rows_looked_total", "Keys examined by queries and diffs"],
   [
     "unread",
@@ -25,16 +25,16 @@ const OF_MEMBER = [
   ["waiting", "gauge", "concord_reads_waiting", "Long reads and index builds waiting for their next time slice"],
 ] as const;
 
-const OF_INDEX = [
+const INDEX_SERIES = [
   ["entries", "concord_index_entries", "Number of entries in an index"],
   ["bytes", "concord_index_bytes", "Size of an index; all indexes together may use 10% of the quota"],
   ["lag", "concord_index_lag_changes", "Changes that an index has not processed yet"],
 ] as const;
 
 export function addQueryMetrics(registers: readonly Registry[], now: () => QuerySnapshot | undefined): void {
-  for (const [field, type, name, help] of OF_MEMBER)
+  for (const [field, type, name, help] of MEMBER_SERIES)
     addSeries(registers, { name, help, type }, () => [{ value: now()?.[field] ?? 0 }]);
-  for (const [field, name, help] of OF_INDEX)
+  for (const [field, name, help] of INDEX_SERIES)
     addSeries(registers, { name, help, type: "gauge", labelNames: ["index"] }, () =>
       (now()?.indexes ?? []).map((index) => ({ labels: { index: index.name }, value: index[field] })),
     );

@@ -30,12 +30,12 @@ export function addRequestMetrics(
   // A few operations share a name. This is looked up twice per request, so it avoids building a composite key.
   const byName = new Map<string, Operation[]>();
   const operationOf = ({ door, service, operation }: ApiRequest): Operation => {
-    const namesakes = byName.get(operation) ?? [];
-    for (const known of namesakes) if (known.door === door && known.service === service) return known;
+    const sameName = byName.get(operation) ?? [];
+    for (const known of sameName) if (known.door === door && known.service === service) return known;
     const durations = new Tally(DURATION_BUCKETS);
     const made = { door, name: operation, service, started: 0, finished: new Map<number, number>(), durations };
     operations.push(made);
-    byName.set(operation, [...namesakes, made]);
+    byName.set(operation, [...sameName, made]);
     return made;
   };
   new Counter({

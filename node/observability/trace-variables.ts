@@ -81,12 +81,12 @@ function grpcTarget(text: string): string | undefined {
 }
 
 function unusable(name: string, protocol: string, env: Variables): string {
-  const displayed = withoutPassword(env[name] ?? "");
+  const redacted = withoutPassword(env[name] ?? "");
   const next =
     protocol === "grpc"
       ? "use host:port, an http or https URL, or unix:///path"
       : "use an http or https URL, or set OTEL_EXPORTER_OTLP_PROTOCOL=grpc";
-  return `${name} is "${displayed}", which ${protocol} cannot send traces to: ${next}`;
+  return `${name} is "${redacted}", which ${protocol} cannot send traces to: ${next}`;
 }
 
 export const withoutPassword = (url: string): string => url.replace(/[^/]*@/, "");

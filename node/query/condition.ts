@@ -50,15 +50,15 @@ export class Evaluation {
         const decisive = condition.type === "or";
         let combined: MatchResult = !decisive;
         for (const each of condition.of) {
-          const verdict = this.of(each);
-          if (verdict === decisive) return decisive;
-          if (verdict === undefined) combined = undefined;
+          const result = this.of(each);
+          if (result === decisive) return decisive;
+          if (result === undefined) combined = undefined;
         }
         return combined;
       }
       case "not": {
-        const verdict = this.of(condition.of);
-        return verdict === undefined ? undefined : !verdict;
+        const result = this.of(condition.of);
+        return result === undefined ? undefined : !result;
       }
       case "exists":
         return this.#subject.at(condition.place).exists;
@@ -73,9 +73,9 @@ export class Evaluation {
     let isUnknown = isIncomplete;
     for (const scalar of scalars) {
       if (!isWithin(scalar, comparison.interval) || comparison.among?.has(scalar) === false) continue;
-      const verdict = this.#search(scalar, comparison);
-      if (verdict === true) return true;
-      isUnknown ||= verdict === undefined;
+      const result = this.#search(scalar, comparison);
+      if (result === true) return true;
+      isUnknown ||= result === undefined;
     }
     return isUnknown ? undefined : false;
   }

@@ -5,7 +5,7 @@ import { GROUP_ID } from "./constants.ts";
 import type { Replica } from "./replica/replica.ts";
 
 /** Interval at which the log is polled for new entries. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** Timeout for the leader to confirm the commit index. It allows for an election. */
 const CONFIRM_MS = 3_000;
 /** Bytes of entries in one slice, about 1 ms. */
@@ -38,7 +38,7 @@ export async function* committedLog(replica: Replica, after: Index): AsyncGenera
       // A member that lags may have applied less than the reader has.
       if (sent === appliedIndex)
         yield encodeLogMark({ index: appliedIndex, revision, wallTimeMs: Math.max(knownMs, wallTimeMs) });
-      await new Promise<void>((resolve) => environment.timer(LOOK_MS, resolve));
+      await new Promise<void>((resolve) => environment.timer(POLL_MS, resolve));
     }
   } finally {
     hold.release();

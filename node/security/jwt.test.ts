@@ -58,14 +58,14 @@ test("rejects a non-canonical signature with an extra character or different unu
 test("[C14] a token cannot choose its own algorithm or key", async () => {
   const unsigned = (alg: unknown) => `${encoded({ alg, kid: "k" })}.${encoded(CLAIMS)}`;
   const pem = rsa.publicKey.export({ type: "spki", format: "pem" });
-  const stranger = curve("P-256");
+  const otherKeys = curve("P-256");
   for (const token of [
     `${unsigned("none")}.`,
     ...["none", "constructor", ["RS256"], undefined, ...JwtAlgorithm.enum].map((alg) => `${unsigned(alg)}.AA`),
     `${unsigned("HS256")}.${createHmac("sha256", pem).update(unsigned("HS256")).digest("base64url")}`,
     `${unsigned("ES256")}.${Buffer.alloc(64).toString("base64url")}`,
     `${encoded(null)}.${encoded(null)}.AA`,
-    await signed({}, { jwk: jwkOf(stranger.publicKey) }, stranger.privateKey),
+    await signed({}, { jwk: jwkOf(otherKeys.publicKey) }, otherKeys.privateKey),
     await signed({}, { kid: "../../dev/null" }),
     await signed({}, { crit: ["custom"], custom: 1 }),
     await signed({ iss: `${CLAIMS.iss}/` }),

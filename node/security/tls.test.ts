@@ -10,10 +10,10 @@ import { roleUri, memberUri } from "./identity.ts";
 import { type TlsFiles, TlsSource } from "./tls.ts";
 
 const WAIT = { timeout: 60_000, interval: 5 };
-const authority = await createCa({ commonName: "ca", days: 10 });
+const rootCa = await createCa({ commonName: "ca", days: 10 });
 const usages = ["serverAuth", "clientAuth"] as const;
 const leaf = (uris: string[] = [memberUri("u", "m1")], days = 1, now = new Date()): Promise<KeyPair> =>
-  issueCertificate(authority, { commonName: "m1", days, now, uris, usages, dnsNames: ["m1.example"] });
+  issueCertificate(rootCa, { commonName: "m1", days, now, uris, usages, dnsNames: ["m1.example"] });
 const [first, second] = [await leaf(), await leaf()];
 const fingerprint = (pair: KeyPair): string => parseCertificate(pair.certificate).fingerprint;
 
@@ -37,7 +37,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true });
 });
 
-function write(pair: KeyPair, ca = authority.certificate): void {
+function write(pair: KeyPair, ca = rootCa.certificate): void {
   writeFileSync(files.trustedCaFile, ca);
   writeFileSync(files.privateKeyFile, pair.privateKey, { mode: 0o600 });
   writeFileSync(files.certificateFile, pair.certificate);
@@ -58,7 +58,7 @@ describe("TLS files", () => {
     expect(source.material()).toMatchObject({
       minVersion: "TLSv1.2",
       cert: first.certificate,
-      ca: authority.certificate,
+      ca: rootCa.certificate,
     });
     expect(source.material()).toBe(source.material());
     expect(source.secureContext()).toBe(source.secureContext());
@@ -77,14 +77,14 @@ describe("TLS files", () => {
       /tls\.key" does not hold the private key/,
     ],
     ["no CA", () => writeFileSync(files.trustedCaFile, ""), /ca\.crt" is empty/],
-  ])("with %s are rejected at startup", (_, spoil, message) => {
-    spoil();
+  ])("with %s are rejected at startup", (_, damage, message) => {
+    damage();
     expect(() => start()).toThrow(message);
   });
 
   it("are used with a warning if they are expired, untrusted or readable by others [C29]", async () => {
-    const stranger = await createCa({ commonName: "ca", days: 1 });
-    write(await leaf([], 1, new Date(Date.now() - 2 * 86_400_000)), stranger.certificate);
+    const otherCa = await createCa({ commonName: "ca", days: 1 });
+    write(await leaf([], 1, new Date(Date.now() - 2 * 86_400_000)), otherCa.certificate);
     chmodSync(files.privateKeyFile, 0o644);
     start();
     expect(log).toEqual([
@@ -136,7 +136,7 @@ describe("a change to the TLS files", () => {
     writeFileSync(target, first.certificate);
     rmSync(files.certificateFile);
     symlinkSync(target, files.certificateFile);
-    const renewed = await issueCertificate(authority, { commonName: "m1", days: 1, usages });
+    const renewed = await issueCertificate(rootCa, { commonName: "m1", days: 1, usages });
     writeFileSync(files.privateKeyFile, first.privateKey);
     const source = start(20);
     const changed = once(source, "changed");

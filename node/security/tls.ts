@@ -145,7 +145,7 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
    */
   check(): Promise<void> {
     this.#changedMeanwhile = this.#checking !== undefined;
-    this.#checking ??= this.#lookUntilQuiet();
+    this.#checking ??= this.#reloadUntilStable();
     return this.#checking;
   }
 
@@ -176,10 +176,10 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
   }
 
   /** Runs one check at a time. A check may see only part of a concurrent change, so another one follows. */
-  async #lookUntilQuiet(): Promise<void> {
+  async #reloadUntilStable(): Promise<void> {
     do {
       this.#changedMeanwhile = false;
-      await this.#look();
+      await this.#reload();
     } while (this.#isChangedMeanwhile());
     this.#checking = undefined;
   }
@@ -188,7 +188,7 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
     return this.#changedMeanwhile;
   }
 
-  async #look(): Promise<void> {
+  async #reload(): Promise<void> {
     let digest = "unreadable";
     try {
       const read = async ([name, path]: readonly [string, string]) => [name, await readFile(path)] as const;

@@ -65,7 +65,7 @@ const MESSAGE_OF_REASON: Readonly<Partial<Record<RejectionReason, string>>> = {
     "The request needs a newer machine version than the cluster runs; upgrade all members, then run `concord raise-version`",
 };
 
-export function refusalOf(reason: RejectionReason, details: Record<string, unknown> = {}): ConcordError {
+export function rejectionError(reason: RejectionReason, details: Record<string, unknown> = {}): ConcordError {
   return new ConcordError(CODE_OF_REASON[reason], MESSAGE_OF_REASON[reason], { details });
 }
 
@@ -90,7 +90,7 @@ export function responseOf<T extends ReadReply["type"]>(
 ): AppliedReply<T> {
   if (!result.ok) {
     const { revision, compactRevision } = result;
-    throw refusalOf(result.reason, { revision, compactRevision });
+    throw rejectionError(result.reason, { revision, compactRevision });
   }
   if (!isReply(result.reply, type)) {
     throw new ConcordError("CONCORD_INTERNAL", `A ${type} returned an unexpected ${result.reply.type} reply`);

@@ -35,7 +35,7 @@ const RESTORING_NAME = "restoring";
  * Names that do not count as data. They include SQLite's journal for the lock, and the root token, which may be the
  * only credential for the backup being restored.
  */
-const OF_EVERY_DIRECTORY: ReadonlySet<string> = new Set([
+const IGNORED_ENTRIES: ReadonlySet<string> = new Set([
   LOCK_NAME,
   `${LOCK_NAME}-journal`,
   HOLDER_NAME,
@@ -72,8 +72,8 @@ export async function openDataDirectory(path: string): Promise<DataDirectory> {
 
 /** Starting an empty store next to etcd's data would look like total data loss. */
 function rejectDataOfEtcd(directory: string): void {
-  const isOfEtcd = ["wal", "snap"].some((name) => existsSync(join(directory, "member", name)));
-  if (!isOfEtcd || existsSync(join(directory, LOG_NAME))) return;
+  const hasEtcdData = ["wal", "snap"].some((name) => existsSync(join(directory, "member", name)));
+  if (!hasEtcdData || existsSync(join(directory, LOG_NAME))) return;
   const message = `The data directory "${directory}" contains etcd data, which Concord cannot read. Export it from the running etcd with "concord migrate save <file>", then restore it into an empty directory with "concord snapshot restore <file>"`;
   throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message, { details: { path: directory } });
 }
@@ -91,7 +91,7 @@ export async function openRestoredDirectory(path: string): Promise<RestoredDirec
   const marker = join(directory, RESTORING_NAME);
   /** Lists the files left by an interrupted restore. */
   const leftovers = (): string[] => {
-    const found = disk.list(directory).filter((name) => !OF_EVERY_DIRECTORY.has(name));
+    const found = disk.list(directory).filter((name) => !IGNORED_ENTRIES.has(name));
     if (found.length === 0 || disk.exists(marker)) return found;
     throw new ConcordError(
       "CONCORD_USAGE",

@@ -45,10 +45,9 @@ export function respondToHello(
   requested: Hello,
   certificateName: string | undefined,
 ): HelloResponse {
-  const stranger = rejectForeignMember(identity, requested, certificateName);
-  if (requested.kind === "probe")
-    return { type: "probed", reply: replyToProbe(identity, handler, requested, stranger) };
-  const reason = stranger ?? rejectSession(identity, requested);
+  const foreign = rejectForeignMember(identity, requested, certificateName);
+  if (requested.kind === "probe") return { type: "probed", reply: replyToProbe(identity, handler, requested, foreign) };
+  const reason = foreign ?? rejectSession(identity, requested);
   if (reason !== undefined) return { type: "refused", reason };
   if (identity.clusterId !== "" && handler.isRemoved(requested.from.id))
     return { type: "removed", clusterId: identity.clusterId, member: requested.from.id };
@@ -135,9 +134,9 @@ function replyToProbe(
   identity: TransportIdentity,
   handler: TransportHandler,
   requested: Hello,
-  stranger: string | undefined,
+  foreign: string | undefined,
 ): ProbeReply {
-  const reason = stranger ?? rejectProbe(identity, requested);
+  const reason = foreign ?? rejectProbe(identity, requested);
   const { memberId, memberName, clusterId, formerId = "" } = identity;
   const self = { memberId, memberName, clusterId, formerId };
   if (reason !== undefined) return { ...self, state: "refused", members: [], reason };

@@ -9,7 +9,7 @@ import { flagsOf } from "../health.ts";
 import { silentSince } from "./contacts.ts";
 import { History } from "./history.ts";
 import { type Report, REPORT } from "./report.ts";
-import { oncePerSecond, GRACE_PERIOD_MS, patiently } from "./rounds.ts";
+import { oncePerSecond, GRACE_PERIOD_MS, waitForRound } from "./rounds.ts";
 import { rounded } from "./sampler.ts";
 
 /** How long a reply that missed its round can be used in later rounds. */
@@ -58,10 +58,10 @@ export class Gatherer {
     const key = mayMonitor ? String(position) : "public";
     const known = encoded.get(key);
     if (known !== undefined) return known;
-    const displayed: ClusterStatus = mayMonitor
+    const visible: ClusterStatus = mayMonitor
       ? { ...status, history: this.#history.after(position) }
       : { ...status, members: status.members.map(withoutDetails) };
-    const bytes = Buffer.from(JSON.stringify(displayed));
+    const bytes = Buffer.from(JSON.stringify(visible));
     if (encoded.size < ENCODINGS_MAX) encoded.set(key, bytes);
     return bytes;
   }
@@ -69,7 +69,7 @@ export class Gatherer {
   async #gather(): Promise<ClusterStatus> {
     const { memberId, members } = this.#options.info();
     const others = members.filter(({ id }) => id !== memberId && !this.#requested.has(id));
-    await patiently(others.map(async ({ id, name }) => this.#request(id, name)));
+    await waitForRound(others.map(async ({ id, name }) => this.#request(id, name)));
     const info = this.#options.info();
     for (const id of this.#heard.keys()) if (!info.members.some((each) => each.id === id)) this.#heard.delete(id);
     const own = this.#options.report(this.#ownCursor);

@@ -11,7 +11,7 @@ import { Sampler } from "./sampler.ts";
 import { fullInMs, lastingSince } from "./trends.ts";
 
 /** Polling interval, which limits the time resolution of changes without an event, such as a lost connection. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** A normal election is faster than this, so only its result is recorded. */
 const LEADERLESS_MS = 2_000;
 const MEMBERSHIP = { addLearner: "memberAdded", promote: "memberPromoted", remove: "memberRemoved" } as const;
@@ -76,7 +76,7 @@ export class Recorder {
       }),
       listen(CHANNELS.certificate, handle, () => this.noteOwn({ type: "certificateReloaded" })),
     ];
-    this.#timer = setInterval(() => this.look(), LOOK_MS).unref();
+    this.#timer = setInterval(() => this.look(), POLL_MS).unref();
   }
 
   get load(): Load {

@@ -15,6 +15,6 @@ export function oncePerSecond<T>(gather: () => Promise<T>): () => Promise<T> {
 }
 
 /** Waits for the queries of a round, but not for a member that hangs. */
-export async function patiently(questions: readonly Promise<void>[]): Promise<void> {
+export async function waitForRound(questions: readonly Promise<void>[]): Promise<void> {
   await Promise.race([Promise.all(questions), setTimeout(GRACE_PERIOD_MS, undefined, { ref: false })]);
 }

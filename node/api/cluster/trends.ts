@@ -19,13 +19,13 @@ const FORECAST_MS_MAX = 30 * 86_400_000;
  */
 export function lastingSince(
   steps: readonly MemberStep[],
-  isTroubled: (step: MemberStep) => boolean,
+  hasProblem: (step: MemberStep) => boolean,
   sinceMs: number | undefined,
 ): number | undefined {
-  const troubled = steps.slice(-LASTING_STEPS).filter(isTroubled);
-  if (sinceMs !== undefined) return troubled.length < OVER_SHARE * LASTING_STEPS ? undefined : sinceMs;
-  const lasts = steps.length >= LASTING_STEPS && troubled.length >= LASTING_SHARE * LASTING_STEPS;
-  return lasts ? troubled[0]?.atMs : undefined;
+  const affected = steps.slice(-LASTING_STEPS).filter(hasProblem);
+  if (sinceMs !== undefined) return affected.length < OVER_SHARE * LASTING_STEPS ? undefined : sinceMs;
+  const lasts = steps.length >= LASTING_STEPS && affected.length >= LASTING_SHARE * LASTING_STEPS;
+  return lasts ? affected[0]?.atMs : undefined;
 }
 
 /**

@@ -103,7 +103,7 @@ export class EtcdApi {
           headers,
         }),
     });
-    this.#leaderWatch = setInterval(() => this.#look(), configuration.electionTimeout);
+    this.#leaderWatch = setInterval(() => this.#check(), configuration.electionTimeout);
     this.#leaderWatch.unref();
   }
 
@@ -179,7 +179,7 @@ export class EtcdApi {
     return stream;
   }
 
-  #look(): void {
+  #check(): void {
     for (const stream of this.#healthWatches) stream.look();
     if (!this.#calls.services.header().isCutOff) return;
     for (const stream of this.#streams) {

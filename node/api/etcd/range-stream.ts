@@ -36,10 +36,10 @@ export class RangeStream extends ServerStream<RangeRequest, RangeStreamResponse>
 
   /** @throws ConcordError like Range, and `CONCORD_COMPACTED` if a compaction overtakes the stream. */
   protected async answer(request: RangeRequest): Promise<void> {
-    const whole = streamedOperation(request);
+    const fullRange = streamedOperation(request);
     if (!request.serializable) this.calls.rejectLearner();
-    const requested = whole.limit === 0 ? Number.POSITIVE_INFINITY : whole.limit;
-    const first = await this.#read({ ...whole, limit: Math.min(FIRST_ROWS, requested) }, request.serializable);
+    const requested = fullRange.limit === 0 ? Number.POSITIVE_INFINITY : fullRange.limit;
+    const first = await this.#read({ ...fullRange, limit: Math.min(FIRST_ROWS, requested) }, request.serializable);
     const { revision } = first;
     let { rows, more } = first.reply;
     let part = FIRST_ROWS;
@@ -48,10 +48,10 @@ export class RangeStream extends ServerStream<RangeRequest, RangeStreamResponse>
       const bytes = rows.reduce((sum, row) => sum + ROW_BYTES + row.key.length + row.value.length, 0);
       if (bytes < this.#partBytes / 2) part *= 2;
       else if (bytes > this.#partBytes * 2) part = Math.max(1, Math.floor(part / 2));
-      const key = Buffer.concat([rows.at(-1)?.key ?? whole.key, ZERO_BYTE]);
+      const key = Buffer.concat([rows.at(-1)?.key ?? fullRange.key, ZERO_BYTE]);
       const limit = Math.min(part, requested - sent);
       // A read at a fixed revision returns the same rows at every consistency level.
-      const next = await this.#read({ ...whole, key, limit, revision: whole.revision || revision }, true);
+      const next = await this.#read({ ...fullRange, key, limit, revision: fullRange.revision || revision }, true);
       ({ rows, more } = next.reply);
     }
     const rest = { header: this.calls.header(revision), more, count: first.reply.count };

@@ -58,8 +58,8 @@ export class SnapshotStream extends ServerStream<object, SnapshotResponse> {
       await this.#send(blob, Math.max(1, expectedBytes - sent));
     }
     if (this.isClosed) return;
-    const whole = Math.max(FILE_BYTES_MIN, Math.ceil(sent / FILE_PAGE_BYTES) * FILE_PAGE_BYTES);
-    const padding = Buffer.alloc(whole - sent);
+    const paddedBytes = Math.max(FILE_BYTES_MIN, Math.ceil(sent / FILE_PAGE_BYTES) * FILE_PAGE_BYTES);
+    const padding = Buffer.alloc(paddedBytes - sent);
     await this.#send(Buffer.concat([padding, sum.update(padding).digest()]), 0);
   }
 

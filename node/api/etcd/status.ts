@@ -38,8 +38,8 @@ export function grpcStatus(error: unknown): GrpcStatus {
     error.details["isExplained"] === true ||
     (row.outcome === "unknown" && UNKNOWN_OUTCOME_TEXTS.has(error.message));
   // Programs that use etcd's authentication compare this error with etcd's text.
-  const isOfUser = error.code === "CONCORD_PERMISSION_DENIED" && error.details["user"] !== undefined;
-  const text = own && !isOfUser ? error.message : row.message;
+  const namesUser = error.code === "CONCORD_PERMISSION_DENIED" && error.details["user"] !== undefined;
+  const text = own && !namesUser ? error.message : row.message;
   return { code: row.grpc, details: WITHOUT_PREFIX.has(error.code) ? text : PREFIX + text };
 }
 

@@ -2,12 +2,12 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { Writable } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { truncateText } from "../../text/truncate.ts";
 import { clientOf } from "../client-connection.ts";
 import type { Exchange } from "../http/exchange.ts";
 import type { HttpRequest, HttpResponse, RelayedResponse } from "../http/messages.ts";
 import { RelayedRequest } from "../http/relayed-request.ts";
 import { outputOf } from "../socket-internals.ts";
+import { closeReason } from "../ws/close-reason.ts";
 import { checkHandshake, type Upgrade } from "../ws/handshake.ts";
 import { countPartialMessages } from "../ws/partial-messages.ts";
 import { gatewayRoute } from "./routes.ts";
@@ -26,10 +26,9 @@ const JSON_EXPANSION_MAX = 3;
 /** While this much is unsent, writers wait and pings are ignored. */
 const BUFFERED_BYTES_MAX = 64 * 1024;
 const NEWLINE = 0x0a;
-/** Close codes, and the longest reason that fits into a close frame (RFC 6455, section 5.5). */
+/** WebSocket close codes. */
 const NORMAL_CLOSURE = 1000;
 const TRY_AGAIN_LATER = 1013;
-const REASON_BYTES_MAX = 123;
 
 /**
  * The JSON gateway over WebSocket, as in etcd. A socket is one POST request to its path: the client's messages are the
@@ -83,7 +82,7 @@ function relay(exchange: Exchange, headers: IncomingHttpHeaders, webSocket: WebS
     response.destroy();
   };
   countPartialMessages(webSocket, socket, exchange.services.load.begin(clientOf(socket)), (error) => {
-    webSocket.close(TRY_AGAIN_LATER, truncateText(error.message, REASON_BYTES_MAX));
+    webSocket.close(TRY_AGAIN_LATER, closeReason(error));
     // Waiting for the client's close frame would keep the incomplete message in memory.
     webSocket.terminate();
   });

@@ -77,11 +77,11 @@ export class MessageReader {
     }
     const end = PREFIX_BYTES + length;
     if (this.#length < end) return undefined;
-    const whole = this.#joined(end);
-    this.#first = whole.length === end ? (this.#later?.shift() ?? NOTHING) : whole.subarray(end);
+    const joined = this.#joined(end);
+    this.#first = joined.length === end ? (this.#later?.shift() ?? NOTHING) : joined.subarray(end);
     this.#length -= end;
     // A view keeps one read from the socket alive, which is no more than the pool that a copy would keep alive.
-    return { type: "message", compressed: flag === 1, bytes: whole.subarray(PREFIX_BYTES, end) };
+    return { type: "message", compressed: flag === 1, bytes: joined.subarray(PREFIX_BYTES, end) };
   }
 
   /** Returns the first chunk, joined with the later ones if it has fewer bytes than this. */

@@ -53,7 +53,7 @@ const status = endpoint({
   method: "GET",
   path: "/admin/v1/status",
   summary: "Returns this member's local status",
-  answers: [json("The status", MemberStatus)],
+  responses: [json("The status", MemberStatus)],
   problems: ["CONCORD_PERMISSION_DENIED"],
   handle: async (exchange, _input, context) =>
     exchange.send(memberStatus(exchange, await exchange.services.cluster.details(exchange.principal()), context)),
@@ -65,7 +65,7 @@ const grant = endpoint({
   path: "/admin/v1/grant",
   summary: "Bootstraps the cluster on this member; works only once",
   body: jsonBody(GrantRequest),
-  answers: [json("Bootstrapped; returns the status", MemberStatus)],
+  responses: [json("Bootstrapped; returns the status", MemberStatus)],
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_ALREADY_FOUNDED", "CONCORD_STOPPED"],
   async handle(exchange, { body }, context) {
     await exchange.services.cluster.grant(exchange.principal(), await body());
@@ -107,7 +107,7 @@ const restore = endpoint({
     newCredentials: flag("Discards all API tokens and passwords in the backup"),
   },
   body: SNAPSHOT_BODY,
-  answers: [json("Bootstrapped; returns the status and the number of restored credentials", RestoreAnswer)],
+  responses: [json("Bootstrapped; returns the status and the number of restored credentials", RestoreAnswer)],
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_ALREADY_FOUNDED", "CONCORD_STOPPED"],
   async handle(exchange, { query, body }, context) {
     const { memberId = "", memberName = "", clusterId = "", clusterUid = "", size = 1, revisionBump = 0 } = query;
@@ -126,7 +126,7 @@ const add = endpoint({
   path: "/admin/v1/members",
   summary: "Adds a member as a learner; it must be waiting at its peer URLs",
   body: jsonBody(AddLearnerRequest),
-  answers: [json("Added; returns all members", MembersAnswer)],
+  responses: [json("Added; returns all members", MembersAnswer)],
   problems: [
     ...PROBLEMS_OF_CHANGES,
     "CONCORD_MEMBER_URLS_INVALID",
@@ -147,7 +147,7 @@ const promote = endpoint({
   path: "/admin/v1/members/{id}/promote",
   summary: "Promotes a learner to a voter",
   parameters: { id: MEMBER_PARAMETER },
-  answers: [json("Promoted; returns all members", MembersAnswer)],
+  responses: [json("Promoted; returns all members", MembersAnswer)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_MEMBER_NOT_LEARNER", "CONCORD_LEARNER_NOT_READY"],
   async handle(exchange, { path }) {
     sendMembers(exchange, await exchange.services.cluster.promote(exchange.principal(), memberId(path.id), TIMEOUT));
@@ -160,7 +160,7 @@ const remove = endpoint({
   path: "/admin/v1/members/{id}",
   summary: "Removes a member",
   parameters: { id: MEMBER_PARAMETER },
-  answers: [json("Removed; returns all members", MembersAnswer)],
+  responses: [json("Removed; returns all members", MembersAnswer)],
   problems: PROBLEMS_OF_CHANGES,
   async handle(exchange, { path }) {
     sendMembers(exchange, await exchange.services.cluster.remove(exchange.principal(), memberId(path.id), TIMEOUT));
@@ -173,7 +173,7 @@ const transfer = endpoint({
   path: "/admin/v1/transfer",
   summary: "Transfers leadership to another voter; with an empty id, to the most up-to-date one",
   body: jsonBody(TransferRequest),
-  answers: [json("The new leader", TransferAnswer)],
+  responses: [json("The new leader", TransferAnswer)],
   problems: [
     ...PROBLEMS_OF_CLUSTER,
     "CONCORD_MEMBER_NOT_FOUND",
@@ -192,7 +192,7 @@ const raiseVersion = endpoint({
   method: "POST",
   path: "/admin/v1/raise-version",
   summary: "Raises the machine version to the newest one; older releases cannot run the cluster afterwards",
-  answers: [json("The machine version", MachineVersionAnswer)],
+  responses: [json("The machine version", MachineVersionAnswer)],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_FOUNDING", "CONCORD_OUTCOME_UNKNOWN", "CONCORD_MEMBERS_TOO_OLD"],
   async handle(exchange) {
     const machineVersion = await exchange.services.cluster.raiseVersion(exchange.principal(), TIMEOUT);
@@ -205,7 +205,7 @@ const alarms = endpoint({
   method: "GET",
   path: "/admin/v1/alarms",
   summary: "Lists the active alarms; writes are rejected while any is active",
-  answers: [json("The alarms", AlarmsAnswer)],
+  responses: [json("The alarms", AlarmsAnswer)],
   problems: ["CONCORD_PERMISSION_DENIED"],
   handle: async (exchange) => sendAlarms(exchange, await exchange.services.cluster.details(exchange.principal())),
 });
@@ -217,7 +217,7 @@ const disarm = endpoint({
   summary: "Clears alarms, for members that no longer respond",
   description: "A member clears its own alarm once it has space. A member that is still full raises it again.",
   query: { memberId: hexId("Raft id of the member whose alarm to clear; default: all members") },
-  answers: [json("Cleared; returns the remaining alarms", AlarmsAnswer)],
+  responses: [json("Cleared; returns the remaining alarms", AlarmsAnswer)],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_OUTCOME_UNKNOWN"],
   async handle(exchange, { query: { memberId: member = "" } }) {
     await exchange.services.maintenance.setAlarm(exchange.principal(), "clear", member, TIMEOUT);
@@ -231,7 +231,7 @@ const hash = endpoint({
   path: "/admin/v1/hash",
   summary: "Returns a hash of this member's store; all members have the same hash at the same revision",
   query: { revision: integerParameter("Revision to hash; 0: the newest") },
-  answers: [json("The hash", HashAnswer)],
+  responses: [json("The hash", HashAnswer)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query: { revision = 0 } }) {
     exchange.send(await exchange.services.maintenance.hash(exchange.principal(), revision, TIMEOUT));
@@ -243,7 +243,7 @@ const snapshot = endpoint({
   method: "GET",
   path: "/admin/v1/snapshot",
   summary: "Downloads a snapshot of the entire store at one revision",
-  answers: [{ description: "The pages of the snapshot", content: { "application/octet-stream": BYTES } }],
+  responses: [{ description: "The pages of the snapshot", content: { "application/octet-stream": BYTES } }],
   problems: PROBLEMS_OF_CLUSTER,
   handle: (exchange) => sendStream(exchange, exchange.services.maintenance.snapshot(exchange.principal())),
 });
@@ -261,7 +261,7 @@ const log = endpoint({
         "a member that has a leader rejects it",
     ),
   },
-  answers: [{ description: "Log entries and progress markers", content: { "application/octet-stream": BYTES } }],
+  responses: [{ description: "Log entries and progress markers", content: { "application/octet-stream": BYTES } }],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_COMPACTED"],
   async handle(exchange, { query: { after = 0, uncommitted = false } }, { streams }) {
     const entries = exchange.services.maintenance.log(exchange.principal(), after, { uncommitted });

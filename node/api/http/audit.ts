@@ -18,7 +18,7 @@ const page = endpoint({
       "Skips files that began after this time (Unix milliseconds); some newer lines may still be returned",
     ),
   },
-  answers: [json("The lines", AuditPage)],
+  responses: [json("The lines", AuditPage)],
   problems: [
     "CONCORD_PERMISSION_DENIED",
     "CONCORD_NO_LEADER",

@@ -30,7 +30,7 @@ const put = endpoint({
   query: WRITE_QUERY,
   headers: ["Idempotency-Key"],
   body: jsonBody(BulkPut, "value"),
-  answers: [json("Written", Written, ["Concord-Replayed"])],
+  responses: [json("Written", Written, ["Concord-Replayed"])],
   problems: ["CONCORD_LEASE_NOT_FOUND", ...PROBLEMS],
   async handle(exchange, { query, body }) {
     const { items } = await body();
@@ -46,7 +46,7 @@ const get = endpoint({
   path: "/api/v1/bulk/get",
   summary: "Reads many keys; returns the entries in request order, with null for a missing key",
   body: jsonBody(BulkGet, "value"),
-  answers: [json("Rows", BulkRows, READ_HEADERS)],
+  responses: [json("Rows", BulkRows, READ_HEADERS)],
   problems: [...PROBLEMS_OF_KEYS, ...PROBLEMS_OF_READS],
   async handle(exchange, { body }) {
     const { keys, consistency: level = "strong", ...options } = await body();
@@ -71,7 +71,7 @@ const remove = endpoint({
   summary: "Deletes many keys; a missing key is not an error",
   headers: ["Idempotency-Key"],
   body: jsonBody(BulkDelete, "value"),
-  answers: [json("Deleted", Deleted, ["Concord-Replayed"])],
+  responses: [json("Deleted", Deleted, ["Concord-Replayed"])],
   problems: PROBLEMS,
   async handle(exchange, { body }) {
     const { keys } = await body();
@@ -97,7 +97,7 @@ const touch = endpoint({
   description: "Creates no revision and no watch event.",
   headers: ["Idempotency-Key"],
   body: jsonBody(BulkTouch, "value"),
-  answers: [json("Touched", Touched, ["Concord-Replayed"])],
+  responses: [json("Touched", Touched, ["Concord-Replayed"])],
   problems: PROBLEMS,
   async handle(exchange, { body }) {
     const { items } = await body();

@@ -37,7 +37,7 @@ const redirect = (id: string, path: "/" | "/console"): Endpoint =>
     method: "GET",
     path,
     summary: "Redirects to the web console",
-    answers: [{ status: 302, description: "The console is at `console/`", content: {} }],
+    responses: [{ status: 302, description: "The console is at `console/`", content: {} }],
     problems: ["CONCORD_NOT_FOUND"],
     handle(exchange, _input, context) {
       enabled(context);
@@ -51,7 +51,7 @@ const page = endpoint({
   method: "GET",
   path: "/console/",
   summary: "The web console",
-  answers: [{ description: "The page", content: { "text/html; charset=utf-8": Type.String() } }, NOT_MODIFIED],
+  responses: [{ description: "The page", content: { "text/html; charset=utf-8": Type.String() } }, NOT_MODIFIED],
   problems: ["CONCORD_NOT_FOUND"],
   handle: (exchange, _input, context) => sendFile(exchange, PAGE, context),
 });
@@ -61,7 +61,7 @@ const about = endpoint({
   method: "GET",
   path: "/console/about.json",
   summary: "Returns the information that the web console shows before sign-in",
-  answers: [json("The cluster name and this member's features", About)],
+  responses: [json("The cluster name and this member's features", About)],
   handle(exchange, _input, context) {
     // This is served even if the console is disabled, because `concord console` brings its own pages.
     const { configuration } = context.console;
@@ -82,7 +82,7 @@ const file = endpoint({
   path: "/console/{file}",
   summary: "Scripts, styles and licences of the web console",
   parameters: { file: { description: "Name of the file", schema: Type.String() } },
-  answers: [
+  responses: [
     {
       description: "The file",
       content: Object.fromEntries(Object.values(CONTENT_TYPES).map((type) => [type, Type.String()])),

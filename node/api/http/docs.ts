@@ -51,7 +51,7 @@ export const docs: Endpoint = endpoint({
   method: "GET",
   path: "/api/docs",
   summary: "This API reference as a web page (Swagger UI)",
-  answers: [{ description: "The page", content: { [TEXT]: Type.String() } }],
+  responses: [{ description: "The page", content: { [TEXT]: Type.String() } }],
   handle: (exchange) => exchange.sendBytes(Buffer.from(PAGE), headersOf(TEXT)),
 });
 
@@ -63,7 +63,7 @@ export const docsFile: Endpoint = endpoint({
   parameters: {
     file: { description: "Name of the file", schema: Type.Enum(Object.keys(FILES)) },
   },
-  answers: [fileResponse()],
+  responses: [fileResponse()],
   problems: ["CONCORD_NOT_FOUND"],
   handle(exchange, { path }) {
     const name = path.file.toString("latin1");

@@ -7,7 +7,7 @@ const openApi = endpoint({
   method: "GET",
   path: "/api/openapi.json",
   summary: "This API reference as OpenAPI 3.1",
-  answers: [json("The document", Type.Object({ openapi: Type.String() }))],
+  responses: [json("The document", Type.Object({ openapi: Type.String() }))],
   handle: (exchange, _input, { openApiDocument }) => exchange.send(openApiDocument()),
 });
 

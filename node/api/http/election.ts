@@ -26,7 +26,7 @@ const campaign = endpoint({
     "Pass `leaseId` to use an existing lease, or `ttlSeconds` to have one granted. Either way, you must renew the " +
     "lease. Idempotency-Key is not accepted: a request with a `leaseId` is safe to retry unchanged.",
   body: jsonBody(Campaign, "value"),
-  answers: [json("The caller is the leader", WonElection)],
+  responses: [json("The caller is the leader", WonElection)],
   problems: [
     "CONCORD_LEASE_TTL_TOO_LARGE",
     "CONCORD_KEY_EMPTY",
@@ -53,7 +53,7 @@ const leader = endpoint({
   ...ELECTION_PATH,
   summary: "Returns the current leader",
   description: "To observe an election, watch the leader's key until it is deleted, then repeat this request.",
-  answers: [json("The leader's entry; its create revision is the fencing token", RowRead)],
+  responses: [json("The leader's entry; its create revision is the fencing token", RowRead)],
   problems: ["CONCORD_KEY_EMPTY", "CONCORD_ELECTION_NO_LEADER", ...PROBLEMS_OF_CLUSTER],
   async handle(exchange, { path }) {
     const name = Buffer.from(queueName("election", path.name), "utf8");
@@ -71,7 +71,7 @@ const proclaim = endpoint({
   summary: "Updates the leader's value",
   headers: ["Idempotency-Key"],
   body: jsonBody(Proclamation, "value"),
-  answers: [json("Proclaimed", Written)],
+  responses: [json("Proclaimed", Written)],
   problems: ["CONCORD_KEY_EMPTY", "CONCORD_ELECTION_NOT_LEADER", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { path, body }) {
     const news = await body();
@@ -94,7 +94,7 @@ const resign = endpoint({
   query: {
     fencingToken: { ...integerParameter("The token from the campaign's response", { minimum: 1 }), required: true },
   },
-  answers: [json("Resigned, or not the leader", Deleted)],
+  responses: [json("Resigned, or not the leader", Deleted)],
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { path, query }) {
     const entry = leading(path, query.fencingToken);

@@ -32,7 +32,7 @@ export interface Endpoint {
   /** The REQUEST_HEADERS that the endpoint reads. */
   readonly headers: readonly RequestHeader[];
   readonly body: BodyForm<unknown> | undefined;
-  readonly answers: readonly EndpointResponse[];
+  readonly responses: readonly EndpointResponse[];
   /** Error codes in addition to those that any request can get. */
   readonly problems: readonly ErrorCode[];
   readonly handle: (exchange: Exchange, input: Input<string, Query, unknown>, context: ApiContext) => unknown;
@@ -135,7 +135,7 @@ interface Definition<P extends string, Q extends Query, Body> {
   readonly query?: Q;
   readonly headers?: readonly RequestHeader[];
   readonly body?: BodyForm<Body>;
-  readonly answers: readonly EndpointResponse[];
+  readonly responses: readonly EndpointResponse[];
   readonly problems?: readonly ErrorCode[];
   readonly handle: (exchange: Exchange, input: Input<PathNames<P>, Q, Body>, context: ApiContext) => unknown;
 }

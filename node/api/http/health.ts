@@ -42,7 +42,7 @@ const live = endpoint({
   // Liveness never depends on the quorum, because restarting a member does not restore it.
   description: "Does not check the cluster.",
   query: PROBE_QUERY,
-  answers: CHECKS,
+  responses: CHECKS,
   handle: (exchange, { query }) => sendChecks(exchange, query, [notFailed(exchange.services.info())]),
 });
 
@@ -53,7 +53,7 @@ const started = endpoint({
   summary: "Checks that the data directory is open and the state is loaded",
   description: "A member that is waiting for its cluster counts as started.",
   query: PROBE_QUERY,
-  answers: CHECKS,
+  responses: CHECKS,
   handle: (exchange, { query }) => sendChecks(exchange, query, [notFailed(exchange.services.info())]),
 });
 
@@ -63,7 +63,7 @@ const ready = endpoint({
   path: "/readyz",
   summary: "Checks that this member can serve linearizable reads and that the cluster is fully bootstrapped",
   query: PROBE_QUERY,
-  answers: CHECKS,
+  responses: CHECKS,
   handle: async (exchange, { query }) => sendChecks(exchange, query, await readiness(exchange, excludedBy(query))),
 });
 
@@ -73,7 +73,7 @@ const health = endpoint({
   path: "/health",
   summary: "etcd-compatible health check",
   query: ETCD_HEALTH_QUERY,
-  answers: [
+  responses: [
     { description: "Healthy", content: { "application/json": EtcdHealth } },
     { status: 503, description: "Not healthy", content: { "application/json": EtcdHealth } },
   ],
@@ -88,7 +88,7 @@ const version = endpoint({
   method: "GET",
   path: "/version",
   summary: "Returns the etcd API version that this member implements",
-  answers: [json("The version", EtcdVersion)],
+  responses: [json("The version", EtcdVersion)],
   handle: (exchange, _input, { etcdVersion }) =>
     exchange.send({ etcdserver: etcdVersion, etcdcluster: etcdVersion, storage: etcdVersion }),
 });
@@ -98,7 +98,7 @@ const metrics = endpoint({
   method: "GET",
   path: "/metrics",
   summary: "Returns metrics in the Prometheus text format",
-  answers: [{ description: "The metrics", content: PLAIN }],
+  responses: [{ description: "The metrics", content: PLAIN }],
   async handle(exchange, _input, context) {
     const { text: body, contentType } = await context.metrics();
     exchange.sendBytes(Buffer.from(body), { "content-type": contentType });

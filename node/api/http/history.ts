@@ -33,7 +33,7 @@ const show = endpoint({
     ...TRUNCATE_QUERY,
     ...READ_QUERY,
   },
-  answers: [json("The history", History, READ_HEADERS)],
+  responses: [json("The history", History, READ_HEADERS)],
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_READS],
   async handle(exchange, { path, query }) {
     const requested = {
@@ -63,7 +63,7 @@ const compact = endpoint({
   summary: "Discards the history before a revision; that revision and later ones remain readable",
   headers: ["Idempotency-Key"],
   body: jsonBody(Compact),
-  answers: [json("Discarded", Written, ["Concord-Replayed"])],
+  responses: [json("Discarded", Written, ["Concord-Replayed"])],
   problems: ["CONCORD_COMPACTED", "CONCORD_FUTURE_REVISION", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { body }) {
     const { kv } = exchange.services;

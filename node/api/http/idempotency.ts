@@ -20,7 +20,7 @@ const show = endpoint({
       allowedInQuery: true,
     },
   },
-  answers: [json("The revision at which the write was applied", Written, ["Concord-Revision"])],
+  responses: [json("The revision at which the write was applied", Written, ["Concord-Revision"])],
   problems: ["CONCORD_NOT_FOUND", ...PROBLEMS_OF_CLUSTER],
   async handle(exchange, { path }) {
     const revision = await exchange.services.kv.writeRevision(exchange.principal(), path.key);

@@ -45,7 +45,7 @@ const lookUp = endpoint({
     "which begins at `oldest`, and does not need a quorum unless it has not reached `minRevision`.",
   query: { minRevision: READ_QUERY.minRevision },
   body: jsonBody(ChangeLookup, "value"),
-  answers: [json("The known details of each change", ChangeOrigins)],
+  responses: [json("The known details of each change", ChangeOrigins)],
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_READS],
   async handle(exchange, { query, body }) {
     const changes = (await body()).changes.map((each, at) => ({
@@ -67,7 +67,7 @@ const lookUpTime = endpoint({
     "Members record times to the second, and only from `oldest` on, so the response is an interval of revisions. " +
     "The read is linearizable.",
   query: { timeMs: integerParameter("Unix milliseconds, by the leader's clock; default: now") },
-  answers: [json("The bounds of the revision", RevisionsAtTime)],
+  responses: [json("The bounds of the revision", RevisionsAtTime)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query: { timeMs = Infinity } }) {
     const mode = { level: "strong", options: {} } as const;
@@ -87,7 +87,7 @@ const queues = endpoint({
     keysOnly: flag("Omits the values"),
     ...PAGE_QUERY,
   },
-  answers: [json("The queues", QueuePage, READ_HEADERS)],
+  responses: [json("The queues", QueuePage, READ_HEADERS)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query }, context) {
     const { prefix = NO_BYTES, keysOnly = false, limit = LIST_LIMIT_DEFAULT, cursor = "" } = query;
@@ -130,7 +130,7 @@ const leases = endpoint({
     "Requires `read` on all keys; with `id`, on the keys of that lease. " +
     "The order is arbitrary, but the same on all members.",
   query: { id: { ...LEASE_QUERY, description: "Returns only the lease with this id, if it exists" }, ...PAGE_QUERY },
-  answers: [json("The leases", LeasePage, READ_HEADERS)],
+  responses: [json("The leases", LeasePage, READ_HEADERS)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query }, context) {
     const { id, limit = LIST_LIMIT_DEFAULT, cursor } = query;

@@ -86,10 +86,10 @@ describe("the reported error path agrees with the schema interpreter", () => {
     const random = new Prng(name);
     const values = times(300, sample).map((each) => damaged(each, random));
     for (const value of values) {
-      const places = Value.Errors(schema, value).map(({ instancePath }) => instancePath);
-      const place = firstMismatch(schema, value)?.instancePath;
-      expect(matches(schema, value), JSON.stringify(value)).toBe(places.length === 0);
-      expect(places.length === 0 ? [undefined] : places, JSON.stringify(value)).toContain(place);
+      const paths = Value.Errors(schema, value).map(({ instancePath }) => instancePath);
+      const path = firstMismatch(schema, value)?.instancePath;
+      expect(matches(schema, value), JSON.stringify(value)).toBe(paths.length === 0);
+      expect(paths.length === 0 ? [undefined] : paths, JSON.stringify(value)).toContain(path);
     }
     expect(new Set(values.map((value) => matches(schema, value)))).toEqual(new Set([true, false]));
   });

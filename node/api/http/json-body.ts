@@ -56,7 +56,7 @@ function checked<T extends TSchema>(schema: T, parsed: unknown, show: typeof for
   if (matches(schema, parsed)) return parsed;
   const first = firstMismatch(schema, parsed);
   throw invalidArgument(
-    `The body is not as expected${first === undefined ? "" : `: ${sentenceOf(first, parsed, show)}`}`,
+    `The body is not as expected${first === undefined ? "" : `: ${describeMismatch(first, parsed, show)}`}`,
   );
 }
 
@@ -72,7 +72,7 @@ function utf8Of(body: Buffer): string {
   );
 }
 
-function sentenceOf(error: Mismatch, body: unknown, show: typeof format): string {
+function describeMismatch(error: Mismatch, body: unknown, show: typeof format): string {
   const { instancePath: path, message } = error;
   const value = path
     .split("/")

@@ -60,7 +60,7 @@ const get = endpoint({
   description:
     "With `Accept: application/octet-stream`, returns the raw value with the content type it was written with.",
   query: GET_QUERY,
-  answers: [
+  responses: [
     {
       description: "The entry",
       content: { "application/json": RowRead, "*/*": BYTES },
@@ -107,7 +107,7 @@ const put = endpoint({
   },
   headers: WRITE_HEADERS,
   body: VALUE_BODY,
-  answers: [json("Written", RowWritten, ["ETag", ...WRITTEN_HEADERS])],
+  responses: [json("Written", RowWritten, ["ETag", ...WRITTEN_HEADERS])],
   problems: ["CONCORD_LEASE_NOT_FOUND", "CONCORD_KEY_NOT_FOUND", "CONCORD_UNIMPLEMENTED", ...PROBLEMS_OF_KEY_WRITES],
   async handle(exchange, { path, query, body }) {
     const key = pathKey(path.key);
@@ -146,7 +146,7 @@ const touch = endpoint({
   description: "Creates no revision and no watch event. Accepts no body: to change fields of the value, use a merge.",
   query: { ttlSeconds: { ...seconds("The new TTL; 0: never expires", { minimum: 0 }), required: true } },
   headers: WRITE_HEADERS,
-  answers: [json("Touched", Touched, WRITTEN_HEADERS)],
+  responses: [json("Touched", Touched, WRITTEN_HEADERS)],
   problems: ["CONCORD_KEY_NOT_FOUND", ...PROBLEMS_OF_KEY_WRITES],
   async handle(exchange, { path, query }) {
     const key = pathKey(path.key);
@@ -173,7 +173,7 @@ const remove = endpoint({
     ),
   },
   headers: WRITE_HEADERS,
-  answers: [json("Deleted, or the key did not exist or did not match", DeletedPage, WRITTEN_HEADERS)],
+  responses: [json("Deleted, or the key did not exist or did not match", DeletedPage, WRITTEN_HEADERS)],
   problems: PROBLEMS_OF_KEY_WRITES,
   async handle(exchange, { path, query: { where } }) {
     const key = pathKey(path.key);
@@ -195,7 +195,7 @@ const removeRange = endpoint({
     "Such a delete is safe to retry, and does not accept an Idempotency-Key.",
   query: { ...RANGE_QUERY, where: whereParameter("Deletes only the keys that match"), ...PAGES_QUERY },
   headers: ["Idempotency-Key"],
-  answers: [json("Deleted; `deleted` is the number of keys", DeletedPage, WRITTEN_HEADERS)],
+  responses: [json("Deleted; `deleted` is the number of keys", DeletedPage, WRITTEN_HEADERS)],
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { query }) {
     const { where, cursor, timeoutMs } = query;
@@ -281,6 +281,7 @@ async function write(
   if (!reply.succeeded || done === undefined) throw conditionFailed(compare);
   return { revision, reply: done };
 }
+
 /** Explains the failure of a compare that `condition` returned. */
 function conditionFailed({ target, result, operand }: Compare): ConcordError {
   const existence = result === "equal" ? "already exists" : "does not exist";

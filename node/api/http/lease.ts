@@ -15,7 +15,7 @@ const grant = endpoint({
   summary: "Grants a lease; the id is generated unless you specify one",
   headers: ["Idempotency-Key"],
   body: jsonBody(GrantLease),
-  answers: [json("Granted", GrantedLease, ["Concord-Replayed"])],
+  responses: [json("Granted", GrantedLease, ["Concord-Replayed"])],
   problems: ["CONCORD_LEASE_EXISTS", "CONCORD_LEASE_TTL_TOO_LARGE", "CONCORD_TOO_MANY_LEASES", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { body }) {
     const { ttlSeconds, id } = await body();
@@ -33,7 +33,7 @@ const list = endpoint({
   method: "GET",
   path: "/api/v1/leases",
   summary: "Lists the ids of all leases",
-  answers: [json("The leases", LeaseList)],
+  responses: [json("The leases", LeaseList)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange) {
     const ids = await exchange.services.lease.list(exchange.principal(), { memory: exchange.load });
@@ -47,7 +47,7 @@ const show = endpoint({
   ...LEASE_PATH,
   summary: "Returns a lease's remaining TTL",
   query: { keys: flag("Includes the keys attached to the lease") },
-  answers: [json("The lease", LeaseInfo)],
+  responses: [json("The lease", LeaseInfo)],
   problems: PROBLEMS,
   async handle(exchange, { path, query: { keys = false } }) {
     const id = idOf(path.id);
@@ -70,7 +70,7 @@ const renew = endpoint({
   path: "/api/v1/leases/{id}/keepalive",
   parameters: LEASE_PATH.parameters,
   summary: "Renews a lease, restarting its TTL",
-  answers: [json("Renewed", RenewedLease)],
+  responses: [json("Renewed", RenewedLease)],
   problems: PROBLEMS,
   async handle(exchange, { path }) {
     const id = idOf(path.id);
@@ -87,7 +87,7 @@ const revoke = endpoint({
   ...LEASE_PATH,
   summary: "Revokes a lease and deletes its keys",
   headers: ["Idempotency-Key"],
-  answers: [json("Revoked; `deleted` is the number of keys deleted", Deleted, ["Concord-Replayed"])],
+  responses: [json("Revoked; `deleted` is the number of keys deleted", Deleted, ["Concord-Replayed"])],
   problems: PROBLEMS,
   async handle(exchange, { path }) {
     const { lease } = exchange.services;

@@ -17,7 +17,7 @@ const acquire = endpoint({
     "lease. Idempotency-Key is not accepted: a request with a `leaseId` is safe to retry unchanged.",
   parameters: { name: NAME_PARAMETER },
   body: jsonBody(AcquireLock),
-  answers: [json("Acquired", AcquiredLock)],
+  responses: [json("Acquired", AcquiredLock)],
   problems: [
     "CONCORD_LEASE_TTL_TOO_LARGE",
     "CONCORD_KEY_EMPTY",
@@ -45,7 +45,7 @@ const release = endpoint({
   summary: "Releases a lock but keeps the lease",
   description: "Deletes nothing if that lease neither holds the lock nor is waiting for it.",
   parameters: { name: NAME_PARAMETER, leaseId: LEASE_PARAMETER },
-  answers: [json("Released, or not held", Deleted)],
+  responses: [json("Released, or not held", Deleted)],
   problems: ["CONCORD_KEY_EMPTY", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { path }) {
     const id = leaseId("The lease id", path.leaseId.toString("latin1"));

@@ -45,8 +45,8 @@ export function openApiDocument(groups: readonly EndpointGroup[], version: strin
   const paths: Record<string, Record<string, Json>> = {};
   for (const group of groups) {
     for (const endpoint of group.endpoints) {
-      const place = (paths[endpoint.path] ??= pathItem(endpoint, components));
-      place[endpoint.method.toLowerCase()] = operationObject(endpoint, group, components);
+      const pathEntry = (paths[endpoint.path] ??= pathItem(endpoint, components));
+      pathEntry[endpoint.method.toLowerCase()] = operationObject(endpoint, group, components);
     }
   }
   return {
@@ -114,7 +114,7 @@ function operationObject(endpoint: Endpoint, group: EndpointGroup, components: C
         }),
     responses: {
       ...Object.fromEntries(
-        endpoint.answers.map((response) => [String(response.status ?? 200), responseObject(response, components)]),
+        endpoint.responses.map((response) => [String(response.status ?? 200), responseObject(response, components)]),
       ),
       ...problemResponses(endpoint, needsCredentials, components),
     },

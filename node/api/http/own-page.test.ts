@@ -70,8 +70,8 @@ describe("a request without an origin", () => {
     ["::1", "exactly one Host header"],
     ["[::1", "exactly one Host header"],
     ["[localhost.example]", "exactly one Host header"],
-  ])("with the host %j is rejected over a local connection and allowed over a remote one", (host, sentence) => {
-    expect(pages.refusal({ host, origin: undefined, local: true })).toContain(sentence);
+  ])("with the host %j is rejected over a local connection and allowed over a remote one", (host, message) => {
+    expect(pages.refusal({ host, origin: undefined, local: true })).toContain(message);
     expect(pages.refusal({ host, origin: undefined, local: false })).toBeUndefined();
   });
 });
@@ -109,8 +109,8 @@ describe("a request with an origin", () => {
     ["http://ops.example.org", "127.0.0.1:2379"],
     ["http://desk.example.net", "127.0.0.1:2379"],
   ])("from %s to %j is rejected with advice on how to allow it", (origin, host) => {
-    const sentence = `${origin} may not use this member. To allow it, add it to --console-origins`;
-    expect(rejection(origin, host)).toEqual([sentence, sentence]);
+    const message = `${origin} may not use this member. To allow it, add it to --console-origins`;
+    expect(rejection(origin, host)).toEqual([message, message]);
   });
 
   test.each([
@@ -122,8 +122,8 @@ describe("a request with an origin", () => {
     "http://a.example, http://localhost",
     "ftp://localhost",
   ])("is rejected if the origin is %j", (origin) => {
-    const sentence = "A web page with an opaque origin may not use this member; serve the page over HTTP or HTTPS";
-    expect(rejection(origin, "localhost")).toEqual([sentence, sentence]);
+    const message = "A web page with an opaque origin may not use this member; serve the page over HTTP or HTTPS";
+    expect(rejection(origin, "localhost")).toEqual([message, message]);
   });
 });
 

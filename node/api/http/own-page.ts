@@ -77,8 +77,8 @@ export class OwnPages {
       return "A web page with an opaque origin may not use this member; serve the page over HTTP or HTTPS";
     if (this.isListed(origin)) return undefined;
     // An omitted port defaults by the page's scheme, because a proxy in between may terminate TLS.
-    const asked = originOf(`${page.secure ? "https" : "http"}://${host}`);
-    const isOwn = asked !== undefined && originText(asked) === originText(page);
+    const target = originOf(`${page.secure ? "https" : "http"}://${host}`);
+    const isOwn = target !== undefined && originText(target) === originText(page);
     // For an HTTPS page, the browser has verified the name against a certificate.
     return isOwn && (page.secure || this.#isKnown(page.name)) ? undefined : forbiddenOriginText(page);
   }

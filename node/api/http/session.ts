@@ -9,7 +9,7 @@ const open = endpoint({
   summary: "Opens a native protocol session over WebSocket",
   description:
     "Supports many requests per frame, and watches with flow control. See `node/api/ws/PROTOCOL.md` for the messages.",
-  answers: [{ status: 101, description: "The session is open", content: {} }],
+  responses: [{ status: 101, description: "The session is open", content: {} }],
   problems: ["CONCORD_PERMISSION_DENIED", "CONCORD_UPGRADE_REQUIRED"],
   // Upgrade requests never reach this handler, because `HttpApi` passes them to `SessionApi`.
   handle(exchange) {

@@ -12,7 +12,7 @@ const status = endpoint({
   method: "GET",
   path: "/api/v1/status",
   summary: "Returns this member's local status, for clients",
-  answers: [json("The status", StoreStatus)],
+  responses: [json("The status", StoreStatus)],
   problems: ["CONCORD_PERMISSION_DENIED"],
   async handle(exchange, _input, { version, configuration, monitor }) {
     const { services } = exchange;
@@ -34,7 +34,7 @@ const cluster = endpoint({
   description:
     "Does not need a quorum. The member polls the others at most once a second, and waits up to 250 ms for them. Details and history require the `monitor` capability.",
   query: { since: text("The `history.cursor` of an earlier response; only newer events and steps are returned") },
-  answers: [json("The status", ClusterStatus)],
+  responses: [json("The status", ClusterStatus)],
   problems: ["CONCORD_PERMISSION_DENIED"],
   async handle(exchange, { query }, { monitor }) {
     const mayMonitor = await exchange.services.cluster.admitViewer(exchange.principal());
@@ -47,7 +47,7 @@ const settings = endpoint({
   method: "GET",
   path: "/api/v1/cluster/settings",
   summary: "Returns the settings of all reachable members, without secrets",
-  answers: [json("The settings", ClusterSettings)],
+  responses: [json("The settings", ClusterSettings)],
   problems: ["CONCORD_PERMISSION_DENIED"],
   async handle(exchange, _input, { monitor }) {
     await exchange.services.cluster.details(exchange.principal());

@@ -39,7 +39,7 @@ const carryOut = endpoint({
   query: { ...TRUNCATE_QUERY, ...READ_QUERY, ...WRITE_QUERY },
   headers: ["Idempotency-Key"],
   body: jsonBody(TxnRequest, "value"),
-  answers: [json("The results of the branch that ran", TxnAnswer, ["Concord-Replayed", ...READ_HEADERS])],
+  responses: [json("The results of the branch that ran", TxnAnswer, ["Concord-Replayed", ...READ_HEADERS])],
   problems: [
     "CONCORD_KEY_EMPTY",
     "CONCORD_DUPLICATE_KEY",

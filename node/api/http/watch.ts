@@ -42,7 +42,7 @@ const watch = endpoint({
     ...TRUNCATE_QUERY,
   },
   headers: ["Last-Event-ID"],
-  answers: [
+  responses: [
     {
       description: "The event stream, until either side closes it",
       content: { "text/event-stream": Type.String() },

@@ -92,12 +92,12 @@ export class FrameWriter {
     this.#copiedBytes += needed;
     this.#waitingBytes += FRAME_HEADER_BYTES + length;
     if (copied) return;
-    this.#seal();
+    this.#endPart();
     this.#parts.push(payload);
   }
 
   flush(): void {
-    this.#seal();
+    this.#endPart();
     const parts = this.#parts;
     if (parts.length === 0) return;
     this.#parts = [];
@@ -113,7 +113,7 @@ export class FrameWriter {
 
   /** Copies a short block into a larger one, because one socket write is much faster than several. */
   #grow(needed: number): void {
-    if (2 * (this.#end - this.#start) > BLOCK_BYTES_MAX) this.#seal();
+    if (2 * (this.#end - this.#start) > BLOCK_BYTES_MAX) this.#endPart();
     const moved = this.#end - this.#start;
     const block = Buffer.allocUnsafe(Math.max(moved + needed, 2 * moved, this.#blockBytes));
     if (moved > 0) this.#block.copy(block, 0, this.#start, this.#end);
@@ -122,7 +122,7 @@ export class FrameWriter {
     this.#block = block;
   }
 
-  #seal(): void {
+  #endPart(): void {
     if (this.#end > this.#start) this.#parts.push(this.#block.subarray(this.#start, this.#end));
     this.#start = this.#end;
   }

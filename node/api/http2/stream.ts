@@ -52,7 +52,7 @@ export class Stream {
   readonly #waiting: Buffer[] = [];
   #waitingBytes = 0;
   #sentBytes = 0;
-  #asksForBreak = false;
+  #needsDrain = false;
   /** The response ends after the waiting data, with the trailers if there are any. */
   #ending = false;
   #trailers: Buffer | undefined;
@@ -111,8 +111,8 @@ export class Stream {
     if (bytes instanceof Uint8Array) this.#add(bytes);
     else for (const piece of bytes) this.#add(piece);
     if (this.#waiting.length > 0) this.#connection.send(this);
-    if (this.#waitingBytes >= WAITING_BYTES_MAX) this.#asksForBreak = true;
-    return !this.#asksForBreak;
+    if (this.#waitingBytes >= WAITING_BYTES_MAX) this.#needsDrain = true;
+    return !this.#needsDrain;
   }
 
   /**
@@ -197,8 +197,8 @@ export class Stream {
   sent(): boolean {
     if (this.#waiting.length > 0) return this.#outWindow > 0;
     if (this.#ending) this.#sendEnd();
-    else if (this.#asksForBreak) {
-      this.#asksForBreak = false;
+    else if (this.#needsDrain) {
+      this.#needsDrain = false;
       this.receiver?.drained();
     }
     return false;

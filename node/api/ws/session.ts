@@ -14,11 +14,11 @@ import type { Guard } from "../../service/access/guards.ts";
 import type { Client, RequestLoad } from "../../service/load/load.ts";
 import type { Principal } from "../../service/principal.ts";
 import type { Services } from "../../service/services.ts";
-import { truncateText } from "../../text/truncate.ts";
 import type { OpenRequest, RequestEvents } from "../request-events.ts";
 import { carryOut, checkRange } from "../calls.ts";
 import { clientOf } from "../client-connection.ts";
 import { presentedToken } from "../presented-token.ts";
+import { closeReason } from "./close-reason.ts";
 import { Inbox } from "./inbox.ts";
 import { Outbox } from "./outbox.ts";
 import { countPartialMessages } from "./partial-messages.ts";
@@ -49,8 +49,6 @@ export interface SessionOptions {
 const CLOSE = { goingAway: 1001, protocol: 1002, notBinary: 1003, policy: 1008, internal: 1011 } as const;
 /** Maximum request timeout. */
 export const TIMEOUT_MAX_MS = 60_000;
-/** Maximum length of the reason in a close frame. */
-const REASON_BYTES_MAX = 123;
 
 type HelloMessage = Extract<ClientMessage, { readonly type: "hello" }>;
 type RequestMessage = Extract<ClientMessage, { readonly type: "request" }>;
@@ -413,7 +411,7 @@ export class Session {
     if (this.#closed) return;
     this.#pushError(0, error);
     this.#outbox.flush();
-    this.#socket.close(closeCode, truncateText(error.message, REASON_BYTES_MAX));
+    this.#socket.close(closeCode, closeReason(error));
     this.#release();
   }
 

@@ -76,7 +76,7 @@ export class AccessTable {
   readonly #rolePermissions = new Map<string, RolePermissions>();
   readonly #tokens = new Map<string, readonly StoredOf<"token">[]>();
   readonly #holders = new Map<string, string>();
-  readonly #ofTenants = new Map<string, Set<Stored>>();
+  readonly #byTenant = new Map<string, Set<Stored>>();
   #mode: AuthMode = "off";
   #writes = 0;
   #bytes = 0;
@@ -124,7 +124,7 @@ export class AccessTable {
 
   /** The users and roles called `<tenant>/…`, and the tokens of these users, in no particular order. */
   objectsOf(tenant: string): StoredOf<"user" | "role" | "token">[] {
-    return [...(this.#ofTenants.get(tenant) ?? [])] as StoredOf<"user" | "role" | "token">[];
+    return [...(this.#byTenant.get(tenant) ?? [])] as StoredOf<"user" | "role" | "token">[];
   }
 
   usageOf(tenant: string): Usage {
@@ -216,8 +216,7 @@ export class AccessTable {
     this.#objects[object.kind].set(object.name, object);
     this.#bytes += sizeOf(object);
     const tenant = tenantOfObject(object);
-    if (tenant !== undefined)
-      this.#ofTenants.set(tenant, (this.#ofTenants.get(tenant) ?? new Set<Stored>()).add(object));
+    if (tenant !== undefined) this.#byTenant.set(tenant, (this.#byTenant.get(tenant) ?? new Set<Stored>()).add(object));
     if (object.kind === "role") this.#rolePermissions.set(object.name, permissionsOfRole(object));
     if (object.kind === "user") for (const subject of object.subjects) this.#holders.set(subject, object.name);
     if (object.kind === "token") this.#tokens.set(object.user, [...this.tokensOf(object.user), object]);
@@ -230,9 +229,9 @@ export class AccessTable {
     this.#bytes -= sizeOf(object);
     const tenant = tenantOfObject(object);
     if (tenant !== undefined) {
-      const objects = this.#ofTenants.get(tenant);
+      const objects = this.#byTenant.get(tenant);
       objects?.delete(object);
-      if (objects?.size === 0) this.#ofTenants.delete(tenant);
+      if (objects?.size === 0) this.#byTenant.delete(tenant);
     }
     if (object.kind === "role") this.#rolePermissions.delete(object.name);
     if (object.kind === "setting" && object.name === AUTH_SETTING) this.#mode = "off";

@@ -38,9 +38,9 @@ it("a bootstrap command and a machine version 1 state have the same bytes as in 
 it("a state fails to load if any access page is missing or misplaced [C17]", () => {
   const frozen = filled().machine.freeze({ onlyDirty: false });
   const pages = pagesOf(frozen);
-  const ofUsers = pages.filter(({ number }) => isAccessPage(number));
-  expect(ofUsers).toHaveLength(6);
-  for (const page of ofUsers) {
+  const accessPages = pages.filter(({ number }) => isAccessPage(number));
+  expect(accessPages).toHaveLength(6);
+  for (const page of accessPages) {
     const others = pages.filter((each) => each !== page);
     expect(() => load(others, frozen.meta)).toThrow(CorruptPageError);
     expect(() => load([...others, { ...page, number: page.number + 1 }], frozen.meta)).toThrow(

@@ -53,17 +53,17 @@ export class SessionPages {
       const number = this.#next++;
       const page = this.#frozen.pages[number];
       if (page === undefined || page.stamp <= this.#cleanEpoch) continue;
-      const places = page.turns.reduce<number[]>((taken, turn, at) => (turn === 0 ? taken : [...taken, at]), []);
-      if (places.length === 0 && this.#cleanEpoch < 0) continue;
-      return { number: FIRST_PAGE + number, bytes: encode(page, places, this.#writer) };
+      const positions = page.turns.reduce<number[]>((taken, turn, at) => (turn === 0 ? taken : [...taken, at]), []);
+      if (positions.length === 0 && this.#cleanEpoch < 0) continue;
+      return { number: FIRST_PAGE + number, bytes: encode(page, positions, this.#writer) };
     }
     return undefined;
   }
 }
 
-function encode(page: SessionPage, places: readonly number[], writer: PageWriter): Uint8Array {
-  writer.u8(SESSION_PAGE_FORMAT_VERSION).u32(places.length);
-  for (const position of places) {
+function encode(page: SessionPage, positions: readonly number[], writer: PageWriter): Uint8Array {
+  writer.u8(SESSION_PAGE_FORMAT_VERSION).u32(positions.length);
+  for (const position of positions) {
     const { id, acknowledgedBelow, expiresAtSeconds, turn, writes } = sessionIn(page, position);
     writer.u8(position).raw(id).u53(acknowledgedBelow).u32(expiresAtSeconds).u53(turn).u32(writes.length);
     for (const { sequence, request, revision, facts } of writes)

@@ -100,8 +100,8 @@ export class Leases {
     const found: Lease[] = [];
     for (let number = first; number < LEASE_BUCKETS && found.length < count; number += 1) {
       const all = [...(this.#buckets[number] as WorkingBucket).leases.values()];
-      const behind = after === undefined || number > first ? all : all.filter(({ id }) => id > after);
-      found.push(...behind.sort(byId).slice(0, count - found.length));
+      const remaining = after === undefined || number > first ? all : all.filter(({ id }) => id > after);
+      found.push(...remaining.sort(byId).slice(0, count - found.length));
     }
     return found;
   }

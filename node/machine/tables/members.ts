@@ -33,7 +33,7 @@ export class Members {
   #state: ClusterState;
   #removed: ReadonlySet<string>;
 
-  constructor(state: ClusterState = UNFOUNDED) {
+  constructor(state: ClusterState = NOT_BOOTSTRAPPED) {
     this.#state = state;
     this.#removed = new Set(state.removed);
   }
@@ -134,7 +134,7 @@ export class Members {
   }
 }
 
-const UNFOUNDED: ClusterState = {
+const NOT_BOOTSTRAPPED: ClusterState = {
   clusterId: "",
   clusterUid: "",
   foundingSize: 0,

@@ -56,14 +56,14 @@ describe("a write in a session", () => {
 
   it("is not recorded if it is rejected, but its acknowledgements take effect", () => {
     const at = new Fixture();
-    const hung = put("a", "1", { lease: 7n });
-    expect(at.once(hung, numbered(1, 1))).toMatchObject({ reason: "leaseNotFound" });
+    const leased = put("a", "1", { lease: 7n });
+    expect(at.once(leased, numbered(1, 1))).toMatchObject({ reason: "leaseNotFound" });
     expect(at.machine.stats().sessions).toBe(0);
     at.once(put("b", "1"), numbered(2, 1));
-    expect(at.once(hung, numbered(3, 3))).toMatchObject({ reason: "leaseNotFound" });
+    expect(at.once(leased, numbered(3, 3))).toMatchObject({ reason: "leaseNotFound" });
     expect(at.once(put("b", "1"), numbered(2, 1))).toMatchObject(acknowledged);
     at.apply({ type: "leaseGrant", id: 7n, ttlSeconds: 60 });
-    expect(at.once(hung, numbered(3, 3))).toMatchObject({ ok: true, revision: 3 });
+    expect(at.once(leased, numbered(3, 3))).toMatchObject({ ok: true, revision: 3 });
   });
 
   it("is rejected if its sequence number is too far ahead, or below its own acknowledgement", () => {

@@ -35,7 +35,7 @@ export class Origins {
   readonly #bytesMax: number;
   #blocks: Block[] = [];
   /** Position of each name in the newest block. */
-  readonly #places = new Map<string, number>();
+  readonly #positions = new Map<string, number>();
   #newest = 0;
 
   constructor(bytesMax = BYTES_MAX) {
@@ -100,7 +100,7 @@ export class Origins {
 
   #beginBlock(): Block {
     const block = new Block();
-    this.#places.clear();
+    this.#positions.clear();
     this.#blocks.push(block);
     let bytes = this.#blocks.reduce((sum, each) => sum + each.bytes, 0);
     while (bytes > this.#bytesMax && this.#blocks.length > 1) bytes -= (this.#blocks.shift() as Block).bytes;
@@ -108,11 +108,11 @@ export class Origins {
   }
 
   #placeOf(block: Block, name: string): number {
-    let position = this.#places.get(name);
+    let position = this.#positions.get(name);
     if (position === undefined) {
       position = block.names.push(name) - 1;
       block.bytes += NAME_BYTES + name.length;
-      this.#places.set(name, position);
+      this.#positions.set(name, position);
     }
     return position;
   }

@@ -1,4 +1,4 @@
-import { lookPeriodically } from "./periodic.ts";
+import { checkPeriodically } from "./periodic.ts";
 import { FIRST_UNITS, type Work } from "../read-scheduler.ts";
 import type { Replica } from "../replica/replica.ts";
 import { oldestPosition } from "./watch-positions.ts";
@@ -12,7 +12,7 @@ export type AutoCompactionPolicy =
 /** Samples per retention period. A compaction is late by at most one sampling interval. */
 const SAMPLES = 10;
 const REVISION_PERIOD_MS = 60_000;
-const LOOK_PERIOD_MS = 1_000;
+const POLL_MS = 1_000;
 const TIMEOUT_MS = 5_000;
 /**
  * Beyond this share of the quota no history is kept for durable watches: they can resync, but a full store stops all
@@ -39,18 +39,18 @@ export class AutoCompaction {
   readonly #options: Settings;
   #samples: Sample[] = [];
   /** When history was last measured, or compacted by its number of revisions. */
-  #lookedAt: number;
+  #checkedAt: number;
   readonly stop: () => void;
 
   /** @param options.autoCompaction - read on every poll, because it can change at runtime */
   constructor(replica: Replica, options: Settings) {
     this.#replica = replica;
     this.#options = options;
-    this.#lookedAt = replica.environment.now();
-    this.stop = lookPeriodically(replica, LOOK_PERIOD_MS, () => this.#look());
+    this.#checkedAt = replica.environment.now();
+    this.stop = checkPeriodically(replica, POLL_MS, () => this.#check());
   }
 
-  #look(): void {
+  #check(): void {
     const { machine, inOffice, environment } = this.#replica;
     const { autoCompaction: policy } = this.#options;
     if (!inOffice || policy.mode === "off") {
@@ -60,8 +60,8 @@ export class AutoCompaction {
     const now = environment.now();
     const periodMs = policy.mode === "periodic" ? policy.retentionMs / SAMPLES : REVISION_PERIOD_MS;
     // Accept half a poll interval early, because delays of a full interval would accumulate.
-    if (now - this.#lookedAt < periodMs - LOOK_PERIOD_MS / 2) return;
-    this.#lookedAt = now;
+    if (now - this.#checkedAt < periodMs - POLL_MS / 2) return;
+    this.#checkedAt = now;
     const revision = this.#due(policy, now, machine.revision);
     if (revision === undefined) return;
     if (machine.stats().bytes >= KEEPING_SHARE * this.#options.machine.quotaBytes) this.#compact(revision);

@@ -4,11 +4,11 @@ import type { Member } from "./member.ts";
 import type { RequestOptions } from "../node-api.ts";
 
 /** Polling interval. All waiters share one timer. */
-const LOOK_MS = 5;
+const POLL_MS = 5;
 /** The most that one poll counts against a write's timeout, so that a process pause does not use it up. */
-const LOOK_MAX_MS = 500;
+const POLL_MAX_MS = 500;
 /** Time reserved for the response to arrive before the client gives up; at most half of the write's timeout. */
-const RESPONSE_MS = 1_000;
+const DEADLINE_MARGIN_MS = 1_000;
 
 /**
  * Holds client writes during bootstrap, as if they were waiting for a leader. The state machine rejects them until all
@@ -16,7 +16,7 @@ const RESPONSE_MS = 1_000;
  */
 export class BootstrapGate {
   readonly #member: Member;
-  #look: Promise<void> | undefined;
+  #poll: Promise<void> | undefined;
   #stopped = false;
 
   constructor(member: Member) {
@@ -37,7 +37,7 @@ export class BootstrapGate {
   async opened(timeoutMs: number, { signal }: RequestOptions): Promise<number> {
     const { environment } = this.#member.options;
     let pausedMs = 0;
-    const deadline = environment.now() + timeoutMs - Math.min(RESPONSE_MS, timeoutMs / 2);
+    const deadline = environment.now() + timeoutMs - Math.min(DEADLINE_MARGIN_MS, timeoutMs / 2);
     for (;;) {
       const { replica } = this.#member;
       if (this.#stopped || replica === undefined || replica.stopped) throw new ConcordError("CONCORD_STOPPED");
@@ -45,9 +45,9 @@ export class BootstrapGate {
       if (machine.founding.complete) return pausedMs;
       if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
       if (environment.now() >= deadline + pausedMs) throw new ConcordError("CONCORD_FOUNDING", whatIsMissing(machine));
-      const lookedAt = environment.now();
+      const polledAt = environment.now();
       await this.#nextLook();
-      pausedMs += Math.max(0, environment.now() - lookedAt - LOOK_MAX_MS);
+      pausedMs += Math.max(0, environment.now() - polledAt - POLL_MAX_MS);
     }
   }
 
@@ -57,9 +57,9 @@ export class BootstrapGate {
   }
 
   #nextLook(): Promise<void> {
-    return (this.#look ??= new Promise((resolve) =>
-      this.#member.options.environment.timer(LOOK_MS, () => {
-        this.#look = undefined;
+    return (this.#poll ??= new Promise((resolve) =>
+      this.#member.options.environment.timer(POLL_MS, () => {
+        this.#poll = undefined;
         resolve();
       }),
     ));
@@ -77,6 +77,6 @@ export function namesAwaited(machine: Machine): readonly string[] {
 function whatIsMissing(machine: Machine): string {
   const missing = namesAwaited(machine);
   const voters = machine.members().filter(({ learner }) => !learner).length;
-  const whom = missing.length === 0 ? "" : `, waiting for ${missing.join(", ")}`;
-  return `${ERROR_TABLE.CONCORD_FOUNDING.message} (${voters} of ${machine.founding.size}${whom})`;
+  const waitingFor = missing.length === 0 ? "" : `, waiting for ${missing.join(", ")}`;
+  return `${ERROR_TABLE.CONCORD_FOUNDING.message} (${voters} of ${machine.founding.size}${waitingFor})`;
 }

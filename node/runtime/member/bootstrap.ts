@@ -33,7 +33,7 @@ export class BootstrapWait {
   readonly #report: BootstrapReport;
   #cancel: () => void = () => undefined;
   /** When this member's name was first seen with another ID. */
-  #strangerSince: number | undefined;
+  #idConflictSince: number | undefined;
   #stopped = false;
   #bootstrap = false;
 
@@ -80,7 +80,7 @@ export class BootstrapWait {
     for (const peer of others) {
       this.#probe(peer, founds ? Machine.versionMax : 1, (response) => {
         if (response === undefined) this.#responses.delete(peer.name);
-        else this.#look(peer.name, response);
+        else this.#checkPeer(peer.name, response);
         next();
       });
     }
@@ -117,7 +117,7 @@ export class BootstrapWait {
     return all ? 0 : FOUNDER_PROBE_PERIOD_MS;
   }
 
-  #look(peer: string, response: ProbeResponse): void {
+  #checkPeer(peer: string, response: ProbeResponse): void {
     const { name, initialClusterState, onFatal } = this.#member.options;
     this.#responses.set(peer, response);
     if (response.state === "refused") {
@@ -129,8 +129,8 @@ export class BootstrapWait {
       // member was lost before it could report that it had joined.
       if (known === undefined || known.id === NONE || known.id === this.#member.memberId || this.#gaveUpItsId) return;
       // A peer on an older release knows a joining member only by its new ID.
-      this.#strangerSince ??= this.#member.options.environment.now();
-      if (!known.joined && this.#member.options.environment.now() < this.#strangerSince + JOINING_MS) return;
+      this.#idConflictSince ??= this.#member.options.environment.now();
+      if (!known.joined && this.#member.options.environment.now() < this.#idConflictSince + JOINING_MS) return;
       this.stop();
       onFatal(
         new ConcordError(

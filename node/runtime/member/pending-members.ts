@@ -3,7 +3,7 @@ import { encodeAddition } from "../../codec/command.ts";
 import { isUnclaimed, type Member } from "../../machine/commands.ts";
 import type { MemberId } from "../../raft/types.ts";
 import type { ProbeResponse } from "../../transport/transport.ts";
-import { lookPeriodically } from "./periodic.ts";
+import { checkPeriodically } from "./periodic.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** Polling interval for members that were added but have not joined yet. */
@@ -26,10 +26,10 @@ export class PendingMembers {
 
   constructor(replica: Replica) {
     this.#replica = replica;
-    this.stop = lookPeriodically(replica, PERIOD_MS, () => this.#look());
+    this.stop = checkPeriodically(replica, PERIOD_MS, () => this.#check());
   }
 
-  #look(): void {
+  #check(): void {
     const { inOffice, machine } = this.#replica;
     if (!inOffice || !machine.founding.complete) return;
     for (const member of machine.members()) {
@@ -56,10 +56,10 @@ export class PendingMembers {
     const members = machine.members();
     const member = members.find((known) => known.id === id);
     if (member === undefined || !isUnclaimed(member)) return;
-    const namesake = members.find((known) => known.name === name);
+    const sameName = members.find((known) => known.name === name);
     let obstacle = "";
     if (state !== "empty") obstacle = reason || `it belongs to cluster ${clusterId}`;
-    else if (namesake !== undefined) obstacle = `its name "${name}" is already used by member ${namesake.id}`;
+    else if (sameName !== undefined) obstacle = `its name "${name}" is already used by member ${sameName.id}`;
     else if (members.some((known) => known.id === formerId))
       obstacle = `it was member ${formerId}, which has not been removed`;
     if (obstacle !== "") {

@@ -1,6 +1,6 @@
 import { spaceAdvice } from "../../contract/health/space.ts";
 import { NONE } from "../../raft/types.ts";
-import { lookPeriodically } from "./periodic.ts";
+import { checkPeriodically } from "./periodic.ts";
 import type { Replica } from "../replica/replica.ts";
 
 const PERIOD_MS = 200;
@@ -23,12 +23,12 @@ export class QuotaGuard {
 
   constructor(replica: Replica) {
     this.#replica = replica;
-    const stopTimer = lookPeriodically(replica, PERIOD_MS, () => this.#look());
+    const stopTimer = checkPeriodically(replica, PERIOD_MS, () => this.#check());
     // Clients can write many times a small quota within one period, so the leader does not wait for the timer.
     // Followers do: they may be replaying a state that is long past.
     const stopListening = replica.onAdvance(() => {
       this.#checkInherited();
-      if (replica.inOffice && replica.machine.overQuota) this.#look();
+      if (replica.inOffice && replica.machine.overQuota) this.#check();
     });
     replica.onLeadershipChange(() => this.#checkInherited());
     this.stop = () => {
@@ -42,7 +42,7 @@ export class QuotaGuard {
     return machine.alarms.some(({ member }) => member === memberId);
   }
 
-  #look(): void {
+  #check(): void {
     this.#checkInherited();
     const { machine } = this.#replica;
     if (this.#fillsItsVolume() || machine.overQuota) {

@@ -80,16 +80,16 @@ export function recoverState(
     return;
   }
   const setAside = (slot: CheckpointSlot, reason: string): void => {
-    slots.setAside(slot, (error, place) => {
-      if (place === undefined) {
+    slots.setAside(slot, (error, movedTo) => {
+      if (movedTo === undefined) {
         done(error, undefined);
       } else if (isOnlyVoter(memberId, recovered)) {
         const what = `The checkpoint of this member is damaged, and no other member has its data: ${reason}`;
-        const message = `${what}. It was moved to "${place}", and nothing was removed. ${RESTORE_ADVICE}`;
-        done(new ConcordError("CONCORD_STORAGE_DAMAGED", message, { details: { path: place } }), undefined);
+        const message = `${what}. It was moved to "${movedTo}", and nothing was removed. ${RESTORE_ADVICE}`;
+        done(new ConcordError("CONCORD_STORAGE_DAMAGED", message, { details: { path: movedTo } }), undefined);
       } else {
         const message = "The checkpoint is damaged; requesting a snapshot from the leader";
-        logger.error(message, { directory: place, reason });
+        logger.error(message, { directory: movedTo, reason });
         done(undefined, { machine: new Machine(machineOptions), snapshot: meta, machineMissing: true });
       }
     });

@@ -1,6 +1,6 @@
 import type { Member } from "../../machine/commands.ts";
 import type { MemberId } from "../../raft/types.ts";
-import { lookPeriodically } from "./periodic.ts";
+import { checkPeriodically } from "./periodic.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** Interval between probes of unresponsive members. */
@@ -19,10 +19,10 @@ export class Repair {
 
   constructor(replica: Replica) {
     this.#replica = replica;
-    this.stop = lookPeriodically(replica, PERIOD_MS, () => this.#look());
+    this.stop = checkPeriodically(replica, PERIOD_MS, () => this.#check());
   }
 
-  #look(): void {
+  #check(): void {
     const { inOffice, status, machine, memberId } = this.#replica;
     if (!inOffice || this.#busy) return;
     for (const peer of status.peers) {

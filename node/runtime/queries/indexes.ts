@@ -190,16 +190,16 @@ export class Indexes {
   }
 
   /** Among tenants, the one whose indexes use the most memory loses its largest. */
-  #limitMemory(ofTenants: boolean): void {
-    const bytesMax = Math.floor(this.#limits.quotaBytes * (ofTenants ? TENANTS_QUOTA_SHARE : QUOTA_SHARE));
+  #limitMemory(tenantIndexes: boolean): void {
+    const bytesMax = Math.floor(this.#limits.quotaBytes * (tenantIndexes ? TENANTS_QUOTA_SHARE : QUOTA_SHARE));
     for (;;) {
-      const pool = this.#live.filter(({ tenantPrefix }) => (tenantPrefix !== "") === ofTenants);
+      const pool = this.#live.filter(({ tenantPrefix }) => (tenantPrefix !== "") === tenantIndexes);
       if (bytesOf(pool) <= bytesMax) return;
       const owners = [...Map.groupBy(pool, ({ tenantPrefix }) => tenantPrefix).values()];
       const largest = owners
         .reduce((a, b) => (bytesOf(a) > bytesOf(b) ? a : b))
         .reduce((a, b) => (a.entries.bytes > b.entries.bytes ? a : b));
-      const cause = ofTenants
+      const cause = tenantIndexes
         ? `The indexes of all tenants need more than ${bytesMax} bytes, 5% of the quota, and this tenant used the most. `
         : `The indexes need more than ${bytesMax} bytes, 10% of the quota, and this was the largest. `;
       const reason = `${cause}Delete another index, narrow the prefix or raise the quota, then create it again`;
@@ -234,20 +234,23 @@ function bytesOf(indexes: readonly LiveIndex[]): number {
 function excessOf(rows: readonly DefinitionRow[]): Map<DefinitionRow, string> {
   const excess = new Map<DefinitionRow, string>();
   const counts = new Map<string, number>();
-  let ofTenants = 0;
+  let tenantIndexes = 0;
   for (const row of rows) {
-    const isOfTenant = row.tenantPrefix !== "";
+    const isTenantIndex = row.tenantPrefix !== "";
     const count = counts.get(row.tenantPrefix) ?? 0;
-    if (count === (isOfTenant ? TENANT_INDEXES_MAX : INDEXES_MAX))
+    if (count === (isTenantIndex ? TENANT_INDEXES_MAX : INDEXES_MAX))
       excess.set(
         row,
-        `${isOfTenant ? "The tenant already has" : "There are already"} ${count} indexes; delete one of them`,
+        `${isTenantIndex ? "The tenant already has" : "There are already"} ${count} indexes; delete one of them`,
       );
-    else if (isOfTenant && ofTenants === ALL_TENANTS_INDEXES_MAX)
-      excess.set(row, `The tenants already have ${ofTenants} indexes in total; have an administrator create this one`);
+    else if (isTenantIndex && tenantIndexes === ALL_TENANTS_INDEXES_MAX)
+      excess.set(
+        row,
+        `The tenants already have ${tenantIndexes} indexes in total; have an administrator create this one`,
+      );
     else {
       counts.set(row.tenantPrefix, count + 1);
-      if (isOfTenant) ofTenants += 1;
+      if (isTenantIndex) tenantIndexes += 1;
     }
   }
   return excess;

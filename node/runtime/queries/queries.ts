@@ -59,8 +59,8 @@ export class Queries {
   readonly #now = (): number => this.#host.environment.now();
   #indexes: Indexes;
   #warmUntil: number;
-  #looked = 0;
-  #unread = 0;
+  #examined = 0;
+  #skipped = 0;
 
   constructor(host: QueryHost, limits: { readonly quotaBytes: number }) {
     this.#host = host;
@@ -76,7 +76,7 @@ export class Queries {
       bytes: entries.bytes,
       lag,
     }));
-    return { looked: this.#looked, unread: this.#unread, waiting: this.#host.turns.waiting, indexes };
+    return { looked: this.#examined, unread: this.#skipped, waiting: this.#host.turns.waiting, indexes };
   }
 
   query(query: Query, options: RunOptions): Promise<Queried<QueryReply>> {
@@ -140,7 +140,7 @@ export class Queries {
     const { machine, turns } = this.#host;
     const revision = this.#revisionFor(options);
     const { timeoutMs, signal } = options;
-    let lookedAt = this.#now();
+    let checkedAt = this.#now();
     let leftMs = isPaged ? timeoutMs / 2 : timeoutMs;
     const reading = new Reading(machine, options.arena ?? this.#arena, options.valueBytesMax, meter);
     const work = begin(reading);
@@ -151,8 +151,8 @@ export class Queries {
       if (meter.isIncomplete) return new MemoryDenied(meter, value !== undefined);
       if (value !== undefined) return value;
       const now = this.#now();
-      leftMs -= Math.min(now - lookedAt, WAIT_MAX_MS);
-      lookedAt = now;
+      leftMs -= Math.min(now - checkedAt, WAIT_MAX_MS);
+      checkedAt = now;
       reading.isLate = leftMs <= 0;
       if (reading.isLate && !isPaged) throw timedOut();
       return undefined;
@@ -162,8 +162,8 @@ export class Queries {
       return reply instanceof MemoryDenied ? reply : { revision, reply };
     } finally {
       reading.close();
-      this.#looked += reading.looked;
-      this.#unread += reading.unread;
+      this.#examined += reading.looked;
+      this.#skipped += reading.unread;
     }
   }
 }

@@ -6,7 +6,7 @@ import type { Replica } from "./replica.ts";
 import { type Done, failed, succeeded } from "../settled.ts";
 
 /** Probe timeout. A host that does not exist yet never responds, and the add request must not wait for it. */
-const LOOK_MS = 1_000;
+const PROBE_TIMEOUT_MS = 1_000;
 
 /**
  * Identifies the member to add. A process already waiting at the address generated its ID with its data directory, and
@@ -40,7 +40,8 @@ export function findNewcomer(replica: Replica, name: string, peerUrls: readonly 
       else done(succeeded({ ...member, id: response.memberId, name: response.memberName }));
     }
   };
-  const cancel = name === "" ? environment.timer(LOOK_MS, () => settle(undefined, undefined)) : (): void => undefined;
+  const cancel =
+    name === "" ? environment.timer(PROBE_TIMEOUT_MS, () => settle(undefined, undefined)) : (): void => undefined;
   transport.probe(peerUrls, settle);
 }
 

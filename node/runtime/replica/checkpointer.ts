@@ -171,7 +171,7 @@ export class Checkpointer {
     const meta = { index: machine.appliedIndex, term, configuration: membersConfiguration(machine.members()) };
     const [bytes, entries] = [this.#bytes, this.#entries];
     this.#running = true;
-    const { frozen, whole, costBytes } = this.#freeze(current);
+    const { frozen, isFull, costBytes } = this.#freeze(current);
     const over = this.#replica.events.checkpoint(meta.index);
     const finish = (error: Error | undefined, commitMs?: number): void => {
       frozen.close();
@@ -190,7 +190,7 @@ export class Checkpointer {
     const environment = { now: () => this.#replica.environment.now(), pace };
     const cancelled = (): boolean => this.#stopped;
     const state = { machine, frozen, meta, pace };
-    if (whole) {
+    if (isFull) {
       writeFullCheckpoint({ slots: this.#slots, environment }, frozen, meta, cancelled, (error, slot, commitMs) => {
         if (slot === undefined) finish(error);
         else this.#replace(slot, state, (failure) => finish(failure, commitMs));
@@ -204,7 +204,7 @@ export class Checkpointer {
   }
 
   /** Freezes the changed pages, or all of them when a new checkpoint is the better choice. */
-  #freeze({ store }: CheckpointSlot): { frozen: FrozenState; whole: boolean; costBytes: number } {
+  #freeze({ store }: CheckpointSlot): { frozen: FrozenState; isFull: boolean; costBytes: number } {
     const { machine, options } = this.#replica;
     const changes = machine.freeze({ onlyDirty: true });
     const { includedBytes, totalBytes } = changes.estimate();
@@ -214,11 +214,11 @@ export class Checkpointer {
     // Changed pages coexist with those they replace until LevelDB merges them, which costs time and disk space.
     const isCrowded = freeBytes < 2 * changed + 2 * stored;
     const isMostlyChanged = includedBytes > Math.max(totalBytes, store.bytes(), this.#logBytes / 4) / 2;
-    const whole = this.#damaged || ((isCrowded || isMostlyChanged) && freeBytes > 1.5 * stored);
-    const costBytes = (whole ? totalBytes : includedBytes) + READ_COST * totalBytes;
-    if (!whole) return { frozen: changes, whole, costBytes };
+    const isFull = this.#damaged || ((isCrowded || isMostlyChanged) && freeBytes > 1.5 * stored);
+    const costBytes = (isFull ? totalBytes : includedBytes) + READ_COST * totalBytes;
+    if (!isFull) return { frozen: changes, isFull, costBytes };
     changes.close();
-    return { frozen: machine.freeze({ onlyDirty: false }), whole, costBytes };
+    return { frozen: machine.freeze({ onlyDirty: false }), isFull, costBytes };
   }
 
   /** Spreads a checkpoint over a span of log that grows with its cost, so that each write pays about the same. */

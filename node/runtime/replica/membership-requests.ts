@@ -127,7 +127,7 @@ export class MembershipRequests {
     const { request } = sent;
     if (result.type === "ok") request.done(succeeded({ members: result.members, leader: result.leader }));
     else if (TRY_NEXT_MEMBER.has(result.code)) this.#retry(request, asCode(result.code));
-    else if (result.code === "CONCORD_OUTCOME_UNKNOWN") this.#askAgain(sent);
+    else if (result.code === "CONCORD_OUTCOME_UNKNOWN") this.#resend(sent);
     else request.done({ ok: false, error: new ConcordError(asCode(result.code), result.message) });
   }
 
@@ -152,7 +152,7 @@ export class MembershipRequests {
     for (const [requestId, sent] of this.#sent) {
       if (sent.to !== member) continue;
       this.#sent.delete(requestId);
-      this.#askAgain(sent);
+      this.#resend(sent);
     }
   }
 
@@ -228,7 +228,7 @@ export class MembershipRequests {
   }
 
   /** Retries a request whose outcome is unknown. */
-  #askAgain({ to, request }: { readonly to: MemberId; readonly request: Request }): void {
+  #resend({ to, request }: { readonly to: MemberId; readonly request: Request }): void {
     // A retry would be a different transfer: the request was meant to choose the very next leader.
     if (request.request.type === "transfer") this.#transfers.push({ from: to, request, givenUpAt: Infinity });
     else this.#wait({ ...request, again: true }, "CONCORD_OUTCOME_UNKNOWN");
@@ -307,14 +307,14 @@ export class MembershipRequests {
   #isTaken(request: Request, name: string, peerUrls: readonly string[]): boolean {
     const members = this.#replica.machine.members();
     const neighbour = members.find((member) => member.peerUrls.some((url) => peerUrls.includes(url)));
-    const namesake = name === "" ? undefined : members.find((member) => member.name === name);
+    const sameName = name === "" ? undefined : members.find((member) => member.name === name);
     const isAny =
       request.request.type === "addVoter" || (request.request.type === "addLearner" && request.request.name === "");
     if (request.again && neighbour !== undefined && (name === "" || neighbour.name === name))
       request.done(succeeded(this.#respond()));
     else if (isAny && neighbour !== undefined) request.done(failed("CONCORD_PEER_URL_EXISTS"));
-    else if (namesake !== undefined)
-      request.done(failed("CONCORD_MEMBER_EXISTS", `A member named "${name}" already exists, with id ${namesake.id}`));
+    else if (sameName !== undefined)
+      request.done(failed("CONCORD_MEMBER_EXISTS", `A member named "${name}" already exists, with id ${sameName.id}`));
     else return false;
     return true;
   }

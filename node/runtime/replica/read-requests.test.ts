@@ -1,30 +1,30 @@
 import { expect, test } from "vitest";
 import { ReadRequests } from "./read-requests.ts";
 
-function requests(): { reads: ReadRequests; answers: string[]; add: (name: string, deadline?: number) => void } {
+function requests(): { reads: ReadRequests; responses: string[]; add: (name: string, deadline?: number) => void } {
   const reads = new ReadRequests(100);
-  const answers: string[] = [];
+  const responses: string[] = [];
   const add = (name: string, deadline = 1_000): void =>
-    reads.add(deadline, (result) => answers.push(`${name} ${result.ok ? "ok" : result.error.code}`));
-  return { reads, answers, add };
+    reads.add(deadline, (result) => responses.push(`${name} ${result.ok ? "ok" : result.error.code}`));
+  return { reads, responses, add };
 }
 
 test("reads from one event loop iteration share a confirmation, and wait until its index is applied", () => {
-  const { reads, answers, add } = requests();
+  const { reads, responses, add } = requests();
   add("a");
   add("b");
   const context = reads.ask();
   add("c");
   reads.confirmed(context, 7);
   reads.applied(6);
-  expect(answers).toEqual([]);
+  expect(responses).toEqual([]);
   reads.applied(7);
-  expect(answers).toEqual(["a ok", "b ok"]);
+  expect(responses).toEqual(["a ok", "b ok"]);
   expect(reads.unresolved).toBe(1);
 });
 
 test("reads are retried after the leader is lost", () => {
-  const { reads, answers, add } = requests();
+  const { reads, responses, add } = requests();
   add("a");
   const lost = reads.ask();
   reads.failed(lost);
@@ -33,14 +33,14 @@ test("reads are retried after the leader is lost", () => {
   expect(again).not.toBe(lost);
   reads.confirmed(lost, 1);
   reads.applied(5);
-  expect(answers).toEqual([]);
+  expect(responses).toEqual([]);
   reads.confirmed(again, 5);
   reads.applied(5);
-  expect(answers).toEqual(["a ok"]);
+  expect(responses).toEqual(["a ok"]);
 });
 
 test("a read fails at its deadline, at any stage", () => {
-  const { reads, answers, add } = requests();
+  const { reads, responses, add } = requests();
   add("confirmed", 10);
   reads.confirmed(reads.ask(), 9);
   add("asked", 10);
@@ -48,12 +48,12 @@ test("a read fails at its deadline, at any stage", () => {
   add("collected", 10);
   add("later", 20);
   reads.expire(10, { noLeader: "No leader", isLost: false });
-  expect(answers.sort()).toEqual([
+  expect(responses.sort()).toEqual([
     "asked CONCORD_NO_LEADER",
     "collected CONCORD_NO_LEADER",
     "confirmed CONCORD_NO_LEADER",
   ]);
   reads.stop();
-  expect(answers.at(-1)).toBe("later CONCORD_STOPPED");
+  expect(responses.at(-1)).toBe("later CONCORD_STOPPED");
   expect(reads.unresolved).toBe(0);
 });

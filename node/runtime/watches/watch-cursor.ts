@@ -30,7 +30,7 @@ export class WatchCursor {
   /** Part of a revision was taken, so the next batch must be delivered even if it is empty. */
   #inRevision = false;
   /** Skipped changes that the next complete batch reports. */
-  #unread = 0;
+  #skipped = 0;
   #end: WatchEnd | undefined;
 
   constructor(hub: WatchHub, group: WatchGroup, startRevision: number, onWake: () => void) {
@@ -62,13 +62,13 @@ export class WatchCursor {
     this.#revision = batch.partial ? batch.revision - 1 : batch.revision;
     this.#hub.callAgain(this);
     const events = this.#requested(batch);
-    if (batch.revision >= this.#startRevision) this.#unread += unread;
-    if (events.length === 0 && (batch.partial || (!this.#inRevision && this.#unread === 0))) return undefined;
+    if (batch.revision >= this.#startRevision) this.#skipped += unread;
+    if (events.length === 0 && (batch.partial || (!this.#inRevision && this.#skipped === 0))) return undefined;
     this.#inRevision = batch.partial;
     this.#hub.events += events.length;
-    if (batch.partial || this.#unread === 0) return events === batch.events ? batch : { ...batch, events };
-    const reported = { ...batch, events, unread: this.#unread };
-    this.#unread = 0;
+    if (batch.partial || this.#skipped === 0) return events === batch.events ? batch : { ...batch, events };
+    const reported = { ...batch, events, unread: this.#skipped };
+    this.#skipped = 0;
     return reported;
   }
 

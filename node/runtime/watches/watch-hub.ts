@@ -7,7 +7,7 @@ import { WatchCursor } from "./watch-cursor.ts";
 import { SharedSlices, WatchGroup, type WatchSlice } from "./watch-group.ts";
 
 /** Changes matched against the waiting watches in one event loop iteration. */
-const LOOK_CHANGES = 2_000;
+const SCAN_CHANGES = 2_000;
 /**
  * Time spent waking watches, two or three of them, before yielding. A write that arrived meanwhile is not delayed, and
  * the watches woken after it get more changes per message: 50 % more overall with one writer.
@@ -46,7 +46,7 @@ export class WatchHub {
   /** Position of the first change not yet matched against the waiting watches. */
   #position = 0;
   #seenRevision = 0;
-  #looking = false;
+  #isScanning = false;
   #compactRevision = -1;
   /** Position of the first change that is not compacted. */
   #live = 0;
@@ -141,7 +141,7 @@ export class WatchHub {
       this.#noteCompaction();
       for (const cursor of this.#all()) if (cursor.state !== "waiting") this.#noteOvertaken(cursor);
     }
-    if (!this.#looking) this.#look();
+    if (!this.#isScanning) this.#scan();
     if (isCompacted) this.#holdChanges();
   }
 
@@ -228,16 +228,16 @@ export class WatchHub {
   }
 
   /** Matches new changes against the waiting watches. */
-  #look(): void {
-    this.#looking = false;
+  #scan(): void {
+    this.#isScanning = false;
     const { changes } = this.#machine();
     const { end } = changes;
-    for (let left = LOOK_CHANGES; this.#position < end && this.#waiting.size > 0; left -= 1) {
+    for (let left = SCAN_CHANGES; this.#position < end && this.#waiting.size > 0; left -= 1) {
       const position = this.#position;
       if (left === 0) {
         this.#seenRevision = changes.revisionAt(position) - 1;
-        this.#looking = true;
-        this.#environment.defer(() => this.#look());
+        this.#isScanning = true;
+        this.#environment.defer(() => this.#scan());
         return;
       }
       this.#waiting.find(changes.keyAt(position), (group) => this.#hit(group, position));

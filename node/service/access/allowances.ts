@@ -16,11 +16,11 @@ export interface Allowance {
 }
 
 /** Clients renew three times per TTL, and the shortest TTL is 2 s. */
-const OF_LEASE = { perSecond: 3, burst: 10 };
+const LEASE_RATE = { perSecond: 3, burst: 10 };
 /** A key is released once, and a waiting client confirms its place in a queue every 25 s. */
-const OF_KEY = { perSecond: 0.1, burst: 10 };
+const KEY_RATE = { perSecond: 0.1, burst: 10 };
 /** One transaction can create many keys, so their allowances also have a common bound. */
-const OF_ALL_KEYS: Allowance = { name: "keys", perSecond: 100, burst: 1_000 };
+const ALL_KEYS_ALLOWANCE: Allowance = { name: "keys", perSecond: 100, burst: 1_000 };
 /** The lock recipes of etcd's clients release with one or two compares and operations. */
 const RELEASE_PARTS_MAX = 4;
 
@@ -33,25 +33,27 @@ export const RECONNECT: readonly Allowance[] = [{ name: "reconnect", perSecond: 
  * @param queueKey - set if the command enters the queue of a lock or election under this key
  */
 export function allowancesOf(state: AccessState, command: Command, queueKey?: Uint8Array): readonly Allowance[] {
-  if (queueKey !== undefined) return ofKey(state, "wait", queueKey);
+  if (queueKey !== undefined) return keyAllowances(state, "wait", queueKey);
   switch (command.type) {
     case "leaseKeepAlive":
-      return command.ids.map((id) => ofLease(state, command.type, id));
+      return command.ids.map((id) => leaseAllowance(state, command.type, id));
     case "leaseRevoke":
-      return [ofLease(state, command.type, command.id)];
+      return [leaseAllowance(state, command.type, command.id)];
     case "leaseTimeToLive":
-      return command.keys ? [] : [ofLease(state, command.type, command.id)];
+      return command.keys ? [] : [leaseAllowance(state, command.type, command.id)];
     case "delete":
-      return isSingleKey(command) ? ofKey(state, "release", command.key) : [];
+      return isSingleKey(command) ? keyAllowances(state, "release", command.key) : [];
     case "txn": {
       const { compares, success, failure } = command;
       if (compares.length + success.length + failure.length > RELEASE_PARTS_MAX) return [];
       const release = success.find((operation) => operation.type === "delete");
       if (release === undefined) return [];
-      const isOfKey = (range: KeyRange): boolean => isSingleKey(range) && compareBytes(range.key, release.key) === 0;
-      const isPart = (each: Operation): boolean => (each.type === "delete" || each.type === "range") && isOfKey(each);
-      const isRelease = compares.every(isOfKey) && [...success, ...failure].every(isPart);
-      return isRelease ? ofKey(state, "release", release.key) : [];
+      const isReleasedKey = (range: KeyRange): boolean =>
+        isSingleKey(range) && compareBytes(range.key, release.key) === 0;
+      const isPart = (each: Operation): boolean =>
+        (each.type === "delete" || each.type === "range") && isReleasedKey(each);
+      const isRelease = compares.every(isReleasedKey) && [...success, ...failure].every(isPart);
+      return isRelease ? keyAllowances(state, "release", release.key) : [];
     }
     default:
       return [];
@@ -59,14 +61,17 @@ export function allowancesOf(state: AccessState, command: Command, queueKey?: Ui
 }
 
 /** Unknown leases share one allowance: a client must learn that its lease has expired, and this member may lag. */
-function ofLease(state: AccessState, action: string, id: bigint): Allowance {
-  return { name: `${action} ${state.leases.get(id) === undefined ? "unknown" : id}`, ...OF_LEASE };
+function leaseAllowance(state: AccessState, action: string, id: bigint): Allowance {
+  return { name: `${action} ${state.leases.get(id) === undefined ? "unknown" : id}`, ...LEASE_RATE };
 }
 
 /** Only keys that are attached to a lease qualify. A lock that is acquired again has a new revision and allowance. */
-function ofKey(state: AccessState, action: string, key: Uint8Array): readonly Allowance[] {
+function keyAllowances(state: AccessState, action: string, key: Uint8Array): readonly Allowance[] {
   const found = state.get(key);
   const row = found.ok && found.reply.type === "range" ? found.reply.rows[0] : undefined;
   if (row === undefined || row.lease === 0n) return [];
-  return [{ name: `${action} ${row.createRevision} ${hash("sha256", key, "base64")}`, ...OF_KEY }, OF_ALL_KEYS];
+  return [
+    { name: `${action} ${row.createRevision} ${hash("sha256", key, "base64")}`, ...KEY_RATE },
+    ALL_KEYS_ALLOWANCE,
+  ];
 }

@@ -15,7 +15,7 @@ import { type Allowance, allowancesOf } from "./allowances.ts";
 import { areCertificatesOptional } from "./certificates.ts";
 import { Confirmations } from "./confirmations.ts";
 import { Credentials } from "./credentials.ts";
-import { lacking, unproven } from "./denials.ts";
+import { lacking, unauthenticated } from "./denials.ts";
 import { type Identity, identityOf } from "./identity.ts";
 import { KeyRefresh } from "./key-refresh.ts";
 import { Observations } from "./observations.ts";
@@ -237,7 +237,7 @@ export class Authorizer {
     if (identity === undefined || rights === undefined)
       return {
         ...ALLOWED,
-        refusal: rejects ? unproven(principal, this.credentials.jwtOf(principal, access).flaw) : undefined,
+        refusal: rejects ? unauthenticated(principal, this.credentials.jwtOf(principal, access).flaw) : undefined,
         missing: accesses[0],
       };
     const { actor, user, otherUsers, isCombined } = identity;

@@ -8,7 +8,10 @@ import type { Principal } from "../principal.ts";
 const KEY_BYTES_DISPLAYED = 64;
 
 /** The error for a principal that does not authenticate as any user. */
-export function unproven(principal: Principal, violation = "The token is unknown, expired or revoked"): ConcordError {
+export function unauthenticated(
+  principal: Principal,
+  violation = "The token is unknown, expired or revoked",
+): ConcordError {
   if (principal.token !== undefined) return new ConcordError("CONCORD_TOKEN_INVALID", violation);
   if (principal.kind === "anonymous")
     return new ConcordError(

@@ -126,9 +126,9 @@ function validNow(claims: JwtClaims, nowMs: number, thumbprint: string | undefin
 }
 
 function noUser(subjects: readonly string[], access: AccessView): string {
-  const ofDisabled = subjects.find((subject) => access.holderOf(subject) !== undefined);
-  if (ofDisabled !== undefined)
-    return `The user with the subject ${quoted(ofDisabled)} is disabled. Run concord user enable`;
+  const disabledSubject = subjects.find((subject) => access.holderOf(subject) !== undefined);
+  if (disabledSubject !== undefined)
+    return `The user with the subject ${quoted(disabledSubject)} is disabled. Run concord user enable`;
   const others = subjects.length > 1 ? " or any other subject of the JWT" : "";
   return `No user has the subject ${quoted(subjects[0])}${others}. Run concord user add-subject`;
 }

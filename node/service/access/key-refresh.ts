@@ -9,7 +9,7 @@ import { downloadKeys, type Environment } from "../../security/jwks-download.ts"
 import { areSameKeys, keysToStore } from "../../security/jwt-keys.ts";
 import type { Auditor } from "../audit/auditor.ts";
 import type { Principal } from "../principal.ts";
-import { refusalOf } from "../rejections.ts";
+import { rejectionError } from "../rejections.ts";
 import { putting } from "./changes.ts";
 import { definitionOf, newIssuer } from "./issuers.ts";
 
@@ -180,7 +180,7 @@ export class KeyRefresh {
       await this.#audit.change(AUDITED_AS, async (onPlanned) => {
         onPlanned(change);
         const outcome = await this.#node.propose({ type: "access", epoch, ...change }, { actor: MEMBER });
-        if (!outcome.ok) throw refusalOf(outcome.reason);
+        if (!outcome.ok) throw rejectionError(outcome.reason);
       });
     } catch (error) {
       if (ConcordError.is(error) && error.code === "CONCORD_ACCESS_CHANGED") return false;

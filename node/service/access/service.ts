@@ -19,7 +19,7 @@ import { tenantConflict } from "../../machine/access/tenants.ts";
 import type { RejectionReason } from "../../machine/commands.ts";
 import type { NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import type { Principal } from "../principal.ts";
-import { refusalOf } from "../rejections.ts";
+import { rejectionError } from "../rejections.ts";
 import type { Authorizer, Identity } from "./authorizer.ts";
 import { notFound, putting, withConsequences, withoutHistoryLimits } from "./changes.ts";
 import { denied } from "./denials.ts";
@@ -69,8 +69,8 @@ export class AccessService {
   /** Returns the principal's identity, and the permissions that it has while auth is on. */
   async self(principal: Principal): Promise<Identity & { readonly rights: Permissions | undefined }> {
     // The console calls this first. Without a leader, its sign-in must not wait for a quorum round that will fail.
-    const isStranger = principal.token === undefined && this.#node.header().isCutOff;
-    if (isStranger) this.#authorizer.recheck(principal, ANY_USER);
+    const shouldFailFast = principal.token === undefined && this.#node.header().isCutOff;
+    if (shouldFailFast) this.#authorizer.recheck(principal, ANY_USER);
     const { actor, user, rights } = await this.#authorizer.authorize(principal, ANY_USER);
     // Unless auth is on, a request is admitted without its permissions.
     return { actor, user, rights: rights ?? (actor && this.#authorizer.identify(principal, ANY_USER)?.rights) };
@@ -259,8 +259,8 @@ function missingName(access: AccessView, kind: "user" | "role", { puts }: Access
 
 function rejectionOf(access: AccessView, reason: RejectionReason, change: AccessChange): ConcordError {
   if (reason === "tenantConflict") return new ConcordError("CONCORD_TENANT_CONFLICT", tenantConflict(access, change));
-  if (reason !== "userNotFound" && reason !== "roleNotFound") return refusalOf(reason);
+  if (reason !== "userNotFound" && reason !== "roleNotFound") return rejectionError(reason);
   const kind = reason === "userNotFound" ? "user" : "role";
   const name = missingName(access, kind, change);
-  return name === undefined ? refusalOf(reason) : notFound(kind, name);
+  return name === undefined ? rejectionError(reason) : notFound(kind, name);
 }

@@ -21,12 +21,12 @@ export function tenantFull(
   for (const [name, growth] of state?.costs.growthByTenant(command) ?? []) {
     const tenant = state?.access.get("tenant", name);
     if (state === undefined || tenant === undefined) continue;
-    const ofHistory = historyMessage(name, state.access.historyOf(name), info);
+    const historyText = historyMessage(name, state.access.historyOf(name), info);
     // The general text, which gRPC clients get otherwise, does not mention history.
-    if (ofHistory !== undefined)
-      return new ConcordError("CONCORD_TENANT_FULL", ofHistory, { details: { ...details, isExplained: true } });
-    const ofUsage = usageMessage(tenant, state.access.usageOf(name), growth);
-    if (ofUsage !== undefined) return new ConcordError("CONCORD_TENANT_FULL", ofUsage, { details });
+    if (historyText !== undefined)
+      return new ConcordError("CONCORD_TENANT_FULL", historyText, { details: { ...details, isExplained: true } });
+    const usageText = usageMessage(tenant, state.access.usageOf(name), growth);
+    if (usageText !== undefined) return new ConcordError("CONCORD_TENANT_FULL", usageText, { details });
   }
   return new ConcordError("CONCORD_TENANT_FULL", undefined, { details });
 }

@@ -13,7 +13,7 @@ import { digestOf } from "../../security/api-token.ts";
 import type { Authorizer } from "../access/authorizer.ts";
 import { isAuthRejection } from "../access/denials.ts";
 import type { Principal } from "../principal.ts";
-import { refusalOf } from "../rejections.ts";
+import { rejectionError } from "../rejections.ts";
 import { effectOf, keysDeletedAt } from "./actions.ts";
 import { changeTarget, keysOf, leaseTarget, targetOf } from "./subjects.ts";
 
@@ -236,7 +236,7 @@ function connectionOf(principal: Principal): Pick<AuditEvent, "certificate" | "d
 
 function resultOf(response: Outcome | ReadResponse | { readonly revision: number }): Result {
   if (!("ok" in response)) return { outcome: "ok", revision: response.revision };
-  if (!response.ok) return failureOf(refusalOf(response.reason));
+  if (!response.ok) return failureOf(rejectionError(response.reason));
   const { revision, reply } = response;
   const succeeded = reply.type === "txn" ? reply.succeeded : undefined;
   const result = { outcome: "ok", revision, succeeded, replayed: "replayed" in response ? true : undefined } as const;

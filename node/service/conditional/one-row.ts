@@ -15,7 +15,7 @@ import { checkCommand, LIMIT_CEILINGS } from "../../machine/limits.ts";
 import { putOf, rangeOf } from "../../machine/operations.ts";
 import { applyPatch, parsePatch, type Patch } from "../../query/merge-patch.ts";
 import { parseWhere, Subject, type Where } from "../../query/where.ts";
-import { type AppliedReply, responseOf, refusalOf } from "../rejections.ts";
+import { type AppliedReply, responseOf, rejectionError } from "../rejections.ts";
 import { canKeepTtl, ifUnchanged, type WriteLimits } from "./guard.ts";
 
 /** A mod revision that no row has, not even a missing one. */
@@ -52,7 +52,7 @@ export function parseRowWrite(request: RowRequest, { valueBytesMax }: WriteLimit
   if (put.ttlMs !== undefined && !(Number.isInteger(put.ttlMs) && put.ttlMs > 0))
     throw new ConcordError("CONCORD_INVALID_ARGUMENT", `ttlMs is ${put.ttlMs}, expected a positive integer`);
   const reason = checkCommand(put, LIMIT_CEILINGS);
-  if (reason !== undefined) throw refusalOf(reason);
+  if (reason !== undefined) throw rejectionError(reason);
   return { put, where: parseWhere(request.where), patch: request.type === "merge" ? parsePatch(put.value) : undefined };
 }
 

@@ -42,11 +42,11 @@ export class LevelCheckpoints implements CheckpointFactory {
     );
   }
 
-  setAside(directory: string, done: (error: Error | undefined, place: string | undefined) => void): void {
+  setAside(directory: string, done: (error: Error | undefined, target: string | undefined) => void): void {
     const path = this.#pathOf(directory);
-    const place = `${path}${DAMAGED}`;
-    void this.#rename(path, place).then(
-      () => done(undefined, place),
+    const target = `${path}${DAMAGED}`;
+    void this.#rename(path, target).then(
+      () => done(undefined, target),
       (error: unknown) => done(asConcordError(`Cannot move checkpoint "${path}" aside`, error), undefined),
     );
   }

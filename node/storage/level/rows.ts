@@ -72,24 +72,24 @@ export function pageValue(
   bytes: Uint8Array | undefined,
 ): { readonly value: Uint8Array; readonly crc: number } {
   const kind = bytes === undefined ? KIND_REMOVED : KIND_PAGE;
-  return seal(groupId, kind, key, bytes ?? new Uint8Array(0));
+  return withChecksum(groupId, kind, key, bytes ?? new Uint8Array(0));
 }
 
 /** @throws CodecError if the row is corrupt or does not match its key. */
 export function readPageRow(groupId: number, key: Uint8Array, value: Uint8Array): PageRow {
-  const place = readPageKey(key);
-  if (place === undefined) throw new CodecError(`Row has unknown key ${Buffer.from(key).toString("hex")}`);
-  const what = `page ${place.number} of generation ${place.generation}`;
+  const pageId = readPageKey(key);
+  if (pageId === undefined) throw new CodecError(`Row has unknown key ${Buffer.from(key).toString("hex")}`);
+  const what = `page ${pageId.number} of generation ${pageId.generation}`;
   const { kind, crc, bytes } = open(groupId, key, value, what);
   if (kind !== KIND_PAGE && kind !== KIND_REMOVED) throw new CodecError(`Row of ${what} has unknown kind ${kind}`);
-  return { ...place, removed: kind === KIND_REMOVED, crc, bytes };
+  return { ...pageId, removed: kind === KIND_REMOVED, crc, bytes };
 }
 
 export function metaValue(groupId: number, row: MetaRow): Uint8Array {
   const writer = new ByteWriter().u53(row.generation).u53(row.pageCount).u53(row.pageBytes).u64(row.hash);
   writeSnapshotMeta(writer, row.meta.snapshot);
   writer.bytes(row.meta.machine);
-  return seal(groupId, KIND_META, META_KEY, writer.view()).value;
+  return withChecksum(groupId, KIND_META, META_KEY, writer.view()).value;
 }
 
 /** @throws CodecError if the row is corrupt. */
@@ -108,7 +108,12 @@ export function readMetaRow(groupId: number, value: Uint8Array): MetaRow {
   return row;
 }
 
-function seal(groupId: number, kind: number, key: Uint8Array, bytes: Uint8Array): { value: Uint8Array; crc: number } {
+function withChecksum(
+  groupId: number,
+  kind: number,
+  key: Uint8Array,
+  bytes: Uint8Array,
+): { value: Uint8Array; crc: number } {
   const value = new Uint8Array(HEAD_BYTES + CRC_BYTES + bytes.length);
   const view = new DataView(value.buffer);
   value[0] = ROW_VERSION;

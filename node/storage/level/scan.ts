@@ -75,16 +75,16 @@ export class CheckpointScan {
       this.#checkMeta(value);
       return;
     }
-    const place = readPageKey(key);
-    if (place === undefined) throw new CodecError(`Row has unknown key ${Buffer.from(key).toString("hex")}`);
-    const { number, generation } = place;
+    const pageId = readPageKey(key);
+    if (pageId === undefined) throw new CodecError(`Row has unknown key ${Buffer.from(key).toString("hex")}`);
+    const { number, generation } = pageId;
     if (number < this.#last.number || (number === this.#last.number && generation <= this.#last.generation))
       throw new CodecError(`Page ${number} of generation ${generation} is out of order`);
-    this.#last = place;
+    this.#last = pageId;
     this.#highestGeneration = Math.max(this.#highestGeneration, generation);
     if (this.#candidate !== undefined && this.#candidate.number !== number) this.#decide(pages);
     if (generation > (this.#meta?.generation ?? 0)) {
-      this.obsolete.push(place);
+      this.obsolete.push(pageId);
       return;
     }
     if (this.#candidate !== undefined) this.obsolete.push(obsoleteRowOf(this.#candidate));

@@ -77,8 +77,8 @@ function beginLog(
   const encoder = new GroupEncoder();
   const all: LogRecord[] = [{ type: "start", previous, facts: infoOf(state) }, ...records];
   for (const record of records) followRecord(state, record);
-  const place = { groupId: settings.groupId, generation, offset: GROUPS_OFFSET, previousCrc: beginning.crc };
-  const group = encoder.encode(place, "start", state.hardState.term, all);
+  const position = { groupId: settings.groupId, generation, offset: GROUPS_OFFSET, previousCrc: beginning.crc };
+  const group = encoder.encode(position, "start", state.hardState.term, all);
   const needed = GROUPS_OFFSET + group.bytes.length + SECTOR_BYTES;
   const bytes = Math.max(settings.firstSegmentBytes, roundToSector(needed));
   const active = createSegment(disk, directory, settings, {

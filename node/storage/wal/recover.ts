@@ -225,11 +225,11 @@ function replayChain(reader: SegmentReader, chain: Chain): RecoveredFiles {
     throw new DamageFound(tail?.name ?? "", 0, "Log has no first group");
   const replay = new Replay(start);
   const live: LiveSegment[] = [];
-  let facts: LogInfo = start.facts;
+  let info: LogInfo = start.facts;
   for (const segment of chain.segments) {
     live.push({ name: segment.name, generation: segment.generation, bytes: segment.header?.bytes ?? 0, maxIndex: 0 });
     for (const group of segment.groups) {
-      if (group === moved) facts = infoOf(replay);
+      if (group === moved) info = infoOf(replay);
       replayGroup(replay, segment, group, live);
     }
   }
@@ -254,7 +254,7 @@ function replayChain(reader: SegmentReader, chain: Chain): RecoveredFiles {
     live,
     tail: {
       ...cutOf(tail, moved),
-      facts,
+      facts: info,
       moved: { name: tail.name, generation: tail.generation, offset: moved.offset },
     },
     unused: [...reader.names.values()].filter((name) => !used.has(name)),

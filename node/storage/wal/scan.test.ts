@@ -29,8 +29,8 @@ function segment(): { bytes: Uint8Array; offsets: number[] } {
   let offset = GROUPS_OFFSET;
   let previousCrc = 0;
   for (const [at, records] of groups.entries()) {
-    const place = { groupId: 0, generation: GENERATION, offset, previousCrc };
-    const group = encoder.encode(place, at === 0 ? "start" : "data", 1, records);
+    const position = { groupId: 0, generation: GENERATION, offset, previousCrc };
+    const group = encoder.encode(position, at === 0 ? "start" : "data", 1, records);
     bytes.set(group.bytes, offset);
     offsets.push(offset);
     offset += group.bytes.length;
@@ -82,10 +82,10 @@ describe("scan", () => {
   });
 
   it("rejects a group that is chained to a different predecessor", () => {
-    const place = { groupId: 0, generation: GENERATION, offset: last, previousCrc: 1 };
-    const stranger = bytes.slice();
-    stranger.fill(0, last);
-    stranger.set(new GroupEncoder().encode(place, "data", 1, []).bytes, last);
-    expect(endOf(stranger)).toMatchObject({ type: "damaged", reason: "Group does not follow the previous group" });
+    const position = { groupId: 0, generation: GENERATION, offset: last, previousCrc: 1 };
+    const misplaced = bytes.slice();
+    misplaced.fill(0, last);
+    misplaced.set(new GroupEncoder().encode(position, "data", 1, []).bytes, last);
+    expect(endOf(misplaced)).toMatchObject({ type: "damaged", reason: "Group does not follow the previous group" });
   });
 });

@@ -329,8 +329,8 @@ export class WriteAheadLog implements LogStore {
       followRecord(this.#written, record);
       noteIndexes(this.#live, record);
     }
-    const place = { groupId: this.#settings.groupId, generation, offset: this.#offset, previousCrc: this.#crc };
-    const { bytes, crc } = this.#encoder.encode(place, type, this.#written.hardState.term, records);
+    const position = { groupId: this.#settings.groupId, generation, offset: this.#offset, previousCrc: this.#crc };
+    const { bytes, crc } = this.#encoder.encode(position, type, this.#written.hardState.term, records);
     const checkpoint = this.#written.checkpoint.meta.index;
     try {
       this.#maybeWriteWatermark(type);

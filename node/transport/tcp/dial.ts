@@ -19,7 +19,7 @@ export interface DialContext {
 }
 
 /** A handshake response. The caller owns the connection. */
-export interface Answered {
+export interface Handshake {
   readonly connection: Connection;
   readonly answer: HelloResponse;
   /** The member that the peer's certificate names, where certificates name members. */
@@ -44,12 +44,12 @@ export function dial(
   context: DialContext,
   url: string,
   hello: Hello,
-  done: (error: Error | undefined, responded: Answered | undefined) => void,
+  done: (error: Error | undefined, responded: Handshake | undefined) => void,
 ): () => void {
   let socket: Socket | undefined;
   let connection: Connection | undefined;
   let finished = false;
-  const settle = (error: Error | undefined, responded?: Answered): void => {
+  const settle = (error: Error | undefined, responded?: Handshake): void => {
     if (finished) return;
     finished = true;
     clearTimeout(timer);

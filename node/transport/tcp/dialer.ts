@@ -3,7 +3,7 @@ import { checkResponse } from "../admission.ts";
 import type { TransportLogger } from "../logger.ts";
 import type { Peer, TransportIdentity } from "../transport.ts";
 import type { Connection } from "./connection.ts";
-import { type Answered, dial, type DialContext } from "./dial.ts";
+import { type Handshake, dial, type DialContext } from "./dial.ts";
 
 export interface DialerContext extends DialContext {
   readonly logger: TransportLogger;
@@ -92,7 +92,7 @@ export class Dialer {
     });
   }
 
-  #check(peer: Peer, responded: Answered): void {
+  #check(peer: Peer, responded: Handshake): void {
     const { connection, answer } = responded;
     if (answer.type === "accepted") connection.protocolVersion = answer.protocolVersion;
     const decision = checkResponse(this.#context.identity(), peer, answer, responded.certificateName);

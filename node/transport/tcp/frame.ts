@@ -86,33 +86,33 @@ export class FrameDecoder {
       const requested = this.#header === undefined ? FRAME_HEADER_BYTES : this.#header.length;
       if (this.#held + rest.length < requested) break;
       const needed = requested - this.#held;
-      const whole = this.#take(rest.subarray(0, needed));
+      const complete = this.#take(rest.subarray(0, needed));
       rest = rest.subarray(needed);
-      this.#advance(whole);
+      this.#advance(complete);
     }
     if (rest.length === 0) return;
     this.#pieces.push(rest);
     this.#held += rest.length;
   }
 
-  #advance(whole: Uint8Array): void {
+  #advance(complete: Uint8Array): void {
     const header = this.#header;
     if (header === undefined) {
-      this.#header = this.#readHeader(whole);
+      this.#header = this.#readHeader(complete);
       return;
     }
     this.#header = undefined;
-    const crc = crc32(whole);
+    const crc = crc32(complete);
     if (crc !== header.crc) throw new CodecError(`Frame has checksum ${crc}, but its header declares ${header.crc}`);
-    this.#onFrame(header.kind, whole);
+    this.#onFrame(header.kind, complete);
   }
 
   #take(last: Uint8Array): Uint8Array {
     if (this.#held === 0) return last;
-    const whole = Buffer.concat([...this.#pieces, last]);
+    const complete = Buffer.concat([...this.#pieces, last]);
     this.#pieces = [];
     this.#held = 0;
-    return whole;
+    return complete;
   }
 
   #readHeader(bytes: Uint8Array): Header {

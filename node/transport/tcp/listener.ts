@@ -102,7 +102,8 @@ export class Listener {
 
   #createPlain(): Server {
     return createPlainServer((socket) => {
-      if (this.#admitPending(socket)) this.#unlessStranger(socket, () => this.#handshake(socket, undefined, undefined));
+      if (this.#admitPending(socket))
+        this.#unlessForeignProtocol(socket, () => this.#handshake(socket, undefined, undefined));
     });
   }
 
@@ -134,7 +135,7 @@ export class Listener {
     server.on("secureConnection", (socket) => {
       // Members negotiate the peer protocol; clients negotiate another one or none.
       if (socket.alpnProtocol === PEER_PROTOCOL) this.#check(socket, credentials);
-      else this.#unlessStranger(socket, () => this.#check(socket, credentials));
+      else this.#unlessForeignProtocol(socket, () => this.#check(socket, credentials));
     });
     return server;
   }
@@ -163,13 +164,13 @@ export class Listener {
   }
 
   /** Proceeds with a connection once its first bytes show that it is not a client dialling the peer address. */
-  #unlessStranger(socket: Socket, proceed: () => void): void {
+  #unlessForeignProtocol(socket: Socket, proceed: () => void): void {
     socket.once("data", (first: Buffer) => {
-      const stranger = foreignProtocolOf(first);
-      if (stranger === "tls") {
+      const foreign = foreignProtocolOf(first);
+      if (foreign === "tls") {
         this.#logRejection("", remoteOf(socket), "it started TLS on a plain-text address");
         socket.destroy();
-      } else if (stranger === "http") {
+      } else if (foreign === "http") {
         this.#logRejection("", remoteOf(socket), "it sent HTTP: clients must connect to --listen-client-urls");
         respondToForeignClient(
           socket,

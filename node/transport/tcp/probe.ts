@@ -1,6 +1,6 @@
 import type { Hello } from "../../codec/handshake.ts";
 import type { ProbeResponse } from "../transport.ts";
-import { type Answered, CertificateError, dial, type DialContext } from "./dial.ts";
+import { type Handshake, CertificateError, dial, type DialContext } from "./dial.ts";
 
 /**
  * Identifies the process at the URLs. They are tried in order, and the first response is used.
@@ -43,7 +43,7 @@ export function probe(
   };
 }
 
-function readResponse({ connection, answer, certificateName }: Answered): ProbeResponse {
+function readResponse({ connection, answer, certificateName }: Handshake): ProbeResponse {
   connection.becomeSession({ onFrame: () => undefined, onEnd: () => undefined });
   connection.destroy("the probe is complete");
   if (answer.type === "refused") return rejection(answer.reason);

@@ -27,7 +27,7 @@ export async function findService(search: ServiceSearch): Promise<readonly Servi
   const resolver = new NameResolver(servers === undefined ? {} : { servers });
   const deadline = performance.now() + timeoutMs;
   for (;;) {
-    const { targets, failure } = await look(resolver, service);
+    const { targets, failure } = await lookUpService(resolver, service);
     if (targets.length >= size && targets.some(({ host }) => firstLabel(host) === name)) return targets;
     if (performance.now() + INTERVAL_MS > deadline) {
       const found = targets.map(({ host, port }) => `${host}:${port}`).join(", ");
@@ -43,7 +43,7 @@ export function firstLabel(host: string): string {
   return host.split(".", 1)[0] ?? "";
 }
 
-function look(
+function lookUpService(
   resolver: NameResolver,
   service: string,
 ): Promise<{ readonly targets: readonly ServiceTarget[]; readonly failure: Error | undefined }> {

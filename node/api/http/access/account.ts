@@ -17,7 +17,7 @@ const login = endpoint({
   summary: "Exchanges a user name and password for a token that is valid for 12 hours",
   description: "An API token is accepted in place of its user's password, and is returned unchanged.",
   body: secretBody(LoginRequest),
-  answers: [json("The token", LoginAnswer)],
+  responses: [json("The token", LoginAnswer)],
   problems: [...PROBLEMS_OF_CLUSTER, ...PROBLEMS_OF_PASSWORDS, "CONCORD_AUTH_NOT_ENABLED"],
   async handle(exchange, { body }) {
     const { name, password } = await body();
@@ -31,7 +31,7 @@ const me = endpoint({
   method: "GET",
   path: "/api/v1/me",
   summary: "Returns the caller's user, and the permissions that its credential has while auth is on",
-  answers: [json("The caller", Caller)],
+  responses: [json("The caller", Caller)],
   async handle(exchange) {
     const principal = exchange.principal();
     const { actor, user, rights } = await exchange.services.access.self(principal);
@@ -60,7 +60,7 @@ const changePassword = endpoint({
   path: "/api/v1/me/password",
   summary: "Changes the caller's password, which invalidates all of its login tokens",
   body: secretBody(PasswordRequest),
-  answers: [json("Changed", Type.Object({}))],
+  responses: [json("Changed", Type.Object({}))],
   problems: [...PROBLEMS_OF_CHANGES, ...PROBLEMS_OF_PASSWORDS],
   async handle(exchange, { body }) {
     const { currentPassword, password } = await body();

@@ -33,7 +33,7 @@ const status = endpoint({
   path: "/admin/v1/auth",
   needsCredentials: false,
   summary: "Returns whether auth is off, in dry-run mode or on; requires no credentials",
-  answers: [json("The mode", AuthStatus)],
+  responses: [json("The mode", AuthStatus)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange) {
     const { mode } = await exchange.services.access.status();
@@ -47,7 +47,7 @@ const set = endpoint({
   path: "/admin/v1/auth",
   summary: "Turns auth on or off, or starts dry-run mode; requires the root role",
   body: jsonBody(AuthRequest),
-  answers: [json("The mode", AuthStatus)],
+  responses: [json("The mode", AuthStatus)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROOT_USER_MISSING", "CONCORD_ROOT_ROLE_MISSING", "CONCORD_ROOT_REQUIRED"],
   async handle(exchange, { body }) {
     const request = await body();
@@ -71,15 +71,15 @@ const observations = endpoint({
   path: "/admin/v1/auth/observations",
   summary: "Lists the requests that this member would have rejected in dry-run mode, the most recent first",
   description: "Each member keeps its own list until it restarts.",
-  answers: [json("The observations", ObservationsAnswer)],
+  responses: [json("The observations", ObservationsAnswer)],
   async handle(exchange) {
     const seen = await exchange.services.access.observations(exchange.principal());
-    const displayed = seen.map(({ lastMs, permissions, ...kind }) => ({
+    const formatted = seen.map(({ lastMs, permissions, ...kind }) => ({
       ...kind,
       permissions: permissions.map((each) => ({ verbs: [...each.verbs], ...permittedKeys(each) })),
       lastAt: timeText(lastMs),
     }));
-    exchange.send({ observations: displayed });
+    exchange.send({ observations: formatted });
   },
 });
 
@@ -97,7 +97,7 @@ const can = endpoint({
     },
     ...RANGE_QUERY,
   },
-  answers: [json("The decision", CanAnswer)],
+  responses: [json("The decision", CanAnswer)],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_USER_NOT_FOUND"],
   async handle(exchange, { query: { user, action, ...keys } }) {
     if (user === undefined || action === undefined) throw invalidArgument("Both user and action are required");

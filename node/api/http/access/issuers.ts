@@ -21,7 +21,7 @@ const list = endpoint({
   method: "GET",
   path: "/admin/v1/issuers",
   summary: "Lists JWT issuers by name",
-  answers: [json("All issuers", IssuerList)],
+  responses: [json("All issuers", IssuerList)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange) {
     const issuers = await exchange.services.access.read(exchange.principal(), (access) => access.all("issuer"));
@@ -36,7 +36,7 @@ const get = endpoint({
   method: "GET",
   ...AT_NAME,
   summary: "Returns a JWT issuer",
-  answers: [json("The issuer", IssuerInfo, ["ETag"])],
+  responses: [json("The issuer", IssuerInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_ISSUER_NOT_FOUND"],
   async handle(exchange, { path }) {
     const name = nameOf(path.name);
@@ -57,7 +57,7 @@ const put = endpoint({
   headers: ["If-Match", "If-None-Match"],
   // The body may contain a private key by mistake.
   body: secretBody(IssuerRequest),
-  answers: [json("The issuer", IssuerInfo, ["ETag"])],
+  responses: [json("The issuer", IssuerInfo, ["ETag"])],
   problems: PROBLEMS_OF_CHANGES,
   async handle(exchange, { path, body }) {
     const name = nameOf(path.name);
@@ -77,7 +77,7 @@ const remove = endpoint({
   ...AT_NAME,
   summary: "Deletes an issuer, which invalidates all of its JWTs; users keep their subjects",
   headers: ["If-Match"],
-  answers: [json("The deleted issuer", IssuerInfo)],
+  responses: [json("The deleted issuer", IssuerInfo)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ISSUER_NOT_FOUND"],
   async handle(exchange, { path }) {
     const deleted = await changed(exchange, (access) => {

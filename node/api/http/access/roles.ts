@@ -34,7 +34,7 @@ const list = endpoint({
   path: "/admin/v1/roles",
   summary: "Lists roles by name",
   query: PAGE_QUERY,
-  answers: [json("A page of roles", RolePage)],
+  responses: [json("A page of roles", RolePage)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange, { query }) {
     const roles = await exchange.services.access.read(exchange.principal(), (access) => access.all("role"));
@@ -47,7 +47,7 @@ const get = endpoint({
   method: "GET",
   ...AT_NAME,
   summary: "Returns a role; any user can read its own roles",
-  answers: [json("The role", RoleInfo, ["ETag"])],
+  responses: [json("The role", RoleInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_ROLE_NOT_FOUND"],
   async handle(exchange, { path }) {
     const name = nameOf(path.name);
@@ -66,7 +66,7 @@ const put = endpoint({
   description: "The `root` role always has all permissions, regardless of its stored definition.",
   headers: ["If-Match", "If-None-Match"],
   body: jsonBody(RoleRequest, "value"),
-  answers: [json("The role", RoleInfo, ["ETag"])],
+  responses: [json("The role", RoleInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_TENANT_CONFLICT"],
   async handle(exchange, { path, body }) {
     const { permissions = [], capabilities = [] } = await body();
@@ -90,7 +90,7 @@ const remove = endpoint({
   ...AT_NAME,
   summary: "Deletes a role and removes it from its users",
   headers: ["If-Match"],
-  answers: [json("The deleted role", RoleInfo)],
+  responses: [json("The deleted role", RoleInfo)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_ROLE_NOT_FOUND", "CONCORD_ROOT_REQUIRED", "CONCORD_TENANT_CONFLICT"],
   async handle(exchange, { path }) {
     const deleted = await changed(exchange, (access) => {

@@ -24,7 +24,7 @@ const list = endpoint({
   path: "/admin/v1/tenants",
   summary: "Lists tenants by name, with their usage",
   query: PAGE_QUERY,
-  answers: [json("A page of tenants", TenantPage)],
+  responses: [json("A page of tenants", TenantPage)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange, { query }) {
     const page = await exchange.services.access.read(exchange.principal(), (access) =>
@@ -39,7 +39,7 @@ const get = endpoint({
   method: "GET",
   ...AT_NAME,
   summary: "Returns a tenant and its usage; any user can read its own tenant",
-  answers: [json("The tenant", TenantInfo, ["ETag"])],
+  responses: [json("The tenant", TenantInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_TENANT_NOT_FOUND"],
   async handle(exchange, { path }) {
     const name = nameOf(path.name);
@@ -60,7 +60,7 @@ const put = endpoint({
   description: "Existing keys under the prefix count towards the limits. A limit may be lower than the current usage.",
   headers: ["If-Match", "If-None-Match"],
   body: jsonBody(TenantRequest),
-  answers: [json("The tenant", TenantInfo, ["ETag"])],
+  responses: [json("The tenant", TenantInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_TENANT_CONFLICT"],
   async handle(exchange, { path, body }) {
     const { prefix, limits: given } = await body();
@@ -86,7 +86,7 @@ const remove = endpoint({
   ...AT_NAME,
   summary: "Deletes a tenant with its users, roles and tokens; its keys are kept",
   headers: ["If-Match"],
-  answers: [json("The deleted tenant", TenantInfo)],
+  responses: [json("The deleted tenant", TenantInfo)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_TENANT_NOT_FOUND"],
   async handle(exchange, { path }) {
     const deleted = await changed(exchange, (access) => {

@@ -71,7 +71,7 @@ const list = (scope: Scope): Endpoint =>
     path: scope.path,
     summary: `Lists API tokens of ${scope.whose} by id`,
     query: { user: nameQuery("Returns only this user's tokens"), ...PAGE_QUERY },
-    answers: [json("A page of tokens", TokenPage)],
+    responses: [json("A page of tokens", TokenPage)],
     problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_USER_NOT_FOUND"],
     async handle(exchange, { query }) {
       const tokens = await exchange.services.access.read(
@@ -93,7 +93,7 @@ const create = (scope: Scope): Endpoint =>
     path: scope.path,
     summary: `Creates an API token for ${scope.whose}`,
     body: secretBody(TokenRequest),
-    answers: [json("The token, with its secret", CreatedToken, ["ETag"])],
+    responses: [json("The token, with its secret", CreatedToken, ["ETag"])],
     problems: [...PROBLEMS_OF_CHANGES, "CONCORD_USER_NOT_FOUND", "CONCORD_ROLE_NOT_GRANTED"],
     async handle(exchange, { body }) {
       const { user, roles, description = "", ttlSeconds = 0, token: given } = await body();
@@ -128,7 +128,7 @@ const get = (scope: Scope): Endpoint =>
     path: `${scope.path}/{id}`,
     parameters: ID,
     summary: `Returns an API token of ${scope.whose}, without its secret`,
-    answers: [json("The token", TokenInfo, ["ETag"])],
+    responses: [json("The token", TokenInfo, ["ETag"])],
     problems: [...PROBLEMS_OF_CLUSTER, ...NOT_FOUND],
     async handle(exchange, { path }) {
       const token = await exchange.services.access.read(
@@ -148,7 +148,7 @@ const revoke = (scope: Scope): Endpoint =>
     parameters: ID,
     summary: `Revokes an API token of ${scope.whose}`,
     headers: ["If-Match"],
-    answers: [json("The revoked token", TokenInfo)],
+    responses: [json("The revoked token", TokenInfo)],
     problems: [...PROBLEMS_OF_CHANGES, ...NOT_FOUND],
     async handle(exchange, { path }) {
       const revoked = await changed(
@@ -175,7 +175,7 @@ const rotate = (scope: Scope): Endpoint =>
       "The new token has the same user, roles and description. The overlap never extends the old token's lifetime.",
     headers: ["If-Match"],
     body: jsonBody(RotateRequest),
-    answers: [json("The new token, with its secret", CreatedToken, ["ETag"])],
+    responses: [json("The new token, with its secret", CreatedToken, ["ETag"])],
     problems: [...PROBLEMS_OF_CHANGES, ...NOT_FOUND],
     async handle(exchange, { path, body }) {
       const { overlapSeconds, ttlSeconds } = await body();

@@ -23,7 +23,7 @@ const list = endpoint({
   path: "/admin/v1/users",
   summary: "Lists users by name",
   query: PAGE_QUERY,
-  answers: [json("A page of users", UserPage)],
+  responses: [json("A page of users", UserPage)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange, { query }) {
     const users = await exchange.services.access.read(exchange.principal(), (access) => access.all("user"));
@@ -36,7 +36,7 @@ const get = endpoint({
   method: "GET",
   ...AT_NAME,
   summary: "Returns a user; any user can read itself",
-  answers: [json("The user", UserInfo, ["ETag"])],
+  responses: [json("The user", UserInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_USER_NOT_FOUND"],
   async handle(exchange, { path }) {
     const name = nameOf(path.name);
@@ -57,7 +57,7 @@ const put = endpoint({
   description: "Changing the password or disabling the user invalidates all of its login tokens.",
   headers: ["If-Match", "If-None-Match"],
   body: secretBody(UserRequest),
-  answers: [json("The user", UserInfo, ["ETag"])],
+  responses: [json("The user", UserInfo, ["ETag"])],
   problems: [
     ...PROBLEMS_OF_CHANGES,
     "CONCORD_ROLE_NOT_FOUND",
@@ -93,7 +93,7 @@ const remove = endpoint({
   ...AT_NAME,
   summary: "Deletes a user and its tokens",
   headers: ["If-Match"],
-  answers: [json("The deleted user", UserInfo)],
+  responses: [json("The deleted user", UserInfo)],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_USER_NOT_FOUND", "CONCORD_ROOT_REQUIRED"],
   async handle(exchange, { path }) {
     const deleted = await changed(exchange, (access) => {
@@ -112,7 +112,7 @@ const logout = endpoint({
   parameters: { name: NAME_PARAMETER },
   summary: "Invalidates all login tokens of a user; its API tokens remain valid",
   description: "Users who logged in with a password can do this for themselves.",
-  answers: [json("The user", UserInfo, ["ETag"])],
+  responses: [json("The user", UserInfo, ["ETag"])],
   problems: [...PROBLEMS_OF_CHANGES, "CONCORD_USER_NOT_FOUND"],
   async handle(exchange, { path }) {
     const name = nameOf(path.name);

@@ -28,7 +28,7 @@ export const diff = endpoint({
     ...PAGES_QUERY,
     ...READ_QUERY,
   },
-  answers: [json("A page", DiffPage, READ_HEADERS)],
+  responses: [json("A page", DiffPage, READ_HEADERS)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query }) {
     const { from: fromRevision, to: toRevision = 0, where = "", limit = LIST_LIMIT_DEFAULT, timeoutMs } = query;
@@ -72,7 +72,7 @@ export const revert = endpoint({
     ),
     ...PAGES_QUERY,
   },
-  answers: [json("The changes made for this page", RevertedPage, ["Concord-Revision"])],
+  responses: [json("The changes made for this page", RevertedPage, ["Concord-Revision"])],
   problems: [...PROBLEMS_OF_READS, ...PROBLEMS_OF_WRITES],
   async handle(exchange, { query }) {
     const { revision: past, until = 0, where = "", timeoutMs } = query;

@@ -11,7 +11,7 @@ const list = endpoint({
   description:
     `To create an index, put \`{"prefix": "services/", "path": "/env"}\` into the key \`${INDEX_PREFIX}<name>\`. ` +
     `To remove it, delete that key. A tenant uses the key \`<its prefix>${INDEX_PREFIX}<name>\`.`,
-  answers: [json("The indexes", IndexList)],
+  responses: [json("The indexes", IndexList)],
   problems: PROBLEMS_OF_CLUSTER,
   async handle(exchange) {
     const { revision, reply } = await exchange.services.query.indexes(exchange.principal(), {});

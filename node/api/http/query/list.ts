@@ -76,7 +76,7 @@ export const list = endpoint({
     "FolderPage: the keys and subfolders directly below the prefix that the caller may read. Each of its " +
     "pages is read at the newest revision.",
   query: LIST_QUERY,
-  answers: [json("A page", Type.Union([QueryPage, FolderPage]), READ_HEADERS)],
+  responses: [json("A page", Type.Union([QueryPage, FolderPage]), READ_HEADERS)],
   problems: PROBLEMS_OF_READS,
   async handle(exchange, { query }) {
     if (Object.keys(FOLDER_QUERY).some((name) => name in query)) {

@@ -42,7 +42,7 @@ export const merge = endpoint({
   },
   headers: ["Idempotency-Key"],
   body: PATCH_BODY,
-  answers: [json("Written", Written, ["ETag", "Concord-Revision", "Concord-Replayed"])],
+  responses: [json("Written", Written, ["ETag", "Concord-Revision", "Concord-Replayed"])],
   problems: ["CONCORD_KEY_EMPTY", "CONCORD_CONDITION_FAILED", "CONCORD_UNIMPLEMENTED", ...PROBLEMS_OF_WRITES],
   async handle(exchange, { path, query, body }) {
     rejectConditionHeaders(exchange);
