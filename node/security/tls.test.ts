@@ -70,11 +70,11 @@ describe("TLS files", () => {
 
   it.each([
     ["a missing file", () => rmSync(files.privateKeyFile), /Cannot read ".*tls\.key": ENOENT/],
-    ["no certificate", () => writeFileSync(files.certificateFile, "hello"), /tls\.crt" holds no PEM certificate/],
+    ["no certificate", () => writeFileSync(files.certificateFile, "hello"), /tls\.crt" contains no PEM certificate/],
     [
       "another certificate's key",
       () => writeFileSync(files.privateKeyFile, second.privateKey),
-      /tls\.key" does not hold the private key/,
+      /tls\.key" does not contain the private key/,
     ],
     ["no CA", () => writeFileSync(files.trustedCaFile, ""), /ca\.crt" is empty/],
   ])("with %s are rejected at startup", (_, damage, message) => {
@@ -155,7 +155,7 @@ describe("a change to the TLS files", () => {
     await source.check();
     await source.check();
     expect(rejected).toEqual([
-      `"${files.privateKeyFile}" does not hold the private key of the certificate in "${files.certificateFile}"`,
+      `"${files.privateKeyFile}" does not contain the private key for the certificate in "${files.certificateFile}"`,
     ]);
     rmSync(files.certificateFile);
     await source.check();

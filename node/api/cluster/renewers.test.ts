@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { PeerQuestions } from "../../transport/questions.ts";
 import { Renewers } from "./renewers.ts";
 
-test("picks the latest renewer, sends one query for fifty viewers, and does not wait for an unresponsive member", async () => {
+test("picks the latest renewer, queries once for fifty viewers, and skips an unresponsive member", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const members = ["a", "b", "silent"].map((name) => ({ id: name, name }));

@@ -120,7 +120,7 @@ describe("a watch", () => {
     expect(cursor.deliveredRevision).toBe(4);
   });
 
-  test("is delayed briefly after many watches were woken, and then receives that interval's changes in one batch", () => {
+  test("is delayed briefly after many watches were woken, and then receives its changes in one batch", () => {
     const cursors = Array.from({ length: 100 }, () => watch());
     const takeAll = () => cursors.map((cursor) => cursor.take()?.events.length);
     put("a", "1");
