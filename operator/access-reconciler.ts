@@ -11,7 +11,7 @@ import { type AccessObjects, accessObjects } from "./observe/access-objects.ts";
 import { clusterInfo, secretData } from "./observe/object-info.ts";
 import type { ServiceAccountIssuer } from "./observe/service-account-issuer.ts";
 import { observeTenants } from "./observe/tenants.ts";
-import { observeUser, type OpenCluster, type SeenUser, withSecret } from "./observe/user.ts";
+import { observeUser, type OpenCluster, type UserSnapshot, withSecret } from "./observe/user.ts";
 import { ACCESS_VERSION } from "./plan/access.ts";
 import type { ClusterInfo } from "./plan/observed.ts";
 import { authNotOn, type Outcome, outcome, type OutcomeStatus } from "./plan/outcome.ts";
@@ -51,12 +51,12 @@ export interface AccessReconcilerParts extends Pick<
 }
 
 /** Polling interval. Secrets, the API server's signing keys and the cluster's own state cannot be watched. */
-const RESTING_MS = 30_000;
-const LOOK_AGAIN_MS = 2_000;
+const RESYNC_MS = 30_000;
+const REQUEUE_MS = 2_000;
 /** An upper bound on actions per object, above what any repair needs. */
 const ACTIONS_MAX = 16;
 
-const CONTESTED = outcome(
+const CONFLICT = outcome(
   "unseen",
   "Retrying",
   "The update conflicted with a concurrent change. The operator will retry",
@@ -108,7 +108,7 @@ export class AccessReconciler {
     if (cluster === undefined || cluster.deleting) {
       const message = `ConcordCluster ${name} not found in namespace ${namespace}. Create it, or recreate this object for another cluster`;
       const results = await this.#reportAll(objects, outcome("waiting", "NoCluster", message), signal);
-      return results.some(({ state }) => state === "unseen") ? nextPass(results) : {};
+      return results.some(({ state }) => state === "unseen") ? nextRequeue(results) : {};
     }
     const isUnused = objects.users.length === 0 && (objects.tenants ?? []).length === 0;
     // An older CRD has no field for the version. In that case only the members know whether there are users to remove.
@@ -116,8 +116,8 @@ export class AccessReconciler {
     const open = await this.#open(cluster, signal).catch(
       (error: unknown) => outcomeOfFailure(error) ?? this.#unexpected(error, signal),
     );
-    return nextPass(
-      "access" in open ? await this.#settleAll(open, objects) : await this.#reportAll(objects, open, signal),
+    return nextRequeue(
+      "access" in open ? await this.#reconcileAll(open, objects) : await this.#reportAll(objects, open, signal),
     );
   }
 
@@ -144,30 +144,31 @@ export class AccessReconciler {
   }
 
   /** Revokes access first, so that no later failure can delay the revocation. */
-  async #settleAll(open: OpenCluster, objects: AccessObjects): Promise<(Outcome | undefined)[]> {
+  async #reconcileAll(open: OpenCluster, objects: AccessObjects): Promise<(Outcome | undefined)[]> {
     const { users, tenants } = objects;
     const failed = (error: unknown): Outcome => outcomeOfFailure(error) ?? this.#unexpected(error, open.signal);
     const staying = users.filter((user) => [undefined, TENANTS_UNLISTED].includes(obstacleOf(user, objects)));
     const results = [await this.#removeUsers(open, staying, objects).catch(failed)];
     const seen = await removeTenants(open, tenants).catch(failed);
     if ("type" in seen) results.push(seen);
-    const ofTenants = new Map<string, TenantOutcome>();
+    const tenantResults = new Map<string, TenantOutcome>();
     for (const tenant of tenants ?? []) {
-      const result = "type" in seen ? seen : await settleTenant(open, tenant, seen).catch(failed);
-      ofTenants.set(tenant.name, result);
+      const result = "type" in seen ? seen : await reconcileTenant(open, tenant, seen).catch(failed);
+      tenantResults.set(tenant.name, result);
       results.push(await this.#reportTenant(tenant, result, open.signal));
     }
-    const ofIssuer = await copyIssuer(open, this.#parts.issuer, staying.some(hasServiceAccounts)).catch(failed);
+    const issuerResult = await copyIssuer(open, this.#parts.issuer, staying.some(hasServiceAccounts)).catch(failed);
     // All permissions are settled before any Secret, because a namespace can make requests for its objects fail or
     // hang.
-    const begun = new Map<UserState, SeenUser | Outcome>();
+    const begun = new Map<UserState, UserSnapshot | Outcome>();
     for (const user of users)
       begun.set(
         user,
-        obstacleOf(user, objects) ?? (await this.#settlePermissions(open, user, ofTenants, ofIssuer).catch(failed)),
+        obstacleOf(user, objects) ??
+          (await this.#reconcilePermissions(open, user, tenantResults, issuerResult).catch(failed)),
       );
-    for (const [user, soFar] of begun) {
-      const result = "type" in soFar ? soFar : await this.#settleUser(open, soFar).catch(failed);
+    for (const [user, partial] of begun) {
+      const result = "type" in partial ? partial : await this.#reconcileUser(open, partial).catch(failed);
       results.push(await this.#reportUser(user, result, open.signal));
     }
     return results;
@@ -185,14 +186,14 @@ export class AccessReconciler {
     }
   }
 
-  async #settlePermissions(
+  async #reconcilePermissions(
     open: OpenCluster,
     user: UserState,
-    ofTenants: ReadonlyMap<string, TenantOutcome>,
+    tenantResults: ReadonlyMap<string, TenantOutcome>,
     issuerFault: Outcome | undefined,
-  ): Promise<SeenUser | Outcome> {
+  ): Promise<UserSnapshot | Outcome> {
     const { client, failpoint } = this.#parts;
-    const tenant = ofTenants.get(user.spec.tenant ?? "");
+    const tenant = tenantResults.get(user.spec.tenant ?? "");
     const prefix = user.spec.tenant === undefined ? "" : tenant?.stored?.prefix;
     if (prefix === undefined) return tenant?.state === "unseen" ? tenant : TENANT_NOT_READY;
     for (let count = 0; count < ACTIONS_MAX; count += 1) {
@@ -201,16 +202,16 @@ export class AccessReconciler {
       if (next === undefined || next.type === "outcome") return next ?? seen;
       await executeForUser({ ...open, client, failpoint }, seen, next);
     }
-    return CONTESTED;
+    return CONFLICT;
   }
 
-  async #settleUser(open: OpenCluster, before: SeenUser): Promise<UserOutcome> {
+  async #reconcileUser(open: OpenCluster, before: UserSnapshot): Promise<UserOutcome> {
     const { secrets, client, failpoint } = this.#parts;
     const place = [before.user.namespace, userSecretName(before.user.name), open.signal] as const;
     // A cached Secret is enough to see that nothing needs doing. Actions need a fresh one, because they revoke any
     // token that it does not contain.
-    const glance = planUser(withSecret(open, before, await secrets.get(...place, RESTING_MS)), Date.now());
-    if (glance.type === "outcome" && glance.state !== "stalled") return glance;
+    const cachedPlan = planUser(withSecret(open, before, await secrets.get(...place, RESYNC_MS)), Date.now());
+    if (cachedPlan.type === "outcome" && cachedPlan.state !== "stalled") return cachedPlan;
     for (let count = 0; count < ACTIONS_MAX; count += 1) {
       const secret = await secrets.read(...place);
       const seen = withSecret(open, await observeUser(open, before), secret);
@@ -218,7 +219,7 @@ export class AccessReconciler {
       if (next.type === "outcome") return next;
       await executeForUser({ ...open, client, failpoint }, seen, next);
     }
-    return CONTESTED;
+    return CONFLICT;
   }
 
   /** @param why - the reason why the cluster cannot be reconciled */
@@ -263,7 +264,7 @@ export class AccessReconciler {
     try {
       await client.apply({ ...object, status }, { subresource: "status", signal });
     } catch (error) {
-      return isConflict(error) || isNotFound(error) ? CONTESTED : this.#unexpected(error, signal);
+      return isConflict(error) || isNotFound(error) ? CONFLICT : this.#unexpected(error, signal);
     }
     const { state, reason, message } = result;
     if (state === "stalled") events.record(object, { type: "Warning", reason, action: "Reconcile", note: message });
@@ -303,31 +304,31 @@ async function removeTenants(open: OpenCluster, desired: AccessObjects["tenants"
  * @param before - enough to see that nothing needs doing. Actions need a fresh observation, because an earlier tenant
  * in this reconcile may have taken the prefix.
  */
-async function settleTenant(open: OpenCluster, tenant: TenantInfo, before: ObservedTenants): Promise<TenantOutcome> {
-  const glance = planTenant(tenant, before);
-  if (glance.type === "outcome") return glance;
+async function reconcileTenant(open: OpenCluster, tenant: TenantInfo, before: ObservedTenants): Promise<TenantOutcome> {
+  const cachedPlan = planTenant(tenant, before);
+  if (cachedPlan.type === "outcome") return cachedPlan;
   for (let count = 0; count < ACTIONS_MAX; count += 1) {
     const next = planTenant(tenant, await observeTenants(open));
     if (next.type === "outcome") return next;
     await executeForTenant(open, tenant, next);
   }
-  return CONTESTED;
+  return CONFLICT;
 }
 
-function nextPass(results: readonly (Outcome | undefined)[]): ReconcileResult {
+function nextRequeue(results: readonly (Outcome | undefined)[]): ReconcileResult {
   const waits = results.map((result) =>
-    result?.state === "unseen" ? LOOK_AGAIN_MS : (result?.dueAt ?? Infinity) - Date.now(),
+    result?.state === "unseen" ? REQUEUE_MS : (result?.dueAt ?? Infinity) - Date.now(),
   );
-  return { requeueAfterMs: Math.max(1, Math.min(RESTING_MS, ...waits)) };
+  return { requeueAfterMs: Math.max(1, Math.min(RESYNC_MS, ...waits)) };
 }
 
 /** Returns undefined for an unexpected error. */
 function outcomeOfFailure(error: unknown): Outcome | undefined {
-  if ([isConflict, isAlreadyExists, isNotFound, isNamespaceTerminating].some((test) => test(error))) return CONTESTED;
+  if ([isConflict, isAlreadyExists, isNotFound, isNamespaceTerminating].some((test) => test(error))) return CONFLICT;
   if (isRejected(error))
     return outcome("stalled", "SecretRefused", `The API server rejected the Secret: ${error.message}`);
   if (!ConcordError.is(error)) return undefined;
-  if (error.code === "CONCORD_CONDITION_FAILED") return CONTESTED;
+  if (error.code === "CONCORD_CONDITION_FAILED") return CONFLICT;
   if (error.code === "CONCORD_SUBJECT_TAKEN") return SERVICE_ACCOUNT_TAKEN;
   // The error's message is omitted because it may differ each time, and every new status triggers another reconcile.
   return error.retryable || error.outcome === "unknown"

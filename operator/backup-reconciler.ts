@@ -38,7 +38,7 @@ export interface BackupReconcilerParts {
   readonly now?: () => number;
 }
 
-const LOOK_AGAIN_MS = 1_000;
+const REQUEUE_MS = 1_000;
 
 /**
  * Reconciles ConcordBackups and ConcordBackupSchedules. Names are deterministic and every write has a version
@@ -75,7 +75,7 @@ export class BackupReconciler {
       },
       this.#now(),
     );
-    return lookAgainIfMoved(async () => {
+    return requeueOnConflict(async () => {
       await this.#writeStatus(BACKUP_KIND, object, plan.status, signal);
       this.#record(object, plan.events);
       if (plan.action !== undefined) await this.#act(object, plan.action, signal);
@@ -100,7 +100,7 @@ export class BackupReconciler {
     const plan = planSchedule({ schedule: info, backups: present.map(backupInfo), runs }, now);
     const { client } = this.#parts;
     metrics.backupDue.set({ namespace, name }, dueSince(plan.status) / 1000);
-    return lookAgainIfMoved(async () => {
+    return requeueOnConflict(async () => {
       // Create the backup before the status records the run. If the name is taken, the next reconcile finds its owner.
       if (plan.create !== undefined) await client.create(plan.create, { signal });
       await this.#writeStatus(SCHEDULE_KIND, object, plan.status, signal);
@@ -166,12 +166,12 @@ function dueSince({ lastScheduleTime = "", lastSuccessfulTime = "" }: ConcordBac
   return success < run ? run : 0;
 }
 
-async function lookAgainIfMoved(work: () => Promise<ReconcileResult>): Promise<ReconcileResult> {
+async function requeueOnConflict(work: () => Promise<ReconcileResult>): Promise<ReconcileResult> {
   try {
     return await work();
   } catch (error) {
     if (isNotFound(error) || isNamespaceTerminating(error)) return {};
-    if (isConflict(error) || isAlreadyExists(error)) return { requeueAfterMs: LOOK_AGAIN_MS };
+    if (isConflict(error) || isAlreadyExists(error)) return { requeueAfterMs: REQUEUE_MS };
     throw error;
   }
 }

@@ -31,7 +31,7 @@ export interface ReconcilerParts extends ExecutorParts {
 }
 
 /** Requeue delay after a stale observation, or after a request to a member with an unknown outcome. */
-const LOOK_AGAIN_MS = 1000;
+const REQUEUE_MS = 1000;
 /** Requeue delays vary by up to this fraction, so that many clusters are not reconciled at the same moment. */
 const JITTER = 0.1;
 
@@ -53,7 +53,7 @@ export class ClusterReconciler {
 
   async reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
     const cluster = this.#caches.in(splitKey(key).namespace).clusters.get(key);
-    await this.#forgetOthers(key, cluster);
+    await this.#forgetPrevious(key, cluster);
     if (cluster === undefined) return this.#withoutCluster(key, signal);
     const { observer, expectations, log } = this.#parts;
     const waiting = expectations.pending(key);
@@ -63,15 +63,15 @@ export class ClusterReconciler {
     this.#report(observed, next);
     const context = contextFor(this.#parts, observed.cluster, signal);
     try {
-      await this.#carryOut(context, cluster, next);
+      await this.#execute(context, cluster, next);
     } catch (error) {
       if (isNamespaceTerminating(error)) return {};
-      if (!maySimplyLookAgain(error)) throw error;
+      if (!shouldRequeue(error)) throw error;
       log.info(
         { key, reason: error instanceof Error ? error.message : String(error) },
         "Plan was not completed, requeueing",
       );
-      return { requeueAfterMs: LOOK_AGAIN_MS };
+      return { requeueAfterMs: REQUEUE_MS };
     }
     return { requeueAfterMs: next.requeueAfterMs * (1 + JITTER * (2 * Math.random() - 1)) };
   }
@@ -92,15 +92,15 @@ export class ClusterReconciler {
     return {};
   }
 
-  async #carryOut(context: ActionContext, cluster: Cluster, next: Plan): Promise<void> {
+  async #execute(context: ActionContext, cluster: Cluster, next: Plan): Promise<void> {
     if (next.actions.filter(isDecisive).length > 1) throw new TypeError("Plan has more than one decisive action");
     // The status is written first, because bootstrap depends on it and serials must be reserved before they are used.
     await writeStatus(context, next.status);
     await writeOperations(context, next.operations);
-    const ofOperations = next.operations.flatMap(({ operation, events }) =>
+    const operationEvents = next.operations.flatMap(({ operation, events }) =>
       events.map((event) => ({ ...event, message: `ConcordOperation ${operation.name}: ${event.message}` })),
     );
-    for (const { type, reason, message } of [...next.events, ...ofOperations]) {
+    for (const { type, reason, message } of [...next.events, ...operationEvents]) {
       this.#parts.events.record(cluster, { type, reason, action: "Reconcile", note: message });
     }
     for (const action of next.actions) await this.#act(context, cluster, action);
@@ -120,7 +120,7 @@ export class ClusterReconciler {
       );
       metrics.actions.inc({ action: action.type, result: "success" });
     } catch (error) {
-      const stale = maySimplyLookAgain(error);
+      const stale = shouldRequeue(error);
       metrics.actions.inc({ action: action.type, result: stale ? "stale" : "error" });
       if (!stale && !isNamespaceTerminating(error) && !(error instanceof NotLeaderError) && !context.signal.aborted) {
         const note = `${action.type}: ${error instanceof Error ? error.message : String(error)}`;
@@ -144,7 +144,7 @@ export class ClusterReconciler {
     }
   }
 
-  async #forgetOthers(key: string, cluster: Cluster | undefined): Promise<void> {
+  async #forgetPrevious(key: string, cluster: Cluster | undefined): Promise<void> {
     const before = this.#known.get(key);
     const uid = cluster?.metadata.uid;
     if (before === uid) return;
@@ -167,7 +167,7 @@ export class ClusterReconciler {
 }
 
 /** The plan was stale or its outcome is unknown. This is not a failure, and a new observation resolves it. */
-function maySimplyLookAgain(error: unknown): boolean {
+function shouldRequeue(error: unknown): boolean {
   if (error instanceof StaleObservationError || isConflict(error)) return true;
   return ConcordError.is(error) && (error.retryable || error.outcome === "unknown");
 }

@@ -62,7 +62,7 @@ export class Operator {
   readonly health: HealthServer | undefined;
   readonly #manager: Manager;
   readonly #events: EventRecorder;
-  readonly #server: MemberClients;
+  readonly #memberClients: MemberClients;
 
   constructor(connection: Connection, log: Logger, options: OperatorOptions) {
     this.metrics = new OperatorMetrics({ process: options.processMetrics ?? false });
@@ -80,10 +80,10 @@ export class Operator {
     const secrets = new NamedCache<SecretObject>(client, RESOURCES.secrets, {
       ageMsMax: options.secretAgeMsMax ?? SECRET_AGE_MS_MAX,
     });
-    this.#server = new MemberClients(secrets, log, options.doors);
+    this.#memberClients = new MemberClients(secrets, log, options.doors);
     this.#events = new EventRecorder(client, log, { controller: REPORTING_CONTROLLER, instance: options.instance });
     const memory = { expectations: new Expectations(), lastApplied: new LastAppliedMemory(options.conflictWindowMs) };
-    const shared = { client, caches, secrets, doors: this.#server, ...memory };
+    const shared = { client, caches, secrets, doors: this.#memberClients, ...memory };
     const failpoint = options.failpoint ?? (() => undefined);
     const reconciler = new ClusterReconciler({
       ...shared,
@@ -141,7 +141,7 @@ export class Operator {
       return await this.#manager.run(signal);
     } finally {
       await this.#events.flush();
-      await this.#server.close();
+      await this.#memberClients.close();
     }
   }
 }

@@ -31,11 +31,11 @@ export async function executeApply(context: ActionContext, action: ApplyAction):
   } else {
     object = { ...action.object, metadata: { ...metadata, uid: action.uid } };
   }
-  const by = context.lastApplied.isContested(type.kind, object) ? await lastWriter(context, object) : "";
+  const by = context.lastApplied.hasConflict(type.kind, object) ? await lastWriter(context, object) : "";
   const response = await client.apply(object, { signal }).catch((error: unknown) => {
-    const reason = isRejected(error) ? error.message : isNotFound(error) ? whoIsMissing(type) : undefined;
+    const reason = isRejected(error) ? error.message : isNotFound(error) ? notInstalledReason(type) : undefined;
     if (reason === undefined) throw error;
-    context.lastApplied.refuse(context.clusterKey, action, reason);
+    context.lastApplied.recordRejection(context.clusterKey, action, reason);
   });
   if (response === undefined) return;
   context.lastApplied.remember(context.clusterKey, action, response, by);
@@ -43,7 +43,7 @@ export async function executeApply(context: ActionContext, action: ApplyAction):
 }
 
 /** An apply creates missing objects, so a 404 for a third-party kind means that its CRD is not installed. */
-const whoIsMissing = ({ group, kind }: ResourceType): string | undefined =>
+const notInstalledReason = ({ group, kind }: ResourceType): string | undefined =>
   group === RESOURCES.certificates.group
     ? `cert-manager is not installed: the API server has no kind ${kind} in ${group}`
     : undefined;

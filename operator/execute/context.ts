@@ -34,13 +34,19 @@ export interface ActionContext extends ExecutorParts {
   /** Key of the cluster in queues and expectations. */
   readonly clusterKey: string;
   /** The cluster as the plan observed it. */
-  readonly facts: ClusterInfo;
+  readonly observedCluster: ClusterInfo;
   readonly signal: AbortSignal;
 }
 
-export function contextFor(parts: ExecutorParts, facts: ClusterInfo, signal: AbortSignal): ActionContext {
-  const cluster = { name: facts.name, namespace: facts.namespace, uid: facts.uid };
-  return { ...parts, cluster, clusterKey: objectKey(facts.namespace, facts.name), facts, signal };
+export function contextFor(parts: ExecutorParts, observedCluster: ClusterInfo, signal: AbortSignal): ActionContext {
+  const cluster = { name: observedCluster.name, namespace: observedCluster.namespace, uid: observedCluster.uid };
+  return {
+    ...parts,
+    cluster,
+    clusterKey: objectKey(observedCluster.namespace, observedCluster.name),
+    observedCluster,
+    signal,
+  };
 }
 
 /**
@@ -49,13 +55,13 @@ export function contextFor(parts: ExecutorParts, facts: ClusterInfo, signal: Abo
  * @throws StaleObservationError if it was deleted, replaced or edited since it was observed
  */
 export async function readLiveCluster(context: ActionContext): Promise<Cluster> {
-  const { client, cluster, facts, signal } = context;
+  const { client, cluster, observedCluster, signal } = context;
   const live = await client.get<Cluster>(RESOURCES.concordClusters, cluster.namespace, cluster.name, { signal });
   if (live?.metadata.uid !== cluster.uid) throw new StaleObservationError("The ConcordCluster was deleted");
-  if (live.metadata.generation !== facts.generation) {
+  if (live.metadata.generation !== observedCluster.generation) {
     throw new StaleObservationError(`The ConcordCluster changed to generation ${live.metadata.generation ?? 0}`);
   }
-  if (live.metadata.deletionTimestamp !== undefined && !facts.deleting) {
+  if (live.metadata.deletionTimestamp !== undefined && !observedCluster.deleting) {
     throw new StaleObservationError("The ConcordCluster is being deleted");
   }
   return live;

@@ -26,7 +26,7 @@ export async function executeCopyClientSecret(context: ActionContext, action: Co
     secrets.put(await client.patchMerge<SecretObject>(RESOURCES.secrets, namespace, name, patch, { signal }));
   } catch (error) {
     secrets.forget(namespace, name);
-    if (isRejected(error)) context.lastApplied.refuse(context.clusterKey, action, error.message);
+    if (isRejected(error)) context.lastApplied.recordRejection(context.clusterKey, action, error.message);
     else if (!isConflict(error) && !isNotFound(error)) throw error;
   }
 }

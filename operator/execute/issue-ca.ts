@@ -1,14 +1,14 @@
 import { secretData } from "../observe/object-info.ts";
 import type { IssueCaAction } from "../plan/actions.ts";
 import { StaleObservationError } from "../runtime/errors.ts";
-import { type CaData, changeCa, type GivenPair } from "../tls/ca.ts";
+import { type CaData, changeCa, type ProvidedPair } from "../tls/ca.ts";
 import type { ActionContext } from "./context.ts";
 import { writeSecret } from "./secret-write.ts";
 
 export async function executeIssueCa(context: ActionContext, action: IssueCaAction): Promise<void> {
   const { secret, resourceVersion, givenBy } = action;
   const present = resourceVersion === undefined ? {} : await dataOf(context, secret.metadata.name);
-  const given = givenBy === undefined ? undefined : ((await dataOf(context, givenBy)) as GivenPair);
+  const given = givenBy === undefined ? undefined : ((await dataOf(context, givenBy)) as ProvidedPair);
   await writeSecret(context, secret, await changeCa(action, present, given), resourceVersion);
 }
 

@@ -10,9 +10,9 @@ export async function executeIssueLeaves(context: ActionContext, action: IssueLe
     client: await readCa(context, "client"),
     peer: await readCa(context, "peer"),
   };
-  const givers = [...action.leaves.map(({ givenBy }) => givenBy), ...action.trust.map(({ alsoOf }) => alsoOf)];
+  const providers = [...action.leaves.map(({ givenBy }) => givenBy), ...action.trust.map(({ alsoOf }) => alsoOf)];
   const given = new Map<string, ReadonlyMap<string, string>>();
-  for (const name of new Set(givers)) {
+  for (const name of new Set(providers)) {
     if (name === undefined) continue;
     const secret = await context.secrets.read(context.cluster.namespace, name, context.signal);
     // An additional CA bundle may be missing, but a provided certificate must exist.

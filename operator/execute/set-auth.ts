@@ -13,7 +13,7 @@ export async function executeSetAuth(context: ActionContext, { leader, from, aut
     await access.setAuth(auth, { signal });
   } catch (error) {
     if (ConcordError.is(error) && !error.retryable && error.outcome !== "unknown")
-      context.lastApplied.rejectAuth(context.clusterKey, auth, error.message);
+      context.lastApplied.recordAuthRejection(context.clusterKey, auth, error.message);
     throw error;
   }
 }

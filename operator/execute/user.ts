@@ -4,7 +4,7 @@ import {
   ifFound,
   type OpenCluster,
   PREVIOUS_TOKEN,
-  type SeenUser,
+  type UserSnapshot,
   TOKEN_DESCRIPTION,
   tokenId,
 } from "../observe/user.ts";
@@ -18,7 +18,7 @@ import type { ExecutorParts } from "./context.ts";
 type UserContext = OpenCluster & Pick<ExecutorParts, "client" | "failpoint">;
 
 /** Executes one action for a ConcordUser. It never overwrites a user or Secret that changed since it was observed. */
-export async function executeForUser(context: UserContext, seen: SeenUser, action: UserAction): Promise<unknown> {
+export async function executeForUser(context: UserContext, seen: UserSnapshot, action: UserAction): Promise<unknown> {
   const { access, signal } = context;
   const name = userName(seen.user);
   switch (action.type) {
@@ -65,7 +65,7 @@ export async function removeFormerUsers(
 
 async function writeUserSecret(
   context: UserContext,
-  seen: SeenUser,
+  seen: UserSnapshot,
   { token, previous, rotatedAt }: { readonly token: string; readonly previous: string; readonly rotatedAt: number },
 ): Promise<unknown> {
   const { client, cluster, clusterId, authorities, signal } = context;
@@ -89,7 +89,7 @@ async function createToken({ access, signal }: OpenCluster, user: string, token?
   return (await access.tokens.create(request, { signal })).token;
 }
 
-function tokenOf({ secretObject }: SeenUser, id: string | undefined): string | undefined {
+function tokenOf({ secretObject }: UserSnapshot, id: string | undefined): string | undefined {
   if (secretObject === undefined || id === undefined) return undefined;
   const data = secretData(secretObject);
   return [data.get("token"), data.get(PREVIOUS_TOKEN)].find((token) => tokenId(token) === id);

@@ -3,7 +3,7 @@ import { API_VERSION, KIND } from "../api/v1alpha1/cluster.ts";
 import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
 import type { Cluster } from "../observe/caches.ts";
 import { compact } from "../resources/object.ts";
-import { isMisspelt } from "../runtime/api-error.ts";
+import { isUnknownField } from "../runtime/api-error.ts";
 import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import { type ActionContext, expectWrite } from "./context.ts";
 
@@ -17,7 +17,7 @@ export async function writeStatus(context: ActionContext, status: ConcordCluster
   try {
     return await write(context, status);
   } catch (error) {
-    if (!isMisspelt(error)) throw error;
+    if (!isUnknownField(error)) throw error;
     // The operator was upgraded without its CRDs. These fields are informational, so they can be omitted.
     return write(context, { ...status, access: undefined, machineVersion: undefined });
   }
@@ -25,9 +25,9 @@ export async function writeStatus(context: ActionContext, status: ConcordCluster
 
 async function write(context: ActionContext, status: object): Promise<boolean> {
   const desired = compact(status);
-  if (isDeepStrictEqual(desired, context.facts.status)) return false;
+  if (isDeepStrictEqual(desired, context.observedCluster.status)) return false;
   await context.failpoint("before:writeStatus");
-  const { name, namespace, resourceVersion, uid } = context.facts;
+  const { name, namespace, resourceVersion, uid } = context.observedCluster;
   const object = {
     apiVersion: API_VERSION,
     kind: KIND,

@@ -171,8 +171,8 @@ export class Caches {
       schedules.onChange(({ object }) => schedule(keyOf(object)));
       backups.onChange(({ object }) => {
         backup(keyOf(object));
-        const maker = object.metadata.labels?.[LABEL.schedule];
-        if (maker !== undefined) schedule(objectKey(object.metadata.namespace ?? "", maker));
+        const scheduleName = object.metadata.labels?.[LABEL.schedule];
+        if (scheduleName !== undefined) schedule(objectKey(object.metadata.namespace ?? "", scheduleName));
       });
     }
   }

@@ -1,32 +1,32 @@
 import { Cron } from "croner";
 
 /** A parsed schedule, or the reason why it is invalid. */
-type Reading = { readonly cron: Cron } | { readonly fault: string };
+type ParsedCron = { readonly cron: Cron } | { readonly fault: string };
 
 /**
  * Results are cached because every reconcile parses schedules, and detecting an impossible date takes half a second.
  */
-const READINGS_MAX = 1000;
-const readings = new Map<string, Reading>();
+const CACHE_SIZE_MAX = 1000;
+const readings = new Map<string, ParsedCron>();
 
 /**
  * Parses a five-field cron expression, or a macro such as `@daily`.
  *
  * @param timeZone - an IANA name; UTC if omitted
  */
-export function readCron(schedule: string, timeZone: string | undefined): Reading {
+export function parseCron(schedule: string, timeZone: string | undefined): ParsedCron {
   // Templates render an unset time zone as an empty string.
   const zone = timeZone === undefined || timeZone === "" ? "UTC" : timeZone;
   const key = `${zone} ${schedule}`;
   const known = readings.get(key);
   if (known !== undefined) return known;
-  if (readings.size >= READINGS_MAX) readings.clear();
+  if (readings.size >= CACHE_SIZE_MAX) readings.clear();
   const reading = read(schedule, zone);
   readings.set(key, reading);
   return reading;
 }
 
-function read(schedule: string, timeZone: string): Reading {
+function read(schedule: string, timeZone: string): ParsedCron {
   if (!isTimeZone(timeZone)) {
     return { fault: `"${timeZone}" is not a valid time zone. Use an IANA name such as Europe/Berlin` };
   }

@@ -7,12 +7,12 @@ interface Conflict {
   readonly hash: string;
   readonly by: string;
   /** The times at which the operator reverted the object, in Unix milliseconds. */
-  readonly setBackAt: readonly number[];
+  readonly revertedAt: readonly number[];
 }
 
 /** Three reverts within this window indicate a conflict. An autoscaler, for example, syncs every 15 seconds. */
 const WINDOW_MS = 60_000;
-const TIMES = 3;
+const REVERTS_MIN = 3;
 
 /**
  * Tracks objects that another controller keeps changing and the operator keeps reverting. Neither side yields, so the
@@ -28,10 +28,10 @@ export class FieldConflicts {
   }
 
   /** @param by - the field manager that changed the object, if it was looked up */
-  setBack(key: string, { by, ...conflict }: Omit<Conflict, "setBackAt">): void {
+  recordRevert(key: string, { by, ...conflict }: Omit<Conflict, "revertedAt">): void {
     const before = this.#conflicts.get(key);
-    const setBackAt = [...(before === undefined ? [] : this.#recent(before)), Date.now()];
-    this.#conflicts.set(key, { ...conflict, by: by === "" ? (before?.by ?? "") : by, setBackAt });
+    const revertedAt = [...(before === undefined ? [] : this.#recent(before)), Date.now()];
+    this.#conflicts.set(key, { ...conflict, by: by === "" ? (before?.by ?? "") : by, revertedAt });
   }
 
   /** Returns whether the object was reverted recently, which justifies a request to find out who is changing it. */
@@ -45,11 +45,11 @@ export class FieldConflicts {
     for (const [key, conflict] of this.#conflicts) {
       const recent = this.#recent(conflict);
       if (recent.length === 0) this.#conflicts.delete(key);
-      if (conflict.clusterKey !== clusterKey || recent.length < TIMES) continue;
+      if (conflict.clusterKey !== clusterKey || recent.length < REVERTS_MIN) continue;
       const { kind, name, hash, by } = conflict;
       const who = by === "" ? "another controller" : by;
       const message = `${who} keeps overwriting fields that the operator manages. Stop it from changing this object`;
-      const retry = Date.now() - (recent.at(-1) ?? 0) >= this.#windowMs / (2 * TIMES);
+      const retry = Date.now() - (recent.at(-1) ?? 0) >= this.#windowMs / (2 * REVERTS_MIN);
       rejections.push({ reason: "FieldConflict", kind, name, hash, message, retry });
     }
     return rejections;
@@ -60,7 +60,7 @@ export class FieldConflicts {
     for (const [key, conflict] of this.#conflicts) if (conflict.clusterKey === clusterKey) this.#conflicts.delete(key);
   }
 
-  #recent({ setBackAt }: Conflict): readonly number[] {
-    return setBackAt.filter((time) => Date.now() - time < this.#windowMs);
+  #recent({ revertedAt }: Conflict): readonly number[] {
+    return revertedAt.filter((time) => Date.now() - time < this.#windowMs);
   }
 }

@@ -14,7 +14,7 @@ interface Remembered {
 
 interface Rejected {
   readonly clusterKey: string;
-  readonly refusal: Omit<Rejection, "retry">;
+  readonly rejection: Omit<Rejection, "retry">;
   /** Unix milliseconds. */
   readonly at: number;
 }
@@ -52,12 +52,12 @@ export class LastAppliedMemory {
     const before = this.#entries.get(key);
     // The same manifest changed the object again, so this apply reverted another writer's change.
     if (before?.uid === uid && before.applied.hash === hash && contentVersionOf(response) !== seenVersion)
-      this.#conflicts.setBack(key, { clusterKey, kind, name, hash, by });
+      this.#conflicts.recordRevert(key, { clusterKey, kind, name, hash, by });
     this.#entries.set(key, { clusterKey, uid, applied: { hash, resourceVersion } });
   }
 
   /** Returns whether another controller may be changing the object repeatedly. */
-  isContested(kind: string, object: KubernetesObject): boolean {
+  hasConflict(kind: string, object: KubernetesObject): boolean {
     return this.#conflicts.isSuspected(keyFor(kind, object));
   }
 
@@ -67,16 +67,22 @@ export class LastAppliedMemory {
   }
 
   /** Records that the API server rejected an object. */
-  refuse(clusterKey: string, { object, hash }: Pick<ApplyAction, "object" | "hash">, message: string): void {
+  recordRejection(clusterKey: string, { object, hash }: Pick<ApplyAction, "object" | "hash">, message: string): void {
     const { kind, metadata } = object;
-    const refusal = { reason: "ObjectRefused", kind, name: metadata.name, hash, message } as const;
-    this.#rejected.set(keyFor(kind, object), { clusterKey, refusal, at: Date.now() });
+    const rejection = { reason: "ObjectRefused", kind, name: metadata.name, hash, message } as const;
+    this.#rejected.set(keyFor(kind, object), { clusterKey, rejection, at: Date.now() });
   }
 
   /** Records that the members rejected these auth settings. */
-  rejectAuth(clusterKey: string, auth: AuthSettings, message: string): void {
-    const refusal = { reason: "AuthRefused", kind: KIND, name: clusterKey, hash: contentHash(auth), message } as const;
-    this.#rejected.set(`${KIND}/${clusterKey}`, { clusterKey, refusal, at: Date.now() });
+  recordAuthRejection(clusterKey: string, auth: AuthSettings, message: string): void {
+    const rejection = {
+      reason: "AuthRefused",
+      kind: KIND,
+      name: clusterKey,
+      hash: contentHash(auth),
+      message,
+    } as const;
+    this.#rejected.set(`${KIND}/${clusterKey}`, { clusterKey, rejection, at: Date.now() });
   }
 
   /** Forgets a deleted object, so that it can be recreated immediately. */
@@ -87,7 +93,7 @@ export class LastAppliedMemory {
   refusals(clusterKey: string): readonly Rejection[] {
     const entries = [...this.#rejected.values()].filter((entry) => entry.clusterKey === clusterKey);
     return [
-      ...entries.map(({ refusal, at }) => ({ ...refusal, retry: Date.now() - at >= RETRY_MS })),
+      ...entries.map(({ rejection, at }) => ({ ...rejection, retry: Date.now() - at >= RETRY_MS })),
       ...this.#conflicts.refusals(clusterKey),
     ];
   }

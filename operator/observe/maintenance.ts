@@ -1,6 +1,6 @@
 import type { MaintenanceWindow } from "../api/v1alpha1/cluster.ts";
 import type { Maintenance } from "../plan/observed.ts";
-import { readCron } from "./cron.ts";
+import { parseCron } from "./cron.ts";
 
 /**
  * Returns whether any window is open. A window that overlaps its next occurrence stays open.
@@ -13,7 +13,7 @@ export function maintenanceAt(windows: readonly MaintenanceWindow[] | undefined,
   const starts: number[] = [];
   const faults: string[] = [];
   for (const { schedule, timeZone, durationSeconds } of windows) {
-    const reading = readCron(schedule, timeZone);
+    const reading = parseCron(schedule, timeZone);
     if ("fault" in reading) {
       faults.push(reading.fault);
       continue;

@@ -45,7 +45,7 @@ export class MemberClients {
   readonly #options: MemberClientsOptions;
   readonly #slots: Semaphore;
   /** Keyed by pod UID. */
-  readonly #server = new Map<string, MemberClient>();
+  readonly #clients = new Map<string, MemberClient>();
   readonly #podsOf = new Map<string, ReadonlySet<string>>();
 
   constructor(secrets: NamedCache<SecretObject>, log: Logger, options: MemberClientsOptions = {}) {
@@ -57,7 +57,7 @@ export class MemberClients {
 
   /** Requests the status of every pod. Pods that do not respond are omitted. */
   async probe(cluster: ClusterName, pods: readonly PodObject[], signal: AbortSignal): Promise<readonly MemberReport[]> {
-    await this.#closeOthers(cluster, pods);
+    await this.#closeStale(cluster, pods);
     const identity = await this.#identity(cluster, signal);
     if (identity === undefined) return [];
     const reports = await Promise.all(pods.map((pod) => this.#probeOne(cluster, pod, identity, signal)));
@@ -72,15 +72,15 @@ export class MemberClients {
     signal: AbortSignal,
   ): Promise<readonly HashReport[]> {
     const reports = pods.map(async (pod): Promise<HashReport | undefined> => {
-      const api = this.#server.get(pod.metadata.uid ?? "");
-      const memberId = api?.report?.value.id;
-      if (api?.hash?.revision === revision) return api.hash.report;
+      const entry = this.#clients.get(pod.metadata.uid ?? "");
+      const memberId = entry?.report?.value.id;
+      if (entry?.hash?.revision === revision) return entry.hash.report;
       const admin = await this.open(cluster, pod, signal);
       if (admin === undefined || memberId === undefined) return undefined;
       try {
         const { compactRevision, hashedFrom = compactRevision, hash } = await admin.hash({ revision, signal });
         const report: HashReport = { type: "hash", memberId, hashedFrom, hash };
-        if (api !== undefined) api.hash = { revision, report };
+        if (entry !== undefined) entry.hash = { revision, report };
         return report;
       } catch (error) {
         this.#log.debug({ pod: pod.metadata.name, err: error }, "Member did not return a hash");
@@ -99,14 +99,14 @@ export class MemberClients {
    */
   async open(cluster: ClusterName, pod: PodObject, signal: AbortSignal): Promise<AdminClient | undefined> {
     const identity = await this.#identity(cluster, signal);
-    return identity === undefined ? undefined : (await this.#api(cluster, pod, identity))?.client;
+    return identity === undefined ? undefined : (await this.#clientOf(cluster, pod, identity))?.client;
   }
 
   /** Discards the cached responses after an action, so that the next probe queries the members again. */
   expire(cluster: ClusterName): void {
     for (const uid of this.#podsOf.get(cluster.uid) ?? []) {
-      const api = this.#server.get(uid);
-      if (api !== undefined) api.report = undefined;
+      const entry = this.#clients.get(uid);
+      if (entry !== undefined) entry.report = undefined;
     }
   }
 
@@ -119,7 +119,7 @@ export class MemberClients {
 
   async close(): Promise<void> {
     this.#podsOf.clear();
-    await Promise.all([...this.#server.keys()].map((uid) => this.#close(uid)));
+    await Promise.all([...this.#clients.keys()].map((uid) => this.#close(uid)));
   }
 
   async #probeOne(
@@ -128,16 +128,16 @@ export class MemberClients {
     identity: Identity,
     signal: AbortSignal,
   ): Promise<MemberReport | undefined> {
-    const api = await this.#api(cluster, pod, identity);
-    if (api === undefined) return undefined;
+    const entry = await this.#clientOf(cluster, pod, identity);
+    if (entry === undefined) return undefined;
     const nowMs = performance.now();
-    if (api.report !== undefined && nowMs - api.report.atMs < (this.#options.freshMs ?? 1000)) {
-      return { ...api.report.value, ageMs: Math.round(nowMs - api.report.atMs) };
+    if (entry.report !== undefined && nowMs - entry.report.atMs < (this.#options.freshMs ?? 1000)) {
+      return { ...entry.report.value, ageMs: Math.round(nowMs - entry.report.atMs) };
     }
     return this.#slots.run(async () => {
       const startedMs = performance.now();
       try {
-        const status = await api.client.status({ signal, timeoutMs: this.#options.probeMs ?? 2000 });
+        const status = await entry.client.status({ signal, timeoutMs: this.#options.probeMs ?? 2000 });
         const value: Omit<MemberReport, "ageMs"> = {
           podName: pod.metadata.name,
           podUid: pod.metadata.uid ?? "",
@@ -168,7 +168,7 @@ export class MemberClients {
             caughtUp,
           })),
         };
-        api.report = { value, atMs: startedMs };
+        entry.report = { value, atMs: startedMs };
         return { ...value, ageMs: Math.round(performance.now() - startedMs) };
       } catch (error) {
         this.#log.debug({ pod: pod.metadata.name, err: error }, "Member did not respond");
@@ -177,22 +177,22 @@ export class MemberClients {
     });
   }
 
-  async #api(cluster: ClusterName, pod: PodObject, identity: Identity): Promise<MemberClient | undefined> {
+  async #clientOf(cluster: ClusterName, pod: PodObject, identity: Identity): Promise<MemberClient | undefined> {
     const uid = pod.metadata.uid ?? "";
     const address = pod.status?.podIP;
     const member = memberOfPod(pod.metadata.name);
     if (address === undefined || member === undefined) return undefined;
     const reach = `${address} ${identity.version}`;
-    const known = this.#server.get(uid);
+    const known = this.#clients.get(uid);
     if (known?.reach === reach) return known;
     await this.#close(uid);
     const host = isIPv6(address) ? `[${address}]` : address;
     const client = new AdminClient(`https://${host}:${this.#options.port ?? CLIENT_PORT}`, {
       tls: { ...identity.tls, serverName: memberHost(cluster, member) },
     });
-    const api: MemberClient = { client, reach, report: undefined, hash: undefined };
-    this.#server.set(uid, api);
-    return api;
+    const entry: MemberClient = { client, reach, report: undefined, hash: undefined };
+    this.#clients.set(uid, entry);
+    return entry;
   }
 
   async #identity(cluster: ClusterName, signal: AbortSignal): Promise<Identity | undefined> {
@@ -204,7 +204,7 @@ export class MemberClients {
     return { version: secret.metadata.resourceVersion ?? "", tls: { ca, cert, key } };
   }
 
-  async #closeOthers(cluster: ClusterName, pods: readonly PodObject[]): Promise<void> {
+  async #closeStale(cluster: ClusterName, pods: readonly PodObject[]): Promise<void> {
     const current = new Set(pods.map((pod) => pod.metadata.uid ?? ""));
     const before = this.#podsOf.get(cluster.uid) ?? new Set();
     this.#podsOf.set(cluster.uid, current);
@@ -212,9 +212,9 @@ export class MemberClients {
   }
 
   async #close(podUid: string): Promise<void> {
-    const api = this.#server.get(podUid);
-    if (api === undefined) return;
-    this.#server.delete(podUid);
-    await api.client.close();
+    const entry = this.#clients.get(podUid);
+    if (entry === undefined) return;
+    this.#clients.delete(podUid);
+    await entry.client.close();
   }
 }

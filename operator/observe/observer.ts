@@ -14,7 +14,7 @@ import type {
 } from "../plan/observed.ts";
 import { identitySecretNames } from "../plan/access.ts";
 import { currentOperation } from "../plan/operation.ts";
-import { givenSecretNames } from "../plan/certificates/ca.ts";
+import { providedSecretNames } from "../plan/certificates/ca.ts";
 import { configurationText } from "../resources/configuration.ts";
 import { LABEL } from "../resources/labels.ts";
 import {
@@ -78,7 +78,7 @@ export interface ObserverParts {
 /** Collects the input of `plan` for one cluster. */
 export class Observer {
   readonly #parts: ObserverParts;
-  readonly #strangers = new Map<string, NamedCache<KubernetesObject>>();
+  readonly #foreignObjects = new Map<string, NamedCache<KubernetesObject>>();
   readonly #nodes: Nodes;
   readonly #incidents: Incidents;
   readonly #shipperClient: ShipperClient;
@@ -178,9 +178,9 @@ export class Observer {
     if (!this.#parts.caches.watchesAll) return Promise.resolve([]);
     const taken = pods.flatMap(({ spec }) => spec?.nodeName ?? []);
     if (new Set(taken).size < taken.length) return this.#nodes.all(signal);
-    const isHomeless = pods.length > taken.length;
+    const hasUnscheduled = pods.length > taken.length;
     return this.#nodes.named(
-      [...taken, ...(isHomeless ? claims.flatMap(({ nodeName }) => nodeName ?? []) : [])],
+      [...taken, ...(hasUnscheduled ? claims.flatMap(({ nodeName }) => nodeName ?? []) : [])],
       signal,
     );
   }
@@ -246,7 +246,8 @@ export class Observer {
       const found = new Map(store.byIndex(BY_CLUSTER_UID, uid).map((object) => [object.metadata.name, object]));
       for (const name of names) {
         if (found.has(name)) continue;
-        const holder = store.get(objectKey(namespace, name)) ?? (await this.#stranger(type, namespace, name, signal));
+        const holder =
+          store.get(objectKey(namespace, name)) ?? (await this.#foreignObject(type, namespace, name, signal));
         if (holder !== undefined) found.set(name, holder);
       }
       for (const object of found.values()) {
@@ -263,16 +264,16 @@ export class Observer {
     return info;
   }
 
-  #stranger(
+  #foreignObject(
     type: ResourceType,
     namespace: string,
     name: string,
     signal: AbortSignal,
   ): Promise<KubernetesObject | undefined> {
-    let cache = this.#strangers.get(type.plural);
+    let cache = this.#foreignObjects.get(type.plural);
     if (cache === undefined) {
       cache = new NamedCache<KubernetesObject>(this.#parts.client, type, { ageMsMax: FOREIGN_OBJECT_AGE_MS_MAX });
-      this.#strangers.set(type.plural, cache);
+      this.#foreignObjects.set(type.plural, cache);
     }
     return cache.get(namespace, name, signal);
   }
@@ -286,7 +287,7 @@ export class Observer {
     const { secrets } = this.#parts;
     const read = async (name: string) =>
       (await secrets.get(namespace, name, signal)) ?? (await secrets.read(namespace, name, signal));
-    const found = await Promise.all(givenSecretNames({ namespace, ...cluster }, spec).map(read));
+    const found = await Promise.all(providedSecretNames({ namespace, ...cluster }, spec).map(read));
     return found.filter((secret) => secret !== undefined).map((secret) => secretInfo(secret, [], undefined));
   }
 
@@ -316,7 +317,7 @@ const retainedClaims = ({ volumeClaims }: CacheSet, { name, namespace, uid }: Cl
   volumeClaims
     .values()
     .filter(({ metadata: { labels = {}, ...metadata } }) => {
-      const isNamesake = metadata.namespace === namespace && labels[LABEL.cluster] === name;
-      return isNamesake && labels[LABEL.clusterUid] !== uid;
+      const hasSameName = metadata.namespace === namespace && labels[LABEL.cluster] === name;
+      return hasSameName && labels[LABEL.clusterUid] !== uid;
     })
     .map(({ metadata }) => metadata.name);

@@ -4,7 +4,7 @@ import type { ContainerStatus, PodObject } from "./shapes.ts";
 
 const TEXT_BYTES_MAX = 500;
 /** Waiting reasons of a container that is starting normally. */
-const ON_ITS_WAY: ReadonlySet<string> = new Set(["ContainerCreating", "PodInitializing"]);
+const STARTING_REASONS: ReadonlySet<string> = new Set(["ContainerCreating", "PodInitializing"]);
 const PULL_REASONS: ReadonlySet<string> = new Set(["ErrImagePull", "ImagePullBackOff"]);
 
 /**
@@ -38,11 +38,11 @@ function containerProblem(container: ContainerStatus): Problem | undefined {
   const crashes = reason === "CrashLoopBackOff" || (ready !== true && restartCount > 1);
   if (crashes && ended !== undefined && ended.exitCode !== 0) {
     const isOutOfMemory = ended.reason === "OOMKilled";
-    const why = isOutOfMemory ? "it needs more memory than resources.limits.memory" : lastWords(ended.message);
+    const why = isOutOfMemory ? "it needs more memory than resources.limits.memory" : exitReason(ended.message);
     const text = `container ${name} exited with code ${ended.exitCode}${why === "" ? "" : `: ${why}`}`;
     return problem(isOutOfMemory ? "OOMKilled" : "CrashLoopBackOff", text);
   }
-  return reason === "" || reason === "CrashLoopBackOff" || ON_ITS_WAY.has(reason)
+  return reason === "" || reason === "CrashLoopBackOff" || STARTING_REASONS.has(reason)
     ? undefined
     : problem(reason, message);
 }
@@ -59,7 +59,7 @@ function pullText(image: string, message: string): string {
 const LAST_LINES = 3;
 
 /** Extracts the reason for an exit: the member's JSON termination message, or else the last lines of its log. */
-export function lastWords(text = ""): string {
+export function exitReason(text = ""): string {
   const lines = text.trim().split(/\s*\n\s*/);
   const line = lines.at(-1) ?? "";
   try {

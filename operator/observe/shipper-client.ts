@@ -10,7 +10,7 @@ import { type Incidents, stuckObjects, textOf } from "./incidents.ts";
 import { podProblem } from "./pod-problem.ts";
 import type { PodObject, StatefulSetObject } from "./shapes.ts";
 
-const RESPONSE_MS_MAX = 2_000;
+const TIMEOUT_MS = 2_000;
 
 /**
  * Observes the continuous backup's pod and its status endpoint. That exposes no keys or data, so it uses plain HTTP.
@@ -57,7 +57,7 @@ export class ShipperClient {
       const response = await fetch(`http://${host}:${this.#port}/status`, {
         // A compromised pod must not be able to redirect the operator's request.
         redirect: "error",
-        signal: AbortSignal.any([signal, AbortSignal.timeout(RESPONSE_MS_MAX)]),
+        signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
       });
       // Older images do not have this endpoint.
       return response.ok ? ((await response.json()) as ShipperReport) : undefined;

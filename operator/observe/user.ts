@@ -28,7 +28,7 @@ export interface OpenCluster {
 }
 
 /** Adds the fields that the executor needs but the planner does not. */
-export interface SeenUser extends ObservedUser {
+export interface UserSnapshot extends ObservedUser {
   readonly stored: UserInfo | undefined;
   /** The tenant's prefix, or empty if the user has no tenant. */
   readonly prefix: string;
@@ -39,8 +39,8 @@ export interface SeenUser extends ObservedUser {
 /** Observes a user without its Secret, which `withSecret` adds. */
 export async function observeUser(
   open: OpenCluster,
-  { user, prefix, issuerFault }: Pick<SeenUser, "user" | "prefix" | "issuerFault">,
-): Promise<SeenUser> {
+  { user, prefix, issuerFault }: Pick<UserSnapshot, "user" | "prefix" | "issuerFault">,
+): Promise<UserSnapshot> {
   const { access, signal, clusterId, auth } = open;
   const name = userName(user);
   const [role, stored, tokens = []] = await Promise.all([
@@ -48,8 +48,8 @@ export async function observeUser(
     ifFound(access.user(name, { signal })),
     ifFound(access.tokens.list(name, { signal })),
   ]);
-  const permissions = user.spec.permissions.filter((each) => liesInside(each, prefix)).map(permissionOf);
-  const index = user.spec.permissions.findIndex((each) => !liesInside(each, prefix));
+  const permissions = user.spec.permissions.filter((each) => isWithinPrefix(each, prefix)).map(permissionOf);
+  const index = user.spec.permissions.findIndex((each) => !isWithinPrefix(each, prefix));
   return {
     ...{ user, clusterId, auth, stored, permissions, prefix, issuerFault },
     isRoleAsSpecified: role?.capabilities.length === 0 && isDeepStrictEqual(role.permissions, permissions),
@@ -61,7 +61,11 @@ export async function observeUser(
   };
 }
 
-export const withSecret = (open: OpenCluster, seen: SeenUser, secretObject: SecretObject | undefined): SeenUser => ({
+export const withSecret = (
+  open: OpenCluster,
+  seen: UserSnapshot,
+  secretObject: SecretObject | undefined,
+): UserSnapshot => ({
   ...seen,
   secretObject,
   secret: secretObject && secretInfo(open, seen.user, secretObject),
@@ -101,7 +105,7 @@ function secretInfo({ cluster, authorities }: OpenCluster, user: UserState, secr
   };
 }
 
-function liesInside({ prefix, key = "", range }: UserPermission, outer: string): boolean {
+function isWithinPrefix({ prefix, key = "", range }: UserPermission, outer: string): boolean {
   if (!(prefix ?? range?.start ?? key).startsWith(outer)) return false;
   if (range === undefined || outer === "") return true;
   // An end that is not after the start can mean "all keys from the start onwards".

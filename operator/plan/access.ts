@@ -11,22 +11,22 @@ import type { ConfirmedLeader, View } from "./view.ts";
 /** The first machine version that supports users. */
 export const ACCESS_VERSION = 2;
 
-const OF_SPEC = { Off: "off", Observe: "observe", On: "on" } as const;
-const OF_MEMBER = { off: "Off", observe: "Observe", on: "On" } as const;
+const MEMBER_MODE = { Off: "off", Observe: "observe", On: "on" } as const;
+const SPEC_MODE = { off: "Off", observe: "Observe", on: "On" } as const;
 const REASON = "ChangingAccess";
 const TOO_OLD =
   "The members run a release that does not support users. Upgrade them with spec.image, or remove spec.access.mode";
 
-export const accessStatus = ({ auth }: MemberReport): AccessStatus => ({ mode: OF_MEMBER[auth?.mode ?? "off"] });
+export const accessStatus = ({ auth }: MemberReport): AccessStatus => ({ mode: SPEC_MODE[auth?.mode ?? "off"] });
 
 /**
  * Members of the first release close connections whose certificate has the `backup` role. Such a member can come back
  * at any time until the machine version is raised.
  */
-export const knowsBackupRole = ({ status }: ClusterInfo): boolean => (status.machineVersion ?? 0) >= ACCESS_VERSION;
+export const supportsBackupRole = ({ status }: ClusterInfo): boolean => (status.machineVersion ?? 0) >= ACCESS_VERSION;
 
 export const secretForBackups = (cluster: ClusterInfo): string =>
-  knowsBackupRole(cluster) ? backupSecretName(cluster) : adminSecretName(cluster);
+  supportsBackupRole(cluster) ? backupSecretName(cluster) : adminSecretName(cluster);
 
 /** The Secrets with client certificates. */
 export const identitySecretNames = (cluster: ClusterInfo): readonly string[] => [
@@ -36,7 +36,7 @@ export const identitySecretNames = (cluster: ClusterInfo): readonly string[] => 
 /** Returns a new cluster's auth settings, or undefined for off, the only mode that a release without users supports. */
 export function bootstrapAuth(cluster: ClusterInfo, founder: MemberReport): GrantBootstrapAction["auth"] {
   const { access, tls } = cluster.spec;
-  const mode = OF_SPEC[access?.mode ?? (tls?.client?.clientAuthentication === "Optional" ? "Off" : "On")];
+  const mode = MEMBER_MODE[access?.mode ?? (tls?.client?.clientAuthentication === "Optional" ? "Off" : "On")];
   if (mode === "off" || founder.auth === undefined) return undefined;
   return { mode, certificates: { user: clientUserName(cluster), optional: isTokenEnough(cluster.spec) } };
 }
@@ -50,7 +50,7 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
   const { cluster, refusals } = view.observed;
   const { auth: present, machineVersion } = leader.report;
   const from = present?.mode ?? "off";
-  const mode = cluster.spec.access?.mode === undefined ? from : OF_SPEC[cluster.spec.access.mode];
+  const mode = cluster.spec.access?.mode === undefined ? from : MEMBER_MODE[cluster.spec.access.mode];
   const optional = isTokenEnough(cluster.spec);
   if (mode === from && (mode !== "on" || present?.certificates.optional === optional)) return undefined;
   // Older pods may accept clients without a certificate, and only auth keeps those clients from the keys.
@@ -74,7 +74,7 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
   const message =
     mode === from
       ? `${optional ? "Accepting" : "Rejecting"} clients that have only a token`
-      : `Setting auth to ${OF_MEMBER[mode]}`;
+      : `Setting auth to ${SPEC_MODE[mode]}`;
   return act(REASON, message, { type: "setAuth", leader: leader.target, from, auth });
 }
 

@@ -40,7 +40,7 @@ export interface ApplyAction {
   /** `contentVersion` of that object. */
   readonly seenVersion: string | undefined;
   /** The last rejection of this manifest, or a persistent conflict with another controller. */
-  readonly refusal: Rejection | undefined;
+  readonly rejection: Rejection | undefined;
 }
 
 /** A change to a CA. The last three, in this order, rotate its key. */

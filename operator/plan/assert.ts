@@ -9,8 +9,3 @@ export class InvariantError extends Error {
 export function invariant(condition: boolean, message: string): asserts condition {
   if (!condition) throw new InvariantError(message);
 }
-
-/** Marks the end of an exhaustive switch. */
-export function unreachable(value: never): never {
-  throw new InvariantError(`Unreachable: ${JSON.stringify(value)}`);
-}

@@ -12,7 +12,7 @@ import { compact, type KubernetesObject } from "../resources/object.ts";
 import type { BackupInfo } from "./backup.ts";
 import { hasSucceeded, isOver } from "./backups/finite.ts";
 import type { ObjectIdentity } from "./observed.ts";
-import { conditionOf, dateConditions } from "./status/status.ts";
+import { conditionOf, withTransitionTimes } from "./status/status.ts";
 import { formatTime, parseTime } from "./time.ts";
 
 export interface ScheduleInfo extends ObjectIdentity {
@@ -48,8 +48,8 @@ const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 /** Days from the Monday before 1970-01-01, which was a Thursday. */
 const MONDAY = 3;
-const LOOK_MS_MIN = 1_000;
-const LOOK_MS_MAX = 60 * MINUTE_MS;
+const REQUEUE_MS_MIN = 1_000;
+const REQUEUE_MS_MAX = 60 * MINUTE_MS;
 
 /**
  * Decides which backups a schedule creates and deletes now. This is a pure function.
@@ -74,7 +74,7 @@ export function planSchedule(observed: ObservedSchedule, now: number): ScheduleP
   const newest = bySuccess(backups)[0];
   const status = compact<ConcordBackupScheduleStatus>({
     observedGeneration: schedule.generation,
-    conditions: dateConditions(
+    conditions: withTransitionTimes(
       [["Ready", readiness(observed)]],
       schedule.status.conditions ?? [],
       schedule.generation,
@@ -88,16 +88,16 @@ export function planSchedule(observed: ObservedSchedule, now: number): ScheduleP
     backups: [...keptNames(observed), ...(begun === undefined ? [] : [begun])],
   } as ConcordBackupScheduleStatus);
   const events = [
-    ...(desired === undefined ? [] : [isTaken ? skipped(desired.metadata.name) : makes(desired.metadata.name)]),
+    ...(desired === undefined ? [] : [isTaken ? skipped(desired.metadata.name) : backupCreated(desired.metadata.name)]),
     ...(begun === undefined ? [] : lostEncryption(schedule, backups, begun)),
     ...newFault(observed),
   ];
   // Changes to backups trigger a reconcile, but the next run and the aging of backups need a timer.
-  const requeueAfterMs = Math.min(LOOK_MS_MAX, Math.max(LOOK_MS_MIN, (next ?? Infinity) - now));
+  const requeueAfterMs = Math.min(REQUEUE_MS_MAX, Math.max(REQUEUE_MS_MIN, (next ?? Infinity) - now));
   return { status, create: present === undefined ? desired : undefined, remove, requeueAfterMs, events };
 }
 
-const makes = (name: string): PlannedEvent => ({
+const backupCreated = (name: string): PlannedEvent => ({
   type: "Normal",
   reason: "BackupBegins",
   message: `Creating ConcordBackup ${name}`,

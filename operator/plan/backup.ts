@@ -54,7 +54,7 @@ export interface BackupPlan {
 
 export const FINALIZER = "concord.io/backup-data";
 
-const LOOK_MS = 2_000;
+const POLL_MS = 2_000;
 const RETRY_MS = 15_000;
 /** Limits how long a deletion waits for an unreachable bucket. */
 const DELETION_SECONDS = 600;
@@ -68,7 +68,7 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
   const rest: BackupPlan = { status: backup.status, action: undefined, requeueAfterMs: undefined, events: [] };
   if (isOver(backup)) return rest;
   if (backup.spec.deletionPolicy === "Delete" && !backup.finalizers.includes(FINALIZER))
-    return { ...rest, action: { type: "setFinalizer", present: true }, requeueAfterMs: LOOK_MS };
+    return { ...rest, action: { type: "setFinalizer", present: true }, requeueAfterMs: POLL_MS };
   const pending = (reason: string, message: string): BackupPlan => ({
     ...rest,
     status: finiteStatus(backup, { succeeded: "Unknown", reason, message }, {}, now),
@@ -87,13 +87,13 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
     return {
       status: finiteStatus(backup, outcome, begun, now),
       action: { type: "createJob", job: savingJob(backup, cluster, location, assignsUserIds) },
-      requeueAfterMs: LOOK_MS,
+      requeueAfterMs: POLL_MS,
       events: [],
     };
   }
   if (saving.state === "running") {
     const outcome: Outcome = { succeeded: "Unknown", reason: "Running", message: saving.message };
-    return { ...rest, status: finiteStatus(backup, outcome, {}, now), requeueAfterMs: LOOK_MS };
+    return { ...rest, status: finiteStatus(backup, outcome, {}, now), requeueAfterMs: POLL_MS };
   }
   return saving.state === "succeeded" ? succeeded(backup, saving, now) : failed(backup, saving.message, now);
 }
@@ -136,9 +136,9 @@ function planDeletion({ backup, deletion, defaultImage, assignsUserIds }: Observ
   if (location === undefined || !isKnown || deletion?.state === "succeeded") return release;
   if (deletion === undefined) {
     const job = deletionJob(backup, location, { image: defaultImage, assignsUserIds });
-    return { ...rest, action: { type: "createJob", job }, requeueAfterMs: LOOK_MS };
+    return { ...rest, action: { type: "createJob", job }, requeueAfterMs: POLL_MS };
   }
-  if (deletion.state === "running") return { ...rest, requeueAfterMs: LOOK_MS };
+  if (deletion.state === "running") return { ...rest, requeueAfterMs: POLL_MS };
   // Deleting a namespace must not wait forever for a bucket that is gone.
   const message = `Cannot delete ${location}, so delete it manually: ${deletion.message}`;
   return { ...release, events: [{ type: "Warning", reason: "DataNotDeleted", message }] };

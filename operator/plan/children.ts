@@ -10,7 +10,7 @@ import { secretForBackups } from "./access.ts";
 import { buildServiceAccount } from "../resources/service-account.ts";
 import { buildAnyService, buildClientService, buildPeersService } from "../resources/services.ts";
 import type { ApplyAction, DeleteObjectAction, LabelPodAction } from "./actions.ts";
-import { uselessShipper } from "./backups/continuous-backup.ts";
+import { stuckShipperPod } from "./backups/continuous-backup.ts";
 import { isStopped } from "./members/fencing.ts";
 import type { ObjectInfo } from "./observed.ts";
 import { mayHaveNewTemplate } from "./members/rollout.ts";
@@ -42,7 +42,7 @@ export function planChildren(view: View, options: ChildrenOptions): readonly (Ap
     buildConfigMap(cluster, cluster.spec),
     buildPeersService(cluster, {
       clusterId: view.clusterId,
-      size: view.foundingSize,
+      size: view.bootstrapSize,
       firstSerial: view.firstSerial,
     }),
     buildClientService(cluster, cluster.spec),
@@ -94,7 +94,7 @@ function minAvailable(view: View, pods: number): number | undefined {
 /** Plans the deletion of one object that is no longer needed. */
 export function unwantedObject(view: View): DeleteObjectAction | undefined {
   const { cluster, statefulSets } = view.observed;
-  const pod = uselessShipper(view);
+  const pod = stuckShipperPod(view);
   if (pod !== undefined) return pod;
   const shipper = statefulSets.find(({ name, deleting }) => name === shipperName(cluster) && !deleting);
   if (shipper === undefined || cluster.spec.continuousBackup !== undefined) return unwantedBudget(view);
@@ -180,10 +180,10 @@ function applyIfNeeded(
   if (info?.deleting === true) return undefined;
   const last = info?.lastApplied;
   if (info !== undefined && last?.hash === hash && last.resourceVersion === info.resourceVersion) return undefined;
-  const refusal = observed.refusals.find(
+  const rejection = observed.refusals.find(
     (each) => each.kind === object.kind && each.name === object.metadata.name && each.hash === hash,
   );
-  return { type: "apply", object, hash, uid: info?.uid, seenVersion: info?.contentVersion, refusal };
+  return { type: "apply", object, hash, uid: info?.uid, seenVersion: info?.contentVersion, rejection };
 }
 
 const find = (objects: readonly ObjectInfo[], desired: KubernetesObject): ObjectInfo | undefined =>

@@ -8,14 +8,11 @@ import { isHealthy, isVoter, majority, type ConfirmedLeader, type MemberView, ty
  * step is forbidden, which appears unchanged in the status and in Events. No other file in `plan` decides about safety.
  */
 
-/** Returns how many more voters can fail before quorum is lost. 0 is critical. */
-export const faultTolerance = (voters: number, healthy: number): number => healthy - majority(voters);
-
 /** **SupportedVersion**: no member gets an image that may be incompatible with its data or with the other members. */
-export function supportedVersion({ refusedVersion }: View): BlockedStep | undefined {
-  return refusedVersion === undefined
+export function supportedVersion({ rejectedVersion }: View): BlockedStep | undefined {
+  return rejectedVersion === undefined
     ? undefined
-    : blocked("RollingUpdate", "SupportedVersion", refusedVersion, { terminal: true });
+    : blocked("RollingUpdate", "SupportedVersion", rejectedVersion, { terminal: true });
 }
 
 /**
@@ -126,8 +123,8 @@ export function foreignMember(view: View): BlockedStep | undefined {
   const uid = view.observed.cluster.uid;
   for (const { name, report } of view.members) {
     if (report === undefined) continue;
-    const stranger = report.clusterUid !== "" && report.clusterUid !== uid;
-    if (stranger || (report.clusterId !== "" && view.clusterId !== undefined && report.clusterId !== view.clusterId)) {
+    const isForeign = report.clusterUid !== "" && report.clusterUid !== uid;
+    if (isForeign || (report.clusterId !== "" && view.clusterId !== undefined && report.clusterId !== view.clusterId)) {
       return blocked(
         "WaitingForMembers",
         "OneClusterId",

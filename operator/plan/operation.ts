@@ -82,7 +82,7 @@ function advance(
   const { spec, status } = operation;
   const known = { task: taskOf(spec), startTime: status.startTime ?? formatTime(now) };
   if (task.type === "begin" || task.type === "renew") {
-    const info = { ...known, ...(task.type === "begin" && task.facts) };
+    const info = { ...known, ...(task.type === "begin" && task.initial) };
     return { status: finiteStatus(operation, unknown("Running", ""), info, now), events: [] };
   }
   if (task.type === "step") {

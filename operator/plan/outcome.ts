@@ -1,7 +1,7 @@
 /** The result of reconciling a ConcordUser or ConcordTenant, and the conditions derived from it. */
 import type { ConditionValue } from "../api/v1alpha1/conditions.ts";
 import type { Condition } from "../api/v1alpha1/parts.ts";
-import { conditionOf, dateConditions } from "./status/status.ts";
+import { conditionOf, withTransitionTimes } from "./status/status.ts";
 
 /** A result that needs no further action for now. */
 export interface Outcome {
@@ -49,6 +49,6 @@ export function statusAfter<Status extends OutcomeStatus>(
   return {
     ...status,
     observedGeneration: generation,
-    conditions: dateConditions(values, status.conditions ?? [], generation, now),
+    conditions: withTransitionTimes(values, status.conditions ?? [], generation, now),
   };
 }

@@ -52,9 +52,9 @@ export interface Blocked {
 }
 
 /** Raft state cannot be watched through the API server, so it is polled, and more often while a cluster is changing. */
-const REQUEUE_MOVING_MS = 2_000;
+const REQUEUE_PROGRESSING_MS = 2_000;
 const REQUEUE_PENDING_MS = 500;
-const REQUEUE_RESTING_MS = 20_000;
+const REQUEUE_STEADY_MS = 20_000;
 
 /**
  * Decides the next step for one cluster. This is a pure function: the same observation gives the same plan.
@@ -66,7 +66,7 @@ const REQUEUE_RESTING_MS = 20_000;
  */
 export function plan(observed: Observed, now: number): Plan {
   const { cluster, pending } = observed;
-  if (cluster.deleting) return idle(observed, REQUEUE_RESTING_MS);
+  if (cluster.deleting) return idle(observed, REQUEUE_STEADY_MS);
   if (pending.length > 0) return idle(observed, REQUEUE_PENDING_MS);
   const view = buildView(observed);
   const paused = isPaused(cluster);
@@ -100,7 +100,7 @@ export function plan(observed: Observed, now: number): Plan {
     actions,
     requeueAfterMs: requeueAfter(
       status,
-      isMoving(step) || tasks.size > 0 || actions.length > 0,
+      isProgressing(step) || tasks.size > 0 || actions.length > 0,
       [tls.nextDueAt, copies.nextDueAt, windowAt, shipperDueAt(view, now)],
       now,
     ),
@@ -113,7 +113,7 @@ export function plan(observed: Observed, now: number): Plan {
 export const isPaused = ({ spec, annotations }: ClusterInfo): boolean =>
   spec.paused === true || annotations[ANNOTATION.paused] === "true";
 
-const rejectionOf = (action: Action): Rejection | undefined => (action.type === "apply" ? action.refusal : undefined);
+const rejectionOf = (action: Action): Rejection | undefined => (action.type === "apply" ? action.rejection : undefined);
 
 /** While one of these invariants is violated, ownership is uncertain, so nothing is changed. */
 const FREEZING: ReadonlySet<string> = new Set(["OneClusterId", "OwnObjectsOnly"]);
@@ -200,7 +200,7 @@ function idle(observed: Observed, requeueAfterMs: number): Plan {
   return { status, actions: [], requeueAfterMs, blocked: undefined, events: [], operations: [] };
 }
 
-const isMoving = (step: Step | undefined): boolean => step !== undefined && step.type !== "held";
+const isProgressing = (step: Step | undefined): boolean => step !== undefined && step.type !== "held";
 
 function requeueAfter(
   status: ConcordClusterStatus,
@@ -209,7 +209,7 @@ function requeueAfter(
   now: number,
 ): number {
   const ready = status.conditions?.find((condition) => condition.type === "Ready")?.status === "True";
-  const usual = ready && !moving ? REQUEUE_RESTING_MS : REQUEUE_MOVING_MS;
+  const usual = ready && !moving ? REQUEUE_STEADY_MS : REQUEUE_PROGRESSING_MS;
   const due = dueTimes.filter((time) => time !== undefined && time > now).map((time) => (time ?? now) - now);
   return Math.max(REQUEUE_PENDING_MS, Math.min(usual, ...due));
 }

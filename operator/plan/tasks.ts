@@ -1,12 +1,12 @@
 import type { RenewalStatus } from "../api/v1alpha1/cluster-status.ts";
 import { OPERATION_TASKS, type ConcordOperationSpec, type ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
 import { caSecretName } from "../resources/names.ts";
-import { givenCaName, secretOf } from "./certificates/ca.ts";
+import { providedCaName, secretOf } from "./certificates/ca.ts";
 import { fullMembers, FREE_SPACE } from "./status/alarms.ts";
 import { mayRaiseVersion, mayRestart } from "./invariants.ts";
-import { heirsOf, removeStep, transferStep } from "./members/membership.ts";
+import { leaderCandidates, removeStep, transferStep } from "./members/membership.ts";
 import type { OperationInfo } from "./observed.ts";
-import { handOver, mayHandOver } from "./members/relocation.ts";
+import { relocateStep, mayRelocate } from "./members/relocation.ts";
 import { restart, rolloutStep } from "./members/rollout.ts";
 import { act, wait, type Step } from "./step.ts";
 import { parseTime } from "./time.ts";
@@ -15,7 +15,7 @@ import { isLeader, isVoter, type ConfirmedLeader, type MemberView, type View } f
 /** An operation's next step in this reconcile. */
 export type TaskPlan =
   /** The operation starts. Its status records the initial state before any action is taken. */
-  | { readonly type: "begin"; readonly facts: Partial<ConcordOperationStatus> }
+  | { readonly type: "begin"; readonly initial: Partial<ConcordOperationStatus> }
   | { readonly type: "step"; readonly step: Step }
   /** The cluster is bootstrapped again. All further steps follow from the cluster's status. */
   | { readonly type: "renew"; readonly renewal: RenewalStatus }
@@ -35,7 +35,7 @@ type Task<Name extends TaskName> = (
 const REASON = "RunningOperation";
 const REQUESTED = "requested by a ConcordOperation";
 
-export const begin = (facts: Partial<ConcordOperationStatus>): TaskPlan => ({ type: "begin", facts });
+export const begin = (initial: Partial<ConcordOperationStatus>): TaskPlan => ({ type: "begin", initial });
 export const step = (next: Step): TaskPlan => ({ type: "step", step: next });
 export const done = (message: string): TaskPlan => ({ type: "done", message });
 export const failed = (reason: string, message: string): TaskPlan => ({ type: "failed", reason, message });
@@ -70,8 +70,8 @@ const transferLeader: Task<"transferLeader"> = (view, leader, { to }, { leader: 
   const now = leader.report.name;
   if (before === undefined) return begin({ leader: now });
   if (to === undefined ? now !== before : now === to) return done(`${now} is the leader`);
-  const heirs = heirsOf(view);
-  return step(transferStep(leader, REASON, REQUESTED, to === undefined ? heirs[0] : heirs.find(isNamed)));
+  const candidates = leaderCandidates(view);
+  return step(transferStep(leader, REASON, REQUESTED, to === undefined ? candidates[0] : candidates.find(isNamed)));
 };
 
 const replaceMember: Task<"replaceMember"> = (view, leader, { name }, { memberID }) => {
@@ -84,7 +84,7 @@ const replaceMember: Task<"replaceMember"> = (view, leader, { name }, { memberID
     return begin({ memberID: member.configured.id });
   }
   if (member?.configured?.id === memberID) {
-    if (mayHandOver(view, member)) return step(handOver(member, REQUESTED));
+    if (mayRelocate(view, member)) return step(relocateStep(member, REQUESTED));
     const next = removeStep(view, leader, member, "Replacing", REQUESTED);
     // The obstacle may be temporary, so the operation waits without stalling the cluster.
     if (next !== undefined) return step(next.type === "blocked" ? wait("Replacing", next.message) : next);
@@ -98,8 +98,8 @@ const replaceMember: Task<"replaceMember"> = (view, leader, { name }, { memberID
 
 const rollingRestart: Task<"rollingRestart"> = (view, leader, { members }, { podUIDs }) => {
   if (podUIDs === undefined) {
-    const strangers = members?.filter((name) => view.members.every((member) => member.name !== name)) ?? [];
-    if (strangers.length > 0) return failed("NoSuchMember", `Member ${strangers.join(", ")} not found`);
+    const unknownNames = members?.filter((name) => view.members.every((member) => member.name !== name)) ?? [];
+    if (unknownNames.length > 0) return failed("NoSuchMember", `Member ${unknownNames.join(", ")} not found`);
     const chosen = view.members.filter(({ name }) => members?.includes(name) ?? true);
     return begin({ podUIDs: chosen.flatMap(({ pod }) => pod?.uid ?? []) });
   }
@@ -117,8 +117,8 @@ function restartStep(view: View, leader: ConfirmedLeader, member: MemberView, le
   const rejection = mayRestart(view, leader, member);
   if (rejection !== undefined) return wait(REASON, rejection.message);
   if (!isLeader(view, member) || leader.voters.length === 1) return restart(member, REQUESTED, REASON);
-  const heirs = heirsOf(view);
-  const heir = heirs.find((each) => !left.includes(each)) ?? heirs[0];
+  const candidates = leaderCandidates(view);
+  const heir = candidates.find((each) => !left.includes(each)) ?? candidates[0];
   return transferStep(leader, REASON, "it is about to restart", heir);
 }
 
@@ -167,13 +167,13 @@ function rotateCA(view: View, { authorities }: ConcordOperationStatus): TaskPlan
   const keys = present.flatMap((secret) => secret?.certificates["tls.crt"]?.publicKeyFingerprint ?? []);
   if (keys.length < 2) return waiting("Waiting for the CAs to be created");
   if (authorities === undefined) {
-    const given = (["client", "peer"] as const).map((ca) => givenCaName(cluster, view.spec, ca));
-    const giver = given.find((name) => name !== undefined);
-    return giver === undefined
+    const given = (["client", "peer"] as const).map((ca) => providedCaName(cluster, view.spec, ca));
+    const provider = given.find((name) => name !== undefined);
+    return provider === undefined
       ? begin({ authorities: keys })
       : failed(
           "GivenAuthority",
-          `The CA comes from Secret ${giver}. Replace it there, and the operator rotates all members`,
+          `The CA comes from Secret ${provider}. Replace it there, and the operator rotates all members`,
         );
   }
   const rotating = present.some((secret) => (secret?.certificates["ca.crt"]?.fingerprints.length ?? 0) > 1);
@@ -189,10 +189,15 @@ const checkConsistency: Task<"checkConsistency"> = (view, leader, _desired, { re
     return begin({ revision: leader.report.revision });
   }
   const members = [...leader.voters, ...leader.learners];
-  const responses = members.map(({ id, name }) => ({ name, answer: hashes?.find(({ memberId }) => memberId === id) }));
-  const silent = responses.filter(({ answer }) => answer === undefined);
+  const responses = members.map(({ id, name }) => ({
+    name,
+    response: hashes?.find(({ memberId }) => memberId === id),
+  }));
+  const silent = responses.filter(({ response }) => response === undefined);
   if (silent.length > 0) return waiting(`Waiting for ${names(silent)} to hash the data at revision ${revision}`);
-  const reported = responses.flatMap(({ name, answer }) => (answer?.type === "hash" ? [{ name, ...answer }] : []));
+  const reported = responses.flatMap(({ name, response }) =>
+    response?.type === "hash" ? [{ name, ...response }] : [],
+  );
   // In older versions the hash includes the history, so hashes are comparable only if it starts at the same revision.
   const begins = new Set(reported.map(({ hashedFrom }) => hashedFrom));
   if (begins.size > 1) return waiting("Waiting for all members to compact the same history");

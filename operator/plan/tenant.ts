@@ -48,11 +48,11 @@ export function planTenant(
     const message = `The cluster already has a ${stored === undefined ? "role" : "tenant"} ${name} that is not managed by this object. Choose another name`;
     return outcome("stalled", "NameTaken", message);
   }
-  const rival = tenants.find(
+  const overlapping = tenants.find(
     (each) => each !== stored && (each.prefix.startsWith(spec.prefix) || spec.prefix.startsWith(each.prefix)),
   );
-  if (rival !== undefined) {
-    const message = `The prefix overlaps with "${rival.prefix}" of tenant ${rival.name}. Recreate this object with another prefix, or delete that tenant`;
+  if (overlapping !== undefined) {
+    const message = `The prefix overlaps with "${overlapping.prefix}" of tenant ${overlapping.name}. Recreate this object with another prefix, or delete that tenant`;
     return outcome("stalled", "PrefixTaken", message);
   }
   if (!isMarked) return { type: "markTenant" };
@@ -103,12 +103,14 @@ export function tenantStatus(tenant: TenantInfo, result: TenantOutcome, now: num
 }
 
 /** Writes are rejected before the last byte is used, so the Full condition must trigger earlier. */
-const FULL_FROM = 0.95;
+const FULL_THRESHOLD = 0.95;
 
 function fullness({ stored, reason, message }: TenantOutcome): ConditionValue {
   if (stored === undefined) return { status: "Unknown", reason, message };
   const { usage, limits } = stored;
-  const full = (["keys", "bytes"] as const).find((each) => limits[each] > 0 && usage[each] >= FULL_FROM * limits[each]);
+  const full = (["keys", "bytes"] as const).find(
+    (each) => limits[each] > 0 && usage[each] >= FULL_THRESHOLD * limits[each],
+  );
   if (full === undefined) return { status: "False", reason: "WithinLimits", message: "" };
   return {
     status: "True",

@@ -24,7 +24,7 @@ export interface View {
   readonly observed: Observed;
   readonly spec: EffectiveSpec;
   /** The reason why the requested image was rejected. `spec` then has the members' current image. */
-  readonly refusedVersion: string | undefined;
+  readonly rejectedVersion: string | undefined;
   /** The template hash that the pods should have. */
   readonly templateHash: string;
   /** Taken from the status, a running member, or the peers Service. Undefined only before bootstrap. */
@@ -34,7 +34,7 @@ export interface View {
   /** Whether all initial members have become voters. */
   readonly founded: boolean;
   /** The number of initial members, once it is fixed. */
-  readonly foundingSize: number | undefined;
+  readonly bootstrapSize: number | undefined;
   /** Whether `spec.replicas` is 0. */
   readonly hibernating: boolean;
   /** Name of the member that is being replaced by a new one (`relocation.ts`). */
@@ -82,18 +82,17 @@ export function buildView(observed: Observed): View {
   const image = presentImage(observed);
   const firstSerial = firstSerialOf(observed);
   const reports = freshReports(observed).filter(({ podName: name }) => serialOfPod(observed, name) >= firstSerial);
-  const clusterId = status.clusterID ?? clusterIdInTheField(observed, reports);
-  const foundingSize =
-    status.founding?.size ?? (clusterId === undefined ? undefined : bootstrapSizeInTheField(observed));
+  const clusterId = status.clusterID ?? recoverClusterId(observed, reports);
+  const bootstrapSize = status.founding?.size ?? (clusterId === undefined ? undefined : recoverBootstrapSize(observed));
   const leader = confirmedLeader(reports, cluster.uid, clusterId);
   const founded = status.bootstrapTime !== undefined || leader?.report.state === "running";
   const desiredSpec = effectiveSpec(cluster.spec, image);
   const isUnraised = leader !== undefined && leader.report.machineVersion < leader.report.machineVersionMax;
   // A cluster without data can start with any version.
-  const refusedVersion = founded
+  const rejectedVersion = founded
     ? versionRejection(imagesOf(observed.statefulSets), desiredSpec.image, isUnraised)
     : undefined;
-  const spec = refusedVersion === undefined ? desiredSpec : { ...desiredSpec, image };
+  const spec = rejectedVersion === undefined ? desiredSpec : { ...desiredSpec, image };
   const serials = knownSerials(observed, leader);
   const hibernating = spec.replicas === 0;
   const leaving = leader?.report.members.find(({ name }) => name === status.relocation?.member)?.name;
@@ -106,15 +105,15 @@ export function buildView(observed: Observed): View {
   return {
     observed,
     spec,
-    refusedVersion,
+    rejectedVersion,
     templateHash: templateHash(cluster.spec, spec.image, cluster.annotations[ANNOTATION.restartedAt]),
     clusterId,
     leader,
     founded,
     hibernating,
     leaving,
-    wanted: hibernating ? members.length : founded ? spec.replicas + extra : (foundingSize ?? spec.replicas),
-    foundingSize,
+    wanted: hibernating ? members.length : founded ? spec.replicas + extra : (bootstrapSize ?? spec.replicas),
+    bootstrapSize,
     members: members.map(viewOf),
     former: former.map(viewOf).filter((member) => isLeft(observed, member)),
     firstSerial,
@@ -123,7 +122,7 @@ export function buildView(observed: Observed): View {
 }
 
 /** Returns the cluster ID that a running member reports, or else the copy on the peers Service. */
-function clusterIdInTheField(observed: Observed, reports: readonly MemberReport[]): string | undefined {
+function recoverClusterId(observed: Observed, reports: readonly MemberReport[]): string | undefined {
   const uid = observed.cluster.uid;
   const member = reports.find((report) => report.clusterId !== "" && report.clusterUid === uid);
   const recorded = peersAnnotation(observed, ANNOTATION.clusterId);
@@ -142,8 +141,8 @@ const isLeft = ({ secrets }: Observed, { name, statefulSet, pod }: MemberView): 
 const serialOfPod = ({ cluster }: Observed, name: string): number =>
   memberSerial(cluster, memberOfPod(name) ?? "") ?? 0;
 
-function bootstrapSizeInTheField(observed: Observed): number | undefined {
-  const size = Number(peersAnnotation(observed, ANNOTATION.foundingSize));
+function recoverBootstrapSize(observed: Observed): number | undefined {
+  const size = Number(peersAnnotation(observed, ANNOTATION.bootstrapSize));
   return Number.isInteger(size) && size > 0 ? size : undefined;
 }
 

@@ -62,11 +62,11 @@ async function writeReport(cluster: string, flags: ReportFlags): Promise<string>
     const { operatorNamespace, logLines } = flags;
     const client = new RestClient(connection, { timeoutMs: REQUEST_TIMEOUT_MS });
     const report = await collectReport(client, { namespace, cluster, operatorNamespace, logLines });
-    const madeAt = new Date();
-    const time = madeAt.toISOString().replace(/\.\d+|[-:]/g, "");
+    const createdAt = new Date();
+    const time = createdAt.toISOString().replace(/\.\d+|[-:]/g, "");
     const path = flags.output ?? `concord-report-${cluster}-${time}.zip`;
-    const files = [indexOf(report, `${namespace}/${cluster}`, madeAt, logLines), ...report.files];
-    await writeFile(path, zip(files, madeAt), { mode: 0o600 }).catch((cause: unknown) => {
+    const files = [indexOf(report, `${namespace}/${cluster}`, createdAt, logLines), ...report.files];
+    await writeFile(path, zip(files, createdAt), { mode: 0o600 }).catch((cause: unknown) => {
       throw new ConcordError("CONCORD_FILE_FAILED", `Cannot write ${path}: ${messageOf(cause)}`, { cause });
     });
     const missing = report.failures.length;
@@ -83,9 +83,9 @@ function zip(files: readonly ReportFile[], mtime: Date): Uint8Array {
   return zipSync(Object.fromEntries(files.map(({ path, text }) => [path, [strToU8(text), attributes]])));
 }
 
-function indexOf({ files, failures }: Report, cluster: string, madeAt: Date, logLines: number): ReportFile {
+function indexOf({ files, failures }: Report, cluster: string, createdAt: Date, logLines: number): ReportFile {
   const text = [
-    `Report for ConcordCluster ${cluster}, ${madeAt.toISOString()}`,
+    `Report for ConcordCluster ${cluster}, ${createdAt.toISOString()}`,
     `Each log is limited to its last ${logLines} lines (--log-lines).`,
     ...(failures.length === 0 ? [] : ["", "Not collected:", ...failures.map((line) => `  ${line}`)]),
     ...["", "Files:", ...files.map(({ path }) => `  ${path}`), ""],

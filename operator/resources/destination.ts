@@ -3,7 +3,7 @@ import type { BackupDestination } from "../api/v1alpha1/backup.ts";
 /** Mount path of the backup volume. */
 const VOLUME_PATH = "/backups";
 /** Mount path of the CA bundle for an S3 endpoint. */
-const AUTHORITIES_PATH = "/bucket-ca";
+const CA_PATH = "/bucket-ca";
 /** Mount path and key of the Secret with the encryption keys. */
 const ENCRYPTION_PATH = "/seal";
 const ENCRYPTION_FILE = "seal.key";
@@ -92,7 +92,7 @@ function storageAccess(destination: BackupDestination | undefined): Access {
     AWS_ENDPOINT_URL_S3: s3.endpoint?.replace(/\/$/, ""),
     // Older images support only this variable. With static keys, no other AWS service is called.
     AWS_ENDPOINT_URL: credentials === undefined ? undefined : s3.endpoint?.replace(/\/$/, ""),
-    AWS_CA_BUNDLE: authorities === undefined ? undefined : `${AUTHORITIES_PATH}/ca.crt`,
+    AWS_CA_BUNDLE: authorities === undefined ? undefined : `${CA_PATH}/ca.crt`,
   };
   const ca = authorities === undefined ? [] : [{ name: "bucket-ca", secret: { secretName: authorities.name } }];
   return {
@@ -101,7 +101,7 @@ function storageAccess(destination: BackupDestination | undefined): Access {
       ...Object.entries(plain).flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }])),
     ],
     volumes: ca,
-    volumeMounts: ca.map(({ name }) => ({ name, mountPath: AUTHORITIES_PATH, readOnly: true })),
+    volumeMounts: ca.map(({ name }) => ({ name, mountPath: CA_PATH, readOnly: true })),
     serviceAccountName,
   };
 }

@@ -11,7 +11,7 @@ const TERMINATION_MESSAGE_PATH = "/dev/termination-log";
 const TIMEOUT_SECONDS = 3600;
 const BACKOFF_LIMIT = 3;
 /** TTL of a finished Job. Its result is in the status by then, but its log may still be useful. */
-const FINISHED_SECONDS = 86_400;
+const FINISHED_TTL_SECONDS = 86_400;
 
 /** A run of `concord snapshot` in its own pod, so that members never need access to a bucket. */
 export interface SnapshotJob {
@@ -51,7 +51,7 @@ export function buildSnapshotJob(job: SnapshotJob): KubernetesObject {
     spec: {
       activeDeadlineSeconds: job.timeoutSeconds ?? TIMEOUT_SECONDS,
       backoffLimit: job.backoffLimit ?? BACKOFF_LIMIT,
-      ttlSecondsAfterFinished: FINISHED_SECONDS,
+      ttlSecondsAfterFinished: FINISHED_TTL_SECONDS,
       template: { metadata: { labels }, spec: podSpec(job) },
     },
   });

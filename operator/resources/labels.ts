@@ -32,7 +32,7 @@ export const ANNOTATION = {
    */
   clusterId: "concord.io/cluster-id",
   /** On the peers Service: the number of initial members. */
-  foundingSize: "concord.io/founding-size",
+  bootstrapSize: "concord.io/founding-size",
   /** On the peers Service: the first serial after an in-place restore or recovery. */
   firstSerial: "concord.io/first-member-serial",
   /** On a CA's Secret: the time of the last rotation step. On a user's Secret: the time its token was issued. */

@@ -43,7 +43,7 @@ export function buildPeersService(
   return service(cluster, peersServiceName(cluster), {
     annotations: {
       ...(bootstrap.clusterId === undefined ? {} : { [ANNOTATION.clusterId]: bootstrap.clusterId }),
-      ...(bootstrap.size === undefined ? {} : { [ANNOTATION.foundingSize]: String(bootstrap.size) }),
+      ...(bootstrap.size === undefined ? {} : { [ANNOTATION.bootstrapSize]: String(bootstrap.size) }),
       ...(bootstrap.firstSerial === 1 ? {} : { [ANNOTATION.firstSerial]: String(bootstrap.firstSerial) }),
     },
     spec: {

@@ -9,7 +9,7 @@ import { ownerReference } from "./owner.ts";
 import { CONTAINER_SECURITY, podSecurity } from "./pod-security.ts";
 
 /** Two shippers can safely run at once, so the pod is evicted quickly from an unreachable node. */
-const SILENT_NODE_SECONDS = 30;
+const UNREACHABLE_NODE_SECONDS = 30;
 
 export interface ShipperOptions {
   readonly image: string;
@@ -77,7 +77,7 @@ export function buildShipper(cluster: ClusterName, options: ShipperOptions): Kub
     serviceAccountName: access.serviceAccountName,
     tolerations: ["not-ready", "unreachable"].map((state) => ({
       ...{ key: `node.kubernetes.io/${state}`, operator: "Exists", effect: "NoExecute" },
-      tolerationSeconds: SILENT_NODE_SECONDS,
+      tolerationSeconds: UNREACHABLE_NODE_SECONDS,
     })),
   });
   return compact({

@@ -43,11 +43,11 @@ export function isGone(error: unknown): boolean {
 /** The object was rejected by its schema, a policy or a quota, so the same request is likely to fail again. */
 export function isRejected(error: unknown): error is ApiError {
   if (!(error instanceof ApiError) || isNamespaceTerminating(error)) return false;
-  return [400, 403, 422].includes(error.status) || isMisspelt(error);
+  return [400, 403, 422].includes(error.status) || isUnknownField(error);
 }
 
 /** The API server responds with 500 to a server-side apply that has a field which is not in the schema. */
-export const isMisspelt = (error: unknown): boolean =>
+export const isUnknownField = (error: unknown): boolean =>
   error instanceof ApiError && error.status === 500 && error.message.includes("field not declared in schema");
 
 /** The namespace is being deleted, so nothing can be created in it. */

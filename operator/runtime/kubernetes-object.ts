@@ -82,7 +82,6 @@ export const RESOURCES = {
   persistentVolumeClaims: resource("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim"),
   statefulSets: resource("apps", "v1", "statefulsets", "StatefulSet"),
   podDisruptionBudgets: resource("policy", "v1", "poddisruptionbudgets", "PodDisruptionBudget"),
-  networkPolicies: resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy"),
   leases: resource("coordination.k8s.io", "v1", "leases", "Lease"),
   certificates: resource("cert-manager.io", "v1", "certificates", "Certificate"),
   admissionPolicies: resource(ADMISSION, "v1", "validatingadmissionpolicies", "ValidatingAdmissionPolicy"),

@@ -94,8 +94,8 @@ export class Reflector<T extends KubernetesObject> {
       } catch (error) {
         if (this.#isStopped()) return;
         if (isGone(error)) mustList = true;
-        if (this.#options.optional === true && isNotFound(error)) this.#found();
-        if (this.#options.mayBeForbidden === true && isForbidden(error)) this.#found();
+        if (this.#options.optional === true && isNotFound(error)) this.#markSynced();
+        if (this.#options.mayBeForbidden === true && isForbidden(error)) this.#markSynced();
         await this.#wait(error);
       }
     }
@@ -107,12 +107,12 @@ export class Reflector<T extends KubernetesObject> {
       signal: this.#abort.signal,
     });
     this.#store.replace(items as readonly T[], resourceVersion);
-    this.#found();
+    this.#markSynced();
     this.#log.debug({ objects: items.length, resourceVersion }, "Listed");
   }
 
   /** Releases everything that waits for this kind to sync. */
-  #found(): void {
+  #markSynced(): void {
     this.#hasSynced = true;
     this.#synced.resolve(undefined);
   }
@@ -127,7 +127,7 @@ export class Reflector<T extends KubernetesObject> {
       labelSelector: this.#options.labelSelector,
       resourceVersion: this.#store.resourceVersion,
       timeoutSeconds,
-      patience: { idleMs, bookmarkMs: this.#options.bookmarkMs ?? BOOKMARK_MS_MAX },
+      timeouts: { idleMs, bookmarkMs: this.#options.bookmarkMs ?? BOOKMARK_MS_MAX },
       signal: this.#abort.signal,
     });
     let count = 0;

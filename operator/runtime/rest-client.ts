@@ -44,7 +44,7 @@ export interface WatchOptions extends CallOptions {
   readonly fieldSelector?: string | undefined;
   readonly resourceVersion: string;
   readonly timeoutSeconds: number;
-  readonly patience: WatchTimeouts;
+  readonly timeouts: WatchTimeouts;
 }
 
 export interface DeleteOptions extends CallOptions {
@@ -58,19 +58,11 @@ export interface ApplyOptions extends CallOptions {
   readonly subresource?: "status" | undefined;
   /** @default FIELD_MANAGER, for the status STATUS_FIELD_MANAGER */
   readonly fieldManager?: string | undefined;
-  readonly dryRun?: boolean | undefined;
 }
 
 export interface PatchOptions extends CallOptions {
   readonly subresource?: "status" | undefined;
   readonly fieldManager?: string | undefined;
-}
-
-/** One operation of RFC 6902. */
-export interface JsonPatchOperation {
-  readonly op: "add" | "remove" | "replace" | "test";
-  readonly path: string;
-  readonly value?: unknown;
 }
 
 const PAGE_SIZE = 500;
@@ -184,7 +176,7 @@ export class RestClient {
       });
       this.#options.onRequest?.("WATCH", String(response.statusCode));
       if (response.statusCode !== 200) throw this.#failure(response.statusCode ?? 0, await readResponse(response));
-      return readWatchEvents(response, options.patience);
+      return readWatchEvents(response, options.timeouts);
     } finally {
       clearTimeout(timer);
     }
@@ -210,7 +202,6 @@ export class RestClient {
     const { name, namespace } = object.metadata;
     const manager = options.fieldManager ?? (options.subresource === "status" ? STATUS_FIELD_MANAGER : FIELD_MANAGER);
     const query = new URLSearchParams({ fieldManager: manager, force: "true" });
-    if (options.dryRun === true) query.set("dryRun", "All");
     const path = `${pathOf(resourceTypeOf(object), namespace, name, options.subresource)}?${query.toString()}`;
     return this.#json<T>("PATCH", path, options, object, "application/apply-patch+yaml");
   }
@@ -225,18 +216,6 @@ export class RestClient {
   ): Promise<T> {
     const path = `${pathOf(type, namespace, name, options.subresource)}?fieldManager=${options.fieldManager ?? FIELD_MANAGER}`;
     return this.#json<T>("PATCH", path, options, patch, "application/merge-patch+json");
-  }
-
-  /** Sends a JSON patch (RFC 6902). A failed `test` operation throws an ApiError that `isRejected` matches. */
-  patchJson<T extends KubernetesObject>(
-    type: ResourceType,
-    namespace: string | undefined,
-    name: string,
-    patch: readonly JsonPatchOperation[],
-    options: PatchOptions = {},
-  ): Promise<T> {
-    const path = `${pathOf(type, namespace, name, options.subresource)}?fieldManager=${options.fieldManager ?? FIELD_MANAGER}`;
-    return this.#json<T>("PATCH", path, options, patch, "application/json-patch+json");
   }
 
   /**

@@ -46,9 +46,9 @@ export class Tracing {
         resultOf,
       ),
       this.#followWork(CHANNELS.action, ({ action, ...of }) => this.#begin(action, SpanKind.INTERNAL, prefixed(of))),
-      hear("http.client.request.start", (event) => this.#requested(event)),
-      hear("http.client.response.finish", (event) => this.#responded(event)),
-      hear("http.client.request.error", (event) => this.#responded(event)),
+      listen("http.client.request.start", (event) => this.#requested(event)),
+      listen("http.client.response.finish", (event) => this.#responded(event)),
+      listen("http.client.request.error", (event) => this.#responded(event)),
     ];
   }
 
@@ -114,7 +114,7 @@ export class Tracing {
   }
 }
 
-function hear(channel: string, listener: (event: RequestEvent) => void): () => void {
+function listen(channel: string, listener: (event: RequestEvent) => void): () => void {
   const heard = (event: unknown): void => listener(event as RequestEvent);
   subscribe(channel, heard);
   return () => unsubscribe(channel, heard);

@@ -26,11 +26,11 @@ export interface WatchTimeouts {
  */
 export async function* readWatchEvents(
   response: IncomingMessage,
-  gracePeriod: WatchTimeouts,
+  timeouts: WatchTimeouts,
 ): AsyncGenerator<WatchEvent, void, undefined> {
   const decoder = new StringDecoder("utf8");
   let pending = "";
-  let silenceMs = gracePeriod.idleMs;
+  let silenceMs = timeouts.idleMs;
   const onSilence = () => response.destroy(new Error(`Watch received no data for ${silenceMs} ms`));
   let watchdog = setTimeout(onSilence, silenceMs);
   try {
@@ -43,8 +43,8 @@ export async function* readWatchEvents(
         pending = pending.slice(newline + 1);
         if (line.trim() !== "") {
           const event = parseEvent(line);
-          if (event.type === "BOOKMARK" && silenceMs > gracePeriod.bookmarkMs) {
-            silenceMs = gracePeriod.bookmarkMs;
+          if (event.type === "BOOKMARK" && silenceMs > timeouts.bookmarkMs) {
+            silenceMs = timeouts.bookmarkMs;
             clearTimeout(watchdog);
             watchdog = setTimeout(onSilence, silenceMs);
           }

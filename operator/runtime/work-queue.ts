@@ -36,7 +36,7 @@ export class WorkQueue {
   readonly #addedMs = new Map<string, number>();
   readonly #timers = new Map<string, { readonly timer: NodeJS.Timeout; readonly atMs: number }>();
   readonly #failures = new Map<string, number>();
-  readonly #takers: ((key: string | undefined) => void)[] = [];
+  readonly #waiters: ((key: string | undefined) => void)[] = [];
   readonly #bucket: TokenBucket;
   readonly #options: WorkQueueOptions;
   readonly #now: () => number;
@@ -124,7 +124,7 @@ export class WorkQueue {
     if (key !== undefined) return Promise.resolve(this.#begin(key));
     if (this.#closed) return Promise.resolve(undefined);
     return new Promise((resolve) => {
-      this.#takers.push(resolve);
+      this.#waiters.push(resolve);
     });
   }
 
@@ -144,7 +144,7 @@ export class WorkQueue {
     this.#timers.clear();
     this.#waiting.length = 0;
     this.#dirty.clear();
-    for (const take of this.#takers.splice(0)) take(undefined);
+    for (const take of this.#waiters.splice(0)) take(undefined);
     this.#drained ??= new Deferred<undefined>();
     this.#checkDrained();
     await this.#drained.promise;
@@ -152,7 +152,7 @@ export class WorkQueue {
 
   #enqueue(key: string): void {
     if (this.#closed) return;
-    const take = this.#takers.shift();
+    const take = this.#waiters.shift();
     if (take !== undefined) {
       take(this.#begin(key));
       return;

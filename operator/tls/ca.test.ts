@@ -47,14 +47,14 @@ test("does not renew a CA whose key does not match", async () => {
 
 test("issues leaves with the requested fields, which certificate info reports", async () => {
   const pair = await issueCa(request);
-  const stranger = await issueCa(request);
+  const isForeign = await issueCa(request);
   const material = { pair, trust: pair.certificate, roots: "" };
   const trust = [{ key: "client-ca.crt", authority: "client" as const, withRoots: false, alsoOf: undefined }];
   const data = await issueLeaves({ leaves: [leaf], trust }, { client: material, peer: material });
   expect(keyMatchesCertificate(data["server.crt"] ?? "", data["server.key"] ?? "")).toBe(true);
   expect(data["client-ca.crt"]).toBe(pair.certificate);
 
-  const keys = [stranger, pair].map(({ certificate }) => caKeyOf(certificate)).filter((key) => key !== undefined);
+  const keys = [isForeign, pair].map(({ certificate }) => caKeyOf(certificate)).filter((key) => key !== undefined);
   const values = new Map([...Object.entries(data), ["broken.crt", "no certificate"]]);
   const info = certificateInfoOf(values, keys);
   expect(Object.keys(info).sort()).toEqual(["client-ca.crt", "server.crt"]);

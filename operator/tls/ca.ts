@@ -12,7 +12,7 @@ const SERIAL_BYTES = 16;
 export type CaData = Readonly<Record<string, string>>;
 
 /** An externally provided CA, with its issuer chain in `ca.crt`. */
-export interface GivenPair extends CaData {
+export interface ProvidedPair extends CaData {
   readonly "tls.crt": string;
   readonly "tls.key": string;
 }
@@ -26,7 +26,7 @@ export interface GivenPair extends CaData {
 export async function changeCa(
   request: CaRequest & { readonly change: CaChange },
   present: CaData,
-  given: GivenPair | undefined,
+  given: ProvidedPair | undefined,
 ): Promise<CaData> {
   const {
     "tls.crt": certificate = "",
@@ -34,12 +34,12 @@ export async function changeCa(
     "ca.crt": trust = "",
     "issuer.crt": roots = "",
   } = present;
-  const givenRoots = given === undefined ? "" : bundle(...splitBundle(given["ca.crt"] ?? ""));
+  const providedRoots = given === undefined ? "" : bundle(...splitBundle(given["ca.crt"] ?? ""));
   const make = async (): Promise<KeyPair> =>
     given === undefined ? issueCa(request) : { certificate: given["tls.crt"], privateKey: given["tls.key"] };
   const whole = async (pair: KeyPair): Promise<CaData> => ({
     ...{ "ca.crt": await anchorOf(pair, request), "tls.crt": pair.certificate, "tls.key": pair.privateKey },
-    ...issuer(givenRoots),
+    ...issuer(providedRoots),
   });
   switch (request.change) {
     case "create":
@@ -51,7 +51,7 @@ export async function changeCa(
       return {
         ...present,
         "ca.crt": bundle(...splitBundle(trust), ...splitBundle(await anchorOf(next, request))),
-        ...issuer(bundle(...splitBundle(roots), ...splitBundle(givenRoots))),
+        ...issuer(bundle(...splitBundle(roots), ...splitBundle(providedRoots))),
         ...{ "next.crt": next.certificate, "next.key": next.privateKey },
       };
     }

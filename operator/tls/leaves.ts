@@ -16,7 +16,7 @@ export interface CaMaterial {
 }
 
 /** The values of user-provided certificate Secrets, by Secret name. */
-export type GivenSecrets = ReadonlyMap<string, ReadonlyMap<string, string>>;
+export type ProvidedSecrets = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /**
  * Issues every leaf of one Secret with a fresh key.
@@ -27,7 +27,7 @@ export type GivenSecrets = ReadonlyMap<string, ReadonlyMap<string, string>>;
 export async function issueLeaves(
   action: Pick<IssueLeavesAction, "leaves" | "trust">,
   authorities: Readonly<Record<CaKind, CaMaterial>>,
-  given: GivenSecrets = new Map(),
+  given: ProvidedSecrets = new Map(),
   nowMs: number = Date.now(),
 ): Promise<Readonly<Record<string, string>>> {
   const data: Record<string, string> = {};

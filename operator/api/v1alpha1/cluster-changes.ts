@@ -21,12 +21,12 @@ const sizeOf = storage(
 const classOf = storage("storageClassName", (value) => value, "'(default)'");
 
 /** A bootstrap member has been selected, so volumes may hold data from now on. */
-const IS_BOOTSTRAPPED = "has(self.status.clusterID)";
+const HAS_CLUSTER_ID = "has(self.status.clusterID)";
 /** A cluster no longer needs `bootstrap` once it is bootstrapped or has been restored in place. */
-const HAS_BEGUN = "(has(self.status.bootstrapTime) || has(self.status.renewal))";
+const BOOTSTRAP_DONE = "(has(self.status.bootstrapTime) || has(self.status.renewal))";
 const HAS_VOTERS = "(has(self.status.quorum) && self.status.quorum.voters > 0)";
 
-const RESTORE_LATER =
+const ALREADY_BOOTSTRAPPED =
   "the cluster is already bootstrapped: to restore a backup, create a ConcordOperation with restore";
 
 /**
@@ -35,29 +35,29 @@ const RESTORE_LATER =
  */
 export const clusterChanges: readonly Rule[] = [
   {
-    rule: `!(${restores("oldSelf")}) || (${restores("self")}) || ${HAS_BEGUN}`,
+    rule: `!(${restores("oldSelf")}) || (${restores("self")}) || ${BOOTSTRAP_DONE}`,
     message:
       "bootstrap.restore has not completed, so the cluster would start empty: remove bootstrap after the cluster is Ready. To start without data, delete the cluster and create it again",
     fieldPath: ".spec.bootstrap",
   },
   {
-    rule: `(${restores("oldSelf")}) || !(${restores("self")}) || !(${IS_BOOTSTRAPPED} || ${HAS_BEGUN})`,
-    message: RESTORE_LATER,
+    rule: `(${restores("oldSelf")}) || !(${restores("self")}) || !(${HAS_CLUSTER_ID} || ${BOOTSTRAP_DONE})`,
+    message: ALREADY_BOOTSTRAPPED,
     fieldPath: ".spec.bootstrap",
   },
   {
-    rule: `!(${restores("oldSelf")}) || !(${restores("self")}) || self.spec.bootstrap.restore == oldSelf.spec.bootstrap.restore || !(${HAS_VOTERS} || ${HAS_BEGUN})`,
-    message: RESTORE_LATER,
+    rule: `!(${restores("oldSelf")}) || !(${restores("self")}) || self.spec.bootstrap.restore == oldSelf.spec.bootstrap.restore || !(${HAS_VOTERS} || ${BOOTSTRAP_DONE})`,
+    message: ALREADY_BOOTSTRAPPED,
     fieldPath: ".spec.bootstrap",
   },
   {
-    rule: `!${IS_BOOTSTRAPPED} || ${sizeOf("self")}.compareTo(${sizeOf("oldSelf")}) >= 0`,
+    rule: `!${HAS_CLUSTER_ID} || ${sizeOf("self")}.compareTo(${sizeOf("oldSelf")}) >= 0`,
     message:
       "storage.size cannot shrink once volumes hold data (default 1Gi): take a backup, and create a smaller cluster with bootstrap.restore",
     fieldPath: ".spec.storage",
   },
   {
-    rule: `!${IS_BOOTSTRAPPED} || ${classOf("self")} == ${classOf("oldSelf")}`,
+    rule: `!${HAS_CLUSTER_ID} || ${classOf("self")} == ${classOf("oldSelf")}`,
     message:
       "storage.storageClassName cannot change once volumes hold data: take a backup, and create a new cluster with bootstrap.restore",
     fieldPath: ".spec.storage",

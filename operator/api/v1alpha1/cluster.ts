@@ -1,7 +1,16 @@
 import { Type, type Static } from "typebox";
 import { AccessSpec } from "./access.ts";
 import { ContinuousBackup, RestoreSource } from "./backup.ts";
-import { choice, cronSchedule, DAY_SECONDS, intOrString, written } from "./parts.ts";
+import {
+  choice,
+  cronSchedule,
+  DAY_SECONDS,
+  intOrString,
+  written,
+  labelMap,
+  passThrough,
+  passThroughList,
+} from "./parts.ts";
 import { TlsSpec } from "./tls.ts";
 
 /**
@@ -53,25 +62,6 @@ const quantity = () => Type.Unsafe<number | string>({ "x-kubernetes-preserve-unk
 
 /** An optional registry, a lowercase repository, and an optional tag and digest, since users often paste those too. */
 const IMAGE_NAME = String.raw`^([A-Za-z0-9.-]+(:[0-9]+)?/|\[[0-9A-Fa-f:]+\](:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9_.-]*)?(@sha256:[0-9a-f]{64})?$`;
-
-/** A fragment of the Kubernetes API that is passed through. The API server validates it in the target object. */
-const passThrough = (description: string) =>
-  Type.Unsafe<Record<string, unknown>>({
-    type: "object",
-    "x-kubernetes-preserve-unknown-fields": true,
-    description,
-  });
-
-const passThroughList = (description: string) =>
-  Type.Unsafe<Record<string, unknown>[]>({
-    type: "array",
-    maxItems: 64,
-    items: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
-    "x-kubernetes-list-type": "atomic",
-    description,
-  });
-
-const labelMap = (description: string) => Type.Record(Type.String(), Type.String({ maxLength: 4096 }), { description });
 
 export const ImageSpec = Type.Object(
   {

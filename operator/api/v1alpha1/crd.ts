@@ -42,7 +42,7 @@ interface Kind {
   readonly columns: readonly Json[];
   readonly nameLengthMax: number;
   /** Cluster names must start with a letter, because Service names do. Other names may start with a date. */
-  readonly nameBegins?: "letter";
+  readonly nameStartsWith?: "letter";
   /** Object-level validation rules, in addition to the rule for the name. */
   readonly rules?: readonly Rule[];
   /** Subresources in addition to `status`. */
@@ -115,7 +115,7 @@ const CLUSTER: Kind = {
     column("Message", "string", '.status.conditions[?(@.type=="Ready")].message', 1),
   ],
   nameLengthMax: CLUSTER_NAME_LENGTH_MAX,
-  nameBegins: "letter",
+  nameStartsWith: "letter",
   rules: clusterChanges,
   subresources: {
     scale: {
@@ -229,8 +229,8 @@ const TENANT: Kind = {
   nameLengthMax: TENANT_NAME_LENGTH_MAX,
 };
 
-function rootSchema({ description, spec, status, specDefault, nameLengthMax, nameBegins, rules = [] }: Kind): Json {
-  const [first, firstIs] = nameBegins === "letter" ? ["a-z", "a letter"] : ["a-z0-9", "a letter or digit"];
+function rootSchema({ description, spec, status, specDefault, nameLengthMax, nameStartsWith, rules = [] }: Kind): Json {
+  const [first, firstDescription] = nameStartsWith === "letter" ? ["a-z", "a letter"] : ["a-z0-9", "a letter or digit"];
   return {
     type: "object",
     description,
@@ -246,7 +246,7 @@ function rootSchema({ description, spec, status, specDefault, nameLengthMax, nam
     "x-kubernetes-validations": [
       {
         rule: `size(self.metadata.name) <= ${nameLengthMax} && self.metadata.name.matches('^[${first}]([-a-z0-9]*[a-z0-9])?$')`,
-        message: `the name must begin with ${firstIs}, consist of lowercase letters, digits and "-", and be at most ${nameLengthMax} characters long`,
+        message: `the name must begin with ${firstDescription}, consist of lowercase letters, digits and "-", and be at most ${nameLengthMax} characters long`,
       },
       ...rules,
     ],

@@ -56,3 +56,23 @@ export const conditionList = Type.Optional(
   Type.Array(Condition, { "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["type"] }),
 );
 export const time = (description: string) => Type.Optional(Type.String({ format: "date-time", description }));
+
+/** A fragment of the Kubernetes API that is passed through. The API server validates it in the target object. */
+export const passThrough = (description: string) =>
+  Type.Unsafe<Record<string, unknown>>({
+    type: "object",
+    "x-kubernetes-preserve-unknown-fields": true,
+    description,
+  });
+
+export const passThroughList = (description: string) =>
+  Type.Unsafe<Record<string, unknown>[]>({
+    type: "array",
+    maxItems: 64,
+    items: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
+    "x-kubernetes-list-type": "atomic",
+    description,
+  });
+
+export const labelMap = (description: string) =>
+  Type.Record(Type.String(), Type.String({ maxLength: 4096 }), { description });

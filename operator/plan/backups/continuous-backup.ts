@@ -9,7 +9,7 @@ import { formatTime } from "../time.ts";
 import type { View } from "../view.ts";
 
 /** Polling interval while the backup is unhealthy. */
-const LOOK_MS = 10_000;
+const POLL_MS = 10_000;
 
 /** Reports whether every write reaches the destination. A lagging backup does not affect the Ready condition. */
 export function backupCondition(view: View): ConditionValue {
@@ -60,12 +60,12 @@ export function continuousBackupStatus(view: View): ContinuousBackupStatus | und
   const first = from && { firstTime: formatTime(from.timeMs + 999), firstRevision: from.revision };
   const last = to && { lastTime: formatTime(to.timeMs), lastRevision: to.revision };
   const { firstTime, firstRevision, lastTime, lastRevision } = before ?? {};
-  const isStill = !isShipping(view) && (from ?? firstTime) !== undefined;
+  const isInterrupted = !isShipping(view) && (from ?? firstTime) !== undefined;
   return compact({
     path,
     ...(first ?? { firstTime, firstRevision }),
     // Keep the first value after the interruption, because the reported one may still advance slowly.
-    ...(isStill ? (lastTime === undefined ? last : { lastTime, lastRevision }) : {}),
+    ...(isInterrupted ? (lastTime === undefined ? last : { lastTime, lastRevision }) : {}),
   }) as ContinuousBackupStatus;
 }
 
@@ -74,7 +74,7 @@ export function continuousBackupStatus(view: View): ContinuousBackupStatus | und
  * template fix, so its StatefulSet waits for it. This is safe because the pod holds no data and two shippers can run at
  * once.
  */
-export function uselessShipper(view: View): DeleteObjectAction | undefined {
+export function stuckShipperPod(view: View): DeleteObjectAction | undefined {
   const { pod } = view.observed.shipper ?? {};
   if (pod === undefined) return undefined;
   const { name, uid, nodeName = "", templateHash, deleting, overdue } = pod;
@@ -84,10 +84,10 @@ export function uselessShipper(view: View): DeleteObjectAction | undefined {
   });
   if (overdue) return remove(`node ${nodeName} is not responding`, true);
   const statefulSet = statefulSetOf(view);
-  const isMended = statefulSet?.settled === true && statefulSet.templateHash !== templateHash;
-  return isMended && !deleting && !isShipping(view) ? remove("its template changed", false) : undefined;
+  const isOutdated = statefulSet?.settled === true && statefulSet.templateHash !== templateHash;
+  return isOutdated && !deleting && !isShipping(view) ? remove("its template changed", false) : undefined;
 }
 
 /** Polling is needed because no event reports an overdue pod or a change in the shipper's status. */
 export const shipperDueAt = (view: View, now: number): number | undefined =>
-  view.observed.shipper === undefined || isShipping(view) ? undefined : now + LOOK_MS;
+  view.observed.shipper === undefined || isShipping(view) ? undefined : now + POLL_MS;

@@ -3,7 +3,7 @@ import type { Condition } from "../../api/v1alpha1/parts.ts";
 import type { ConditionValue } from "../../api/v1alpha1/conditions.ts";
 import { compact } from "../../resources/object.ts";
 import type { DeleteObjectAction } from "../actions.ts";
-import { conditionOf, dateConditions } from "../status/status.ts";
+import { conditionOf, withTransitionTimes } from "../status/status.ts";
 
 /** Deletes a Job, so that another with the same name can be created. */
 export const deleteJob = ({ name, uid }: JobInfo, reason: string): DeleteObjectAction => ({
@@ -60,7 +60,7 @@ function outcomeConditions(
 ): Condition[] {
   const value = (type: string, status: ConditionValue["status"]) => [type, { status, reason, message }] as const;
   const isOver = succeeded !== "Unknown";
-  return dateConditions(
+  return withTransitionTimes(
     [
       value("Succeeded", succeeded),
       value("Ready", succeeded === "True" ? "True" : "False"),

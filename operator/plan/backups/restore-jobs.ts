@@ -12,7 +12,7 @@ export function restoreAnnotations({ cluster }: Observed): Readonly<Record<strin
 }
 
 /** Returns whether the Job was created for an earlier value of `bootstrap.restore`. */
-export function isFormer(observed: Observed, job: JobInfo | undefined): job is JobInfo {
+export function isOutdatedJob(observed: Observed, job: JobInfo | undefined): job is JobInfo {
   const desired = restoreAnnotations(observed)[ANNOTATION.restoreHash];
   return desired !== undefined && job?.restoreHash !== undefined && job.restoreHash !== desired;
 }
@@ -20,8 +20,8 @@ export function isFormer(observed: Observed, job: JobInfo | undefined): job is J
 /**
  * An outdated Job and its pods must be gone before the next starts, because the first to finish bootstraps the cluster.
  */
-export function formerJobStep(observed: Observed, jobs: readonly (JobInfo | undefined)[]): Step | undefined {
-  const former = jobs.find((job) => isFormer(observed, job));
+export function outdatedJobStep(observed: Observed, jobs: readonly (JobInfo | undefined)[]): Step | undefined {
+  const former = jobs.find((job) => isOutdatedJob(observed, job));
   if (former === undefined) return undefined;
   const why = "bootstrap.restore was changed";
   if (former.deleting === true) return wait("Restoring", `Waiting for Job ${former.name} to terminate: ${why}`);

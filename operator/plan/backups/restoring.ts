@@ -4,8 +4,8 @@ import { adminSecretName, restoreJobName } from "../../resources/names.ts";
 import type { KubernetesObject } from "../../resources/object.ts";
 import { ownerReference } from "../../resources/owner.ts";
 import { deleteJob } from "./finite.ts";
-import { formerJobStep, restoreAnnotations } from "./restore-jobs.ts";
-import { furthestVolume } from "./retained-volumes.ts";
+import { outdatedJobStep, restoreAnnotations } from "./restore-jobs.ts";
+import { mostUpToDateVolume } from "./retained-volumes.ts";
 import { act, wait, type Step } from "../step.ts";
 import type { MemberView, View } from "../view.ts";
 
@@ -22,9 +22,9 @@ export function restoring(
   restoration: Restoration,
 ): Step | { readonly type: "begin"; readonly job: KubernetesObject } {
   const { job, fault, volumes } = restoration;
-  const former = formerJobStep(view.observed, [job, ...(volumes ?? []).map((volume) => volume.job)]);
+  const former = outdatedJobStep(view.observed, [job, ...(volumes ?? []).map((volume) => volume.job)]);
   if (former !== undefined) return former;
-  const source = volumes === undefined ? restoration.source : furthestVolume(view, volumes);
+  const source = volumes === undefined ? restoration.source : mostUpToDateVolume(view, volumes);
   if (source === undefined) return wait("Restoring", fault);
   if ("type" in source) return source;
   if (job === undefined) return { type: "begin", job: restoreJob(view, founder, size, source) };

@@ -15,7 +15,7 @@ import type { View } from "../view.ts";
  * former members are listed, that log has every acknowledged write. For this reason, an unreadable volume is never
  * skipped.
  */
-export function furthestVolume(view: View, volumes: readonly RetainedVolume[]): Step | RestoredFrom {
+export function mostUpToDateVolume(view: View, volumes: readonly RetainedVolume[]): Step | RestoredFrom {
   const read: { readonly claimName: string; readonly term: number; readonly index: number }[] = [];
   for (const [at, { claimName, job }] of volumes.entries()) {
     const destination: BackupDestination = { volume: { claimName } };
@@ -42,8 +42,8 @@ export function furthestVolume(view: View, volumes: readonly RetainedVolume[]): 
     }
     read.push({ claimName, ...found.lastEntry });
   }
-  const [furthest] = read.toSorted((a, b) => b.term - a.term || b.index - a.index);
-  const destination = { volume: { claimName: furthest?.claimName ?? "" } };
+  const [mostUpToDate] = read.toSorted((a, b) => b.term - a.term || b.index - a.index);
+  const destination = { volume: { claimName: mostUpToDate?.claimName ?? "" } };
   const { keepRevisions = false } = view.observed.cluster.spec.bootstrap?.restore ?? {};
   return { destination, location: locationOf(destination, ""), keepRevisions };
 }

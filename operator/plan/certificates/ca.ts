@@ -71,7 +71,7 @@ export function planCa(view: View, authority: CaKind, rotation: KeyRotation, now
   const secret = secretOf(view, name);
   const { "tls.crt": signing, "ca.crt": bundle, "issuer.crt": roots } = secret?.certificates ?? {};
   const usable = signing?.keyMatches === true && bundle !== undefined;
-  const given = givenCa(view, authority);
+  const given = providedCa(view, authority);
   const { change, dueAt, reason } = usable
     ? nextChange(
         view,
@@ -109,7 +109,7 @@ interface NextChange {
   readonly reason: string;
 }
 
-function firstChange(secret: SecretInfo | undefined, given: GivenCa | undefined, now: number): NextChange {
+function firstChange(secret: SecretInfo | undefined, given: ProvidedCa | undefined, now: number): NextChange {
   const reason = secret === undefined ? "the CA does not exist" : "the CA is invalid";
   // Wait for the CA that the spec names, because a generated one would have to be rotated out immediately.
   if (given !== undefined && given.certificate === undefined) return { change: undefined, dueAt: Infinity, reason };
@@ -128,7 +128,7 @@ function nextChange(
     readonly signing: CertificateInfo;
     readonly bundle: CertificateInfo;
     readonly since: string | undefined;
-    readonly given: GivenCa | undefined;
+    readonly given: ProvidedCa | undefined;
   },
   { keys, overlapMs }: KeyRotation,
   now: number,
@@ -141,7 +141,7 @@ function nextChange(
     return ready ? { change: "promote", dueAt: now, reason: "all members and clients trust the new key" } : wait;
   }
   if (bundle.fingerprints.length > 1) {
-    const ready = now >= overlapEnds && isDisplayed(view, ca, signing.publicKeyFingerprint);
+    const ready = now >= overlapEnds && isPresented(view, ca, signing.publicKeyFingerprint);
     return ready ? { change: "retire", dueAt: now, reason: "all certificates are signed by the new key" } : wait;
   }
   if (given !== undefined) {
@@ -150,8 +150,8 @@ function nextChange(
     if (certificate === undefined) return none;
     if (certificate.fingerprints[0] === signing.fingerprints[0]) {
       // Older operators gave the certificate that members trust a different subject key identifier.
-      const isNamedAlike = [signing.subjectKeyId, undefined].includes(bundle.subjectKeyId);
-      if (isNamedAlike || signing.subjectKeyId === undefined) return none;
+      const hasSameKeyId = [signing.subjectKeyId, undefined].includes(bundle.subjectKeyId);
+      if (hasSameKeyId || signing.subjectKeyId === undefined) return none;
       return {
         change: "introduce",
         dueAt: now,
@@ -207,9 +207,9 @@ function isTrusted(view: View, ca: CaKind, desired: readonly string[]): boolean 
   );
 }
 
-function isDisplayed(view: View, ca: CaKind, publicKey: string): boolean {
-  const isGiven = ca === "client" && view.spec.tls.client.serverSecret !== undefined;
-  const leaves = held(view, ca, "leaf").slice(isGiven ? staying(view).length : 0);
+function isPresented(view: View, ca: CaKind, publicKey: string): boolean {
+  const isProvided = ca === "client" && view.spec.tls.client.serverSecret !== undefined;
+  const leaves = held(view, ca, "leaf").slice(isProvided ? staying(view).length : 0);
   return (
     leaves.every((leaf) => leaf?.issuerPublicKeyFingerprint === publicKey) &&
     allRunning(view, ({ name, report }) => {
@@ -219,28 +219,32 @@ function isDisplayed(view: View, ca: CaKind, publicKey: string): boolean {
   );
 }
 
-interface GivenCa {
+interface ProvidedCa {
   readonly secretName: string;
   readonly certificate: CertificateInfo | undefined;
   readonly fault: string | undefined;
 }
 
 /** Returns the name of the Secret that provides a CA, or undefined if the operator generates it. */
-export function givenCaName(cluster: ClusterName, { tls }: Pick<EffectiveSpec, "tls">, ca: CaKind): string | undefined {
+export function providedCaName(
+  cluster: ClusterName,
+  { tls }: Pick<EffectiveSpec, "tls">,
+  ca: CaKind,
+): string | undefined {
   const { issuerRef, caSecret } = tls[ca];
   return issuerRef === undefined ? caSecret : issuedCaName(cluster, ca);
 }
 
 /** Returns the names of all externally provided certificate Secrets that a spec refers to. */
-export function givenSecretNames(cluster: ClusterName, spec: ConcordClusterSpec): readonly string[] {
+export function providedSecretNames(cluster: ClusterName, spec: ConcordClusterSpec): readonly string[] {
   const effective = effectiveSpec(spec, "");
-  const authorities = (["client", "peer"] as const).map((ca) => givenCaName(cluster, effective, ca));
+  const authorities = (["client", "peer"] as const).map((ca) => providedCaName(cluster, effective, ca));
   return [...new Set([...authorities, effective.tls.client.serverSecret])].filter((name) => name !== undefined);
 }
 
 /** Returns the externally provided CA, or undefined if the operator generates it. */
-function givenCa(view: View, ca: CaKind): GivenCa | undefined {
-  const secretName = givenCaName(view.observed.cluster, view.spec, ca);
+function providedCa(view: View, ca: CaKind): ProvidedCa | undefined {
+  const secretName = providedCaName(view.observed.cluster, view.spec, ca);
   if (secretName === undefined) return undefined;
   const secret = view.observed.givenSecrets.find(({ name }) => name === secretName);
   const certificate = secret?.certificates["tls.crt"];

@@ -15,7 +15,7 @@ export interface ClientCopiesPlan {
 }
 
 /** Pods may be waiting for a Secret that is about to be created, so it is polled more often than a steady cluster. */
-const LOOK_AGAIN_MS = 5_000;
+const REQUEUE_MS = 5_000;
 
 /** The Secrets that `spec.tls.client.copies` names. */
 export const clientCopies = (
@@ -39,7 +39,7 @@ export function planClientCopies(view: View, now: number): ClientCopiesPlan {
   return {
     actions: plans.flatMap(({ action }) => action ?? []),
     faults,
-    nextDueAt: faults.length === 0 ? undefined : now + LOOK_AGAIN_MS,
+    nextDueAt: faults.length === 0 ? undefined : now + REQUEUE_MS,
   };
 }
 

@@ -1,6 +1,6 @@
 import { adminSecretName } from "../../resources/names.ts";
 import { buildMemberSecret, buildTlsSecret } from "../../resources/secrets.ts";
-import { knowsBackupRole } from "../access.ts";
+import { supportsBackupRole } from "../access.ts";
 import type { CaKind, IssueCaAction, IssueLeavesAction, LeafRequest } from "../actions.ts";
 import { type CaPlan, type KeyRotation, planCa, renewalTime, secretOf } from "./ca.ts";
 import { adminHolder, backupHolder, clientHolder, type Holder, memberHolder } from "./certificate-holders.ts";
@@ -27,12 +27,12 @@ export function planTls(view: View, members: readonly string[], rotation: KeyRot
   const client = planCa(view, "client", rotation, now);
   const peer = planCa(view, "peer", rotation, now);
   const authorities = { client, peer };
-  const server = givenServer(view);
+  const server = providedServer(view);
   const holders = [
     ...members.map((member) => memberHolder(view, member, server.usable)),
     clientHolder(view),
     adminHolder(view),
-    ...(knowsBackupRole(view.observed.cluster) ? [backupHolder(view)] : []),
+    ...(supportsBackupRole(view.observed.cluster) ? [backupHolder(view)] : []),
   ];
   // While the user-provided certificate is missing or invalid, keep the current ones for as long as possible.
   const keep = server.fault !== undefined;
@@ -46,7 +46,7 @@ export function planTls(view: View, members: readonly string[], rotation: KeyRot
 }
 
 /** The user-provided server certificate becomes usable once the operator's own client trusts its CA. */
-function givenServer(view: View): { readonly usable: string | undefined; readonly fault: string | undefined } {
+function providedServer(view: View): { readonly usable: string | undefined; readonly fault: string | undefined } {
   const name = view.spec.tls.client.serverSecret;
   if (name === undefined) return { usable: undefined, fault: undefined };
   const no = (fault: string) => ({ usable: undefined, fault });
@@ -71,7 +71,7 @@ function planHolder(
   { now, keep }: { readonly now: number; readonly keep: boolean },
 ): { readonly action: IssueLeavesAction | undefined; readonly dueAt: number } {
   // Wait for an externally provided CA that does not exist yet.
-  if (holder.leaves.some(({ authority }) => !isComing(authorities[authority])))
+  if (holder.leaves.some(({ authority }) => !isAvailableOrPlanned(authorities[authority])))
     return { action: undefined, dueAt: Infinity };
   const cluster = view.observed.cluster;
   const secret = secretOf(view, holder.secretName);
@@ -102,20 +102,20 @@ function planHolder(
   };
 }
 
-const isComing = ({ current, action }: CaPlan): boolean => current !== undefined || action !== undefined;
+const isAvailableOrPlanned = ({ current, action }: CaPlan): boolean => current !== undefined || action !== undefined;
 
 /** Returns why a Secret's certificates must be reissued, apart from expiry. */
 function faultOf(view: View, secret: SecretInfo, holder: Holder, authorities: Authorities): string | undefined {
   for (const { key, authority, withRoots, alsoOf } of holder.trust) {
     const trusted = secret.certificates[key]?.fingerprints ?? [];
     const { bundle = [], roots = [] } = authorities[authority].current ?? {};
-    const others = givenInfo(view, alsoOf)?.["ca.crt"]?.fingerprints ?? [];
+    const others = providedInfo(view, alsoOf)?.["ca.crt"]?.fingerprints ?? [];
     if (!sameSet(trusted, [...bundle, ...(withRoots ? roots : []), ...others])) {
       return `${key} does not match the trust bundle of the ${authority} CA`;
     }
   }
   for (const leaf of holder.leaves) {
-    const fault = leaf.givenBy === undefined ? leafFault(secret, leaf, authorities) : givenFault(view, secret, leaf);
+    const fault = leaf.givenBy === undefined ? leafFault(secret, leaf, authorities) : providedFault(view, secret, leaf);
     if (fault !== undefined) return fault;
   }
   return undefined;
@@ -132,13 +132,13 @@ function leafFault(secret: SecretInfo, leaf: LeafRequest, authorities: Authoriti
   return sameSet(names, present) ? undefined : `the names in ${leaf.certificateKey} changed`;
 }
 
-function givenFault(view: View, secret: SecretInfo, { certificateKey, givenBy }: LeafRequest): string | undefined {
-  const given = givenInfo(view, givenBy)?.["tls.crt"]?.fingerprints[0];
+function providedFault(view: View, secret: SecretInfo, { certificateKey, givenBy }: LeafRequest): string | undefined {
+  const given = providedInfo(view, givenBy)?.["tls.crt"]?.fingerprints[0];
   const present = secret.certificates[certificateKey]?.fingerprints[0];
   return given === present ? undefined : `Secret ${givenBy ?? ""} contains a different certificate`;
 }
 
-const givenInfo = (view: View, name: string | undefined): SecretInfo["certificates"] | undefined =>
+const providedInfo = (view: View, name: string | undefined): SecretInfo["certificates"] | undefined =>
   view.observed.givenSecrets.find((secret) => secret.name === name)?.certificates;
 
 /** Returns whether a certificate name matches a host, exactly or with a wildcard for the first label (RFC 6125). */

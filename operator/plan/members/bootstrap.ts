@@ -67,8 +67,8 @@ function grant(view: View, founder: MemberView, size: number): Step {
   }
   if (founder.report === undefined) return wait("Founding", `Waiting for ${founder.name} to respond`);
   if (founder.report.state !== "waiting") return wait("Founding", `Waiting for ${founder.name} to become the leader`);
-  const refusal = mayGrant(view, founder);
-  if (refusal !== undefined) return refusal;
+  const rejection = mayGrant(view, founder);
+  if (rejection !== undefined) return rejection;
   const { restoration, cluster } = view.observed;
   const restore = restoration && restoring(view, founder, size, restoration);
   if (restore !== undefined && restore.type !== "begin") return restore;

@@ -9,7 +9,7 @@ import { everJoined, type MemberView, type View } from "../view.ts";
  * the scheduler would count the old pod and place the new one next to another member, even though a node is about to
  * become free. A pod on an unreachable node is ignored: nothing is scheduled there, and it may never terminate.
  */
-export const placeHolders = (view: View): readonly MemberView[] =>
+export const membersOccupyingNodes = (view: View): readonly MemberView[] =>
   view.members.filter(
     (member) => isRemoved(view, member) && (member.statefulSet !== undefined || member.pod?.overdue === false),
   );

@@ -1,5 +1,5 @@
 import { mayStop } from "../invariants.ts";
-import { heirsOf, transferStep } from "./membership.ts";
+import { leaderCandidates, transferStep } from "./membership.ts";
 import { wait, type Step } from "../step.ts";
 import { majority, isLeader, type ConfirmedLeader, type MemberView, type View } from "../view.ts";
 
@@ -21,6 +21,7 @@ export function fenceStep(view: View, leader: ConfirmedLeader): Step | undefined
   if (isStopped(view, member)) return wait("Fencing", `Waiting for ${member.name} to stop`);
   const rejection = mayStop(view, leader, member);
   if (rejection !== undefined) return rejection;
-  if (isLeader(view, member)) return transferStep(leader, "Fencing", "the leader is being fenced", heirsOf(view)[0]);
+  if (isLeader(view, member))
+    return transferStep(leader, "Fencing", "the leader is being fenced", leaderCandidates(view)[0]);
   return { ...wait("Fencing", `Stopping ${member.name}`), stopMember: member.name };
 }

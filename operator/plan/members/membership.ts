@@ -19,7 +19,7 @@ export function removeStep(
   if (rejection !== undefined)
     return { ...rejection, reason, message: `Cannot remove ${member.name} yet (${why}). ${rejection.message}` };
   if (isLeader(view, member)) {
-    return transferStep(leader, reason, `${member.name} will be removed: ${why}`, heirsOf(view)[0]);
+    return transferStep(leader, reason, `${member.name} will be removed: ${why}`, leaderCandidates(view)[0]);
   }
   if (mustStopFirst(view, leader, member))
     return { ...wait(reason, `Stopping ${member.name} before removing it: ${why}`), stopMember: member.name };
@@ -43,7 +43,7 @@ function mustStopFirst(view: View, leader: ConfirmedLeader, member: MemberView):
 }
 
 /** Returns the voters that can become the leader now. */
-export const heirsOf = (view: View): readonly MemberView[] =>
+export const leaderCandidates = (view: View): readonly MemberView[] =>
   view.members.filter(
     (member) =>
       member.configured?.learner === false &&

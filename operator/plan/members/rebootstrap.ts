@@ -10,7 +10,7 @@ import { act, wait, type Step } from "../step.ts";
 import { done, failed, step, type TaskPlan } from "../tasks.ts";
 import { majority, type MemberView, type View } from "../view.ts";
 
-const HOLDING: ReadonlySet<string> = new Set(["founding", "running"]);
+const STATES_WITH_DATA: ReadonlySet<string> = new Set(["founding", "running"]);
 
 /**
  * Bootstraps a cluster again in place, from a backup or a surviving member. The cluster keeps its name, Services and
@@ -49,7 +49,7 @@ export function planRenewal(view: View, operation: OperationInfo): TaskPlan {
   if (holders.length >= majority(voters.length))
     return step(wait("RunningOperation", "A majority of members is responding and may still elect a leader"));
   const named = spec.recoverQuorum?.survivor;
-  const survivor = named === undefined ? furthest(holders) : holders.find(({ name }) => name === named);
+  const survivor = named === undefined ? mostUpToDate(holders) : holders.find(({ name }) => name === named);
   if (survivor === undefined) {
     // Fail instead of waiting, because the first member to come back need not have the most data.
     const silence = named === undefined ? "No member with data is responding" : `${named} is not responding`;
@@ -86,10 +86,10 @@ function verify(view: View, { uid }: OperationInfo, source: RestoredFrom): TaskP
 
 /** Returns the members that respond and have the cluster's data. */
 const holdersOf = (view: View): readonly MemberView[] =>
-  view.members.filter(({ report }) => report !== undefined && HOLDING.has(report.state));
+  view.members.filter(({ report }) => report !== undefined && STATES_WITH_DATA.has(report.state));
 
 /** Returns the member whose log would win an election. If any of them has all acknowledged writes, this one does. */
-const furthest = (holders: readonly MemberView[]): MemberView | undefined =>
+const mostUpToDate = (holders: readonly MemberView[]): MemberView | undefined =>
   holders.toSorted((a, b) => {
     const [left, right] = [a.report?.lastLog, b.report?.lastLog];
     return (right?.term ?? 0) - (left?.term ?? 0) || (right?.index ?? 0) - (left?.index ?? 0);

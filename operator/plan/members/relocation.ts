@@ -11,15 +11,16 @@ import { isHealthy, isLeader, isVoter, type MemberView, type View } from "../vie
  */
 
 /** Time before another attempt, after no better node was found. */
-const AGAIN_MS = 3_600_000;
+const RETRY_MS = 3_600_000;
 const UNSCHEDULED_MS_MAX = 60_000;
 
 /** Members on the same node fail together, so one of them is moved when another node is free. */
 export function spreadStep(view: View): Step | undefined {
   const { spec, status } = view.observed.cluster;
   const { affinity, antiAffinity } = spec.scheduling ?? {};
-  const isLeftToOthers = affinity !== undefined || antiAffinity === "Disabled" || ownAffinity(spec.podTemplate?.spec);
-  if (isLeftToOthers || !view.spec.memberReplacement.enabled || status.relocation !== undefined) return undefined;
+  const hasCustomPlacement =
+    affinity !== undefined || antiAffinity === "Disabled" || ownAffinity(spec.podTemplate?.spec);
+  if (hasCustomPlacement || !view.spec.memberReplacement.enabled || status.relocation !== undefined) return undefined;
   const voters = view.members.filter(isVoter);
   if (!voters.every((member) => isHealthy(view, member) && member.pod?.ready === true)) return undefined;
   const taken = byNode(voters);
@@ -29,19 +30,22 @@ export function spreadStep(view: View): Step | undefined {
   const free = usableNodes(view).filter((name) => !taken.has(name));
   if (member === undefined || free.length === 0) return undefined;
   const others = crowd.filter((each) => each !== member).map(({ name }) => name);
-  return handOver(member, `${member.name} shares ${node} with ${others.join(", ")}, and ${free.join(", ")} is free`);
+  return relocateStep(
+    member,
+    `${member.name} shares ${node} with ${others.join(", ")}, and ${free.join(", ")} is free`,
+  );
 }
 
 const ownAffinity = (podSpec: Readonly<Record<string, unknown>> | undefined): boolean =>
   podSpec?.["affinity"] !== undefined;
 
-export const handOver = ({ name }: MemberView, why: string): WaitStep => ({
+export const relocateStep = ({ name }: MemberView, why: string): WaitStep => ({
   ...wait("Replacing", `Replacing ${name} with a new member: ${why}`),
   relocate: name,
 });
 
 /** Returns whether the new member can be added first. Otherwise the old one is removed first, which frees its node. */
-export const mayHandOver = (view: View, member: MemberView): boolean => {
+export const mayRelocate = (view: View, member: MemberView): boolean => {
   const { relocation } = view.observed.cluster.status;
   const isComplete = view.members.filter((each) => isVoter(each)).every((each) => isHealthy(view, each));
   return isComplete && isVoter(member) && (relocation === undefined || relocation.member === member.name);
@@ -52,14 +56,14 @@ export function relocationStatus(view: View, step: Step | undefined, now: number
     return { member: step.relocate, startTime: formatTime(now) };
   const before = view.observed.cluster.status.relocation;
   if (before === undefined || view.leader === undefined) return before;
-  if (before.member === undefined) return now - (parseTime(before.startTime) ?? 0) < AGAIN_MS ? before : undefined;
+  if (before.member === undefined) return now - (parseTime(before.startTime) ?? 0) < RETRY_MS ? before : undefined;
   const member = view.members.find(({ name }) => name === before.member);
   if (member?.configured === undefined) return undefined;
-  return isFutile(view, member) ? { startTime: formatTime(now) } : before;
+  return hasNoBetterNode(view, member) ? { startTime: formatTime(now) } : before;
 }
 
 /** Returns whether the new member is unschedulable, or would also share a node. */
-function isFutile(view: View, leaving: MemberView): boolean {
+function hasNoBetterNode(view: View, leaving: MemberView): boolean {
   const neighbours = (node: string | undefined, self: MemberView): number =>
     view.members.filter((each) => each !== self && each !== leaving && each.pod?.nodeName === node).length;
   return view.members.some((member) => {

@@ -15,7 +15,7 @@ const EXIT_CONFIGURATION = 78;
  */
 export function replacementStep(view: View, leader: ConfirmedLeader): Step | undefined {
   const lost = view.members
-    .map((member) => ({ member, why: lossOf(view, member) }))
+    .map((member) => ({ member, why: lossReason(view, member) }))
     .filter((entry): entry is { member: MemberView; why: string } => entry.why !== undefined)
     .sort((a, b) => rank(view, a.member) - rank(view, b.member));
   if (lost.length > 0 && !view.spec.memberReplacement.enabled) {
@@ -37,7 +37,7 @@ export function replacementStep(view: View, leader: ConfirmedLeader): Step | und
 const rank = (view: View, member: MemberView): number => (isLeader(view, member) ? 2 : isVoter(member) ? 1 : 0);
 
 /** Returns why a configured member is permanently lost, or undefined if it is not known to be. */
-export function lossOf(view: View, member: MemberView): string | undefined {
+export function lossReason(view: View, member: MemberView): string | undefined {
   const { claim, configured, recorded, report } = member;
   if (configured === undefined) return undefined;
   // The ID is generated with the data directory. A waiting member with the same ID is a learner that the leader has not
@@ -49,14 +49,14 @@ export function lossOf(view: View, member: MemberView): string | undefined {
   if (claim !== undefined && joinedWith !== undefined && claim.uid !== joinedWith) return "its volume was replaced";
   // If the process responds, its volume exists, even if the cache says otherwise.
   if (claim === undefined && report === undefined) return "its PVC was deleted";
-  return silenceOf(view, member) ?? crashOf(view, member);
+  return unreachableReason(view, member) ?? crashReason(view, member);
 }
 
 /**
  * Detects a pod or volume on an unreachable node, which Kubernetes does not recover by itself. As long as the leader or
  * the operator can reach the member, only Kubernetes is partitioned from the node, and the member is kept.
  */
-function silenceOf(view: View, { pod, claim, configured, report }: MemberView): string | undefined {
+function unreachableReason(view: View, { pod, claim, configured, report }: MemberView): string | undefined {
   if (report !== undefined || configured?.active !== false || pod === undefined) return undefined;
   const node = view.observed.nodes.find(({ name }) => name === (pod.nodeName ?? claim?.nodeName));
   if (node === undefined || node.silentMs === 0) return undefined;
@@ -69,7 +69,7 @@ function silenceOf(view: View, { pod, claim, configured, report }: MemberView): 
 /**
  * Crashes count against a member only if another one runs the same template. Otherwise the template may be at fault.
  */
-function crashOf(view: View, member: MemberView): string | undefined {
+function crashReason(view: View, member: MemberView): string | undefined {
   const pod = member.pod;
   const ended = pod?.lastTermination;
   if (pod === undefined || ended === undefined || pod.deleting || pod.ready || pod.running) return undefined;

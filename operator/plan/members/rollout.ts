@@ -1,7 +1,7 @@
 import { ANNOTATION } from "../../resources/labels.ts";
 import { podName } from "../../resources/names.ts";
 import { isIdle, mayRestart } from "../invariants.ts";
-import { heirsOf, transferStep } from "./membership.ts";
+import { leaderCandidates, transferStep } from "./membership.ts";
 import { act, held, wait, type Step, type StepReason } from "../step.ts";
 import { formatTime } from "../time.ts";
 import {
@@ -48,12 +48,12 @@ export function mayHaveNewTemplate(view: View, member: MemberView, turn: string 
   return !worksElsewhere || others.every((other) => isHealthy(view, other) && other.pod?.ready === true);
 }
 
-const GROWS_ONLY_THEN = "resizing its volume requires a restart";
+const RESIZE_NEEDS_RESTART = "resizing its volume requires a restart";
 
 const templateOf = (member: MemberView): string | undefined => member.pod?.annotations[ANNOTATION.templateHash];
 
 /** Returns whether a file system resize is waiting for a remount. Each resize causes at most one restart. */
-const isGrownByRestart = ({ pod, claim }: MemberView): boolean =>
+const needsResizeRestart = ({ pod, claim }: MemberView): boolean =>
   pod !== undefined && claim?.restartWantedSince !== undefined && pod.createdAt < claim.restartWantedSince;
 
 /**
@@ -71,9 +71,9 @@ export function restartIdleStep(view: View): Step | undefined {
   );
   if (holder !== undefined && isIdle(view, holder)) return restart(holder, "its PVC is being deleted");
   const grown = view.members.find(
-    (candidate) => candidate.pod?.deleting === false && isGrownByRestart(candidate) && isIdle(view, candidate),
+    (candidate) => candidate.pod?.deleting === false && needsResizeRestart(candidate) && isIdle(view, candidate),
   );
-  if (grown !== undefined) return restart(grown, GROWS_ONLY_THEN);
+  if (grown !== undefined) return restart(grown, RESIZE_NEEDS_RESTART);
   const member = view.members.find(
     (candidate) =>
       candidate.pod?.deleting === false &&
@@ -92,7 +92,7 @@ export function restartIdleStep(view: View): Step | undefined {
  */
 export function rolloutStep(view: View, leader: ConfirmedLeader): Step | undefined {
   const outdated = view.members.filter(
-    (member) => isVoter(member) && member.pod && (!isUpdated(view, member) || isGrownByRestart(member)),
+    (member) => isVoter(member) && member.pod && (!isUpdated(view, member) || needsResizeRestart(member)),
   );
   const started = outdated.find((member) => hasNewTemplate(view, member));
   const follower = outdated.find((member) => !isLeader(view, member));
@@ -101,7 +101,7 @@ export function rolloutStep(view: View, leader: ConfirmedLeader): Step | undefin
   const { type, minReadyMs } = view.spec.updateStrategy;
   const names = outdated.map(({ name }) => name).join(", ");
   const [why, pending] = isUpdated(view, member)
-    ? [GROWS_ONLY_THEN, `Resizing the volumes of ${names} requires a restart`]
+    ? [RESIZE_NEEDS_RESTART, `Resizing the volumes of ${names} requires a restart`]
     : ["its template changed", `The pod template of ${names} is outdated`];
   if (type === "OnDelete") return held("OnDelete", `${pending}: delete their pods, one at a time`);
   if (member.pod?.deleting === true) return wait("RollingUpdate", `Waiting for ${member.name} to restart`);
@@ -118,8 +118,8 @@ export function rolloutStep(view: View, leader: ConfirmedLeader): Step | undefin
     return { ...held("Supervised", `${pending}. To update the leader, ${how}`), updateMember: member.name };
   }
   if (isLeader(view, member) && leader.voters.length > 1) {
-    const heirs = heirsOf(view);
-    const heir = heirs.find((each) => isUpdated(view, each)) ?? heirs[0];
+    const candidates = leaderCandidates(view);
+    const heir = candidates.find((each) => isUpdated(view, each)) ?? candidates[0];
     return transferStep(leader, "RollingUpdate", why, heir);
   }
   if (!hasNewTemplate(view, member)) {

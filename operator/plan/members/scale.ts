@@ -1,6 +1,6 @@
 import { memberName, peerUrl } from "../../resources/names.ts";
 import { mayAddLearner, mayPromote } from "../invariants.ts";
-import { placeHolders } from "./discard.ts";
+import { membersOccupyingNodes } from "./discard.ts";
 import { presentMembers } from "./present-members.ts";
 import { removeStep } from "./membership.ts";
 import { byNode } from "./redundancy.ts";
@@ -14,7 +14,7 @@ import { isHealthy, isLeader, isVoter, type ConfirmedLeader, type MemberView, ty
  */
 export function missingSerials(view: View): readonly number[] {
   if (view.hibernating || (view.clusterId !== undefined && view.leader === undefined)) return [];
-  if (placeHolders(view).length > 0 || retiring(view).some(({ pod }) => pod?.overdue === false)) return [];
+  if (membersOccupyingNodes(view).length > 0 || retiring(view).some(({ pod }) => pod?.overdue === false)) return [];
   const missing = view.wanted - presentMembers(view).length;
   return Array.from({ length: Math.max(0, missing) }, (_, index) => view.nextSerial + index);
 }

@@ -6,12 +6,12 @@ import { isRemoved } from "../members/present-members.ts";
 import type { Rejection } from "../observed.ts";
 import type { Step } from "../step.ts";
 import { criticalZone, mayFail, sharedNodes } from "../members/redundancy.ts";
-import { remarksOn } from "./remarks.ts";
+import { specWarnings } from "./remarks.ts";
 import { type MemberProblem, problemText } from "./problems.ts";
 import { isUpdated, isVoter, majority, type View } from "../view.ts";
 
 /** The input from which the conditions are derived. */
-export interface Situation {
+export interface ConditionInput {
   readonly view: View;
   readonly step: Step | undefined;
   readonly paused: boolean;
@@ -24,7 +24,7 @@ export interface Situation {
   readonly healthy: number;
   readonly members: readonly MemberStatusEntry[];
   /** Problems that prevent members from starting or following the leader. */
-  readonly troubles: readonly MemberProblem[];
+  readonly problems: readonly MemberProblem[];
   readonly deadlinePassed: boolean;
   /** Whether the members are starting for the first time, and a ready quorum has not been seen yet. */
   readonly starting: boolean;
@@ -38,25 +38,25 @@ type Entry = readonly [ConditionType, ConditionValue];
  * Plans all conditions. kstatus reads Reconciling, Stalled and Ready in that order, so a stalled cluster is not
  * reconciling, a steady cluster is neither, and Ready is present from the first write.
  */
-export function planConditions(situation: Situation): readonly Entry[] {
-  const { view } = situation;
-  const available = availableCondition(situation);
-  const stalled = stalledCondition(situation);
-  const pending = updatePendingCondition(situation);
-  const incomplete = incompleteness(situation, pending.status === "True");
-  const ready = readyCondition(situation, available, stalled, incomplete);
-  const reconciling = reconcilingCondition(situation, stalled, incomplete);
-  const { troubles } = situation;
+export function planConditions(input: ConditionInput): readonly Entry[] {
+  const { view } = input;
+  const available = availableCondition(input);
+  const stalled = stalledCondition(input);
+  const pending = updatePendingCondition(input);
+  const incomplete = pendingChange(input, pending.status === "True");
+  const ready = readyCondition(input, available, stalled, incomplete);
+  const reconciling = reconcilingCondition(input, stalled, incomplete);
+  const { problems } = input;
   return [
-    ["Ready", ready.status === "True" ? ready : withReason(explained(ready, troubles), troubles)],
+    ["Ready", ready.status === "True" ? ready : withReason(explained(ready, problems), problems)],
     ["Available", available],
-    ["Progressing", progressingCondition(situation, incomplete)],
-    ["Degraded", degradedCondition(situation)],
-    ["Initialized", initializedCondition(situation)],
-    ["Reconciling", reconciling.status === "True" ? explained(reconciling, troubles) : reconciling],
-    ["Stalled", stalled.reason === "ProgressDeadlineExceeded" ? explained(stalled, troubles) : stalled],
+    ["Progressing", progressingCondition(input, incomplete)],
+    ["Degraded", degradedCondition(input)],
+    ["Initialized", initializedCondition(input)],
+    ["Reconciling", reconciling.status === "True" ? explained(reconciling, problems) : reconciling],
+    ["Stalled", stalled.reason === "ProgressDeadlineExceeded" ? explained(stalled, problems) : stalled],
     ["UpdatePending", pending],
-    ["CertificatesReady", certificatesCondition(situation)],
+    ["CertificatesReady", certificatesCondition(input)],
     ["ContinuousBackup", backupCondition(view)],
   ];
 }
@@ -67,7 +67,7 @@ const condition = (status: ConditionValue["status"], reason: string, message: st
   message,
 });
 
-function availableCondition({ view, voters, healthy, step, starting }: Situation): ConditionValue {
+function availableCondition({ view, voters, healthy, step, starting }: ConditionInput): ConditionValue {
   if (step?.type === "blocked" && step.invariant === "OneClusterId") {
     return condition("False", "ClusterIDMismatch", step.message);
   }
@@ -81,22 +81,22 @@ function availableCondition({ view, voters, healthy, step, starting }: Situation
 const HIBERNATED = "The cluster is hibernated because replicas is 0. Its volumes are kept";
 
 /** No leader was observed in this reconcile, although ready pods pass a linearizable read. This is not a transition. */
-const isUnheard = ({ step, healthy }: Situation): boolean =>
+const isLeaderUnobserved = ({ step, healthy }: ConditionInput): boolean =>
   step?.type === "wait" && step.reason === "WaitingForLeader" && healthy > 0;
 
 /** Reports whether an update is waiting for a user or a maintenance window. */
-function updatePendingCondition(situation: Situation): ConditionValue {
-  const { view, step } = situation;
+function updatePendingCondition(input: ConditionInput): ConditionValue {
+  const { view, step } = input;
   if (step?.type === "held") return condition("True", step.reason, step.message);
   const before = view.observed.cluster.status.conditions?.find(({ type }) => type === "UpdatePending");
-  if (before?.status === "True" && isUnheard(situation)) return condition("True", before.reason, before.message);
+  if (before?.status === "True" && isLeaderUnobserved(input)) return condition("True", before.reason, before.message);
   const { fault } = view.observed.maintenance;
   if (fault !== undefined)
     return condition("False", "InvalidMaintenanceWindow", `A maintenance window will never open: ${fault}`);
   return condition("False", "NothingPending", "");
 }
 
-const certificatesCondition = ({ faults }: Situation): ConditionValue =>
+const certificatesCondition = ({ faults }: ConditionInput): ConditionValue =>
   faults.length === 0
     ? condition("True", "Issued", "")
     : condition(
@@ -106,10 +106,10 @@ const certificatesCondition = ({ faults }: Situation): ConditionValue =>
       );
 
 /** Returns how the cluster differs from its spec, or undefined if there is nothing that the operator can change now. */
-function incompleteness(situation: Situation, updatePending: boolean): ConditionValue | undefined {
-  const { view, step, members, voters } = situation;
-  if (situation.paused) return undefined;
-  if (step !== undefined && step.type !== "held" && step.reason !== "RunningOperation" && !isUnheard(situation)) {
+function pendingChange(input: ConditionInput, updatePending: boolean): ConditionValue | undefined {
+  const { view, step, members, voters } = input;
+  if (input.paused) return undefined;
+  if (step !== undefined && step.type !== "held" && step.reason !== "RunningOperation" && !isLeaderUnobserved(input)) {
     return condition("True", step.reason, step.message);
   }
   if (view.hibernating) return undefined;
@@ -128,7 +128,7 @@ function incompleteness(situation: Situation, updatePending: boolean): Condition
 }
 
 /** Reasons that only say that the operator is waiting. A member's specific problem replaces them. */
-const VAGUE: ReadonlySet<string> = new Set([
+const GENERIC_REASONS: ReadonlySet<string> = new Set([
   "CreatingMembers",
   "Founding",
   "ProgressDeadlineExceeded",
@@ -147,10 +147,10 @@ function explained(value: ConditionValue, problems: readonly MemberProblem[]): C
 }
 
 const withReason = (value: ConditionValue, [first]: readonly MemberProblem[]): ConditionValue =>
-  first !== undefined && VAGUE.has(value.reason) ? { ...value, reason: first.reason } : value;
+  first !== undefined && GENERIC_REASONS.has(value.reason) ? { ...value, reason: first.reason } : value;
 
 function readyCondition(
-  situation: Situation,
+  input: ConditionInput,
   available: ConditionValue,
   stalled: ConditionValue,
   incomplete: ConditionValue | undefined,
@@ -161,16 +161,16 @@ function readyCondition(
   }
   if (stalled.status === "True") return condition("False", stalled.reason, stalled.message);
   if (incomplete !== undefined) return condition("False", incomplete.reason, incomplete.message);
-  const message = [available.message, ...remarksOn(situation.view)].join(". ");
+  const message = [available.message, ...specWarnings(input.view)].join(". ");
   return condition("True", available.status === "True" ? "AsSpecified" : available.reason, message);
 }
 
-function progressingCondition({ paused }: Situation, incomplete: ConditionValue | undefined): ConditionValue {
+function progressingCondition({ paused }: ConditionInput, incomplete: ConditionValue | undefined): ConditionValue {
   if (paused) return condition("False", "Paused", "Reconciliation is paused, so the operator makes no changes");
   return incomplete ?? condition("False", "AsSpecified", "All members match the spec");
 }
 
-function degradedCondition({ view, voters, healthy, starting, completing }: Situation): ConditionValue {
+function degradedCondition({ view, voters, healthy, starting, completing }: ConditionInput): ConditionValue {
   const designed = view.spec.replicas - majority(view.spec.replicas);
   if (view.hibernating) return condition("False", "Hibernated", HIBERNATED);
   if (!view.founded) return condition("False", "Founding", "The cluster is being bootstrapped");
@@ -206,19 +206,19 @@ const isLeftBehind = (view: View, name: string): boolean =>
 const alarmsOf = ({ observed, leader }: View): readonly string[] =>
   (leader?.report ?? observed.reports.toSorted((a, b) => b.revision - a.revision)[0])?.alarms ?? [];
 
-function initializedCondition({ view }: Situation): ConditionValue {
+function initializedCondition({ view }: ConditionInput): ConditionValue {
   return view.founded
     ? condition("True", "Founded", `Cluster ${view.clusterId ?? ""} is bootstrapped`)
     : condition("False", "Founding", "Not all initial members are voters yet");
 }
 
-function stalledCondition({ view, step, paused, deadlinePassed, refusals }: Situation): ConditionValue {
+function stalledCondition({ view, step, paused, deadlinePassed, refusals }: ConditionInput): ConditionValue {
   if (step?.type === "blocked" && step.terminal) return condition("True", step.invariant, step.message);
   const alarms = alarmsOf(view);
   if (alarms.length > 0 && !view.hibernating) return condition("True", "NoSpace", noSpaceText(view, alarms));
-  const [refusal] = refusals;
-  if (refusal !== undefined)
-    return condition("True", refusal.reason, `${refusal.kind} ${refusal.name}: ${refusal.message}`);
+  const [rejection] = refusals;
+  if (rejection !== undefined)
+    return condition("True", rejection.reason, `${rejection.kind} ${rejection.name}: ${rejection.message}`);
   if (deadlinePassed && !paused) {
     const seconds = view.spec.progressDeadlineMs / 1000;
     return condition(
@@ -231,7 +231,7 @@ function stalledCondition({ view, step, paused, deadlinePassed, refusals }: Situ
 }
 
 function reconcilingCondition(
-  { paused }: Situation,
+  { paused }: ConditionInput,
   stalled: ConditionValue,
   incomplete: ConditionValue | undefined,
 ): ConditionValue {

@@ -1,7 +1,7 @@
 import type { ConcordClusterStatus } from "../../api/v1alpha1/cluster-status.ts";
 import type { ActStep } from "../step.ts";
 import type { Observed } from "../observed.ts";
-import { isFormer } from "../backups/restore-jobs.ts";
+import { isOutdatedJob } from "../backups/restore-jobs.ts";
 import { conditionOf } from "./status.ts";
 
 export interface PlannedEvent {
@@ -37,7 +37,7 @@ export function planEvents(
   }
   if (previous.bootstrapTime === undefined && next.bootstrapTime !== undefined) {
     events.push(normal("Founded", `All ${next.founding?.size ?? next.replicas ?? 0} initial members are voters`));
-    if (isFormer(observed, observed.restoration?.job)) events.push(warning("ChangedTooLate", CHANGED_TOO_LATE));
+    if (isOutdatedJob(observed, observed.restoration?.job)) events.push(warning("ChangedTooLate", CHANGED_TOO_LATE));
   }
   if (previous.leader !== undefined && next.leader !== undefined && previous.leader !== next.leader) {
     events.push(normal("LeaderChanged", `The leader changed from ${previous.leader} to ${next.leader}`));

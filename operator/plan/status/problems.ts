@@ -60,7 +60,7 @@ function problemOf(view: View, member: MemberView): Problem | undefined {
   if (node !== undefined && node.silentMs > 0) {
     return {
       reason: "NodeNotReady",
-      message: `node ${node.name} ${node.gone ? "was deleted" : "is not responding"}${hope(view, member)}`,
+      message: `node ${node.name} ${node.gone ? "was deleted" : "is not responding"}${replacementNote(view, member)}`,
     };
   }
   const unbound = claim?.phase === "Pending" ? incidentOf(claim) : undefined;
@@ -72,7 +72,7 @@ function problemOf(view: View, member: MemberView): Problem | undefined {
 }
 
 /** Explains what will happen to a member on an unreachable node. */
-function hope({ leader, spec }: View, { configured }: MemberView): string {
+function replacementNote({ leader, spec }: View, { configured }: MemberView): string {
   if (leader === undefined || configured === undefined) return "";
   const { enabled, unreachableMs } = spec.memberReplacement;
   return enabled

@@ -17,15 +17,15 @@ function isSmall(size: string): boolean {
 }
 
 /** Returns warnings about a spec that is valid but probably unintended. */
-export function remarksOn({ spec, members, observed }: View): readonly string[] {
+export function specWarnings({ spec, members, observed }: View): readonly string[] {
   const names = members.map(({ name }) => name);
-  const strangers = (observed.cluster.spec.fencedMembers ?? []).filter((name) => !names.includes(name));
+  const unknownNames = (observed.cluster.spec.fencedMembers ?? []).filter((name) => !names.includes(name));
   const { replicas } = spec;
   const remarks: string[] = [];
   if (replicas > 0 && replicas % 2 === 0)
     remarks.push(`${replicas} members tolerate no more failures than ${replicas - 1}: use an odd number`);
-  if (strangers.length > 0)
-    remarks.push(`fencedMembers lists ${strangers.join(", ")}, but the members are ${names.join(", ")}`);
+  if (unknownNames.length > 0)
+    remarks.push(`fencedMembers lists ${unknownNames.join(", ")}, but the members are ${names.join(", ")}`);
   if (isSmall(spec.storage.size))
     remarks.push(`storage.size is ${spec.storage.size}, which leaves little space for data: use at least 100Mi`);
   return remarks;

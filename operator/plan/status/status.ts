@@ -6,11 +6,11 @@ import { selectorLabels } from "../../resources/labels.ts";
 import { memberName, volumeClaimName } from "../../resources/names.ts";
 import { compact } from "../../resources/object.ts";
 import { accessStatus } from "../access.ts";
-import { planConditions, type Situation } from "./conditions.ts";
+import { planConditions, type ConditionInput } from "./conditions.ts";
 import { continuousBackupStatus } from "../backups/continuous-backup.ts";
 import { isRemoved } from "../members/present-members.ts";
 import { isStopped } from "../members/fencing.ts";
-import { lossOf } from "../members/replacement.ts";
+import { lossReason } from "../members/replacement.ts";
 import { isHibernated } from "../members/hibernation.ts";
 import type { Rejection } from "../observed.ts";
 import { nodeTolerance, zoneTolerance } from "../members/redundancy.ts";
@@ -44,7 +44,7 @@ export function planStatus(view: View, options: StatusOptions, now: number): Con
   const members = memberEntries(view, options);
   const quorum = quorumOf(view, members);
   const deadlinePassed = (parseTime(previous.progressDeadlineTime ?? "") ?? Infinity) <= now;
-  const situation: Situation = {
+  const input: ConditionInput = {
     view,
     step: options.step,
     paused: options.paused,
@@ -53,12 +53,12 @@ export function planStatus(view: View, options: StatusOptions, now: number): Con
     voters: quorum.voters,
     healthy: quorum.healthy,
     members,
-    troubles: view.hibernating ? [] : problemsOf(view),
+    problems: view.hibernating ? [] : problemsOf(view),
     starting: isFirstTime(previous, "Available"),
     completing: isFirstTime(previous, "Degraded") && !deadlinePassed,
     deadlinePassed,
   };
-  const conditions = dateConditions(planConditions(situation), previous.conditions ?? [], generation, now);
+  const conditions = withTransitionTimes(planConditions(input), previous.conditions ?? [], generation, now);
   const ready = conditionOf(conditions, "Ready")?.status === "True";
   const bootstrapTime = previous.bootstrapTime ?? (view.founded ? formatTime(now) : undefined);
   return compact({
@@ -153,7 +153,7 @@ function stateOf(view: View, member: MemberView, step: Step | undefined): Member
   if (action?.type === "removeMember" && action.memberName === member.name && step?.reason === "ScalingDown") {
     return "Removing";
   }
-  if (lossOf(view, member) !== undefined) return "Replacing";
+  if (lossReason(view, member) !== undefined) return "Replacing";
   const stopped = isStopped(view, member) || member.statefulSet?.replicas === 0;
   if (stopped && member.pod === undefined) return "Stopped";
   if (member.configured === undefined && member.recorded?.id === undefined) return "Waiting";
@@ -171,17 +171,17 @@ function quorumOf(view: View, members: readonly MemberStatusEntry[]): { voters: 
   };
 }
 
-const FIRST_REASONS: ReadonlySet<string> = new Set(["Founding", "Starting", "Hibernated"]);
+const STARTUP_REASONS: ReadonlySet<string> = new Set(["Founding", "Starting", "Hibernated"]);
 
 /** Returns whether the condition has only had startup reasons since the cluster was bootstrapped or resumed. */
 const isFirstTime = (previous: ConcordClusterStatus, type: "Available" | "Degraded"): boolean =>
-  FIRST_REASONS.has(conditionOf(previous.conditions, type)?.reason ?? "");
+  STARTUP_REASONS.has(conditionOf(previous.conditions, type)?.reason ?? "");
 
 export const conditionOf = (conditions: readonly Condition[] | undefined, type: string): Condition | undefined =>
   conditions?.find((condition) => condition.type === type);
 
 /** Sets the last transition time of each condition. */
-export function dateConditions(
+export function withTransitionTimes(
   values: readonly (readonly [type: string, value: ConditionValue])[],
   previous: readonly Condition[],
   generation: number,
