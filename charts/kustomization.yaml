@@ -1,4 +1,4 @@
-# kubectl apply -k charts, or the base of an overlay that sets `namespace`, `images` or patches.
+# Install with `kubectl apply -k charts`, or use this as a base for overlays that set `namespace`, `images` or patches.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,8 +1,8 @@
 # The manual: https://github.com/concord-kv/concord/blob/main/docs/hub/kubernetes.md
 
-# Replaces the name of the chart in the names of objects.
+# Replaces the chart's name in object names.
 nameOverride: ""
-# Replaces the whole prefix of the names of objects.
+# Replaces the entire prefix of object names.
 fullnameOverride: ""
 
 image:
@@ -24,22 +24,22 @@ autoscaling:
   maxReplicas: 8
   # A percentage of resources.requests.cpu.
   targetCPUUtilizationPercentage: 70
-# Recreate stops all hubs before it starts new ones. Use it for the upgrade that adds Kafka. A hub on a volume always does.
+# Recreate stops all hubs before starting new ones. Use it when you add Kafka. A hub on a volume always uses it.
 updateStrategy: RollingUpdate
 podDisruptionBudget:
   create: true
 
-# The location of the Parquet files and attachments: a bucket if one is named, and otherwise a volume.
+# The location of the Parquet files and attachments: a bucket if one is set, and otherwise a volume.
 history:
   s3:
     bucket: ""
     prefix: ""
     region: ""
-    # The URL of a service other than Amazon S3.
+    # The URL of an S3-compatible service other than Amazon S3.
     endpoint: ""
     # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Leave it empty to use the role of the ServiceAccount.
     credentialsSecret: ""
-    # A Secret with ca.crt, for an endpoint with a private certificate authority.
+    # A Secret with ca.crt, for an endpoint with a private CA.
     caSecret: ""
   volume:
     size: 10Gi
@@ -51,7 +51,7 @@ encryption:
   # connection to Kubernetes. `helm template` and Argo CD have none.
   existingSecret: ""
 
-# The Concord cluster with people's keys, accounts, users and, without Kafka, the journal. By default, the chart creates one.
+# The Concord cluster for people's keys, accounts, users and (without Kafka) the journal. Created by default.
 store:
   # The name of a ConcordCluster in this namespace to use instead.
   existingCluster: ""
@@ -63,7 +63,7 @@ store:
   spec:
     replicas: 3
     deletionProtection: true
-    # The quota is the least of 8 GiB, 60 % of the memory limit and 30 % of the volume. These values give 2.4 GiB.
+    # The quota is the smallest of 8 GiB, 60% of the memory limit and 30% of the volume. These values give 2.4 GiB.
     storage:
       size: 10Gi
     resources:
@@ -79,9 +79,9 @@ store:
 
 # Keeps the journal in Apache Kafka if brokers are listed.
 kafka:
-  # Each is host:port.
+  # A list of host:port addresses.
   brokers: []
-  # Default: a name that is derived from the id of the history.
+  # Default: derived from the history ID.
   topic: ""
   tls:
     enabled: true
@@ -93,7 +93,7 @@ kafka:
     # plain, scram-sha-256 or scram-sha-512.
     mechanism: ""
     user: ""
-    # A Secret with the key password.
+    # A Secret with the password in the key `password`.
     passwordSecret: ""
 
 # Each entry becomes a ConcordUser, whose token is in the Secret <full name>-<entry>-concord. It has the fields
@@ -122,7 +122,7 @@ tls:
   # Turn this off only if something else, such as a service mesh, encrypts the traffic between pods.
   enabled: true
   # A Secret with tls.crt and tls.key, such as one from cert-manager. If it is empty, the chart generates a certificate
-  # once, and puts its authority into the ConfigMap <full name>-ca.
+  # once, and stores its CA in the ConfigMap <full name>-ca.
   existingSecret: ""
 
 # The HTTP API is on port 8480, and the gRPC API on port 8481.
@@ -160,7 +160,7 @@ networkPolicy:
   from:
     - podSelector: {}
 
-# serviceMonitor and rules need the CRDs of the Prometheus operator.
+# serviceMonitor and rules require the Prometheus Operator CRDs.
 monitoring:
   serviceMonitor:
     create: false
@@ -172,7 +172,7 @@ monitoring:
   rules:
     create: false
     labels: {}
-  # A ConfigMap that Grafana's sidecar finds.
+  # A ConfigMap for Grafana's dashboard sidecar.
   dashboard:
     create: false
     labels:
@@ -221,7 +221,7 @@ affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""
 
-# Other flags of `concord hub`, such as --keep-history=730d.
+# Additional flags for `concord hub`, such as --keep-history=730d.
 extraArgs: []
 extraEnv: []
 extraVolumes: []

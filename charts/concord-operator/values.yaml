@@ -1,11 +1,11 @@
 # How to use the operator: https://github.com/concord-kv/concord/blob/main/docs/operate/kubernetes.md
 
-# Replaces the name of the chart in the names of objects.
+# Replaces the chart's name in object names.
 nameOverride: ""
-# Replaces the whole prefix of the names of objects.
+# Replaces the entire prefix of object names.
 fullnameOverride: ""
 
-# Operator pods. One works, the others are on standby (leader election).
+# Number of operator pods. One is the leader, and the others are on standby.
 replicaCount: 1
 
 # Image of the operator, and the default image of new clusters.
@@ -22,16 +22,16 @@ imagePullSecrets: []
 crds:
   # Install and upgrade the CustomResourceDefinitions with the chart.
   install: true
-  # Keep them when the release is uninstalled. Without them, all clusters are deleted.
+  # Keep the CRDs when the release is uninstalled. Deleting them deletes all clusters.
   keep: true
 
-# Run clusters only in these namespaces, with Roles instead of a ClusterRole. Empty: in all.
+# Namespaces to watch, using Roles instead of a ClusterRole. If empty, all namespaces are watched.
 watchNamespaces: []
 
 # DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local
 
-# ConcordClusters that are reconciled at the same time.
+# Maximum number of concurrent reconciles per controller.
 concurrency: 4
 
 leaderElection:
@@ -40,16 +40,16 @@ leaderElection:
 logging:
   level: info
 
-# OpenTelemetry traces of what the operator does.
+# OpenTelemetry tracing of reconciles.
 tracing:
-  # Receiver of OTLP over HTTP, such as http://collector.monitoring:4318. Empty: no traces.
+  # OTLP/HTTP endpoint, such as http://collector.monitoring:4318. If empty, tracing is off.
   endpoint: ""
-  # Number of reconciles that are traced, of a million.
+  # Number of reconciles to trace per million.
   samplingRate: 1000000
 
 rbac:
   create: true
-  # Add clusters, backups and operations to the roles view, edit and admin of Kubernetes. It has no effect with
+  # Add the Concord resources to the built-in view, edit and admin roles. This has no effect with
   # watchNamespaces, because those roles are cluster-wide.
   aggregateClusterRoles: true
 
@@ -70,18 +70,18 @@ metrics:
     labels: {}
     interval: 30s
 
-# Monitoring of all clusters. podMonitor and rules need the CRDs of the Prometheus operator.
+# Monitoring of all clusters. podMonitor and rules require the Prometheus Operator CRDs.
 monitoring:
   # Scrape the members.
   podMonitor:
     create: false
     labels: {}
     interval: 30s
-  # Alerts.
+  # Alerting rules.
   rules:
     create: false
     labels: {}
-  # Dashboard, in a ConfigMap that Grafana's sidecar finds.
+  # A ConfigMap for Grafana's dashboard sidecar.
   dashboard:
     create: false
     labels:
@@ -113,14 +113,14 @@ resources:
     memory: 512Mi
 
 nodeSelector: {}
-# Added to the tolerations with which the pod leaves a node that has not answered for 30 s: node.kubernetes.io/not-ready and
-# node.kubernetes.io/unreachable. A toleration with the same key replaces the default one, and one for all keys replaces both.
+# Added to the default tolerations, which evict the pod after 30 s of node.kubernetes.io/not-ready or
+# node.kubernetes.io/unreachable. A toleration with the same key replaces its default; one for all keys replaces both.
 tolerations: []
 affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""
 
-# Other flags of `concord operator`.
+# Additional flags for `concord operator`.
 extraArgs: []
 extraEnv: []
 extraVolumes: []

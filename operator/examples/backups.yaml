@@ -1,5 +1,5 @@
-# Each hour to a bucket, the last day's worth. The Secret has the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; without
-# credentialsSecretRef, the role of the ServiceAccount is used.
+# Hourly backups to a bucket, keeping the last 24. The Secret has the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+# Without credentialsSecretRef, the ServiceAccount's IAM role is used.
 apiVersion: concord.io/v1alpha1
 kind: ConcordBackupSchedule
 metadata:
@@ -18,7 +18,7 @@ spec:
       credentialsSecretRef:
         name: backup-credentials
 ---
-# One now, to a volume, which stays whatever becomes of the cluster.
+# An on-demand backup to a volume. It is kept even if the cluster is deleted.
 apiVersion: concord.io/v1alpha1
 kind: ConcordBackup
 metadata:
@@ -30,7 +30,7 @@ spec:
     volume:
       claimName: backups
 ---
-# A new cluster with the data of that backup.
+# A new cluster, bootstrapped from that backup.
 apiVersion: concord.io/v1alpha1
 kind: ConcordCluster
 metadata:

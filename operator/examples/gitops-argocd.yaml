@@ -1,4 +1,4 @@
-# The operator. Its CustomResourceDefinitions are part of the chart and stay, with all clusters, when this Application goes.
+# The operator. Its CRDs are part of the chart. They and all clusters are kept when this Application is deleted.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:
@@ -26,8 +26,8 @@ spec:
       - CreateNamespace=true
       - ServerSideApply=true
 ---
-# The clusters, from a repository of yours. With operator/gitops/argocd-health.lua in the ConfigMap argocd-cm, it is Healthy
-# when they are Ready, and not before.
+# The clusters, from your own repository. With operator/gitops/argocd-health.lua in the argocd-cm ConfigMap, this
+# Application becomes Healthy only when they are Ready.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:
@@ -44,13 +44,13 @@ spec:
     namespace: databases
   syncPolicy:
     automated:
-      # A file that is gone by mistake takes no cluster with it.
+      # Deleting a file by mistake must not delete its cluster.
       prune: false
       selfHeal: true
     syncOptions:
       - CreateNamespace=true
       - ServerSideApply=true
-      # Both Applications may come at the same time: this one tries again until the operator's kinds are known.
+      # Both Applications may be created together, so this one retries until the CRDs exist.
       - SkipDryRunOnMissingResource=true
     retry:
       limit: 10

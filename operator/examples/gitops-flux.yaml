@@ -1,4 +1,4 @@
-# The first two objects belong into the folder `concord/operator` of your repository, clusters into `concord/clusters`.
+# Put the first two objects in the `concord/operator` folder of your repository, and clusters in `concord/clusters`.
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: GitRepository
 metadata:
@@ -37,7 +37,7 @@ spec:
     podDisruptionBudget:
       create: true
 ---
-# Ready when the operator runs, and with it its CustomResourceDefinitions.
+# This is ready once the operator is running and its CRDs are installed.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -54,7 +54,7 @@ spec:
     kind: GitRepository
     name: flux-system
 ---
-# Ready when every ConcordCluster in it is: what needs a cluster depends on this one.
+# This is ready once all its ConcordClusters are. Applications that need a cluster can depend on it.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -67,7 +67,7 @@ spec:
   retryInterval: 1m
   timeout: 15m
   path: ./concord/clusters
-  # A file that is gone by mistake takes no cluster with it.
+  # Deleting a file by mistake must not delete its cluster.
   prune: false
   wait: true
   sourceRef:

@@ -1,4 +1,4 @@
-# The smallest good cluster: three members with TLS on both sides, one 1-GiB volume each, spread over nodes.
+# A minimal highly available cluster: three members, spread across nodes, with TLS and a 1 GiB volume each.
 apiVersion: concord.io/v1alpha1
 kind: ConcordCluster
 metadata:

@@ -1,4 +1,4 @@
-# Back to noon, with the continuous backup of the cluster: at the same address, with the same certificates.
+# Point-in-time recovery to noon from the cluster's continuous backup. The address and CAs stay the same.
 apiVersion: concord.io/v1alpha1
 kind: ConcordOperation
 metadata:
@@ -8,10 +8,10 @@ spec:
     name: demo
   restore:
     toTime: "2026-12-17T12:00:00Z"
-    # `kubectl get concord demo -o wide` shows it.
+    # `kubectl get concord demo -o wide` shows the cluster ID.
     confirmClusterID: "3f0c9e5d1a2b4c68"
 ---
-# All members, one after the other, the leader last.
+# A rolling restart of all members, with the leader last.
 apiVersion: concord.io/v1alpha1
 kind: ConcordOperation
 metadata:

@@ -1,4 +1,4 @@
-# An application in the namespace `shop` that uses a cluster in `databases`. The cluster names the namespace…
+# An application in the `shop` namespace uses a cluster in `databases`. The cluster lists the application's namespace.
 apiVersion: concord.io/v1alpha1
 kind: ConcordCluster
 metadata:
@@ -10,8 +10,8 @@ spec:
       copies:
         - namespace: shop
 ---
-# …and the application has a Secret that names the cluster. The operator writes ca.crt, tls.crt and tls.key into it, and keeps
-# them current.
+# The application has a Secret that names the cluster. The operator writes ca.crt, tls.crt and tls.key to it, and keeps
+# them up to date.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -26,7 +26,7 @@ metadata:
   name: etcdctl
   namespace: shop
 spec:
-  # Until the cluster serves.
+  # Retry until the cluster is available.
   restartPolicy: OnFailure
   containers:
     - name: etcdctl
@@ -46,7 +46,7 @@ spec:
     - name: tls
       secret:
         secretName: demo-client-tls
-        # With its items named, the pod waits until they are there.
+        # Listing the items makes the pod wait until they exist.
         items:
           - { key: ca.crt, path: ca.crt }
           - { key: tls.crt, path: tls.crt }

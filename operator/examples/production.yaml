@@ -1,14 +1,14 @@
-# Goes before others where a node has room for few. A class of your own: some platforms keep system-cluster-critical to
-# themselves.
+# Gives members priority when nodes are short of resources. Use your own class, because some platforms reserve
+# system-cluster-critical.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:
   name: databases
 value: 1000000
-description: Databases that others wait for.
+description: Databases that other workloads depend on.
 ---
-# Five members in different zones, on fast disks, each on a node of its own. Every write is in a bucket within seconds, and
-# each state of the last week can be restored: restore.yaml does. The Secret has the keys AWS_ACCESS_KEY_ID and
+# Five members on separate nodes, spread across zones, with fast disks. Every write reaches a bucket within seconds, and
+# you can recover to any point in the last week (see restore.yaml). The Secret has the keys AWS_ACCESS_KEY_ID and
 # AWS_SECRET_ACCESS_KEY.
 apiVersion: concord.io/v1alpha1
 kind: ConcordCluster
@@ -63,7 +63,7 @@ spec:
     spec:
       terminationGracePeriodSeconds: 60
 ---
-# One each night beside that, for a month, and one of each month for a year.
+# Nightly backups in addition, keeping 30 daily and 12 monthly ones.
 apiVersion: concord.io/v1alpha1
 kind: ConcordBackupSchedule
 metadata:

@@ -1,6 +1,6 @@
-# The cluster of production.yaml after somebody deleted it, as it was at noon, at the same address. `path` is what
-# `status.continuousBackup.path` showed, without the last folder, which is the cluster's id:
-# <prefix>/<namespace>/<name>/continuous/. When the cluster is Ready, `bootstrap` may go.
+# Recreates the deleted cluster of production.yaml at the same address, with its data as of noon. `path` is the former
+# `status.continuousBackup.path` without its last folder, the cluster ID: <prefix>/<namespace>/<name>/continuous/.
+# You can remove `bootstrap` once the cluster is Ready.
 apiVersion: concord.io/v1alpha1
 kind: ConcordCluster
 metadata:

@@ -1,4 +1,4 @@
-# One member: for development. It tolerates no failure, and `kubectl edit` to `replicas: 3` makes it a real cluster.
+# A single member for development. It tolerates no failures. Set `replicas: 3` to make it highly available.
 apiVersion: concord.io/v1alpha1
 kind: ConcordCluster
 metadata:

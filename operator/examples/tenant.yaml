@@ -1,4 +1,4 @@
-# A team's share of the cluster demo. The team creates its ConcordUsers itself, in the namespace shop, with `tenant: shop`.
+# A tenant of the cluster `demo`. Its team creates its own ConcordUsers in the `shop` namespace, with `tenant: shop`.
 apiVersion: concord.io/v1alpha1
 kind: ConcordTenant
 metadata:

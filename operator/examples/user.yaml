@@ -1,4 +1,4 @@
-# An application with permissions of its own. The operator puts its token into the Secret web-concord.
+# An application with its own permissions. The operator writes its token to the Secret `web-concord`.
 apiVersion: concord.io/v1alpha1
 kind: ConcordUser
 metadata:

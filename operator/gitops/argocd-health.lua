@@ -1,6 +1,6 @@
--- Health of ConcordClusters, ConcordBackups, ConcordBackupSchedules, ConcordUsers and ConcordTenants for Argo CD. In the
--- ConfigMap argocd-cm it is the value of resource.customizations.health.concord.io_ConcordCluster, and the same
--- for the other kinds.
+-- Argo CD health check for ConcordClusters, ConcordBackups, ConcordBackupSchedules, ConcordUsers and ConcordTenants.
+-- In the argocd-cm ConfigMap, set it as resource.customizations.health.concord.io_ConcordCluster, and likewise for the
+-- other kinds.
 local status = obj.status or {}
 if status.observedGeneration ~= obj.metadata.generation then
   return { status = "Progressing", message = "Waiting for the operator" }
@@ -27,7 +27,7 @@ if holds("Ready") then
   return { status = "Healthy", message = pending.message }
 end
 local ready = conditions.Ready or { message = "" }
--- Of a schedule that nobody understands, and of a cluster without a quorum: waiting does not help.
+-- Waiting does not fix an invalid schedule or a lost quorum.
 if ready.reason == "InvalidSchedule" or ready.reason == "QuorumLost" then
   return { status = "Degraded", message = ready.message }
 end

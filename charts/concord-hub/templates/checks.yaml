@@ -1,4 +1,4 @@
-{{- /* Rejects combinations of values. values.schema.json checks each value by itself. */}}
+{{- /* Rejects invalid combinations of values. values.schema.json validates individual values. */}}
 {{- $name := include "concord-hub.fullname" . }}
 {{- $connected := include "concord-hub.isConnected" . }}
 

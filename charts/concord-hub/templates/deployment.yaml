@@ -55,7 +55,7 @@ spec:
       serviceAccountName: {{ include "concord-hub.serviceAccountName" . }}
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # This covers the pause below, and the 25 seconds after which a hub cuts its stop short.
+      # This covers the preStop delay below and the hub's shutdown timeout of 25 seconds.
       terminationGracePeriodSeconds: 35
       securityContext:
         {{- $context := default (dict) .Values.podSecurityContext }}
@@ -64,7 +64,7 @@ spec:
         - name: hub
           image: {{ include "concord-hub.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          # An IPv6 address needs brackets, and the family of the pod's address is not known before it starts.
+          # An IPv6 address needs brackets, and the pod's IP family is unknown until it starts.
           command:
             - sh
             - -c

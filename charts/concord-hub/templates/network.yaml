@@ -12,7 +12,7 @@ spec:
   selector:
     {{- include "concord-hub.selectorLabels" . | nindent 4 }}
   ports:
-    # Several Ingress controllers and meshes take the protocol from the name of the port.
+    # Several Ingress controllers and meshes infer the protocol from the port name.
     - name: {{ $scheme }}
       port: 8480
       targetPort: api
@@ -25,7 +25,7 @@ spec:
     {{- end }}
 {{- with .Values.ingress }}
 {{- if .create }}
-{{- /* Events must not wait in a buffer, streams last for hours, and a file can have 2 GiB. */}}
+{{- /* Events must not be buffered, streams last for hours, and a file can be up to 2 GiB. */}}
 {{- $annotations := dict
   "nginx.ingress.kubernetes.io/backend-protocol" (upper $scheme)
   "nginx.ingress.kubernetes.io/proxy-buffering" "off"

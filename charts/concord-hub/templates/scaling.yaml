@@ -11,7 +11,7 @@ spec:
   minReplicas: {{ .Values.autoscaling.minReplicas }}
   maxReplicas: {{ .Values.autoscaling.maxReplicas }}
   metrics:
-    # A sidecar's processor time must not count.
+    # A sidecar's CPU usage must not count.
     - type: ContainerResource
       containerResource:
         name: cpu
@@ -19,7 +19,7 @@ spec:
         target:
           type: Utilization
           averageUtilization: {{ .Values.autoscaling.targetCPUUtilizationPercentage }}
-  # A hub that stops moves its partitions and its followers to the others, so hubs leave one at a time.
+  # A stopping hub hands its partitions and followers to the others, so scale down one hub at a time.
   behavior:
     scaleDown:
       policies:

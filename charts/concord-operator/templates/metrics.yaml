@@ -40,7 +40,7 @@ spec:
       {{- include "concord-operator.selectorLabels" . | nindent 6 }}
   endpoints:
     - port: metrics
-      # Else `namespace` is that of the operator, not of the cluster that a metric is about.
+      # Without this, `namespace` would be the operator's namespace instead of the cluster's.
       honorLabels: true
       interval: {{ .Values.metrics.serviceMonitor.interval }}
 {{- end }}
