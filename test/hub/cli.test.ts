@@ -213,7 +213,7 @@ describe("a hub with its default data directory", () => {
     expect((await restarted.list("dee")).items).toMatchObject([{ text: "last words" }]);
     await restarted.follow("dee").started;
     hub.child.kill("SIGTERM");
-    expect(await hub.ended).toMatchObject({ status: 0, err: expect.not.stringContaining("cut short") });
+    expect(await hub.ended).toMatchObject({ status: 0, err: expect.not.stringContaining("shutdown was interrupted") });
   });
 });
 
