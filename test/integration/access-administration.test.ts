@@ -123,8 +123,8 @@ describe("turning auth on", () => {
     expect(await responding("\n")).toBe(130);
     expect((await rest("GET /admin/v1/auth")).json).toEqual({ mode: "observe" });
     expect(await responding("y\n")).toBe(0);
-    expect(reported).toContain("Commands need credentials from now on\nNext: concord login");
-    expect(await failure("auth observe")).toContain("opens all keys");
+    expect(reported).toContain("Commands now require credentials\nNext: concord login");
+    expect(await failure("auth observe")).toContain("gives every client access to all keys");
     expect((await rest("GET /admin/v1/auth", undefined, { token: "" })).json).toEqual({ mode: "on" });
   });
 });

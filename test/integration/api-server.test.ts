@@ -331,7 +331,7 @@ describe("without TLS", () => {
     const get = async (path: string): Promise<number> => (await fetch(`${server.url}${path}`)).status;
     expect([await get("/readyz"), await get("/livez")]).toEqual([200, 200]);
     server.leave();
-    expect(await (await fetch(`${server.metricsUrl}/readyz`)).text()).toContain("the member was told to stop");
+    expect(await (await fetch(`${server.metricsUrl}/readyz`)).text()).toContain("the member is shutting down");
     expect([await get("/readyz"), await get("/livez"), await get("/api/v1/status")]).toEqual([503, 200, 200]);
     await server.close();
   });

@@ -166,7 +166,7 @@ describe("what cannot be read is reported, with status 1", () => {
   test.each<[string, string | Uint8Array, string]>([
     ["xz", Buffer.from("fd377a585a000004", "hex"), " is compressed with xz: pipe it in from xzcat"],
     ["bzip2", "BZh91AY&SY", " is compressed with bzip2"],
-    ["a binary journal", "LPKSHHRH", " is a journal of systemd: pipe it in from journalctl"],
+    ["a binary journal", "LPKSHHRH", " is a systemd journal: pipe it in from journalctl"],
     ["truncated gzip", gzipSync(rest).subarray(0, -4), " is damaged or truncated"],
     ["truncated zstd", zstdCompressSync(rest).subarray(0, -4), " is damaged or truncated"],
     ["text after zstd", Buffer.concat([zstdCompressSync(ORDINARY), Buffer.from(rest)]), " is damaged or truncated"],
@@ -174,7 +174,7 @@ describe("what cannot be read is reported, with status 1", () => {
     ["indented JSON", JSON.stringify(JSON.parse(LINES[1]!), null, 2), ":2: audit lines were reformatted"],
     ["CSV", `${TIME},"${LINES[1]!.replaceAll('"', '""')}"`, ":1: audit lines were reformatted"],
     ["an unknown field", JSON.stringify({ message: "Slow request", key: LINES[1] }), "wrapped in an unknown format"],
-    ["journalctl without --all", '{"MESSAGE":null}', ":1: journalctl left out a long message: run it with --all"],
+    ["journalctl without --all", '{"MESSAGE":null}', ":1: journalctl omitted a long message: run it with --all"],
   ])("%s", async (_, content, reason) => {
     save({ first: part(0, 1), second: content });
     const err = expect.stringContaining(reason) as string;
@@ -206,8 +206,8 @@ describe("what ordinary operation explains is reported, with status 0", () => {
   test.each<[string, string, number[], string]>([
     ["no audit lines", ORDINARY, [], "No audit lines were found in "],
     ["a removed beginning", part(4), [5, 6], `Member "a": the input lacks its lines from before ${at(5)}`],
-    ["a torn line", part(0, 2).slice(0, -100), [1], ":2: this line has no end"],
-    ["a line without its last piece", CRI.split("\n")[0]!, [], ":1: this line has no end"],
+    ["a torn line", part(0, 2).slice(0, -100), [1], ":2: this line is incomplete"],
+    ["a line without its last piece", CRI.split("\n")[0]!, [], ":1: this line is incomplete"],
     ["overlapping copies", part(0, 3) + part(1, 4), [1, 2, 3, 4], "the input repeats 2 of its lines"],
     ["dropped lines", plain(chainOf([{}, own("dropped", { count: 7 })])), [1, 2], "could not record 7 requests"],
     ["a crash", plain(chainOf([{}, own("start")])), [1, 2], `recorded no stop after ${at(1)}`],

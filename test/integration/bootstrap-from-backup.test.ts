@@ -72,7 +72,7 @@ test("a cluster is founded from a backup at the member that was meant, and once"
   expect((await found(file, "00000000000000ff")).err).toContain(`but this member is "a" with id ${id}`);
   const part = join(directory, "part");
   writeFileSync(part, zstdCompressSync(zstdDecompressSync(readFileSync(file)).subarray(0, -10)));
-  expect((await found(part)).err).toContain("no whole backup of Concord");
+  expect((await found(part)).err).toContain("not a complete Concord backup");
   expect(await admin.status()).toMatchObject({ state: "waiting", clusterId: "" });
 
   expect(await found(filledUp)).toMatchObject({ status: 0, err: "" });
@@ -133,7 +133,7 @@ test("a stopped member's data directory is read like a backup, to the end of its
   {
     await using store = await connect({ endpoints: [client] });
     await store.put("precious", "v");
-    expect(await verify(lost)).toMatchObject({ status: 65, err: expect.stringContaining("is used by process") });
+    expect(await verify(lost)).toMatchObject({ status: 65, err: expect.stringContaining("is in use by process") });
   }
   await Promise.all(open.splice(0).map((server) => server.stop()));
   const before = readdirSync(join(lost, "log"));
@@ -158,7 +158,7 @@ test("a data directory that holds nothing, or is damaged, is told from a good on
   expect(await verify("waits")).toMatchObject({ status: 74, err: expect.stringContaining("never had any data") });
   for (const name of readdirSync(join(directory, "broken", "log")))
     writeFileSync(join(directory, "broken", "log", name), Buffer.alloc(4096, 7), { flag: "r+" });
-  expect((await verify("broken")).err).toContain("is damaged: its log is wrong");
+  expect((await verify("broken")).err).toContain("is damaged: its log is invalid");
 });
 
 async function statusAt(url: string): Promise<MemberStatus> {

@@ -47,7 +47,7 @@ test("a write waits for the founding, at every door", async () => {
   await using rest = await connect({ endpoints: [first.client], transport: "rest" });
   const bootstrap = {
     code: "CONCORD_FOUNDING",
-    message: "the cluster is being founded: not every founding member votes yet (1 of 2)",
+    message: "the cluster is bootstrapping: not all initial members are voters yet (1 of 2)",
   };
   // If the time ends while an attempt is in flight, the outcome is unknown instead.
   await vi.waitFor(

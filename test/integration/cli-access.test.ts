@@ -91,7 +91,7 @@ test("token list marks expired tokens", async () => {
 });
 
 test("status and the configuration warn that --initial-cluster turns automatic compaction off", async () => {
-  expect(await ok("status")).toContain("automatic compaction is off at a\n");
+  expect(await ok("status")).toContain("automatic compaction is off on a\n");
   const member = ["--initial-cluster=default=http://localhost:2380"];
   expect(loadConfiguration(member, {}).warnings).toEqual([expect.stringContaining("Automatic compaction is off")]);
   expect(loadConfiguration([...member, "--auto-compaction-retention=0"], {}).warnings).toEqual([]);

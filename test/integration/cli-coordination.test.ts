@@ -253,7 +253,7 @@ describe("compact and hash", () => {
       await server.node.addLearner({ name: "b", peerUrls: ["http://127.0.0.1:2"] });
       expect(await run(["hash"])).toMatchObject({
         status: 1,
-        out: expect.stringMatching(/has not told its client URL yet\nNot every member/),
+        out: expect.stringMatching(/has not published its client URL yet\nNot every member/),
       });
       await publish("00000000000000b2", "b", other.url);
       await runCommand(["put", "k", "1"], { endpoints: other.url });

@@ -119,7 +119,7 @@ describe("a txn", () => {
   test("that is not JSON is refused with its line and column", async () => {
     const file = write(Buffer.from('{\n  "success": [\n    // one put\n  ]\n}'));
     expect((await run(["txn", file])).err).toBe(
-      `Failed: The file "${file}" is not JSON in line 3, column 5: "// one put" is a comment, and JSON has none (CONCORD_USAGE)\n`,
+      `Failed: The file "${file}" is not JSON in line 3, column 5: "// one put" is a comment, which JSON does not allow (CONCORD_USAGE)\n`,
     );
     expect((await run(["txn"])).err).toBe("Failed: Standard input is empty, expected JSON (CONCORD_USAGE)\n");
   });
@@ -135,7 +135,7 @@ describe("a value", () => {
     ])
       expect(await run(argv)).toMatchObject({
         status: 64,
-        err: 'Failed: Standard input is empty; give an empty value as "" (CONCORD_USAGE)\n',
+        err: 'Failed: Standard input is empty. To write an empty value, pass "" (CONCORD_USAGE)\n',
       });
     expect((await run(["get", "v", "--raw"])).out).toBe("one\n");
     const file = join(directory, "empty");

@@ -75,7 +75,7 @@ test("get and list filter, sort, count and explain", async () => {
   expect(await run(`get s/b ${PROD}`)).toMatchObject({ status: 1, out: "" });
   const explained = await run(`list s/ ${PROD} --count --explain`);
   expect(explained.out).toBe("2\n");
-  expect(explained.err).toMatch(/^Scan: 3 looked at, 2 matched, 0 unread, [\d.]+ ms\n$/);
+  expect(explained.err).toMatch(/^Scan: 3 examined, 2 matched, 0 skipped, [\d.]+ ms\n$/);
   await out("del s/a");
   expect(await json(`list s/ ${PROD} --explain --revision ${revision}`)).toMatchObject({
     items: [{ keyText: "s/a" }, { keyText: "s/c" }],
@@ -112,7 +112,7 @@ test("every command warns of unread rows, and leaves them alone", async () => {
     `revert u/ ${revision}`,
   ];
   for (const command of commands)
-    expect((await run(`${command} --where '{"/id": {"gt": 1}}'`)).err, command).toMatch(/^Warning: 1 row was left out/);
+    expect((await run(`${command} --where '{"/id": {"gt": 1}}'`)).err, command).toMatch(/^Warning: 1 key was skipped/);
   expect(JSON.parse((await run(`list u/ --count --where '{"/id": 0}' -o json`)).out)).toEqual({ count: 1, unread: 1 });
 });
 
@@ -190,7 +190,7 @@ test("diff shows what revert takes back, and revert says what it skips", async (
   const bad = good + 3;
   expect(await out(`diff d/ ${good}`)).toBe(
     "CHANGED d/a\n- 1\n+ x\n+ y\nDELETED d/b\n- 2\nADDED d/c\n+ base64:G1s=\n" +
-      `3 different between revisions ${good} and ${bad}\n`,
+      `3 keys differ between revisions ${good} and ${bad}\n`,
   );
   expect(await json(`diff d/ ${good} --to-revision ${good + 1}`)).toMatchObject({
     items: [{ before: { valueText: "1" }, after: { valueText: "x\ny" } }],
@@ -209,9 +209,7 @@ test("an index is created, used, listed and deleted", async () => {
   await putAll(Object.fromEntries(Array.from({ length: 20 }, (_, id) => [`i/${id}`, { id }])));
   await out("index create by-id i/ /id");
   await expect.poll(() => out("index list")).toMatch(/^NAME.*\nby-id +i\/ +\/id +20 +\d+ +ready\n$/);
-  expect((await run(`list i/ --where '{"/id": 7}' --explain`)).err).toMatch(
-    /^Index by-id: 1 in its interval, 1 looked/,
-  );
+  expect((await run(`list i/ --where '{"/id": 7}' --explain`)).err).toMatch(/^Index by-id: 1 in range, 1 examined/);
   expect(await out("index delete by-id")).toBe("OK, 1 deleted\n");
   await expect.poll(() => json("index list")).toEqual({ indexes: [] });
   expect(await run("index delete by-id")).toMatchObject({ status: 1 });
@@ -225,16 +223,16 @@ test.each([
   [`merge x/a '[{"op": "remove", "path": "/a"}]'`, "The patch is a JSON Patch"],
   [`del x/ --prefix ${PROD} --where {}`, "--where is given twice"],
   ["del x/ --prefix --where {} --idempotency-key k", "--idempotency-key"],
-  ["del x/ --prefix --to y", "exclude each other"],
+  ["del x/ --prefix --to y", "either --prefix or --to, not both"],
   ["del x/a --to ''", "expected a key that comes after"],
-  ["del x/ --to y --if-absent", "--to takes neither"],
+  ["del x/ --to y --if-absent", "--to cannot be combined with"],
   ["put x/a 1 --where {} --if-revision 1", "--if-revision"],
-  [`watch x/ --where '{"/a": {"$gt": 1}}'`, 'where["/a"].$gt is no operator'],
+  [`watch x/ --where '{"/a": {"$gt": 1}}'`, 'where["/a"].$gt is not an operator'],
   [`merge x/a '{"a": 2, "a": 3}'`, "twice"],
   ["merge x/a {a:2}", "The patch is not JSON in line 1, column 2"],
   ["merge x/a", "The patch is empty"],
-  ["add x/a 1.5", "expected a whole number"],
-  ["add x/a 9223372036854775808", "64 bits"],
+  ["add x/a 1.5", "expected a 64-bit integer"],
+  ["add x/a 9223372036854775808", "64-bit integer"],
   ["list x/ --sort port", "a path such as /port"],
   ["list x/ --to 900", "expected a key"],
   ["revert '' 1", "The prefix is empty"],

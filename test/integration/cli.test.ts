@@ -87,9 +87,9 @@ test("txns from standard input and from a file", async () => {
   };
   const file = join(directory, "txn.json");
   writeFileSync(file, JSON.stringify(txn));
-  expect((await run(["txn", file])).out).toBe('OK, carried out "success", revision 2\nput\n');
+  expect((await run(["txn", file])).out).toBe('OK, ran "success", revision 2\nput\n');
   expect((await run(["txn"], { stdin: Buffer.from(JSON.stringify(txn)) })).out).toBe(
-    'OK, carried out "failure", revision 3\nget: 1 found\n  t\n  1\ntxn: "success"\n  delete: 1 deleted\n',
+    'OK, ran "failure", revision 3\nget: 1 found\n  t\n  1\ntxn: "success"\n  delete: 1 deleted\n',
   );
   expect(await run(["txn"], { stdin: Buffer.from("{") })).toMatchObject({ status: 64 });
   expect(await run(["txn"], { stdin: Buffer.from('{"sucess":[]}') })).toMatchObject({ status: 64 });
@@ -180,7 +180,9 @@ test("status and members", async () => {
   ]);
   expect(await run(["status"], { endpoints: dead })).toMatchObject({
     status: 69,
-    out: expect.stringMatching(/^No member answers: http:..127.0.0.1:1 does not answer: [^\n]+\n {2}Next: Start/),
+    out: expect.stringMatching(
+      /^No member is responding: http:..127.0.0.1:1 is not responding: [^\n]+\n {2}Next: Start/,
+    ),
   });
   // A command that needs one member goes to the next when the first is not there.
   expect((await run(["get", "nothing"], { endpoints: `${dead},${server.url}` })).err).toContain(
@@ -190,10 +192,10 @@ test("status and members", async () => {
 
 test("members are added, promoted and removed, and leadership is handed over, by name or id", async () => {
   expect((await run(["members", "add", "b", "http://127.0.0.1:1,http://127.0.0.1:2"])).out).toBe(
-    "OK, b is added as a learner; 2 members\n",
+    "OK, b was added as a learner; 2 members\n",
   );
   expect((await run(["members", "list"])).out).toMatch(/00000000000000b2 +b +learner +http:..127.0.0.1:1,http/);
-  expect((await run(["members", "promote", "b"])).out).toBe("OK, b has a vote; 2 members\n");
+  expect((await run(["members", "promote", "b"])).out).toBe("OK, b is now a voter; 2 members\n");
   expect((await run(["members", "remove", "00000000000000b2"])).out).toMatch(/is removed; 1 members\n$/);
   expect((await run(["members", "transfer-leadership", "a"])).out).toBe("OK, leader is 00000000000000a1\n");
   for (const verb of ["promote", "remove", "transfer-leadership"])
@@ -226,10 +228,10 @@ test("a configuration is checked as a member takes it", async () => {
   expect(await run(["config", "check", file, "--force-new-cluster=false"])).toMatchObject({
     status: 0,
     out: [
-      'OK, a configuration for member "n1"',
+      'OK, the configuration for member "n1" is valid',
       `SHA-256 of ${file}: ${createHash("sha256").update(readFileSync(file)).digest("hex")}`,
-      "Taken over while a member runs: quota-backend-bytes",
-      "With a restart: name",
+      "Applied without a restart: quota-backend-bytes",
+      "Requires a restart: name",
       "",
     ].join("\n"),
   });
@@ -277,16 +279,16 @@ test.each<[string, readonly string[], number, RegExp]>([
   ["bad number", ["get", "k", "--revision", "x"], 64, /--revision is "x", expected an integer of at least 1/],
   ["bad level", ["get", "k", "--consistency", "leaderish"], 64, /Allowed choices are strong, leader, eventual/],
   ["bad lease", ["put", "k", "v", "--lease", "xyz"], 64, /--lease is "xyz", expected a lease id/],
-  ["two values", ["put", "k", "v", "--file", "f"], 64, /exclude each other/],
-  ["two conditions", ["del", "k", "--if-absent", "--if-revision", "2"], 64, /exclude each other/],
-  ["a condition on many keys", ["del", "k", "--prefix", "--if-absent"], 64, /--prefix takes neither/],
+  ["two values", ["put", "k", "v", "--file", "f"], 64, /either a value or --file, not both/],
+  ["two conditions", ["del", "k", "--if-absent", "--if-revision", "2"], 64, /--if-revision or --if-absent, not both/],
+  ["a condition on many keys", ["del", "k", "--prefix", "--if-absent"], 64, /--prefix cannot be combined with/],
   ["bad idempotency key", ["put", "k", "v", "--idempotency-key", ""], 64, /0 bytes, expected 1 to 255/],
   ["bad time to live", ["touch", "k", "soon"], 64, /<duration> is "soon"/],
   ["bad URL", ["get", "k", "--endpoints", "ftp://x"], 64, /"ftp:\/\/x" is not an address/],
   ["certificate without key", ["get", "k", "--cert", "c"], 64, /--cert and --key/],
   ["file that is not there", ["get", "k", "--cacert", "/nowhere"], 64, /Cannot read the file/],
   ["no such key", ["get", "k"], 1, /key not found/],
-  ["nobody there", ["get", "k", "--endpoints", "http://127.0.0.1:1"], 69, /does not answer/],
+  ["nobody there", ["get", "k", "--endpoints", "http://127.0.0.1:1"], 69, /is not responding/],
 ])("%s: exit status and one clear line", async (_what, argv, status, line) => {
   const result = await run(argv);
   expect(result.status).toBe(status);

@@ -229,7 +229,7 @@ test.each([
   [{ credentials: "s3cret" }, "must be one of"],
   [{ credentials: { token: "s3cret", user: "web" } }, "must be one of"],
   [{ credentials: { token: undefined } }, "must be one of"],
-  [{ credentials: { token: "Bearer s3cret" } }, "expected one token"],
+  [{ credentials: { token: "Bearer s3cret" } }, "expected a single token"],
   [{ credentials: { tokenFile: "cnc_0_s3cret" } }, "in place of the path"],
   [{ credentials: { tokenFile: fileWith("\r\n") } }, "is empty"],
 ])("malformed credentials are refused without being shown (%#)", async (options, message) => {

@@ -176,7 +176,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       const port = await freePort();
       await expect(connect({ transport, endpoints: [`http://127.0.0.1:${port}`] })).rejects.toMatchObject({
         code: "CONCORD_UNREACHABLE",
-        message: expect.stringContaining(`http://127.0.0.1:${port} does not answer: connect ECONNREFUSED`) as string,
+        message: expect.stringContaining(`http://127.0.0.1:${port} is not responding: connect ECONNREFUSED`) as string,
       });
       await expect(connect({ transport, endpoints: [] })).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
       await expect(connect({ transport, endpoints: ["ftp://x"] })).rejects.toMatchObject({

@@ -135,7 +135,7 @@ test("a client certificate is added, and a missing one is named at the start", a
   expect(await statusOf(`${base}/api/v1/kv/a`, PUT)).toBe(200);
   await SessionTester.connect(base);
   await expect(start(endpoint, ...displayed, "--no-path-secret")).rejects.toThrow(
-    "would give your rights to everybody",
+    "would give your permissions to everyone",
   );
 });
 
@@ -151,7 +151,7 @@ describe("choosing a member", () => {
     expect(await statusOf(`${leaving.url}/api/v1/kv/second`)).toBe(200);
     await leaving.close();
     expect(await bodyOf(`${base}/api/v1/status`)).toMatchObject({ code: "CONCORD_UNREACHABLE" });
-    await expect(start(ready.url)).rejects.toThrow(`Status 69: Failed: ${ready.url} does not answer`);
+    await expect(start(ready.url)).rejects.toThrow(`Status 69: Failed: ${ready.url} is not responding`);
   });
 
   test("without a majority, a member that hangs does not keep the console from one that answers", async () => {
@@ -211,7 +211,7 @@ describe("with auth on", () => {
 
   test("--no-path-secret adds no credential, and serves only while auth is on", async () => {
     const url = await memberWithAuth();
-    await expect(start(url, root, "--no-path-secret")).rejects.toThrow("would give your rights to everybody");
+    await expect(start(url, root, "--no-path-secret")).rejects.toThrow("would give your permissions to everyone");
     const { base } = await start(url, "--no-path-secret");
     expect(base).toBe(new URL(base).origin);
     expect(await statusOf(`${base}/api/v1/me`)).toBe(401);

@@ -72,5 +72,5 @@ test.each([
 });
 
 test("auth needs a directory for root's token", async () => {
-  await expect(Concord.open({ memory: true, auth: "on" })).rejects.toThrow("expected a dataDir");
+  await expect(Concord.open({ memory: true, auth: "on" })).rejects.toThrow("requires a dataDir");
 });

@@ -331,7 +331,7 @@ test("a service that does not name enough members is told of in one sentence", a
     const members = { service: "_peer._tcp.app.test", size: 3, servers: [server.address] };
     await expect(start({ memory: true, name: "m0", readyTimeoutMs: 100, cluster: { members } })).rejects.toMatchObject({
       code: "CONCORD_TIMEOUT",
-      message: 'The service _peer._tcp.app.test did not name 3 members, "m0" among them: found m0.localhost:1',
+      message: 'The service _peer._tcp.app.test did not list 3 members, including "m0": found m0.localhost:1',
     });
     await expect(start({ memory: true, cluster: { members: { ...members, size: 0 } } })).rejects.toMatchObject({
       code: "CONCORD_CONFIGURATION_INVALID",
@@ -344,17 +344,21 @@ test("a service that does not name enough members is told of in one sentence", a
 test.each<[string, object, RegExp]>([
   ["neither place", {}, /Expected either dataDir or memory: true/],
   ["both places", { memory: true, dataDir: "/nowhere" }, /Expected either dataDir or memory: true/],
-  ["an empty name", { memory: true, name: "" }, /name is "", expected a name/],
+  ["an empty name", { memory: true, name: "" }, /name must not be empty/],
   [
     "heartbeats slower than elections",
     { memory: true, heartbeatMs: 200, electionTimeoutMs: 300 },
     /heartbeatMs is 200/,
   ],
-  ["a cluster without itself", { memory: true, cluster: { members: [] } }, /cluster\.members has no "default"/],
+  [
+    "a cluster without itself",
+    { memory: true, cluster: { members: [] } },
+    /cluster\.members must include this member, "default"/,
+  ],
   [
     "https without certificates",
     { memory: true, cluster: { members: [{ name: "default", peerUrls: ["https://localhost:1"] }] } },
-    /https, expected cluster\.tls/,
+    /https, which requires cluster\.tls/,
   ],
 ])("options with %s are refused with one sentence", async (_, options, sentence) => {
   await expect(Concord.open(options as OpenOptions)).rejects.toMatchObject({

@@ -98,12 +98,16 @@ describe("a sealed backup", () => {
     const reordered = [[0, end(1)], [end(2), end(3)], [end(1), end(2)], [end(3)]];
     const waiting = await startMember("waiting", "--start-mode=wait");
     for (const [changed, flags, reason] of [
-      [bytes, [], "give it with --seal-key-file"],
-      [bytes, [second], "add it to the seal key file"],
-      [bytes.with(-1, bytes.at(-1)! ^ 1), [first], "is sealed and damaged"],
-      [bytes.subarray(0, end(2)), [first], "the end is cut off"],
-      [Buffer.concat(reordered.map(([from, to]) => bytes.subarray(from, to))), [first], "chunk 1 was changed or moved"],
-      [readFileSync(at("plain")), [first], "is not sealed"],
+      [bytes, [], "pass it with --seal-key-file"],
+      [bytes, [second], "add it to the encryption key file"],
+      [bytes.with(-1, bytes.at(-1)! ^ 1), [first], "is encrypted and damaged"],
+      [bytes.subarray(0, end(2)), [first], "the file is truncated"],
+      [
+        Buffer.concat(reordered.map(([from, to]) => bytes.subarray(from, to))),
+        [first],
+        "chunk 1 was modified or reordered",
+      ],
+      [readFileSync(at("plain")), [first], "is not encrypted"],
     ] as const) {
       writeFileSync(at("changed"), changed);
       for (const command of [["verify"], ["restore", `--data-dir=${at("new")}`], ["found", `--endpoints=${waiting}`]])
@@ -128,7 +132,7 @@ describe("a sealed backup", () => {
   test("is not begun with a key file that is unusable", async () => {
     for (const flag of ["--seal-key-file=", `--seal-key-file=${at("none")}`, keyFlag("empty")]) {
       for (const command of ["snapshot save", "snapshot ship", "migrate save"])
-        expectRejection(await run(...command.split(" "), at("b"), flag), "seal key file");
+        expectRejection(await run(...command.split(" "), at("b"), flag), "encryption key file");
     }
     expect(existsSync(at("b"))).toBe(false);
   });
@@ -136,7 +140,7 @@ describe("a sealed backup", () => {
   test("is saved and checked by a migration", async () => {
     expect(await run("migrate", "save", at("b.zst"), first)).toMatchObject(FINE);
     expect(await run("migrate", "check", at("b.zst"), first)).toMatchObject(FINE);
-    expectRejection(await run("migrate", "check", at("b.zst")), "is sealed with the key");
+    expectRejection(await run("migrate", "check", at("b.zst")), "is encrypted with the key");
   });
 
   test("is saved by an embedded store", async () => {
@@ -156,7 +160,7 @@ test.each(["whole.snap", "whole.snap.zst", "shipped"])(
   async (name) => {
     const path = fileURLToPath(new URL(`../compat/released/0.1.0/backups/${name}`, import.meta.url));
     expect(await snapshot("verify", path)).toMatchObject(FINE);
-    expectRejection(await snapshot("verify", path, first), "is not sealed");
+    expectRejection(await snapshot("verify", path, first), "is not encrypted");
     expect(await snapshot("verify", path, first, "--allow-unsealed")).toMatchObject(FINE);
   },
 );
@@ -212,10 +216,10 @@ describe("a sealed continuous backup", () => {
 
     expect(await restored(folder, second, "--shipped-by=ours")).toBe("late");
     expect(await restored(folder, changing, early)).toBe("early");
-    expectRejection(await snapshot("verify", folder, second, early), "is sealed with the key");
-    expectRejection(await snapshot("verify", folder, changing, plain), "is not sealed");
+    expectRejection(await snapshot("verify", folder, second, early), "is encrypted with the key");
+    expectRejection(await snapshot("verify", folder, changing, plain), "is not encrypted");
     expect(await restored(folder, changing, plain, "--allow-unsealed")).toBe("plain");
-    expect((await snapshot("verify", folder, changing)).err.match(/is not sealed/g)).toHaveLength(1);
+    expect((await snapshot("verify", folder, changing)).err.match(/is not encrypted/g)).toHaveLength(1);
     expect(await snapshot("verify", folder, changing, "--allow-unsealed")).toMatchObject(FINE);
   });
 
@@ -230,7 +234,7 @@ describe("a sealed continuous backup", () => {
     const stop = ship(folder, `--metrics-address=${address}`);
     await expect.poll(async () => (await fetch(`http://${address}/status`)).text()).toContain("--seal-key-file");
     expect((await fetch(`http://${address}/readyz`)).ok).toBe(false);
-    expect((await stop()).out).toContain("nothing is added to it without a key");
+    expect((await stop()).out).toContain("nothing can be added to it without a key");
     expect([...bucket.objects.keys()]).toEqual(before);
   });
 
@@ -259,14 +263,14 @@ describe("a sealed continuous backup", () => {
           readdirSync(at(name), { recursive: true, encoding: "utf8" }).find((each) => each.includes("log-"))!,
         );
       for (const [name, reason] of [
-        ["theirs", "It begins behind entry"],
-        ["plain", "is not sealed"],
+        ["theirs", "It starts after entry"],
+        ["plain", "is not encrypted"],
       ] as const) {
         writeFileSync(logIn("b"), readFileSync(logIn(name)));
         expectRejection(await snapshot("verify", at("b"), first, target), reason);
       }
       for (const name of ["log", "lock"]) mkdirSync(at(`theirs/${name}`));
-      expectRejection(await snapshot("verify", at("theirs"), first), "is not sealed");
+      expectRejection(await snapshot("verify", at("theirs"), first), "is not encrypted");
     },
   );
 
@@ -276,6 +280,6 @@ describe("a sealed continuous backup", () => {
     await stop();
     ship(at("b"), first);
     await verifies(at("b"), first, "--shipped-by=ours");
-    expectRejection(await snapshot("verify", at("b"), second, "--shipped-by=theirs"), "Cannot tell who shipped");
+    expectRejection(await snapshot("verify", at("b"), second, "--shipped-by=theirs"), "Cannot determine who owns");
   });
 });

@@ -116,7 +116,7 @@ describe("with auth on", () => {
 
   test("the gateway does not repeat a password that it cannot read", async () => {
     for (const body of [{ password: 4711 }, '{"password":"4711"}'])
-      expect(await (await post("auth/authenticate", body)).text()).toContain("is of another type");
+      expect(await (await post("auth/authenticate", body)).text()).toContain("is of the wrong type");
   });
 
   test("maintenance is refused even if there is nothing to do", async () => {

@@ -375,7 +375,7 @@ describe("errors", () => {
     expect((await post("/v3/kv/range", { key: "Zm9v" }, { "grpc-timeout": "5S" })).status).toBe(200);
     expect((await post("/v3/kv/range", { key: "Zm9v" }, { "grpc-timeout": "soon" })).body).toMatchObject({
       code: 3,
-      message: 'etcdserver: The header Grpc-Timeout is "soon", expected for example 500m or 5S',
+      message: 'etcdserver: The Grpc-Timeout header is "soon", expected a value such as 500m or 5S',
     });
     const stream = new Stream("/v3/watch", { "grpc-timeout": "100m" });
     stream.send({ create_request: { key: base64("k") } });

@@ -45,18 +45,16 @@ describe("a member", () => {
     });
 
     test("rejects reads that repeat a large value too often", async () => {
-      expect(await outcomeOf(nested([60, 60], () => get("large")))).toMatch(
-        /would take more than \d+ bytes; read fewer/,
-      );
+      expect(await outcomeOf(nested([60, 60], () => get("large")))).toMatch(/would exceed \d+ bytes; read fewer/);
     });
 
     test("rejects a write with too many rows or keys to pass, and changes nothing", async () => {
       const before = await revision();
       const rereads = txn([put("new", randomBytes(100_000)), nested([40, 40], () => get("new"))]);
       const sorts = nested([10, 10], () => list("small/", { sortTarget: "value", limit: 1 }));
-      expect(await outcomeOf(withWrite(nested([60, 60], () => get("large"))))).toMatch(/would take more than/);
-      expect(await outcomeOf(rereads)).toMatch(/would take more than/);
-      expect(await outcomeOf(withWrite(sorts))).toMatch(/cover more than \d+ keys together/);
+      expect(await outcomeOf(withWrite(nested([60, 60], () => get("large"))))).toMatch(/would exceed/);
+      expect(await outcomeOf(rereads)).toMatch(/would exceed/);
+      expect(await outcomeOf(withWrite(sorts))).toMatch(/cover more than \d+ keys in total/);
       expect(await revision()).toBe(before);
     });
 

@@ -125,7 +125,7 @@ describe("during an election", () => {
     watch.send({ create_request: { key } });
     expect(await Promise.race([watch.next(), watch.ended])).toMatchObject({
       code: 14,
-      details: "etcdserver: this member belongs to no cluster yet",
+      details: "etcdserver: this member has not joined a cluster yet",
     });
   });
 });

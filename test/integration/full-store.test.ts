@@ -58,14 +58,14 @@ test(
     const rejected = await fill(store, () => "same");
     expect(rejected).toMatchObject({ code: "CONCORD_NO_SPACE", retryable: false, outcome: "failed" });
     expect(rejected.message).toMatch(
-      /^Writes are refused \(NOSPACE\): default uses [\d.]+ of 1.9 MiB of its quota, [\d.]+ MiB of it old revisions; automatic compaction is off\. .*: concord compact \d+$/,
+      /^Writes are rejected \(NOSPACE\): default uses [\d.]+ of 1.9 MiB of its quota, [\d.]+ MiB of it old revisions; automatic compaction is off\. .*: concord compact \d+$/,
     );
     await store.compact((await store.delete("same")).revision);
     await vi.waitFor(async () => store.put("again", "1"), WAIT);
 
     let count = 0;
     const full = await fill(store, () => `key/${(count += 1)}`);
-    expect(full.message).toMatch(/nearly all of it keys that are there.*--quota-backend-bytes/);
+    expect(full.message).toMatch(/nearly all of it live keys.*--quota-backend-bytes/);
     await store.close();
     store = await open(10 * QUOTA);
     await vi.waitFor(async () => store.put("again", "2"), WAIT);
@@ -87,7 +87,7 @@ test("however fast a client writes, the first write after the one that passed th
 
 test("a cluster says who is full and what to do, and opens by itself", { timeout: TIMEOUT_MS }, async () => {
   const run = (...argv: readonly string[]) => runCommand(argv, { endpoints: cluster.urls[0] });
-  expect(await run("alarm", "list")).toEqual({ status: 0, out: "No alarm is set\n", err: "" });
+  expect(await run("alarm", "list")).toEqual({ status: 0, out: "No alarms are active\n", err: "" });
   await using client = await connect({ endpoints: cluster.urls });
   expect((await fill(client, () => "same")).message).toContain("NOSPACE");
   await vi.waitFor(
@@ -98,7 +98,7 @@ test("a cluster says who is full and what to do, and opens by itself", { timeout
   const status = await run("status");
   expect(status).toMatchObject({ status: 1, err: "" });
   const [, command = ""] =
-    /^Writes are refused \(NOSPACE\): a uses .*\n {2}Next: .*\n {8}concord (compact \d+ --endpoints=\S+)\n/.exec(
+    /^Writes are rejected \(NOSPACE\): a uses .*\n {2}Next: .*\n {8}concord (compact \d+ --endpoints=\S+)\n/.exec(
       status.out,
     ) ?? [];
   expect(status.out).toMatch(/\na +(leader|follower) .* of 1\.9 MiB, \d+ % +NOSPACE /);
@@ -108,7 +108,7 @@ test("a cluster says who is full and what to do, and opens by itself", { timeout
   // The command as it was printed.
   expect(await runCommand(command.split(" "))).toMatchObject({ status: 0, err: "" });
   await vi.waitFor(async () => client.put("again", "1"), WAIT);
-  expect(await run("alarm", "list")).toMatchObject({ out: "No alarm is set\n" });
+  expect(await run("alarm", "list")).toMatchObject({ out: "No alarms are active\n" });
 });
 
 test("the alarm of a member that is gone is lowered by a command", { timeout: TIMEOUT_MS }, async () => {
@@ -123,13 +123,13 @@ test("the alarm of a member that is gone is lowered by a command", { timeout: TI
   await client.compact((await client.delete("same")).revision);
   await vi.waitFor(async () => expect((await admin.alarms()).alarms).toMatchObject([{ memberName: "c" }]), WAIT);
   await expect(client.put("again", "2")).rejects.toThrow(
-    "Writes are refused (NOSPACE): no room at c. This tells what to do: concord status",
+    "Writes are rejected (NOSPACE): c ran out of space. For the next steps, run: concord status",
   );
   const { out } = await runCommand(["status"], { endpoints: cluster.urls[0] });
-  expect(out).toContain("c had no room, and does not answer");
+  expect(out).toContain("c ran out of space and is not responding");
   expect(await runCommand(["alarm", "disarm", "c"], { endpoints: cluster.urls[0] })).toMatchObject({
     status: 0,
-    out: "OK. No alarm is set\n",
+    out: "OK. No alarms are active\n",
   });
   await client.put("again", "2");
 });

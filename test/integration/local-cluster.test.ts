@@ -38,10 +38,10 @@ test("members listen --port-step apart, a killed one is restarted, and Ctrl-C st
     expect(output).toContain([0, 2, 4].map((step) => `http://127.0.0.1:${Number(port) + step}`).join(","));
     const holder = readFileSync(join(directory, "n2", "lock-holder"), "latin1");
     process.kill(Number(holder.split(" ")[0]), "SIGKILL");
-    await reported("Member n2 was ended by SIGKILL; it is started again");
+    await reported("Member n2 was killed by SIGKILL; restarting it");
     child.kill("SIGINT");
     expect(await ended).toEqual([0, null]);
-    expect(output).not.toContain("its log is");
+    expect(output).not.toContain("See its log");
   } finally {
     child.kill("SIGTERM");
     await ended;

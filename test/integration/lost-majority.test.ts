@@ -8,7 +8,7 @@ import { ServerCluster } from "../support/server-cluster.ts";
 
 const TIMEOUT_MS = 120_000;
 const WAIT = { timeout: 60_000, interval: 50 };
-const MISSING = "No leader: 1 of 3 voters answers, 2 are needed; missing b, c";
+const MISSING = "No leader: 1 of 3 voters is responding, 2 are needed; missing b, c";
 
 interface Line {
   readonly level: string;
@@ -54,12 +54,12 @@ test("a write fails for certain, a read too, and both say who is missing", { tim
     .poll(() => runCommand(argv, { endpoints: url, stdin }))
     .toMatchObject({
       status: 69,
-      err: `Failed: ${MISSING} (CONCORD_NO_LEADER)\nNext: see who is missing and what to do: concord status\n`,
+      err: `Failed: ${MISSING} (CONCORD_NO_LEADER)\nNext: find the missing members: concord status\n`,
     });
 });
 
 test("waiting for a leader is no slow request", () => {
-  expect(lines.filter(({ message }) => message === "A request took long")).toEqual([]);
+  expect(lines.filter(({ message }) => message === "Slow request")).toEqual([]);
 });
 
 test("the log says that there is a leader again", { timeout: TIMEOUT_MS }, async () => {

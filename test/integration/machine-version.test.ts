@@ -148,7 +148,7 @@ test("a learner that does not answer is named", () => {
   expect(query(a, { type: "addLearner", ...peer("d") })()).toBe("ok");
   runFor(1_000);
   d.pause(60_000);
-  expect(query(b, RAISE)()).toMatch(/^CONCORD_MEMBERS_TOO_OLD: .* Member "d" does not answer/);
+  expect(query(b, RAISE)()).toMatch(/^CONCORD_MEMBERS_TOO_OLD: .* Member "d" is not responding/);
   expectVersion(1, [a, b, c]);
 });
 
@@ -168,7 +168,7 @@ test.each(["applied", "only proposed"])(
     d.pause(60_000);
     runFor(100);
     a.release();
-    expect(raised()).toContain('Member "d" does not answer');
+    expect(raised()).toContain('Member "d" is not responding');
   },
 );
 

@@ -235,7 +235,7 @@ describe("a member of a cluster", () => {
     cluster.run(founder);
     await cluster.healthy();
     const reported = logOf(founder, from).find(
-      ({ message }) => message === "The checkpoint is damaged; asking the leader for a snapshot",
+      ({ message }) => message === "The checkpoint is damaged; requesting a snapshot from the leader",
     );
     expect(reported?.directory).toMatch(/checkpoint-\d+\.damaged$/);
     expect((await cluster.status(founder))?.memberId).toBe(id);

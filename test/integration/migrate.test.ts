@@ -145,7 +145,7 @@ test("a compaction while the keys are read is noticed, and all begins anew", asy
     yield [];
   });
   expect(await migrateInterrupted(source, reported)).toMatchObject({ revision: 502, keys: 500 });
-  expect(reported).toContain("etcd was compacted meanwhile: starting again");
+  expect(reported).toContain("etcd was compacted during the copy; restarting");
   expect(await migrate("check", file)).toMatchObject({ status: 0 });
 });
 

@@ -71,7 +71,7 @@ describe("the certificate of clients in another namespace", () => {
   test("is written only where a Secret names the cluster, and nothing is made or deleted there [C120]", async () => {
     found();
     await says(
-      "There is no Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo. Create it, without data",
+      "Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found. Create it without data",
     );
     consent({ annotations: { "concord.io/client-of": "databases/other" } });
     await fake.until("a ready cluster", () => fake.isReady("demo", "databases"));
@@ -85,7 +85,7 @@ describe("the certificate of clients in another namespace", () => {
     // As an application is installed anew.
     fake.server.storage.delete(COPY);
     fake.patchCluster("demo", { metadata: { annotations: { looked: "again" } } }, "databases");
-    await says("There is no Secret shop/demo-client-tls");
+    await says("Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found");
     consent();
     await fake.until("the new one to be filled in", isCurrent);
   });
@@ -95,9 +95,11 @@ describe("the certificate of clients in another namespace", () => {
       path.startsWith("/api/v1/namespaces/shop/") ? { type: "answer", status: 403 } : undefined;
     consent({}, { immutable: true });
     found();
-    await says("Secret shop/demo-client-tls cannot be read: fault of the test. A Role in shop has to let the operator");
+    await says(
+      "Cannot read Secret shop/demo-client-tls: fault of the test. Create a Role in shop that allows the operator",
+    );
     fake.server.faults = () => undefined;
-    await says("Secret shop/demo-client-tls cannot be filled: ");
+    await says("Cannot update Secret shop/demo-client-tls: ");
     expect(message()).toContain("field is immutable when `immutable` is set");
     await fake.until("a ready cluster all the same", () => fake.isReady("demo", "databases"));
     fake.server.storage.delete(COPY);

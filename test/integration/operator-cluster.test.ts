@@ -145,7 +145,7 @@ describe("the operator on a cluster", () => {
     scale();
     await fake.until("the conflict to be told", () => fake.condition("demo", "Stalled") === "True");
     const { status } = fake.get("concord.io/concordclusters", "demo") as { status?: unknown };
-    expect(JSON.stringify(status)).toContain("StatefulSet demo-m1: kube-controller-manager keeps changing");
+    expect(JSON.stringify(status)).toContain("StatefulSet demo-m1: kube-controller-manager keeps overwriting");
     expect(fake.condition("demo", "Available")).toBe("True");
     const [before, startedAt] = [scaled, performance.now()];
     await fake.until("two more turns", () => scaled >= before + 2);

@@ -71,7 +71,7 @@ test("one command gives an administrator requests, large values and sessions", a
   expect(await session.request({ type: "status" })).toMatchObject({ type: "answer" });
   expect(await running.stop()).toMatchObject({
     status: 0,
-    err: expect.stringContaining("shop-admin-tls, which has all") as string,
+    err: expect.stringContaining("shop-admin-tls, which has full permissions") as string,
   });
 });
 
@@ -86,9 +86,9 @@ test("who may not read the administrator's Secret, or names the clients', gets t
 });
 
 test.each([
-  [["shop", "-n", "other"], 'There is no ConcordCluster "shop" in namespace "other"'],
-  [["shop", "--secret", "none"], 'There is no Secret "none" in namespace "default"'],
-  [["shop", "--secret", "shop-m1-tls"], "does not have ca.crt, tls.crt and tls.key"],
+  [["shop", "-n", "other"], 'ConcordCluster "shop" not found in namespace "other"'],
+  [["shop", "--secret", "none"], 'Secret "none" not found in namespace "default"'],
+  [["shop", "--secret", "shop-m1-tls"], "must contain ca.crt, tls.crt and tls.key"],
   [["shop", "--context", "none"], 'The kubeconfig has no context "none"'],
 ])("%j says: %s", (argv, message) => expect(start(argv)).rejects.toThrow(message));
 
@@ -99,7 +99,7 @@ test.each([
   ["secrets", "get the Secret shop-client-tls"],
 ])("a missing right for %s is named", async (resource, right) => {
   const rules = RULES.filter(({ resources }) => !resources.includes(resource));
-  await expect(start(["shop"], rules)).rejects.toThrow(`You need the right to ${right}`);
+  await expect(start(["shop"], rules)).rejects.toThrow(`You need permission to ${right}`);
 });
 
 test("a session ends with its pod, and requests find the next pod", async () => {
@@ -117,7 +117,7 @@ test("the launcher starts the operator's program when a cluster is named, and on
   const fails = (...argv: string[]) =>
     expect(promisify(execFile)(process.execPath, [CONCORD, "console", ...argv])).rejects;
   await Promise.all([
-    fails("--no-open", "none", "--kubeconfig", kubeconfig).toThrow('There is no ConcordCluster "none"'),
-    fails("-n", "shop", "--kubeconfig", kubeconfig).toThrow("expected: concord console <cluster>"),
+    fails("--no-open", "none", "--kubeconfig", kubeconfig).toThrow('ConcordCluster "none" not found'),
+    fails("-n", "shop", "--kubeconfig", kubeconfig).toThrow("run: concord console <cluster>"),
   ]);
 });

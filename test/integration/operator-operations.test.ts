@@ -116,7 +116,7 @@ describe("operations on a cluster", () => {
       path.startsWith("/apis/cert-manager.io/") ? { type: "answer", status: 404 } : undefined;
     fake.patchCluster("demo", { spec: { replicas: 4, tls: { client: { issuerRef: { name: "company" } } } } });
     const status = () => JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"]);
-    const missing = "There is no Secret demo-client-issued-ca: cert-manager is not installed";
+    const missing = "Secret demo-client-issued-ca not found: cert-manager is not installed";
     await fake.until("cert-manager to be named", () => status().includes(missing));
     await fake.until("four members", () => fake.members.clusters[0]?.members.length === 4);
     expect(fake.condition("demo", "CertificatesReady")).toBe("False");

@@ -137,11 +137,11 @@ describe("must-gather-report: concord report", () => {
       const args = [...choice, "c"];
       const { stdout, stderr } = await execute(process.execPath, [CONCORD, ...args]);
       expect(stdout).toBe(`${output}\n`);
-      expect(stderr).toContain("index.txt names them");
+      expect(stderr).toContain("index.txt lists them");
       expect(statSync(output).mode & 0o777).toBe(0o600);
       const files = unzipSync(readFileSync(output));
       const text = (name: string): string => strFromU8(files[name] ?? new Uint8Array(0));
-      expect(text("index.txt")).toContain("Report of ConcordCluster default/demo");
+      expect(text("index.txt")).toContain("Report for ConcordCluster default/demo");
       expect(load(text("kubernetes-version.json"))).toEqual({ gitVersion: "v1.35.0" });
     } finally {
       rmSync(directory, { recursive: true });

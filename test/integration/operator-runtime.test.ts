@@ -341,7 +341,7 @@ describe("EventRecorder", () => {
 });
 
 test("health answers what it is told, and the metrics", async () => {
-  let problem = "caches are not filled yet";
+  let problem = "caches have not synced yet";
   const health = new HealthServer({
     address: "127.0.0.1:0",
     unready: () => problem,
@@ -354,7 +354,7 @@ test("health answers what it is told, and the metrics", async () => {
     return [response.status, await response.text()];
   };
   expect(await request("/healthz")).toEqual([200, "ok\n"]);
-  expect(await request("/readyz")).toEqual([503, "caches are not filled yet\n"]);
+  expect(await request("/readyz")).toEqual([503, "caches have not synced yet\n"]);
   problem = "";
   expect(await request("/readyz")).toEqual([200, "ok\n"]);
   expect(await request("/metrics")).toEqual([200, "metric 1\n"]);

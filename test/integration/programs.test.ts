@@ -54,9 +54,9 @@ type Loose = any;
 const SELECTION = "expected { key }, { prefix } or { from, to }";
 
 const MISTAKES: readonly (readonly [call: string, run: (store: Loose) => unknown, message: string])[] = [
-  ['put("n", 5)', (s) => s.put("n", 5), "value is 5, expected text or bytes (Uint8Array)"],
-  ['put("n", { a: 1 })', (s) => s.put("n", { a: 1 }), "value is an object, expected text or bytes (Uint8Array)"],
-  ['put("n", ["a"])', (s) => s.put("n", ["a"]), "value is an array, expected text or bytes (Uint8Array)"],
+  ['put("n", 5)', (s) => s.put("n", 5), "value is 5, expected a string or a Uint8Array"],
+  ['put("n", { a: 1 })', (s) => s.put("n", { a: 1 }), "value is an object, expected a string or a Uint8Array"],
+  ['put("n", ["a"])', (s) => s.put("n", ["a"]), "value is an array, expected a string or a Uint8Array"],
   [
     'list("flags/")',
     (s) => s.list("flags/"),
@@ -72,13 +72,13 @@ const MISTAKES: readonly (readonly [call: string, run: (store: Loose) => unknown
   [
     "delete({ prefix: undefined })",
     (s) => s.delete({ prefix: undefined }),
-    "prefix is undefined, expected text or bytes",
+    "prefix is undefined, expected a string or a Uint8Array",
   ],
   ['txn({ then: op.put("a", "1") })', (s) => s.txn({ then: op.put("a", "1") }), "then is an object, expected an array"],
-  ["history(5)", (s) => s.history(5), "key is 5, expected text or bytes (Uint8Array)"],
-  ["touch without a time", (s) => s.touch("a"), "ttlMs is undefined, expected a whole number from 0"],
-  ['lease("60")', (s) => s.lease("60"), 'ttlSeconds is "60", expected a whole number from 1'],
-  ["campaign without a value", (s) => s.campaign("e"), "value is undefined, expected text or bytes (Uint8Array)"],
+  ["history(5)", (s) => s.history(5), "key is 5, expected a string or a Uint8Array"],
+  ["touch without a time", (s) => s.touch("a"), "ttlMs is undefined, expected an integer of at least 0"],
+  ['lease("60")', (s) => s.lease("60"), 'ttlSeconds is "60", expected a positive integer'],
+  ["campaign without a value", (s) => s.campaign("e"), "value is undefined, expected a string or a Uint8Array"],
   [
     "txn({ success: [put] })",
     (s) => s.txn({ success: [op.put("a", "1")] }),
@@ -99,7 +99,7 @@ const MISTAKES: readonly (readonly [call: string, run: (store: Loose) => unknown
   [
     "a lease id in hex",
     (s) => s.put("a", "1", { lease: "694d7f3c00000001" }),
-    'lease is "694d7f3c00000001", expected the id',
+    'lease is "694d7f3c00000001", expected a lease id',
   ],
   ["lock({})", (s) => s.lock({}), "name is an object, expected text"],
 ];
@@ -120,7 +120,7 @@ describe.each(STORES)("%s", (_, store) => {
       () => store().txn({ then: [op.put("large", new Uint8Array(1_600_000))] }),
     ])
       expect(await reported(write)).toMatch(
-        /^CONCORD_REQUEST_TOO_LARGE: .* larger than \d+ bytes: see --max-request-bytes of the members, in process maxRequestBytes$/,
+        /^CONCORD_REQUEST_TOO_LARGE: .* larger than \d+ bytes; the limit is the members' --max-request-bytes \(maxRequestBytes if embedded\)$/,
       );
   });
 
@@ -233,7 +233,7 @@ test.each<[string, Loose, string]>([
   ],
   ["a path", "./data", 'The argument of Concord.open is "./data", expected { dataDir: "./data" } or { memory: true }'],
   ["another name", { path: "./data" }, "Expected either dataDir or memory: true"],
-  ["a quota as text", { memory: true, quotaBytes: "1GiB" }, 'quotaBytes is "1GiB", expected a whole number from 1'],
+  ["a quota as text", { memory: true, quotaBytes: "1GiB" }, 'quotaBytes is "1GiB", expected a positive integer'],
   ["a number as folder", { dataDir: 5 }, "dataDir is 5, expected text"],
   ["no logger", { memory: true, logger: {} }, "logger.debug is undefined, expected a function"],
   ["a cluster as text", { memory: true, cluster: "a,b" }, 'cluster is "a,b", expected { members: ['],

@@ -62,9 +62,9 @@ describe.each(["embedded", "session", "rest"] as const)("query results: %s", (tr
     expect(await store.count(logs, { where })).toBe(1);
     expect(await store.page(logs, { where })).toMatchObject({ unread: 2 });
     expect(warn.mock.calls.map(([message]) => String(message).split(":")[0])).toEqual([
-      "watch skipped 1 unread row",
-      "list skipped 2 unread rows",
-      "count skipped 2 unread rows",
+      "watch skipped 1 key",
+      "list skipped 2 keys",
+      "count skipped 2 keys",
     ]);
   });
 });

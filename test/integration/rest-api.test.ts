@@ -145,7 +145,7 @@ describe("keys and values", () => {
     expect(cursor).toBeDefined();
     await expect(kv.list("large/")).rejects.toMatchObject({
       code: "CONCORD_REQUEST_TOO_LARGE",
-      message: expect.stringContaining("ask for fewer rows") as string,
+      message: expect.stringContaining("request fewer keys") as string,
     });
     expect((await kv.list("large/", { keysOnly: "true" })).items).toHaveLength(64);
   });

@@ -120,7 +120,7 @@ describe("JSON [C59] [C60] [C62] [C63] [C64]", () => {
       '{"success":[{"put":{"keyText":"k","valueText":"v","ttl":5}}]}',
       "/success/0/put/ttl is not a known field",
     ],
-    ["a comma", '{"success":[\n],}', 'not JSON in line 2, column 3: the comma before "}" is one too many'],
+    ["a comma", '{"success":[\n],}', 'not JSON in line 2, column 3: remove the trailing comma before "}"'],
     ["a mark", "\ufeff{}", "The body begins with a byte order mark, expected UTF-8"],
     ["UTF-16", Buffer.from("{}", "utf16le"), "The body is UTF-16, expected UTF-8"],
     ["Latin-1", Buffer.from('{"\xfc":1}', "latin1"), "The body is not UTF-8 (byte 0xfc in line 1)"],

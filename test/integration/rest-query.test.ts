@@ -209,7 +209,7 @@ describe("a filter is never ignored", () => {
   });
 
   test("in a body, or beside another condition", async () => {
-    for (const line of [...WITHOUT_BODY, ...READS]) await expectInvalid(line, /in the address/, asJson(PROD));
+    for (const line of [...WITHOUT_BODY, ...READS]) await expectInvalid(line, /in the query/, asJson(PROD));
     await expectInvalid("POST /txn", /where/, asJson('{"success":[{"delete":{"keyText":"a","where":{}}}]}'));
     await expectInvalid("POST /bulk/delete", /where/, asJson('{"keys":[{"keyText":"a"}],"where":{}}'));
     for (const line of WRITES) await expectInvalid(`${line}&${PROD}`, /If-Match/, { headers: { "if-match": "*" } });
@@ -217,7 +217,7 @@ describe("a filter is never ignored", () => {
 });
 
 test("an until in the body of a revert is refused, because newer writes would be undone without it", async () => {
-  await expectInvalid("POST /revert?prefix=&revision=1", /until.*in the address/, asJson('{"until":2}'));
+  await expectInvalid("POST /revert?prefix=&revision=1", /until.*in the query string/, asJson('{"until":2}'));
 });
 
 test("etcd's JSON gateway refuses a where, although it passes over other unknown fields", async () => {
@@ -227,7 +227,10 @@ test("etcd's JSON gateway refuses a where, although it passes over other unknown
     ["/v3/kv/txn", `{"success":[{"request_delete_range":${deletion}}]}`],
   ] as const) {
     const response = await fetch(server.url + path, { method: "POST", body });
-    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining("etcd's API has no where")]);
+    expect([response.status, await response.text()]).toEqual([
+      400,
+      expect.stringContaining("The etcd API does not support where"),
+    ]);
   }
   expect(keysOf(await list())).toBe("a b c");
 });
@@ -237,7 +240,7 @@ test("bad input is named, and changes nothing", async () => {
   await expectInvalid("GET /kv?sortBy=/~2", /sortBy/);
   await expectInvalid("GET /kv?sortOrder=down", /ascend or descend/);
   await expectInvalid("GET /kv?rangeEnd=b", /key or a prefix/);
-  await expectInvalid("GET /kv?prefix=a&key=a", /excludes/);
+  await expectInvalid("GET /kv?prefix=a&key=a", /cannot be combined with/);
   await expectInvalid("GET /kv?timeoutMs=0", /timeoutMs/);
   await expectInvalid("GET /diff?prefix=", /from/);
   await expectInvalid("POST /revert?prefix=", /revision/);

@@ -81,7 +81,7 @@ describe.each(["session", "rest"] as const)("a running client (%s)", (transport)
 
     await first.stop();
     await expect.poll(() => map.status).toBe("reconnecting");
-    expect(await restore("backup", "second")).toContain("Running clients of the old cluster continue");
+    expect(await restore("backup", "second")).toContain("Running clients of the old cluster can continue");
     const second = await start("second", port);
 
     expect((await client.get("f/changed"))?.text()).toBe("saved");

@@ -120,7 +120,7 @@ test("root gets into a cluster that was founded with new credentials as the outp
   const a = await member("a");
   const server = await a.start("--start-mode=wait");
   const found = ["snapshot", "found", backup, "--new-credentials", `--endpoints=${a.url}`, TIMEOUT];
-  expect((await runCommand([...found, "--size=3"])).err).toContain("Found with the size 1");
+  expect((await runCommand([...found, "--size=3"])).err).toContain("Restore with size 1");
   const out = await concord(...found);
   expect(out).toContain(NONE_BACK);
   expect(out).toContain("concord auth recover");

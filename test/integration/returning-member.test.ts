@@ -67,7 +67,7 @@ test("a copy of a member's data directory does not start beside the original", a
   const copy = server(elsewhere, [elsewhere, ...places.slice(1)], "copy");
   await expect(copy.start()).rejects.toMatchObject({
     code: "CONCORD_DATA_DIR_LOCKED",
-    message: expect.stringContaining(`Another process at ${a.peer} says that it is "a"`) as string,
+    message: expect.stringContaining(`"a" at ${a.peer} has the same member id`) as string,
   });
   await copy.stop();
 });
@@ -90,5 +90,5 @@ test("a new member is told that the others of its list have a cluster without it
   const late = await placeOf("late");
   warnings.length = 0;
   await start(late, [...places, late]);
-  while (!warnings.some((each) => each.includes("already. Add this member there"))) await new Promise(setImmediate);
+  while (!warnings.some((each) => each.includes("Add this member to that cluster"))) await new Promise(setImmediate);
 });

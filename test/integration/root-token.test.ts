@@ -81,7 +81,7 @@ test("a member on all addresses is closed, and root gets in after a crash, a res
   const backup = join(directory, "backup");
   await concord("snapshot", "save", backup, TIMEOUT);
 
-  expect(await start(dataDir, url, "--auth=off")).toContain("--auth=off only counts");
+  expect(await start(dataDir, url, "--auth=off")).toContain("--auth=off applies only when");
   expect(tokenIn(file)).toBe(first);
   await expectAccess(undefined, false);
   await concord("token", "create", "root", TIMEOUT);
@@ -96,7 +96,7 @@ test("a member on all addresses is closed, and root gets in after a crash, a res
     `--data-dir=${restored.dataDir}`,
     `--initial-advertise-peer-urls=${peerUrl}`,
   );
-  expect(await start(restored.dataDir)).toContain("The token of root is not at this member");
+  expect(await start(restored.dataDir)).toContain("The root token is not on this member");
   expect(existsSync(restored.file)).toBe(false);
   await expectAccess(first, true);
 
@@ -110,11 +110,11 @@ test("a member on all addresses is closed, and root gets in after a crash, a res
 
 test("an open cluster stays open, whatever later starts ask for", async () => {
   const { dataDir, file } = withUnusedToken("open");
-  expect(await start(dataDir)).not.toContain("needs attention");
+  expect(await start(dataDir)).not.toContain("Configuration warning");
   await concord("auth", "recover", `--data-dir=${dataDir}`);
   const log = await start(dataDir, url, "--auth=on");
-  expect(log).toContain("--auth=on only counts");
-  expect(log).toContain("has made no token");
+  expect(log).toContain("--auth=on applies only when");
+  expect(log).toContain("did not create a token");
   expect([file, `${file}-wanted`].filter(existsSync)).toEqual([]);
   await expectAccess(undefined, true);
   expect(await metrics()).toContain("concord_cluster_machine_version 2");
@@ -123,7 +123,7 @@ test("an open cluster stays open, whatever later starts ask for", async () => {
 test("recover refuses a directory that is not a member's", async () => {
   const { status, err } = await runCommand(["auth", "recover", `--data-dir=${directory}`]);
   expect(status).toBe(64);
-  expect(err).toContain("is not the data directory of a member");
+  expect(err).toContain("is not a member's data directory");
 });
 
 test("of a founding list only the founder has the file, and any member can replace it", async () => {

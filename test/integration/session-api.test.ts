@@ -152,7 +152,7 @@ describe("requests", () => {
 
   test.each<[string, SessionRequest, object, string, string]>([
     ["an empty key", put("", "v"), {}, "CONCORD_KEY_EMPTY", "key is not provided"],
-    ["a long key", put("k".repeat(1025), "v"), {}, "CONCORD_INVALID_ARGUMENT", "key has 1025 bytes, at most 1024"],
+    ["a long key", put("k".repeat(1025), "v"), {}, "CONCORD_INVALID_ARGUMENT", "key has 1025 bytes; the limit is 1024"],
     ["a key long in bytes", put("😀".repeat(257), "v"), {}, "CONCORD_INVALID_ARGUMENT", "key has 1028 bytes"],
     ["a large value", put("k", new Uint8Array(1_572_865)), {}, "CONCORD_REQUEST_TOO_LARGE", "--max-request-bytes"],
     ["a row that ends at once", put("k", "v", { ttlMs: 0 }), {}, "CONCORD_INVALID_ARGUMENT", "ttlMs is 0"],
@@ -179,7 +179,11 @@ describe("requests", () => {
         ["a short id of a write session", { session: new Uint8Array(15) }, "has 15 bytes, expected 16"],
         ["a write without a number", { sequence: 0 }, "number of the write is 0"],
         ["a write that acknowledges itself", { acknowledgedBelow: 3 }, "acknowledges those below 3"],
-        ["a write far ahead", { sequence: 1025 }, "has number 1025 and acknowledges those below 1, expected 0 to 1023"],
+        [
+          "a write far ahead",
+          { sequence: 1025 },
+          "has sequence number 1025 and acknowledges those below 1; the difference must be 0 to 1023",
+        ],
       ] as const
     ).map(([what, wrong, sentence]): [string, SessionRequest, object, string, string] => {
       const sessionWrite = { session: new Uint8Array(16), sequence: 2, acknowledgedBelow: 1, ...wrong };
@@ -441,7 +445,7 @@ describe("limits", () => {
     session.send({ type: "watch", id: 99, watch: watchOf("d") });
     expect(await session.take(99, "error")).toMatchObject({
       code: "CONCORD_TOO_MANY_REQUESTS",
-      message: "The session has 3 watches, the most it may have",
+      message: "The session has reached its limit of 3 watches; cancel one, or open another session",
     });
     expect(await metric("concord_watches_open")).toBe(3);
   });
@@ -524,9 +528,9 @@ describe("frames that are not right", () => {
 
   test.each<[string, Uint8Array, string]>([
     ["cut off", bad("03 01 05"), "The frame ends within field 0 or its length"],
-    ["with the id 0", bad("08 00 00"), "A request has the id 0, expected one of its own"],
-    ["with an id twice", bad("08 09 00"), "The id 9 is in use already"],
-    ["with a second hello", bad("40 00 03 010101"), "A hello comes first, and once"],
+    ["with the id 0", bad("08 00 00"), "A request has id 0, which is reserved; use a unique id"],
+    ["with an id twice", bad("08 09 00"), "The id 9 is already in use"],
+    ["with a second hello", bad("40 00 03 010101"), "A session may send only one hello"],
     ["empty", new Uint8Array(0), "The frame is empty"],
     ["of random bytes", Uint8Array.of(0xde, 0xad, 0xbe, 0xef), "The frame ends within field 0 or its length"],
   ])("%s, end the session with 1002 and one sentence, and do nothing", async (_what, frame, sentence) => {
@@ -540,7 +544,7 @@ describe("frames that are not right", () => {
     ["a field that nobody knows", "02 05 02 3000", "CONCORD_UNIMPLEMENTED", "Field 48 is not known here"],
     ["a kind that nobody knows", "3f 05 00", "CONCORD_UNIMPLEMENTED", "Request of kind 63 is not known here"],
     ["a field twice", "03 05 06 010161 010162", "CONCORD_INVALID_ARGUMENT", "Field 1 is given twice"],
-    ["a number beyond 2^53", "06 05 09 010720000000000000", "CONCORD_INVALID_ARGUMENT", "beyond 2^53"],
+    ["a number beyond 2^53", "06 05 09 010720000000000000", "CONCORD_INVALID_ARGUMENT", "exceeds 2^53"],
   ])("%s in a request refuses that request alone", async (_what, hex, code, sentence) => {
     session.sendFrame(bad(hex));
     expect(await session.take(5, "error")).toMatchObject({
@@ -555,7 +559,7 @@ describe("frames that are not right", () => {
     expect(await session.closed).toEqual({ code: 1003, reason: "The frame is text, expected binary" });
     const rude = await another({ hello: false });
     rude.sendFrame(good);
-    expect((await rude.closed).reason).toBe("The first record of a session is not a hello");
+    expect((await rude.closed).reason).toBe("The first record of a session must be a hello");
     const old = await another({ hello: false });
     old.send({ type: "hello", id: 0, version: 0 });
     expect(await old.closed).toEqual({ code: 1008, reason: "The hello has version 0, expected at least 1" });
@@ -626,7 +630,7 @@ describe("the handshake", () => {
     ["at another path", handshake({}, "/api/v1/other"), 404, "There is nothing at GET /api/v1/other"],
     ["with a query", handshake({}, "/api/v1/session?a=1"), 400, "Unknown query parameter"],
     ["with another method", handshake({}, "/api/v1/session", "POST"), 405, "expected GET"],
-    ["that is none", handshake({ Upgrade: "h2c" }), 426, "a session is opened as a WebSocket"],
+    ["that is none", handshake({ Upgrade: "h2c" }), 426, "a session requires a WebSocket upgrade"],
   ])("%s is refused [C90]", async (_what, request, status, sentence) => {
     const closing = request.replace(
       "Connection: Upgrade",

@@ -299,8 +299,8 @@ describe("what cannot be restored", () => {
         "Give all of them --to-time=20",
       ],
       [["--to-revision", "x"], 64, "expected an integer of at least 1"],
-      [["--to-revision", "5", "--to-time", "2026-12-17T10:00:00Z"], 64, "not given together"],
-      [["--initial-cluster", "default=http://localhost:2380,b=http://127.0.0.1:2"], 64, `${to.revision} is the last`],
+      [["--to-revision", "5", "--to-time", "2026-12-17T10:00:00Z"], 64, "either --to-revision or --to-time, not both"],
+      [["--initial-cluster", "default=http://localhost:2380,b=http://127.0.0.1:2"], 64, `the latest is ${to.revision}`],
     ] as const) {
       const { err, ...result } = await restore(...flags);
       expect([result.status, err], flags.join(" ")).toEqual([status, expect.stringContaining(message)]);
@@ -312,7 +312,7 @@ describe("what cannot be restored", () => {
       "--data-dir",
       join(directory, "restored"),
     ]);
-    expect([none.status, none.err]).toEqual([74, expect.stringContaining("there is no whole backup")]);
+    expect([none.status, none.err]).toEqual([74, expect.stringContaining("it contains no full backup")]);
     expect(readdirSync(directory)).not.toContain("restored");
   });
 

@@ -93,17 +93,20 @@ describe("snapshot verify", () => {
     const bolt = Buffer.alloc(32_768);
     bolt.writeUInt32LE(0xed0cdaed, 16);
     const bad: [Buffer, RegExp][] = [
-      [Buffer.alloc(0), /no whole backup of Concord: Snapshot ends early/],
-      [Buffer.from("something else"), /Not a snapshot of Concord/],
-      [bolt, /is a database of etcd, not a backup of Concord/],
+      [Buffer.alloc(0), /not a complete Concord backup: Snapshot is truncated/],
+      [Buffer.from("something else"), /Not a Concord snapshot/],
+      [bolt, /is an etcd database, not a Concord backup/],
       [whole.subarray(0, -1), /ends early/],
       [whole.subarray(0, whole.length / 2), /ends early/],
       [zstdCompressSync(whole).subarray(0, -5), /is compressed and damaged/],
-      [Buffer.concat([whole, Buffer.alloc(1)]), /behind the end/],
-      [padded.subarray(0, -32), /behind the end/],
-      [flipped(padded, padded.length - 1), /behind the end/],
-      [flipped(padded, padded.length - 40), /damaged|behind the end/],
-      ...[8, 20, 500, whole.length - 9].map((at): [Buffer, RegExp] => [flipped(whole, at), /no whole backup/]),
+      [Buffer.concat([whole, Buffer.alloc(1)]), /after the end/],
+      [padded.subarray(0, -32), /after the end/],
+      [flipped(padded, padded.length - 1), /after the end/],
+      [flipped(padded, padded.length - 40), /damaged|after the end/],
+      ...[8, 20, 500, whole.length - 9].map((at): [Buffer, RegExp] => [
+        flipped(whole, at),
+        /not a complete Concord backup/,
+      ]),
     ];
     for (const [content, message] of bad) {
       writeFileSync(file, content);
@@ -130,7 +133,7 @@ describe("snapshot verify", () => {
       ["restore", file, "--data-dir", join(directory, "restored")],
     ]) {
       const { status, err } = await run("snapshot", ...argv);
-      expect([status, err]).toEqual([74, expect.stringContaining("has a compressed value that gives no plain one")]);
+      expect([status, err]).toEqual([74, expect.stringContaining("has a value that cannot be decompressed")]);
     }
     expect(readdirSync(directory)).not.toContain("restored");
   });
@@ -167,7 +170,7 @@ describe("snapshot restore", () => {
     writeFileSync(join(directory, "full", "precious"), "");
     expect(await restore("a", "full")).toMatchObject({
       status: 64,
-      err: expect.stringContaining("is not empty: it holds precious"),
+      err: expect.stringContaining("is not empty: it contains precious"),
     });
     expect(readdirSync(join(directory, "full"))).toEqual(["precious"]);
     expect(await restore("a", "snap")).toMatchObject({ status: 74, err: expect.stringContaining("ENOTDIR") });
@@ -196,7 +199,7 @@ describe("snapshot restore", () => {
     const held = await openRestoredDirectory(target);
     expect(await restore("a", "restored")).toMatchObject({
       status: 65,
-      err: expect.stringContaining("is used by process"),
+      err: expect.stringContaining("is in use by process"),
     });
     held.close();
     await expect(openDataDirectory(target)).rejects.toMatchObject({ code: "CONCORD_RESTORE_UNFINISHED" });

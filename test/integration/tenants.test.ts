@@ -83,10 +83,10 @@ test("a tenant shows the keys that were there before it, and keeps the limits th
 
 test.each([
   ["tenant add shop other/", "already exists"],
-  ["tenant add carts shop/carts/", 'overlaps that of the tenant "shop"'],
+  ["tenant add carts shop/carts/", 'overlaps the prefix of the tenant "shop"'],
   ["tenant add a/b ab/", "slash"],
   ["tenant get none", "concord tenant list"],
-  ["tenant limit shop", "Expected --keys"],
+  ["tenant limit shop", "Give at least one of --keys"],
   ["role grant-capability shop access", '"shop/admin"'],
   ["tenant limit shop --bytes much", "a size such as"],
   ["put shop/2 new", "concord tenant get"],
@@ -129,7 +129,7 @@ test("an administrator other than root sets a history limit, which lasts until i
   const foreign = { prefix: "blog/", limits: { historyBytes: 1 } };
   await expect(admin.access.putTenant("blog", foreign)).rejects.toThrow(/permissions that you lack/);
   await expect(accessAs("shop/ann").putTenant("shop", { ...foreign, prefix: "shop/" })).rejects.toThrow(
-    /administrator of the cluster/,
+    /cluster administrator/,
   );
   await admin.access.deleteTenant("wiki");
   expect(await limitAfter()).toBe(0);

@@ -81,7 +81,9 @@ it("a client whose certificate is revoked while the member runs is refused, by a
 it("a client certificate has to be for an allowed host", async () => {
   const { doors } = await start({ allowed: { commonNames: [], hostnames: ["app.corp.example"] } });
   expect(await tryWith(doors.url, await leaf("a", ["*.corp.example"]))).toBe("in");
-  expect(await tryWith(doors.url, await leaf("b", ["app.elsewhere"]))).toContain("is for none of the allowed hosts");
+  expect(await tryWith(doors.url, await leaf("b", ["app.elsewhere"]))).toContain(
+    "is not valid for any of the allowed hosts",
+  );
 });
 
 it("versions and suites of TLS are those that were asked for", async () => {

@@ -64,32 +64,32 @@ it.each<[string, () => Promise<ClientTls>, string]>([
   [
     "has expired",
     async () => format(await leaf(authority, { now: new Date(Date.now() - 10 * DAY_MS) })),
-    'the client certificate "CN=app" has expired, or one above it',
+    'the client certificate "CN=app" or one of its issuers has expired',
   ],
   [
     "is not valid yet",
     async () => format(await leaf(authority, { now: new Date(Date.now() + DAY_MS) })),
-    'the client certificate "CN=app" is not valid yet, or one above it; compare the clocks',
+    'the client certificate "CN=app" or one of its issuers is not valid yet; check the clocks',
   ],
   [
     "is of another authority",
     async () => format(await leaf(stranger)),
-    'the client certificate "CN=app" is signed by none of the trusted authorities',
+    'the client certificate "CN=app" is not signed by a trusted CA',
   ],
   [
     "is made for servers",
     async () => format(await leaf(authority, { usages: ["serverAuth"] })),
-    'the client certificate "CN=app" is not made for this use: its extended key usage lacks clientAuth or serverAuth',
+    'the client certificate "CN=app" is not valid for this purpose: its extended key usage lacks clientAuth or serverAuth',
   ],
   [
     "is missing",
     () => Promise.resolve({ ca: authority.certificate }),
-    "a client certificate is required, and none was shown",
+    "a client certificate is required, but none was presented",
   ],
 ])("a client whose certificate %s hears so over every protocol [C22]", async (_, make, reason) => {
   const material = await make();
   const { url } = apis;
-  const sentence = `${url} refused the connection: ${reason}`;
+  const sentence = `${url} rejected the connection: ${reason}`;
   for (const transport of ["session", "rest"] as const)
     expect(await rejectedAs(() => connect({ endpoints: [url], tls: material, transport }))).toBe(sentence);
   const http = new HttpConnection(url, { tls: material });
@@ -111,11 +111,11 @@ it("http to a port with TLS, and https to one without, say what to use [C20]", a
   const plain = await startTestServer();
   const [http, https] = [apis.url.replace("https:", "http:"), plain.url.replace("http:", "https:")];
   expect(await rejectedAs(() => connect({ endpoints: [http] }))).toBe(
-    `${http} refused the connection: this address speaks TLS, and the client does not: use https`,
+    `${http} rejected the connection: the client sent plain text to a TLS address: use https`,
   );
-  expect(log).toEqual(["this address speaks TLS, and the client does not: use https"]);
+  expect(log).toEqual(["the client sent plain text to a TLS address: use https"]);
   expect(await rejectedAs(() => connect({ endpoints: [https] }))).toBe(
-    `${https} does not answer: the other side does not speak TLS`,
+    `${https} is not responding: the other side does not speak TLS`,
   );
   await plain.close();
 });
@@ -124,12 +124,12 @@ it("a client that cannot verify the member says what is wrong with its certifica
   const pair = await leaf(authority);
   const localhost = apis.url.replace("127.0.0.1", "localhost");
   expect(await rejectedAs(() => connect({ endpoints: [localhost], tls: format(pair) }))).toBe(
-    `${localhost} does not answer: its certificate is not for "localhost", but for IP Address:127.0.0.1`,
+    `${localhost} is not responding: its certificate is not valid for "localhost"; it covers IP Address:127.0.0.1`,
   );
   expect(await rejectedAs(() => connect({ endpoints: [apis.url], tls: format(pair, stranger) }))).toBe(
-    `${apis.url} does not answer: its certificate is signed by none of the trusted authorities`,
+    `${apis.url} is not responding: its certificate is not signed by a trusted CA`,
   );
   expect(await rejectedAs(() => connect({ endpoints: [apis.url], tls: { ca: "/etc/concord/ca.crt" } }))).toBe(
-    'tls.ca is "/etc/concord/ca.crt", expected the text of a PEM file and not its path',
+    'tls.ca is "/etc/concord/ca.crt", expected the contents of a PEM file, not its path',
   );
 });

@@ -110,5 +110,5 @@ test("the log names the trace of a request that took long", async () => {
       await fetch(`${url}/api/v1/kv/k`, { method: "PUT", body: "v", headers: { traceparent } });
       return lines.find((line) => line["trace_id"] === traceId);
     }, WAIT)
-    .toMatchObject({ level: "warn", message: "A request took long", door: "http", operation: "kv", status: 200 });
+    .toMatchObject({ level: "warn", message: "Slow request", door: "http", operation: "kv", status: 200 });
 });

@@ -158,7 +158,7 @@ describe("strangers at the peer port", () => {
   });
 
   it.each([
-    ["a frame before the hello", frame("message", Buffer.from("x")), "a message came in place of a hello"],
+    ["a frame before the hello", frame("message", Buffer.from("x")), "received a message instead of a hello"],
     [
       "a hello of a later protocol",
       frame("hello", Buffer.from("0900090000000000", "hex")),
@@ -262,7 +262,7 @@ describe("broken connections", () => {
     await connected(a, b);
     proxy.silent = true;
     await vi.waitFor(() => expect([a.recorder.lost, b.recorder.lost]).toEqual([[b.id], [a.id]]), WAIT);
-    expect(a.log.join("\n")).toContain("nothing was heard from the peer for too long");
+    expect(a.log.join("\n")).toContain("the peer was idle for too long");
     proxy.silent = false;
     await connected(a, b);
   });
@@ -357,7 +357,7 @@ describe("dialling", () => {
     const [a, b] = [await start(1, { reconnectMinMs: 1, reconnectMaxMs: 2 }), await start(2)];
     a.transport.setPeers([{ ...peerOf(b), id: idOf(5) }]);
     await vi.waitFor(
-      () => expect(b.log.filter((line) => line.startsWith("Refused a peer")).length).toBeGreaterThan(3),
+      () => expect(b.log.filter((line) => line.startsWith("Rejected a peer")).length).toBeGreaterThan(3),
       WAIT,
     );
     expect(a.log.filter((line) => line.startsWith("Peer is not connected"))).toHaveLength(1);

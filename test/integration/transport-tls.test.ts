@@ -116,7 +116,7 @@ it("members connect over unixs, where a plain certificate has to be for localhos
   await connected(a, b);
   expect(await probe(a.transport, c.urls)).toMatchObject({
     state: "refused",
-    reason: 'the certificate is not for the host "localhost"',
+    reason: 'the certificate is not valid for the host "localhost"',
   });
 });
 
@@ -126,25 +126,40 @@ it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
   [
     "that has ended",
     () => leaf("m2", { now: long, days: 1 }, bygone),
-    /certificate of the peer has expired/,
+    /peer's certificate or one of its issuers has expired/,
     /CERT_HAS_EXPIRED/,
   ],
   ["that names another member", () => leaf("m3"), /certificate mismatch/, /certificate mismatch/],
   [
     "of another cluster",
     () => leaf("m2", { uris: [memberUri("other", "m2")] }),
-    /certificate is of cluster "other"/,
-    /certificate is of cluster "other"/,
+    /certificate belongs to cluster "other"/,
+    /certificate belongs to cluster "other"/,
   ],
-  ["without a name", () => leaf("m2", { uris: [], ipAddresses: ["127.0.0.1"] }), /names no member/, /names no member/],
+  [
+    "without a name",
+    () => leaf("m2", { uris: [], ipAddresses: ["127.0.0.1"] }),
+    /does not identify a member/,
+    /does not identify a member/,
+  ],
   [
     "of an administrator",
     () => leaf("m2", { uris: [`concord://${UID}/role/admin`] }),
-    /names no member/,
-    /names no member/,
+    /does not identify a member/,
+    /does not identify a member/,
   ],
-  ["for clients only", () => leaf("m2", { usages: ["clientAuth"] }), /INVALID_PURPOSE/, /lacks the usage serverAuth/],
-  ["for servers only", () => leaf("m2", { usages: ["serverAuth"] }), /lacks the usage clientAuth/, /INVALID_PURPOSE/],
+  [
+    "for clients only",
+    () => leaf("m2", { usages: ["clientAuth"] }),
+    /INVALID_PURPOSE/,
+    /lacks the extended key usage serverAuth/,
+  ],
+  [
+    "for servers only",
+    () => leaf("m2", { usages: ["serverAuth"] }),
+    /lacks the extended key usage clientAuth/,
+    /INVALID_PURPOSE/,
+  ],
 ])(
   "a member with a certificate %s is refused as server and as client [C22] [C23] [C24] [C108] [C113]",
   async (_, make, asServer, asClient) => {
@@ -275,5 +290,5 @@ it("renewed files are used for new connections, and those that stand are not dro
 
 it("an https listener without a certificate is a configuration error", () => {
   const options = { listenUrls: ["https://127.0.0.1:0"], identity: identity(1), logger };
-  expect(() => new TcpTransport(options)).toThrow("TLS needs a peer certificate, and none is configured");
+  expect(() => new TcpTransport(options)).toThrow("TLS requires a peer certificate, but none is configured");
 });

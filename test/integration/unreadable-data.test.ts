@@ -81,7 +81,7 @@ describe("a member alone does not start, says why, and loses nothing", () => {
     for (let start = 1; start <= 2; start += 1) {
       expect(await rejection()).toMatchObject({
         code: "CONCORD_STORAGE_DAMAGED",
-        message: expect.stringContaining(`It lies in "${place}" now`) as string,
+        message: expect.stringContaining(`It was moved to "${place}"`) as string,
       });
       expect(readdirSync(data)).not.toContain(CHECKPOINT);
       expect(filesWith(found, /./).map((path) => [basename(path), readFileSync(path)])).toEqual(before);
@@ -118,7 +118,7 @@ describe("a member alone does not start, says why, and loses nothing", () => {
       expect(await rejection()).toMatchObject({
         code: "CONCORD_DATA_NEWER",
         message: expect.stringMatching(
-          /checkpoint-1": It has format version 2, this member reads 1\. Start the newer/,
+          /checkpoint-1": It has format version 2; this member supports 1\. Start the newer/,
         ) as string,
       });
       expect(contents()).toEqual(before);
@@ -144,7 +144,7 @@ describe("a member alone does not start, says why, and loses nothing", () => {
     const log = contents(join(data, "log"));
     expect(await rejection()).toMatchObject({
       code: "CONCORD_DATA_NEWER",
-      message: expect.stringContaining(`has format version ${NEWER_FORMAT}, this member reads `) as string,
+      message: expect.stringContaining(`has format version ${NEWER_FORMAT}; this member supports `) as string,
     });
     expect(contents(join(data, "log"))).toEqual(log);
     await rewrite((machine) => machine.with(0, version));
