@@ -75,8 +75,8 @@ const clientOf = (token: string): AdminClient =>
 const logIn = async (name: string, password: string): Promise<string> =>
   (await rest("POST /api/v1/login", { name, password }, { token: "" })).json["token"] as string;
 
-describe("turning auth on", () => {
-  test("is refused while it would lock root out", async () => {
+describe("enabling auth", () => {
+  test("is rejected while it would lock root out", async () => {
     expect((await rest("GET /api/v1/me")).json).toEqual({
       auth: "off",
       withoutAuth: { keys: true, capabilities: ["monitor", "compact", "backup", "operate", "access", "audit"] },
@@ -92,7 +92,7 @@ describe("turning auth on", () => {
     rootToken = (await ok("token create root")).trim();
   });
 
-  test("lists what any member has observed, and asks", async () => {
+  test("lists the denials that any member has recorded, and prompts for confirmation", async () => {
     await ok("auth observe");
     expect(await ok("auth status")).toContain("No member has seen");
     await rest("GET /admin/v1/auth", undefined, { member: 2 });
@@ -130,7 +130,7 @@ describe("turning auth on", () => {
 });
 
 describe("REST", () => {
-  test("a 401 says how to authenticate, also for a txn that touches nothing [C1]", async () => {
+  test("a 401 says how to authenticate, even for a txn that touches no key [C1]", async () => {
     const missing = await rest("POST /api/v1/txn", {}, { token: "" });
     expect([missing.status, missing.headers.get("www-authenticate")]).toEqual([401, 'Bearer realm="concord"']);
     const wrong = await rest("GET /admin/v1/users/nobody", undefined, { token: "wrong" });
@@ -144,13 +144,13 @@ describe("REST", () => {
     ["PUT /api/v1/me/password", '"7654321"'],
     ["PUT /admin/v1/users/a", '{"roles": "7654321"}'],
     ["PUT /admin/v1/users/a", `{"roles": [], "password": '7654321'}`],
-  ])("%s does not repeat the password in %s", async (line, body) => {
+  ])("%s does not echo the password in %s", async (line, body) => {
     const { status, json } = await rest(line, body);
     expect(status).toBe(400);
     expect(JSON.stringify(json)).not.toContain("7654321");
   });
 
-  test("a user has an ETag and no hash, and keeps a password that is left out", async () => {
+  test("a user has an ETag, exposes no hash, and keeps its password if the field is omitted", async () => {
     const put = "PUT /admin/v1/users/ann";
     const isNew = { headers: { "if-none-match": "*" } };
     const { json, headers } = await rest(put, { roles: [], password: "first" }, isNew);
@@ -174,7 +174,7 @@ describe("REST", () => {
     expect((await rest("GET /api/v1/me", undefined, { token })).json).toMatchObject({ auth: "on", user: "ann" });
   });
 
-  test("users manage their own tokens and logins, and nobody else's [C16] [C48]", async () => {
+  test("users can manage only their own tokens and logins [C16] [C48]", async () => {
     const token = await logIn("ann", "first");
     await using ann = clientOf(token);
     const own = await ann.access.ownTokens.create({});
@@ -199,7 +199,7 @@ describe("REST", () => {
     expect(await statusOf(`DELETE /api/v1/me/tokens/${own.id}`, undefined, own)).toBe(200);
   });
 
-  test("permissions come back as they can be sent, and add up across roles", async () => {
+  test("permissions are returned in the format that requests use, and are combined across roles", async () => {
     await using root = clientOf(rootToken);
     const { access } = root;
     const permissions: Permission[] = [
@@ -222,14 +222,14 @@ describe("REST", () => {
       expect(await statusOf("PUT /admin/v1/roles/bad", { permissions: [{ verbs: ["read"], ...keys }] })).toBe(400);
   });
 
-  test("lists come in pages, by name", async () => {
+  test("lists are paginated and sorted by name", async () => {
     expect((await rest("GET /admin/v1/users?limit=1")).json).toMatchObject({ items: [{ name: "ann" }], cursor: "ann" });
     const { json } = await rest("GET /admin/v1/users?limit=2&cursor=ann");
     expect(json).toMatchObject({ items: [{ name: "both" }, { name: "root" }] });
     expect(json).not.toHaveProperty("cursor");
   });
 
-  test("a rotation passes the lifetime on, and never prolongs the old token", async () => {
+  test("a rotated token inherits the lifetime, and the old token is never extended", async () => {
     await using root = clientOf(rootToken);
     const { tokens } = root.access;
     const after = ({ createdAt }: CreatedToken, seconds: number): string =>
@@ -247,7 +247,7 @@ describe("REST", () => {
 });
 
 describe("the command line", () => {
-  test("gives an application its keys", async () => {
+  test("grants an application access to its keys", async () => {
     await ok("role add orders");
     await ok("role grant-permission orders read,write,delete orders/ --prefix");
     await ok("user add web --no-password --roles orders");
@@ -271,7 +271,7 @@ describe("the command line", () => {
     expect((await concord(`token revoke ${token.split("_")[1]!}`, { token })).err).toContain("revoked the credential");
   });
 
-  test("loses none of several changes that are made at once", async () => {
+  test("loses none of several concurrent changes", async () => {
     const grants = [
       "permission orders read orders/ --prefix",
       "permission orders readwrite /go= --base64",
@@ -302,11 +302,11 @@ describe("the command line", () => {
     ["token create web --expires 0", "expected a duration"],
     ["token create web --roles root", "CONCORD_ROLE_NOT_GRANTED"],
     ["auth can web read", "needs a key"],
-  ])("refuses %s", async (line, why) => {
+  ])("rejects %s", async (line, why) => {
     expect(await failure(line)).toContain(why);
   });
 
-  test("takes passwords from standard input", async () => {
+  test("reads passwords from standard input", async () => {
     await ok("user passwd web", { stdin: "first\n" });
     const changed = await concord("user passwd web --user web:first", { stdin: "first\nsecond\n" });
     expect(changed.err).toContain("revoked the credential");
@@ -314,7 +314,7 @@ describe("the command line", () => {
     await ok("user logout web");
   });
 
-  test("changes one thing about a user, and keeps the rest", async () => {
+  test("changes one attribute of a user and keeps the others", async () => {
     await ok("user disable web");
     await ok("user limit web 50");
     await ok("user grant-role web f");
@@ -328,7 +328,7 @@ describe("the command line", () => {
     expect(await ok("token list")).not.toContain("web");
   });
 
-  test("turns auth off, and on again by force", async () => {
+  test("disables auth, and enables it again by force", async () => {
     await ok("auth disable");
     await ok(`token revoke ${rootToken.split("_")[1]!}`);
     await ok("role list", { token: "" });

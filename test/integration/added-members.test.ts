@@ -79,7 +79,7 @@ const listed = async (at: Place): Promise<readonly MemberMessage[]> =>
   (await call(at, "cluster/member/list", {})).members ?? [];
 const put = (at: Place): Promise<Reply> => call(at, "kv/put", { key: btoa("k"), value: btoa("v") });
 
-test("members are added before they run, with the ids that they get", async () => {
+test("members can be added before they start, and keep the ids that they were assigned", async () => {
   const [a, b, c, never] = [await place("a"), await place("b"), await place("c"), await place("never")];
   await start(a, [a], ["--initial-cluster-token=of-the-founding"]);
   await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
@@ -118,7 +118,7 @@ test("members are added before they run, with the ids that they get", async () =
 });
 
 test.runIf(IS_DEEP)(
-  "a member that is added as a voter never answers as a learner, as one that is added as a learner does",
+  "a member added as a voter never responds as a learner, unlike one added as a learner",
   async () => {
     const [a, b, c] = [await place("a"), await place("b"), await place("c")];
     const rejection = "etcdserver: rpc not supported for learner";
@@ -135,7 +135,7 @@ test.runIf(IS_DEEP)(
   },
 );
 
-test("a learner is in the member list once it is ready, and is promoted by the first request", async () => {
+test("a learner is in the member list once it is ready, and the first promotion request succeeds", async () => {
   const [a, b] = [await place("a"), await place("b")];
   await (await start(a, [a], [STEADY_LEADER])).ready();
   const { member } = await call(a, "cluster/member/add", { peerURLs: [b.peer], isLearner: true });
@@ -161,7 +161,7 @@ test("members bootstrap a cluster and join it over Unix sockets", async () => {
   expect((await listed(c)).flatMap(({ peerURLs }) => peerURLs).sort()).toEqual([a.peer, b.peer, c.peer]);
 });
 
-test("a member that waits joins a cluster with a token of its own", async () => {
+test("a waiting member joins a cluster that has a custom cluster token", async () => {
   const [a, b] = [await place("a"), await place("b")];
   await start(a, [a], ["--initial-cluster-token=of-the-founding"]);
   await start(b, [], ["--start-mode=wait"]);
@@ -171,7 +171,7 @@ test("a member that waits joins a cluster with a token of its own", async () => 
   await vi.waitFor(async () => expect(await put(b)).toHaveProperty("header"), WAIT);
 });
 
-test("the leader is removed, asked by itself and by another, and the answer has the new list", async () => {
+test("the leader can be removed through itself or another member, and the response has the new member list", async () => {
   const places = [await place("a"), await place("b"), await place("c")];
   await Promise.all(
     places.map(async (each) => {

@@ -41,7 +41,7 @@ async function waitingMember(): Promise<Assembled> {
   return assembled;
 }
 
-test("a member that was added says that it is a learner before it knows any configuration", async () => {
+test("a newly added member reports that it is a learner before it has received any configuration", async () => {
   const { member, node } = await waitingMember();
   expect(node.info()).toMatchObject({ state: "waiting", role: "follower", clusterId: "" });
   const create = (): TcpTransport => new TcpTransport({ listenUrls: [], identity: identity(1), logger: LOGGER_OFF });

@@ -117,7 +117,7 @@ describe("one port with TLS", () => {
     etcd.close();
   });
 
-  test("a session has the principal that REST sees in the same certificate", async () => {
+  test("a session gets the same principal from a certificate as REST does", async () => {
     const put = { method: "PUT", path: "/api/v1/kv/k", headers: { "idempotency-key": "once" }, body: "v" } as const;
     const rest = new HttpConnection(apis.url, { tls: material(client) });
     await rest.call(put);
@@ -139,7 +139,7 @@ describe("one port with TLS", () => {
     expect(await handshake(material(client))).toMatchObject({ protocol: false });
   });
 
-  test("no certificate, another authority's, an old protocol, and plain HTTP are refused [C20] [C22]", async () => {
+  test("rejects a missing certificate, one from another CA, an old TLS version, and plain HTTP [C20] [C22]", async () => {
     const other = await leaf(stranger, [roleUri(UID, "admin")]);
     expect((await handshake({})).error).toBe("refused");
     expect((await handshake({ cert: other.certificate, key: other.privateKey })).error).toBe("refused");
@@ -150,7 +150,7 @@ describe("one port with TLS", () => {
     expect((await handshake(material(client))).error).toBeUndefined();
   });
 
-  test("where certificates are optional, clients come in without one, and administrators do not", async () => {
+  test("if certificates are optional, clients can connect without one but cannot use the admin API", async () => {
     const open = await startTestServer({ tls, clientCertOptional: true });
     const other = await leaf(stranger, [roleUri(UID, "admin")]);
     for (const displayed of [{}, { cert: other.certificate, key: other.privateKey }]) {
@@ -167,7 +167,7 @@ describe("one port with TLS", () => {
     await open.close();
   });
 
-  test("a cluster that etcd's flags started has no administrators: whom TLS lets in may do all", async () => {
+  test("a cluster started with etcd's flags has no administrators, so every client that TLS accepts has full access", async () => {
     const open = await startTestServer({ tls, clusterUid: "", node: new LocalNode({ clusterUid: "" }) });
     const channel = credentials.createSsl(
       Buffer.from(ca.certificate),
@@ -183,7 +183,7 @@ describe("one port with TLS", () => {
     await open.close();
   });
 
-  test("a certificate that names its owner in a way nobody knows is refused after the handshake", async () => {
+  test("a certificate with an unrecognized identity is rejected after the handshake", async () => {
     const odd = await leaf(ca, [`concord://${UID}/role/root`]);
     expect((await handshake(material(odd))).error).toBe("refused");
   });
@@ -193,7 +193,7 @@ describe("one port with TLS", () => {
     ["a client", [], "CONCORD_PERMISSION_DENIED"],
     ["a member", [memberUri(UID, "a")], "CONCORD_PERMISSION_DENIED"],
     ["another cluster's admin", [roleUri("other-uid", "admin")], "CONCORD_PERMISSION_DENIED"],
-  ])("the admin door and %s", async (_who, uris, expected) => {
+  ])("the admin API checks the certificate of %s", async (_who, uris, expected) => {
     const pair = await leaf(ca, uris);
     await using api = new AdminClient(apis.url, { tls: material(pair) });
     const outcome = await api.status().then(
@@ -205,7 +205,7 @@ describe("one port with TLS", () => {
     expect(await kv.put("k", "v")).toHaveProperty("revision");
   });
 
-  test("an alarm over gRPC needs the admin's certificate as well", async () => {
+  test("changing an alarm over gRPC also requires an admin certificate", async () => {
     const outcomes = await Promise.all(
       [client, admin].map(async (pair) => {
         const channel = credentials.createSsl(
@@ -226,7 +226,7 @@ describe("one port with TLS", () => {
     expect(outcomes).toEqual([7, 0]);
   });
 
-  test("a renewed certificate is used by new connections while old ones stay [C28]", async () => {
+  test("new connections use a renewed certificate, and existing ones stay open [C28]", async () => {
     await using kv = new RestKv(apis.url, { tls: material(client) });
     await kv.put("k", "1");
     const before = await handshake(material(client));
@@ -246,7 +246,7 @@ describe("one port with TLS", () => {
     expect(await kv.put("k", "2")).toEqual({ revision: 3 });
   });
 
-  test("the status has the certificate and the authorities of both sides, and follows their files", async () => {
+  test("the status reports the certificate and the CAs for clients and peers, and follows changes to their files", async () => {
     const peer = await leaf(stranger, []);
     writeServer(peer, [stranger], "peer");
     const peerTls = openSource("peer");
@@ -274,7 +274,7 @@ describe("one port with TLS", () => {
     peerTls.close();
   });
 
-  test("a connection that never finishes its handshake holds nobody up [C26]", async () => {
+  test("a connection that never finishes its handshake does not block others [C26]", async () => {
     const idle = Array.from({ length: 20 }, () => connectPlain(apis.port, "127.0.0.1"));
     expect((await handshake(material(client))).error).toBeUndefined();
     for (const socket of idle) socket.destroy();
@@ -282,7 +282,7 @@ describe("one port with TLS", () => {
 });
 
 describe("without TLS", () => {
-  test("connections beyond the limit are refused, and room is made again [C89]", async () => {
+  test("connections above the limit are rejected until others close [C89]", async () => {
     const server = await startTestServer({ maxConnections: 2 });
     const held = await Promise.all(
       [0, 1].map(
@@ -306,7 +306,7 @@ describe("without TLS", () => {
     await server.close();
   });
 
-  test("an address in use is named, and nothing stays open", async () => {
+  test("an address in use is named in the error, and no listener stays open", async () => {
     const first = await startTestServer();
     const attempt = startTestServer({ listenClientUrls: ["http://127.0.0.1:0", first.url] });
     await expect(attempt).rejects.toMatchObject({
@@ -316,7 +316,7 @@ describe("without TLS", () => {
     await first.close();
   });
 
-  test("closing answers what is under way and ends what is open", async () => {
+  test("closing completes requests in flight and ends open streams", async () => {
     const server = await startTestServer();
     const socket = connectPlain(server.port, "127.0.0.1", () => socket.write("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"));
     await new Promise((resolve) => socket.once("data", resolve));
@@ -326,7 +326,7 @@ describe("without TLS", () => {
     await expect(fetch(`${server.url}/livez`)).rejects.toThrow();
   });
 
-  test("a member that leaves is not ready, and does all that it did, for new connections too", async () => {
+  test("a member that is shutting down is not ready, but keeps serving existing and new connections", async () => {
     const server = await startTestServer();
     const get = async (path: string): Promise<number> => (await fetch(`${server.url}${path}`)).status;
     expect([await get("/readyz"), await get("/livez")]).toEqual([200, 200]);
@@ -336,7 +336,7 @@ describe("without TLS", () => {
     await server.close();
   });
 
-  test("draining takes no connection, and tells those of HTTP/1.1 with an answer that it was the last one", async () => {
+  test("draining accepts no new connections, and closes HTTP/1.1 connections after their next response", async () => {
     const server = await startTestServer();
     const socket = connectPlain(server.port, "127.0.0.1");
     const responses: string[] = [];
@@ -356,7 +356,7 @@ describe("without TLS", () => {
     await server.close();
   });
 
-  test("a preface that comes in pieces is still HTTP/2", async () => {
+  test("a preface that arrives in pieces is still recognized as HTTP/2", async () => {
     const server = await startTestServer();
     const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00", "latin1");
     const response = await new Promise<Buffer>((resolve) => {

@@ -98,7 +98,7 @@ describe("a file is read completely", () => {
     ["big-endian UTF-16", utf16(DOCKER).swap16()],
     ["UTF-32", Buffer.from(Uint32Array.from(`\ufeff${PLAIN}`, (each) => each.charCodeAt(0)).buffer)],
     ["UTF-16 appended to UTF-8", Buffer.concat([Buffer.from(part(0, 2)), utf16(part(2))])],
-    ["CR as the line end", DOCKER.replaceAll("\n", "\r")],
+    ["CR line endings", DOCKER.replaceAll("\n", "\r")],
     ["zeros left by copytruncate", `${"\0".repeat(100_000)}${CRI}`],
   ])("%s", async (_, content) => {
     await expectAllLines(...save({ log: content }));
@@ -161,7 +161,7 @@ describe("several files are read in the order in which they were written", () =>
   });
 });
 
-describe("what cannot be read is reported, with status 1", () => {
+describe("unreadable input is reported with exit status 1", () => {
   const rest = part(1);
   test.each<[string, string | Uint8Array, string]>([
     ["xz", Buffer.from("fd377a585a000004", "hex"), " is compressed with xz: pipe it in from xzcat"],
@@ -201,7 +201,7 @@ describe("what cannot be read is reported, with status 1", () => {
   });
 });
 
-describe("what ordinary operation explains is reported, with status 0", () => {
+describe("anomalies that normal operation can cause are reported with exit status 0", () => {
   const own = (operation: string, more = {}): object => ({ event: "log", operation, ...more });
   test.each<[string, string, number[], string]>([
     ["no audit lines", ORDINARY, [], "No audit lines were found in "],
@@ -223,12 +223,12 @@ describe("what ordinary operation explains is reported, with status 0", () => {
   });
 });
 
-test("lines in another order are no gap", async () => {
+test("reordered lines are not reported as a gap", async () => {
   const paths = save({ log: plain(LINES.slice(3).toReversed()) + part(0, 3) });
   expect(await query(...paths)).toMatchObject({ err: "", numbers: [1, 2, 3, 4, 5, 6], complete: true });
 });
 
-test("of a data directory, only the audit log is read", async () => {
+test("only the audit log is read from a data directory", async () => {
   save({ lock: "", "log/segment": plain(chainOf([{}])), "audit/0000000001.jsonl": PLAIN });
   await expectAllLines(directory);
 });

@@ -50,7 +50,7 @@ describe("the audit log of a process", () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it("[C106] is one chain after a kill under load, outlasts a restore, and shows one changed byte", async () => {
+  it("remains one chain after a kill under load, survives a restore, and reveals a single changed byte [C106]", async () => {
     const folder = join(dataDir, "audit");
     await start("--audit=writes");
     const load = Promise.allSettled(
@@ -92,7 +92,7 @@ describe("the audit log of a process", () => {
     expect(await runCommand(["audit", "verify", folder])).toMatchObject(changed);
   });
 
-  it("says when a member no longer has the beginning of the period", async () => {
+  it("reports when a member no longer has the start of the period", async () => {
     const first = chained(newChain(), '"time":"2020-01-01T00:00:00.000Z","member":"default"');
     const second = chained(first, '"time":"2020-01-02T00:00:00.000Z","member":"default"');
     const [oldest, newest] = [join(dataDir, "audit/0000000001.jsonl"), join(dataDir, "audit/0000000002.jsonl")];
@@ -113,7 +113,7 @@ describe("the audit log of a process", () => {
     expect(await query("--since=1h")).toMatchObject({ status: 0, err: "" });
   });
 
-  it("goes to standard output, where a reader that pauses or leaves holds up no write", async () => {
+  it("can go to standard output, where a reader that pauses or exits does not block writes", async () => {
     await start("--audit=writes", "--audit-sink=stdout", "--audit-keys=plain");
     await Promise.all(Array.from({ length: 1_000 }, async () => store.put("k".repeat(500), "v")));
     expect(await written()).toBeLessThan(1_000);

@@ -39,7 +39,7 @@ function started() {
   return { member, write, history };
 }
 
-test("history goes as the policy has it at the time, which may change while the member runs", () => {
+test("history is compacted according to the current policy, which can change at runtime", () => {
   const { member, write, history } = started();
   write(300);
   expect(history()).toBeGreaterThan(299);
@@ -60,7 +60,7 @@ test("history goes as the policy has it at the time, which may change while the 
 });
 
 test.runIf(IS_DEEP)(
-  "history stays for durable watches, until their positions expire or the store is nearly full",
+  "history is kept for durable watches until their positions expire or the store is nearly full",
   () => {
     const { member, write, history } = started();
     const { machine } = member.replica;

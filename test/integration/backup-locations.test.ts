@@ -104,8 +104,8 @@ async function holderOf(location = ""): Promise<string | undefined> {
   return [east, west].find((each) => each?.clusterId === clusterId)?.uid;
 }
 
-describe("backups of the same name in one bucket", () => {
-  test("all stay: of a manifest that is applied again, and of a cluster elsewhere", async () => {
+describe("backups with the same name in one bucket", () => {
+  test("are all kept when a manifest is reapplied or another cluster uses the name", async () => {
     const [first, again, other] = [
       await save(east!, applied("uid-1")),
       await save(east!, applied("uid-2")),
@@ -123,14 +123,14 @@ describe("backups of the same name in one bucket", () => {
     expect(await holders()).toEqual(["east", undefined, "west"]);
   });
 
-  test("are removed without their seal key, which may be gone", async () => {
+  test("can be deleted without their encryption key, which may be lost", async () => {
     const backup = await save(east!, applied("uid-1"));
     const destination = { ...DESTINATION, sealKeySecretRef: { name: "gone" } };
     expect(await remove(east!, { ...backup, spec: { ...backup.spec, destination } })).toMatchObject({ status: 0 });
     expect(bucket.objects.size).toBe(0);
   });
 
-  test("are still found and removed where the first version put them, by the cluster whose they are", async () => {
+  test("are still found and deleted at the first release's location, but only by the cluster that owns them", async () => {
     const saveThere = (cluster: Cluster) =>
       runCommand(["snapshot", "save", FORMER_LOCATION], { endpoints: cluster.url, env: bucket.env });
     expect(await saveThere(east!)).toMatchObject({ status: 0 });
@@ -154,7 +154,7 @@ describe("backups of the same name in one bucket", () => {
   });
 });
 
-test.runIf(IS_DEEP)("continuous backups of the same name: each cluster removes and restores its own", async () => {
+test.runIf(IS_DEEP)("each cluster deletes and restores only its own continuous backup when the names are the same", async () => {
   const location = continuousLocation(DESTINATION, NAMES);
   const shippedBy = async (uid: string): Promise<string | undefined> => {
     const env = { ...bucket.env, CONCORD_SHIPPED_BY: uid };

@@ -50,7 +50,7 @@ async function backup(): Promise<string> {
   return file;
 }
 
-test("a cluster is founded from a backup at the member that was meant, and once", async () => {
+test("a cluster is bootstrapped from a backup only once, and only on the intended member", async () => {
   const file = await backup();
   // As etcdctl saves it: filled up, with a checksum behind it.
   const filledUp = join(directory, "etcdctl");
@@ -97,7 +97,7 @@ test("a cluster is founded from a backup at the member that was meant, and once"
   expect((await other.read("k0"))?.modRevision).toBe(BUMP + 2);
 });
 
-test("a member whose cluster is lost gives all that it has, the end that nobody confirmed too", async () => {
+test("a member of a lost cluster provides all of its data, including the uncommitted end of its log", async () => {
   const lost = await ServerCluster.start(LOGGER_OFF);
   try {
     await using store = await connect({ endpoints: lost.urls });
@@ -150,7 +150,7 @@ test("a stopped member's data directory is read like a backup, to the end of its
   expect((await store.read("precious"))?.text()).toBe("v");
 });
 
-test("a data directory that holds nothing, or is damaged, is told from a good one", async () => {
+test("an empty or damaged data directory is distinguished from a valid one", async () => {
   await start("waits", "--start-mode=wait");
   await start("broken");
   await Promise.all(open.splice(0).map((server) => server.stop()));

@@ -39,7 +39,7 @@ async function start(name: string): Promise<{ readonly client: string; readonly 
   return { client, peer };
 }
 
-test("a write waits for the founding, at every door", async () => {
+test("a write waits for the bootstrap to complete, on every API", async () => {
   const [first, second] = [await start("a"), await start("b")];
   await using admin = new AdminClient(first.client);
   await admin.grant({ memberName: "a", ...CLUSTER });
@@ -78,7 +78,7 @@ test("a write waits for the founding, at every door", async () => {
   expect(rows.map(({ key }) => key)).toEqual(["etcd", "gateway", "rest", "session"]);
 });
 
-test("a member that stops lets nobody wait for its founding", async () => {
+test("a member that stops ends the requests that are waiting for the bootstrap", async () => {
   const { client } = await start("a");
   await using admin = new AdminClient(client);
   await admin.grant({ memberName: "a", ...CLUSTER });
@@ -90,7 +90,7 @@ test("a member that stops lets nobody wait for its founding", async () => {
 });
 
 test.runIf(IS_DEEP)(
-  "two of three: the log names the missing one once, and the list that the others can begin with",
+  "with two of three members running, the log names the missing one once and suggests a list without it",
   async () => {
     const list: Record<string, string> = {};
     for (const name of ["a", "b", "c"]) list[name] = `http://127.0.0.1:${await freePort()}`;

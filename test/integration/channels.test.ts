@@ -34,14 +34,14 @@ async function openThree(): Promise<[Concord, Concord, Concord]> {
   ) as Promise<[Concord, Concord, Concord]>;
 }
 
-test("every channel is in the reference, under its name", () => {
+test("every channel is listed in the reference", () => {
   const names = Object.values(CHANNELS).map(({ name }) => String(name));
   expect(channelReferences().map(({ name }) => name)).toEqual(names);
   for (const name of names) expect(name).toMatch(/^concord:(api|operation|state):[a-z]+$/);
   expect(Object.keys(index)).toContain("CHANNELS");
 });
 
-test("one write, from the door through the log to its answer", async () => {
+test("a write is published at each step from the request through the log to the response", async () => {
   await using store = await Concord.open({ memory: true, name: "alone" });
   const { revision } = await store.put("k", "v");
   const [proposed] = recorder.of("proposed", store.handle).filter(({ request }) => request !== undefined);
@@ -70,7 +70,7 @@ test("one write, from the door through the log to its answer", async () => {
   expect(JSON.stringify(recorder.events.map(({ event }) => event))).not.toContain('"v"');
 });
 
-test("a founding with its snapshots, a write by way of the leader, and a change of leader", async () => {
+test("publishes a bootstrap with its snapshots, a write forwarded to the leader, and a leader change", async () => {
   const stores = await openThree();
   try {
     // The first of the list founds; the others begin with its state, and vote once they have it.
@@ -119,7 +119,7 @@ test("a founding with its snapshots, a write by way of the leader, and a change 
   }
 });
 
-test("what ends, what is forgotten, and what is written to the checkpoint", async () => {
+test("publishes expirations, compactions and checkpoints", async () => {
   await using store = await Concord.open({ memory: true, name: "alone", compressValuesOver: 0 });
   await store.put("short", "v", { ttlMs: 50 });
   await expect
@@ -138,7 +138,7 @@ test("what ends, what is forgotten, and what is written to the checkpoint", asyn
   expect(written?.durationMs).toBeGreaterThanOrEqual(written?.commitMs ?? Infinity);
 });
 
-test("a lease that ends, an alarm, and a state taken for a backup", async () => {
+test("publishes a lease expiry, an alarm, and a snapshot taken for a backup", async () => {
   const list = { name: "alone", members: [], readyTimeoutMs: 30_000 };
   const options = checkOptions({ memory: true, quotaBytes: 4 << 20, compressValuesOver: 0 }, list);
   const assembled = await openMember({ ...options, logger: LOGGER_OFF, onFatal: () => undefined });

@@ -19,20 +19,20 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-test("a killed leader takes no acknowledged write with it", async () => {
+test("killing the leader loses no acknowledged write", async () => {
   // How long nobody could write is measured by `npm run chaos`.
   const { verdict } = await killLeaders(cluster, sized(1, 5), CLIENTS);
   expect(verdict).toMatchObject({ lost: [], resurrected: [] });
   expect(verdict.acknowledged).toBeGreaterThan(400);
 });
 
-test("a leader that is asked to end hands over, and nobody's request fails", async () => {
+test("a leader that shuts down transfers leadership, and no request fails", async () => {
   const { ends, failures } = await terminateLeaders(cluster, 1, grpcPut(cluster.endpoints));
   expect(failures).toEqual([]);
   expect(ends).toMatchObject([{ status: 0, signal: null }]);
 });
 
-test.runIf(IS_DEEP)("keyed and numbered writes that are sent until they are answered are applied once", async () => {
+test.runIf(IS_DEEP)("retried writes with an idempotency key or a sequence number are applied once", async () => {
   const { writes, retries, wrong, differing } = await keyedWrites(cluster, 1, CLIENTS);
   expect({ wrong, differing }).toEqual({ wrong: [], differing: [] });
   expect(writes).toBeGreaterThan(400);
@@ -40,7 +40,7 @@ test.runIf(IS_DEEP)("keyed and numbered writes that are sent until they are answ
   expect(retries).toBeGreaterThan(10);
 });
 
-test.runIf(IS_DEEP)("a blackout of all members takes no acknowledged write with it", async () => {
+test.runIf(IS_DEEP)("killing all members at once loses no acknowledged write", async () => {
   const { verdict } = await blackouts(cluster, 1, CLIENTS);
   expect(verdict).toMatchObject({ lost: [], resurrected: [] });
 });

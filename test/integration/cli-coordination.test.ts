@@ -53,7 +53,7 @@ describe("lease", () => {
     expect((await run(["lease", "revoke", "2a"], { typed: "y\n" })).out).toBe("OK, 2 deleted\n");
   });
 
-  test("keep-alive goes on until it is told to end, or the lease is gone", async () => {
+  test("keep-alive runs until it is interrupted or the lease is gone", async () => {
     await run(["lease", "grant", "2", "--id", "7"]);
     const stop = new AbortController();
     let renewals = 0;
@@ -76,7 +76,7 @@ describe("lock", () => {
     expect((await run(["lease", "list"])).out).toBe("");
   };
 
-  test("the command has the token in its environment, its status is ours, and the lock is free behind it", async () => {
+  test("passes the token in the command's environment, returns its exit status, and then releases the lock", async () => {
     const text = `echo "$CONCORD_LOCK_KEY $CONCORD_LEASE_ID $CONCORD_FENCING_TOKEN" > ${seen()}; exit 7`;
     expect(await run(["lock", "jobs", ...script(text)])).toMatchObject({ status: 7, err: "" });
     expect(readFileSync(seen(), "utf8")).toMatch(/^jobs\/[0-9a-f]+ [0-9a-f]{16} 2\n$/);
@@ -85,7 +85,7 @@ describe("lock", () => {
     await free();
   });
 
-  test("it waits for the holder before, with a greater token, or gives up", async () => {
+  test("waits for the previous holder and gets a greater token, or times out", async () => {
     await using client = await connect({ endpoints: [server.url] });
     const lease = await client.lease(60);
     const before = await client.lock("jobs", { lease });
@@ -144,7 +144,7 @@ describe("lock", () => {
     await expect(leadership.proclaim("late")).rejects.toThrow('not the leader of the election "boss"');
   });
 
-  test("`lock list` takes a lock of that name, and points to `locks`", async () => {
+  test("`lock list` acquires a lock with that name, and suggests `locks`", async () => {
     const stop = new AbortController();
     expect(await run(["lock", "list"], { interrupted: stop.signal, onOut: () => stop.abort() })).toMatchObject({
       out: "Holding list, fencing token 2\n",
@@ -152,14 +152,14 @@ describe("lock", () => {
     });
   });
 
-  test("without a command it is held until Ctrl-C", async () => {
+  test("holds the lock until Ctrl-C if no command is given", async () => {
     const stop = new AbortController();
     const holding = await run(["lock", "jobs"], { interrupted: stop.signal, onOut: () => stop.abort("SIGINT") });
     expect(holding).toMatchObject({ status: 0, out: "Holding jobs, fencing token 2\n" });
     await free();
   });
 
-  test("a signal goes to the command, and while waiting for the lock it ends the wait", async () => {
+  test("forwards a signal to the command, or stops waiting for the lock", async () => {
     const stop = new AbortController();
     const text = `trap 'exit 9' INT; touch ${seen()}; while :; do sleep 0.05; done`;
     const running = run(["lock", "jobs", ...script(text)], { interrupted: stop.signal });
@@ -174,7 +174,7 @@ describe("lock", () => {
     await free();
   });
 
-  test("a command whose lock is lost is told to end", async () => {
+  test("terminates the command when the lock is lost", async () => {
     const running = run(["lock", "jobs", "--ttl", "2", ...script(`touch ${seen()}; exec sleep 60`)]);
     await expect.poll(() => existsSync(seen())).toBe(true);
     const [lease] = server.node.leases();
@@ -191,7 +191,7 @@ describe("elect", () => {
     `echo "$CONCORD_ELECTION_KEY $CONCORD_FENCING_TOKEN" > ${file}; exit 7`,
   ];
 
-  test("leads while the command runs, after whoever led before, and is seen by etcdctl's clients", async () => {
+  test("leads while the command runs, after the previous leader, and is visible to etcd clients", async () => {
     const etcd = etcdClient(`127.0.0.1:${server.port}`);
     const { leader } = await etcd.call("Election", "Campaign", { name: Buffer.from("e"), value: Buffer.from("eve") });
     expect(await run(["elect", "e", "ann", "--wait", "0"])).toMatchObject({
@@ -210,7 +210,7 @@ describe("elect", () => {
     etcd.close();
   });
 
-  test("listens", async () => {
+  test("--listen observes the election", async () => {
     const leading = new AbortController();
     const listening = new AbortController();
     const ended = run(["elect", "e", "ann"], { interrupted: leading.signal });
@@ -230,7 +230,7 @@ describe("compact and hash", () => {
   const publish = (member: string, name: string, clientUrl: string) =>
     server.node.propose({ type: "publish", member, name, peerUrls: ["http://127.0.0.1:1"], clientUrls: [clientUrl] });
 
-  test("history goes, and what is compacted already cannot be again", async () => {
+  test("compact discards history, and fails for a revision that is already compacted", async () => {
     for (const value of ["1", "2", "3"]) await run(["put", "k", value]);
     expect((await run(["compact", "3"])).out).toBe("OK, compacted at revision 3\n");
     expect(await run(["get", "k", "--revision", "2"])).toMatchObject({ status: 65 });
@@ -241,7 +241,7 @@ describe("compact and hash", () => {
     expect(await run(["compact", "9"])).toMatchObject({ status: 65 });
   });
 
-  test("members that are equal, that differ, and that do not answer", async () => {
+  test("hash reports members that match, differ, or do not respond", async () => {
     const other = await startTestServer();
     try {
       await publish(MEMBER, "a", server.url);

@@ -54,7 +54,7 @@ const putAll = async (...names: string[]): Promise<number> =>
 /** Confirms the prompt after another client has written. */
 const yesAfter = (write: () => Promise<unknown>): CommandOptions => ({ typed: () => write().then(() => "y\n") });
 
-test("del lists the keys, prompts only a person, and prints a command that undoes it", async () => {
+test("del lists the keys, prompts only in interactive use, and prints a command that undoes it", async () => {
   const names = Array.from({ length: 25 }, (_, at) => `del/${10 + at}`);
   const revision = await putAll(...names);
   expect((await ok("del del/ --prefix --dry-run")).out).toContain(
@@ -176,7 +176,7 @@ test("diff and revert take a time, and fail if it does not identify one state", 
   expect((await store.read("time/a"))?.text()).toBe('{"on":true}');
 });
 
-test("diff compares JSON by field for a person or with --fields", async () => {
+test("diff compares JSON by field in interactive use or with --fields", async () => {
   const { revision } = await store.put("field/a", '{"on":true,"limits":{"max":1},"old":1}');
   await store.put("field/a", '{"on":true,"limits":{"max":9007199254740993}}');
   const byField =
@@ -204,7 +204,7 @@ test("history --prefix includes deleted keys, keeps each change on one line, and
   expect((await run("get log/")).err).toMatch(/key not found at revision \d+: "log\/". Add --prefix/);
 });
 
-test("put checks JSON, stores a content type, and takes units", async () => {
+test("put validates JSON, stores a content type, and accepts units", async () => {
   expect((await run(`put json/a '{"enabled": tru}' --json`)).err).toContain("is not JSON in line 1, column 16");
   await ok("put json/a --json --ttl 5m", { stdin: Buffer.from('\ufeff{"a": 1}', "utf16le") });
   expect(await json("get json/a")).toMatchObject({ valueText: '{"a": 1}', contentType: "application/json" });
@@ -230,7 +230,7 @@ function keptText({ err }: CommandResult): string {
   return text;
 }
 
-test("edit keeps the lease, the TTL and the content type, and adds no line end", async () => {
+test("edit keeps the lease, the TTL and the content type, and adds no trailing newline", async () => {
   const { id: lease } = await store.lease(3600);
   await store.put("edit/leased", "old", { lease, contentType: "text/plain" });
   await store.put("edit/ttl", "old", { ttlMs: 3_600_000 });

@@ -30,14 +30,14 @@ const run = (argv: readonly string[], options: CommandOptions = {}): Promise<Com
 const keys = async (): Promise<string> => (await run(["get", "", "--prefix", "--keys-only"])).out;
 
 describe("addresses", () => {
-  test("are taken without a scheme, with a slash, and with blanks between them", async () => {
+  test("are accepted without a scheme, with a trailing slash, and with spaces between them", async () => {
     for (const endpoints of [host, `${host}/`, ` ${host} , localhost:1`, `${server.url}/, ${host}`])
       expect([endpoints, await run(["get", "a", "--count"], { endpoints })]).toMatchObject([endpoints, { status: 0 }]);
     await using client = await connect({ endpoints: [host] });
     expect((await client.status()).state).toBe("running");
   });
 
-  test("that make no sense are refused with the right form", async () => {
+  test("are rejected with the expected format if they are invalid", async () => {
     expect(await run(["put", "a", "1"], { endpoints: `${host},::1` })).toEqual({
       status: 64,
       out: "",
@@ -49,7 +49,7 @@ describe("addresses", () => {
 describe("options before the command", () => {
   const nowhere = { endpoints: "127.0.0.1:1" };
 
-  test("are taken as etcdctl takes them, and those behind it win", async () => {
+  test("are accepted as in etcdctl, and options after the command take precedence", async () => {
     expect(await run([`--endpoints=${host}`, "put", "before", "1"], nowhere)).toMatchObject({ status: 0 });
     expect((await run(["--endpoints", host, "--timeout=5000", "get", "before"], nowhere)).out).toBe("1\n");
     expect((await run([`--endpoints=${host}`, "-o", "json", "members", "list"], nowhere)).out).toMatch(/^\{"members"/);
@@ -58,18 +58,18 @@ describe("options before the command", () => {
     expect((await run(behind, nowhere)).out).toBe("1\n");
   });
 
-  test("leave a program behind -- alone", async () => {
+  test("do not affect a program after --", async () => {
     const echo = ["--", process.execPath, "-p", "process.argv.length"];
     expect(await run([`--endpoints=${host}`, "lock", "l", ...echo], nowhere)).toMatchObject({ status: 0 });
   });
 
-  test("without a command are no command", async () => {
+  test("are an error without a command", async () => {
     expect(await run([`--endpoints=${host}`], nowhere)).toMatchObject({ status: 64 });
   });
 });
 
-describe("variables", () => {
-  test("that are empty are unset", async () => {
+describe("environment variables", () => {
+  test("count as unset if they are empty", async () => {
     const empty = { CONCORD_CACERT: "", CONCORD_CERT: "", CONCORD_KEY: "", ETCDCTL_USER: "", ETCDCTL_CACERT: "" };
     expect(await run(["get", "a", "--count"], { env: empty })).toMatchObject({ status: 0 });
     const env = { CONCORD_ENDPOINTS: "", ETCDCTL_ENDPOINTS: host };
@@ -77,7 +77,7 @@ describe("variables", () => {
     expect(await run(["get", "a", "--count", "--cacert", "", "--cert", "", "--key="])).toMatchObject({ status: 0 });
   });
 
-  test("of etcdctl count after those of Concord; a user makes no difference", async () => {
+  test("for etcdctl apply after Concord's own, and a user has no effect", async () => {
     expect(await run(["get", "a", "--count"], { env: { ETCDCTL_ENDPOINTS: "127.0.0.1:1" } })).toMatchObject({
       status: 0,
     });
@@ -96,10 +96,10 @@ describe("a txn", () => {
 
   test.each<[string, Uint8Array]>([
     ["UTF-8", Buffer.from(text)],
-    ["UTF-8 with a mark", Buffer.from(`\ufeff${text}`)],
-    ["UTF-16 with a mark", Buffer.from(`\ufeff${text}`, "utf16le")],
-    ["UTF-16 without one", Buffer.from(text, "utf16le")],
-  ])("in %s is read as it is meant", async (_, bytes) => {
+    ["UTF-8 with a BOM", Buffer.from(`\ufeff${text}`)],
+    ["UTF-16 with a BOM", Buffer.from(`\ufeff${text}`, "utf16le")],
+    ["UTF-16 without a BOM", Buffer.from(text, "utf16le")],
+  ])("in %s is decoded correctly", async (_, bytes) => {
     for (const argv of [["txn", write(bytes)], ["txn"], ["txn", "-"]]) {
       expect(await run(argv, { stdin: bytes })).toMatchObject({ status: 0 });
       expect((await run(["get", "stra", "--prefix"])).out).toBe("straße\ngrün\n");
@@ -107,7 +107,7 @@ describe("a txn", () => {
     }
   });
 
-  test("in a code page of Windows is refused, and nothing is written", async () => {
+  test("in a Windows code page is rejected, and nothing is written", async () => {
     const before = await keys();
     const file = write(Buffer.from(text, "latin1"));
     const reason = "is not UTF-8 (byte 0xdf in line 2); save it as UTF-8 (CONCORD_USAGE)\n";
@@ -116,7 +116,7 @@ describe("a txn", () => {
     expect(await keys()).toBe(before);
   });
 
-  test("that is not JSON is refused with its line and column", async () => {
+  test("that is not JSON is rejected with the line and column", async () => {
     const file = write(Buffer.from('{\n  "success": [\n    // one put\n  ]\n}'));
     expect((await run(["txn", file])).err).toBe(
       `Failed: The file "${file}" is not JSON in line 3, column 5: "// one put" is a comment, which JSON does not allow (CONCORD_USAGE)\n`,
@@ -126,7 +126,7 @@ describe("a txn", () => {
 });
 
 describe("a value", () => {
-  test("from standard input is taken byte for byte, and none at all is refused", async () => {
+  test("is read from standard input byte for byte, and empty input is rejected", async () => {
     expect(await run(["put", "v"], { stdin: Buffer.from("one\n") })).toMatchObject({ status: 0 });
     expect(JSON.parse((await run(["get", "v", "-o", "json"])).out)).toMatchObject({ valueText: "one\n" });
     for (const argv of [
@@ -149,7 +149,7 @@ describe("a value", () => {
     }
   });
 
-  test("comes back as it was, whatever it is, and is shown where that does no harm", async () => {
+  test("is returned unchanged, and is printed as is only where that is safe", async () => {
     const bytes = Uint8Array.from({ length: 256 }, (_, at) => at);
     await run(["put", "v"], { stdin: bytes });
     expect((await run(["get", "v", "--raw"])).out).toBe(Buffer.from(bytes).toString("latin1"));
@@ -162,7 +162,7 @@ describe("a value", () => {
   });
 });
 
-test("keys with odd characters are found by their prefix", async () => {
+test("keys with unusual characters are found by their prefix", async () => {
   const odd = ["%2F/ü", "a b/?#&=", "../x", "\u{1f600}/1", '"quoted"/\\', "\uffff/last"];
   for (const key of odd) {
     expect(await run(["put", key, "v"])).toMatchObject({ status: 0 });
@@ -172,7 +172,7 @@ test("keys with odd characters are found by their prefix", async () => {
   }
 });
 
-test("an argument in another code page is refused before it becomes a key", async () => {
+test("an argument in another code page is rejected before it becomes a key", async () => {
   const before = await keys();
   const command = `exec "$0" "$1" put "$(printf 'stra\\337e')" v --endpoints="$2"`;
   const rejected = () =>
@@ -184,7 +184,7 @@ test("an argument in another code page is refused before it becomes a key", asyn
   expect((await run(["del", "stra\ufffde"])).out).toMatch(/^OK, 1 deleted/);
 });
 
-test("a command whose output nobody reads any more ends as by SIGPIPE, without a word", async () => {
+test("a command whose output pipe is closed exits silently, as if by SIGPIPE", async () => {
   const child = spawn(process.execPath, [LAUNCHER, "txn", `--endpoints=${server.url}`]);
   const errors: Buffer[] = [];
   child.stderr.on("data", (chunk: Buffer) => errors.push(chunk));

@@ -85,7 +85,7 @@ test("get and list filter, sort, count and explain", async () => {
   });
 });
 
-test("all pages are printed, and a sort that is cut short says so", async () => {
+test("all pages are printed, and a truncated sort prints a warning", async () => {
   const keys = Array.from({ length: 1100 }, (_, at) => `p/${1000 + at}`);
   for (let at = 0; at < keys.length; at += 100)
     await putAll(Object.fromEntries(keys.slice(at, at + 100).map((key) => [key, { env: "prod" }])));
@@ -100,7 +100,7 @@ test("all pages are printed, and a sort that is cut short says so", async () => 
   expect((await run("list p/ --sort /env")).err).toBe("Warning: --sort prints only the first 1000 of 1100 rows\n");
 });
 
-test("every command warns of unread rows, and leaves them alone", async () => {
+test("every command warns about skipped keys, and leaves them unchanged", async () => {
   const revision = await putAll({ "u/small": { id: 0 } });
   await putAll({ "u/big": { id: Array<number>(10_001).fill(2) } });
   const commands = [
@@ -123,7 +123,7 @@ test("64-bit integers are filtered, sorted and deleted exactly", async () => {
   expect(await out(`get big/ --prefix --keys-only --where '{"/at": {"gt": 1766732400123456781}}'`)).toBe("big/1\n");
 });
 
-test("a flag without effect gets a warning, and a cut result says so", async () => {
+test("a flag without effect and a truncated result both print a warning", async () => {
   await putAll({ "i/a": 1, "i/b": 2 });
   expect(await run("list i/ --count --limit 1")).toMatchObject({
     status: 0,
@@ -143,7 +143,7 @@ test("txn recognizes a dump from etcdctl", async () => {
   expect([status, err]).toEqual([64, expect.stringContaining("use concord import")]);
 });
 
-test("put, merge and del change only rows that fit", async () => {
+test("put, merge and del change only matching keys", async () => {
   await putAll({ "w/a": { env: "prod", old: 1 }, "w/b": { env: "test" }, "w/c": { env: "prod" } });
   for (const command of ["put w/b 1", "put w/none 1", "merge w/b {}"])
     expect(await run(`${command} ${PROD}`), command).toMatchObject({ status: 65 });
@@ -159,7 +159,7 @@ test("put, merge and del change only rows that fit", async () => {
   expect(await out("get w/ --prefix")).toBe("w/c\n1\n");
 });
 
-test("watch says which rows enter, change and leave", async () => {
+test("watch reports which keys start to match, change, and stop matching", async () => {
   const revision = await putAll({ "e/a": { env: "prod" }, "e/b": 1, "e/z": { env: "prod" } });
   await putAll({ "e/a": { env: "prod" } });
   await out("del e/a");
@@ -170,7 +170,7 @@ test("watch says which rows enter, change and leave", async () => {
   expect(await json(`${watch} --limit 1`)).toMatchObject({ revision, type: "put", match: "enter" });
 });
 
-test("add takes negative and big amounts, also in a txn that counts", async () => {
+test("add accepts negative and large amounts, including in a txn with a count condition", async () => {
   expect(await out("add n/a -5")).toMatch(/^OK, sum -5, revision \d+\n$/);
   expect(await json("add n/a 9007199254740998")).toMatchObject({ sum: "9007199254740993" });
   expect(await run("add n/a 9223372036854775807")).toMatchObject({ status: 65 });
@@ -184,7 +184,7 @@ test("add takes negative and big amounts, also in a txn that counts", async () =
   expect(await run("txn", rounded)).toMatchObject({ status: 64 });
 });
 
-test("diff shows what revert takes back, and revert says what it skips", async () => {
+test("diff shows what revert would undo, and revert reports what it skips", async () => {
   const good = await putAll({ "d/a": 1, "d/b": 2 });
   for (const line of ["put d/a 'x\ny'", "del d/b", "put d/c \u001b[ --ttl 3600"]) await out(line);
   const bad = good + 3;
@@ -238,7 +238,7 @@ test.each([
   ["revert '' 1", "The prefix is empty"],
   ["revert /x/ 1 --to 900", "unknown option"],
   ["index create by-a x/ a", "must start with a slash"],
-])("%s is refused, and changes nothing", async (line, reported) => {
+])("%s is rejected and changes nothing", async (line, reported) => {
   const revision = await putAll({ "x/a": { a: 1 } });
   const { status, err } = await run(line);
   expect(err).toContain(reported);
@@ -246,7 +246,7 @@ test.each([
   expect(await json("get x/a")).toMatchObject({ revision });
 });
 
-test("the examples in the help are command lines that a member understands", async () => {
+test("the examples in the help run successfully against a member", async () => {
   for (const command of ["get", "list", "put", "merge", "add", "del"]) {
     const lines = (await out(`${command} --help`)).match(/(?<=^ {2}concord ).*/gm) ?? [];
     expect(lines, command).not.toEqual([]);

@@ -42,7 +42,7 @@ test("put, get, get --prefix, del", async () => {
   expect((await run(["del", "a/", "--prefix"])).out).toBe("OK, 0 deleted, revision 5\n");
 });
 
-test("conditions, a lease, a time to live, a value from a file", async () => {
+test("put supports conditions, a lease, a TTL, and a value from a file", async () => {
   const file = join(directory, "value");
   writeFileSync(file, "from a file");
   expect((await run(["put", "k", "--file", file, "--if-absent"])).out).toBe("OK, revision 2\n");
@@ -66,7 +66,7 @@ test("conditions, a lease, a time to live, a value from a file", async () => {
   expect(await run(["touch", "nobody", "5"])).toMatchObject({ status: 1 });
 });
 
-test("a write with an idempotency key is applied once, at whichever member it is tried again", async () => {
+test("a write with an idempotency key is applied once, whichever member receives the retry", async () => {
   const key = ["--idempotency-key", "größe 1"];
   expect((await run(["put", "k", "v", ...key])).out).toBe("OK, revision 2\n");
   expect((await run(["put", "k", "v", ...key])).out).toBe("OK, revision 2\n");
@@ -79,7 +79,7 @@ test("a write with an idempotency key is applied once, at whichever member it is
   expect((await run(["put", "k", "v3"])).out).toBe("OK, revision 4\n");
 });
 
-test("txns from standard input and from a file", async () => {
+test("txn reads from standard input or from a file", async () => {
   const txn = {
     compare: [{ keyText: "t", target: "exists", exists: false }],
     success: [{ put: { keyText: "t", valueText: "1" } }],
@@ -96,7 +96,7 @@ test("txns from standard input and from a file", async () => {
   expect(await run(["txn", join(directory, "nothing")])).toMatchObject({ status: 74 });
 });
 
-test("a watch prints what happened and what happens, and goes on at another member", async () => {
+test("a watch prints past and new changes, and resumes on another member", async () => {
   await run(["put", "w/1", "one"]);
   await run(["del", "w/1"]);
   const past = await run(["watch", "w/", "--from-revision", "2", "--limit", "2", "--previous"]);
@@ -124,7 +124,7 @@ test("a watch prints what happened and what happens, and goes on at another memb
   ]);
 });
 
-test("a watch ends when it is told to, when history is gone, and when nobody is there", async () => {
+test("a watch ends when it is interrupted, when its history is compacted, and when no member responds", async () => {
   const stop = new AbortController();
   const stopped = run(["watch"], { interrupted: stop.signal, onOut: () => stop.abort() });
   const writing = setInterval(() => void run(["put", "k", "v"]), 50);
@@ -138,7 +138,7 @@ test("a watch ends when it is told to, when history is gone, and when nobody is 
   expect((await run(["watch"], { endpoints: "http://127.0.0.1:1" })).status).toBe(69);
 });
 
-test("more than a page of keys comes whole and at one revision", async () => {
+test("a result that spans several pages is complete and read at one revision", async () => {
   for (let at = 0; at < 1500; at += 1) {
     const key = Buffer.from(`k${String(at).padStart(4, "0")}`);
     await server.node.propose({
@@ -190,7 +190,7 @@ test("status and members", async () => {
   );
 });
 
-test("members are added, promoted and removed, and leadership is handed over, by name or id", async () => {
+test("members are added, promoted and removed, and leadership is transferred, by name or id", async () => {
   expect((await run(["members", "add", "b", "http://127.0.0.1:1,http://127.0.0.1:2"])).out).toBe(
     "OK, b was added as a learner; 2 members\n",
   );
@@ -205,13 +205,13 @@ test("members are added, promoted and removed, and leadership is handed over, by
     });
 });
 
-test("status of the whole cluster, from one endpoint", async () => {
+test("status reports the entire cluster from one endpoint", async () => {
   const urls = { peerUrls: ["http://127.0.0.1:1"], clientUrls: [server.url] };
   await server.node.propose({ type: "publish", member: "00000000000000a1", name: "a", ...urls });
   expect(JSON.parse((await run(["status", "--cluster", "-o", "json"])).out)).toMatchObject([{ endpoint: server.url }]);
 });
 
-test("the history of a key, as far back as there is one", async () => {
+test("history shows the changes to a key back to the oldest retained revision", async () => {
   for (const value of ["1", "2"]) await run(["put", "h", value]);
   await run(["del", "h"]);
   expect((await run(["history", "h"])).out).toBe(
@@ -222,7 +222,7 @@ test("the history of a key, as far back as there is one", async () => {
   expect((await run(["history", "h", "--from", "4"])).out).not.toContain("put");
 });
 
-test("a configuration is checked as a member takes it", async () => {
+test("a configuration is validated as a member would validate it", async () => {
   const file = join(directory, "concord.yaml");
   writeFileSync(file, "name: n1\nquota-backend-bytes: 1000000000\n");
   expect(await run(["config", "check", file, "--force-new-cluster=false"])).toMatchObject({
@@ -245,7 +245,7 @@ test("a configuration is checked as a member takes it", async () => {
   expect(await run(["config", "check", "--heartbeat-interval=x"])).toMatchObject({ status: 64 });
 });
 
-test("a small load: what was asked for is done, and counted", async () => {
+test("a small benchmark runs and counts the requested operations", async () => {
   const flags = ["--total", "60", "--clients", "4", "--connections", "3", "--keys", "10", "--size", "10", "-o", "json"];
   const put = JSON.parse((await run(["bench", "put", ...flags])).out) as object;
   expect(put).toMatchObject({ operation: "put", clients: 4, requests: 60, failed: 0 });
@@ -255,7 +255,7 @@ test("a small load: what was asked for is done, and counted", async () => {
   expect(await run(["bench", "put"], { endpoints: "http://127.0.0.1:1" })).toMatchObject({ status: 69 });
 });
 
-test("completion knows every command and flag", async () => {
+test("completion includes every command and flag", async () => {
   const bash = (await run(["completion", "bash"])).out;
   const complete = (...words: readonly string[]): string[] => {
     const script = `${bash}\nCOMP_WORDS=(concord ${words.map((word) => `'${word}'`).join(" ")}); COMP_CWORD=${words.length}; _concord; printf '%s\\n' "\${COMPREPLY[@]}"`;
@@ -283,13 +283,13 @@ test.each<[string, readonly string[], number, RegExp]>([
   ["two conditions", ["del", "k", "--if-absent", "--if-revision", "2"], 64, /--if-revision or --if-absent, not both/],
   ["a condition on many keys", ["del", "k", "--prefix", "--if-absent"], 64, /--prefix cannot be combined with/],
   ["bad idempotency key", ["put", "k", "v", "--idempotency-key", ""], 64, /0 bytes, expected 1 to 255/],
-  ["bad time to live", ["touch", "k", "soon"], 64, /<duration> is "soon"/],
+  ["bad TTL", ["touch", "k", "soon"], 64, /<duration> is "soon"/],
   ["bad URL", ["get", "k", "--endpoints", "ftp://x"], 64, /"ftp:\/\/x" is not an address/],
   ["certificate without key", ["get", "k", "--cert", "c"], 64, /--cert and --key/],
-  ["file that is not there", ["get", "k", "--cacert", "/nowhere"], 64, /Cannot read the file/],
+  ["missing file", ["get", "k", "--cacert", "/nowhere"], 64, /Cannot read the file/],
   ["no such key", ["get", "k"], 1, /key not found/],
-  ["nobody there", ["get", "k", "--endpoints", "http://127.0.0.1:1"], 69, /is not responding/],
-])("%s: exit status and one clear line", async (_what, argv, status, line) => {
+  ["unreachable endpoint", ["get", "k", "--endpoints", "http://127.0.0.1:1"], 69, /is not responding/],
+])("%s: sets the exit status and prints a one-line error", async (_what, argv, status, line) => {
   const result = await run(argv);
   expect(result.status).toBe(status);
   expect(result.err).toMatch(line);
@@ -297,7 +297,7 @@ test.each<[string, readonly string[], number, RegExp]>([
   expect(result.out).toBe("");
 });
 
-test("a write whose fate is unknown has its own status and says what to do", async () => {
+test("a write with an unknown outcome has its own exit status and prints the next step", async () => {
   // Without room for another idempotency key it cannot be tried again.
   const full = await startTestServer({ idempotency: { ttlMs: 86_400_000, budgetBytes: 0 } });
   full.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");

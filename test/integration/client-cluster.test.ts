@@ -29,7 +29,7 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
   afterAll(async () => client.close());
 
   test(
-    "every write is done once, and a watch tells of each, through kills of the leader",
+    "every write is applied once and reported by a watch while leaders are killed",
     async () => {
       const watch = client.watch({ prefix: `${transport}/` });
       await watch.started;
@@ -75,7 +75,7 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
   );
 
   test(
-    "a counter that a txn guards loses nothing and counts nothing twice",
+    "a counter guarded by a txn neither loses nor duplicates an increment",
     async () => {
       await client.put("n", "0");
       const add = async (): Promise<void> => {

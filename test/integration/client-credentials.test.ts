@@ -82,7 +82,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     await (await next).release();
   }
 
-  test("a client with a password notices neither that auth is switched on nor that its login is revoked", async () => {
+  test("a client with a password is unaffected when auth is enabled or its login is revoked", async () => {
     await root.access.setAuth({ mode: "off" });
     await using client = await open(WEB);
     await expectUndisturbed(
@@ -92,7 +92,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     );
   });
 
-  test("a client does not notice that its token file is rotated", async () => {
+  test("a client is unaffected when its token file is rotated", async () => {
     const old = await newToken();
     const tokenFile = fileWith(`\ufeff${old.token}\r\n`);
     await using client = await open({ tokenFile });
@@ -114,7 +114,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   });
 
   test.each(["CONCORD_PERMISSION_DENIED", "CONCORD_TOKEN_INVALID"])(
-    "a watch and a live map end with %s, and show no later change",
+    "a watch and a live map end with %s, and deliver no later change",
     async (code) => {
       await allow("guest");
       const { id, token } = await newToken("guest");
@@ -134,7 +134,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     },
   );
 
-  test("a write whose answer was lost stays unknown when its retry is refused", async () => {
+  test("the outcome of a write whose response was lost stays unknown when its retry is rejected", async () => {
     const proxy = await FaultProxy.open(() => Number(new URL(url).port));
     onTestFinished(() => proxy.close());
     const { id, token } = await newToken();
@@ -160,7 +160,7 @@ describe("a session", () => {
     return session;
   }
 
-  test("takes its token from the hello, outlives the login, and ends while idle when that is revoked [C90]", async () => {
+  test("takes its token from the hello, outlives the login, and ends while idle if the login is revoked [C90]", async () => {
     const body = JSON.stringify({ name: "web", password: PASSWORD });
     const login = await fetch(`${url}/api/v1/login`, {
       method: "POST",
@@ -188,7 +188,7 @@ describe("a session", () => {
     ]);
   });
 
-  test("starts a request behind a watch that waits for its admission only afterwards", async () => {
+  test("starts a request only after an earlier watch has been authorized", async () => {
     const session = await greet((await newToken()).token);
     await session.take(1, "answer");
     session.send(
@@ -201,7 +201,7 @@ describe("a session", () => {
   });
 });
 
-test("an event stream says why it ends", async () => {
+test("an event stream reports why it ends", async () => {
   const { id, token } = await newToken();
   const stream = await fetch(`${url}/api/v1/watch?key=app/idle`, { headers: { "x-api-key": token } });
   await root.access.tokens.revoke(id);
@@ -209,9 +209,9 @@ test("an event stream says why it ends", async () => {
 });
 
 test.each([
-  ["an older member, which has no login", 404, "CONCORD_NOT_FOUND", "fulfilled"],
-  ["a member that refuses the password", 401, "CONCORD_LOGIN_FAILED", "rejected"],
-])("many requests make one login at %s", async (_name, status, code, outcome) => {
+  ["an older member that does not support login", 404, "CONCORD_NOT_FOUND", "fulfilled"],
+  ["a member that rejects the password", 401, "CONCORD_LOGIN_FAILED", "rejected"],
+])("concurrent requests share one login at %s", async (_name, status, code, outcome) => {
   let logins = 0;
   await using server = createServer((request, response) => {
     if (request.url === "/api/v1/login") logins += 1;
@@ -232,14 +232,14 @@ test.each([
   [{ credentials: { token: "Bearer s3cret" } }, "expected a single token"],
   [{ credentials: { tokenFile: "cnc_0_s3cret" } }, "in place of the path"],
   [{ credentials: { tokenFile: fileWith("\r\n") } }, "is empty"],
-])("malformed credentials are refused without being shown (%#)", async (options, message) => {
+])("malformed credentials are rejected without being echoed (%#)", async (options, message) => {
   const failure = await connect({ endpoints: [url], ...(options as object) }).catch(String);
   expect(failure).toContain(message);
   expect(failure).not.toContain("s3cret");
 });
 
 describe("commands", () => {
-  test("take credentials from flags, then from variables, and show none in their help [C104]", async () => {
+  test("take credentials from flags, then from environment variables, and never show them in the help [C104]", async () => {
     const tokenFile = fileWith((await newToken()).token);
     const status = async (flags: string[], env = {}): Promise<number> =>
       (await runCommand([...flags, "put", "app/cli", "1", "--timeout=60000"], { endpoints: url, env })).status;
@@ -253,7 +253,7 @@ describe("commands", () => {
     expect((await runCommand(["put", "--help"], { env: { CONCORD_USER: "web:s3cret" } })).out).not.toContain("s3cret");
   });
 
-  test("accept a name with a colon beside a separate password, and name:password as before", async () => {
+  test("accept a name with a colon if the password is separate, and still accept name:password", async () => {
     const run = (line: string, env: Record<string, string>) =>
       runCommand([...line.split(" "), "--timeout=60000"], { endpoints: url, env });
     const asRoot = { CONCORD_USER: "root", CONCORD_PASSWORD: PASSWORD };

@@ -55,7 +55,7 @@ describe.each(["session", "rest"] as const)("a client that loses its connection:
     expect((await other.read("job"))?.version).toBe(3);
   });
 
-  test("a delete with a where is sent again", async () => {
+  test("a delete with a where is retried", async () => {
     await other.merge("old", { state: "ready" });
     expect(await withLostResponse("old", () => client.delete("old", { where }))).toMatchObject({ deleted: 0 });
   });
@@ -73,7 +73,7 @@ describe.each(["session", "rest"] as const)("a client that loses its connection:
   });
 });
 
-test("on machine version 1, update keeps what the row has, and add needs raiseVersion", async () => {
+test("on machine version 1, update keeps the key's attributes, and add requires raiseVersion", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "concord-update-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   execFileSync("tar", ["-xzf", new Release("0.1.0").path("data/stopped.tar.gz"), "-C", dataDir]);

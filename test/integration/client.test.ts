@@ -58,7 +58,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   }
 
   describe("a client", () => {
-    test("reads what it wrote, and says what an answer is worth", async () => {
+    test("reads its own writes, and reports the consistency of each response", async () => {
       const { revision } = await client.put("a", "1", { contentType: "text/plain" });
       expect(await client.read("a")).toMatchObject({ key: "a", modRevision: revision, contentType: "text/plain" });
       expect((await client.get("a"))?.text()).toBe("1");
@@ -85,7 +85,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       });
     });
 
-    test("sends as many requests as it is asked to, beyond what a session may have at a time", async () => {
+    test("sends any number of concurrent requests, even above the session's in-flight limit", async () => {
       const done = await Promise.all(Array.from({ length: 300 }, (_, at) => client.put(`k${at % 7}`, String(at))));
       const revisions = done.map(({ revision }) => revision);
       // Over a session in the order in which they were asked for, too.
@@ -94,7 +94,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     });
 
     if (transport === "session")
-      test("leaves as much behind in the cluster as it has writes at a time, however many it sends", async () => {
+      test("keeps deduplication state in the cluster in proportion to its concurrent writes, not its total writes", async () => {
         const many = await startTestServer({ maxSessionRequests: 3000 });
         opened.push(many);
         const writer = await connectTo({ endpoints: [many.url] });
@@ -111,7 +111,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
         expect(many.node.machine.stats().recordBytes).toBeLessThan(recordBytes);
       });
 
-    test("refuses what has no form, and the rest goes on", async () => {
+    test("rejects a malformed request and continues with the others", async () => {
       const rejected = client.put("k", new Uint8Array(3_000_000));
       const good = client.put("k", "v");
       await expect(rejected).rejects.toMatchObject({ code: "CONCORD_REQUEST_TOO_LARGE" });
@@ -123,7 +123,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await expect(client.put("k", "v", { ttlMs: 1.5 })).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
     });
 
-    test("after its end refuses what comes, and ends what runs", async () => {
+    test("rejects new requests and ends pending ones after it is closed", async () => {
       const watch = client.watch({ key: "k" });
       const pending = watch.next();
       await watch.started;
@@ -134,7 +134,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   });
 
   describe("finding a member", () => {
-    test("leaves a member that hangs", async () => {
+    test("fails over from a member that hangs", async () => {
       const hanging = await FaultProxy.open(() => server.port);
       const other = await anotherMember();
       const both = await connectTo({ endpoints: [hanging.url, other.url], connectTimeoutMs: 300 });
@@ -145,7 +145,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await hanging.close();
     });
 
-    test("leaves a member that is cut off from the others", async () => {
+    test("fails over from a member that is partitioned from the others", async () => {
       const majority = await startTestServer();
       opened.push(majority);
       const target = { port: server.port };
@@ -159,20 +159,20 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await balancer.close();
     });
 
-    test("connects although this process stands still for longer than that may take", async () => {
+    test("connects even if this process stalls for longer than the connect timeout", async () => {
       const connecting = connectTo({ endpoints: [server.url], connectTimeoutMs: 1_000 });
       await new Promise(setImmediate);
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_100);
       await expect(connecting).resolves.toBeDefined();
     });
 
-    test("goes on to the next one where nobody listens", async () => {
+    test("tries the next endpoint if nothing is listening", async () => {
       const nobody = `http://127.0.0.1:${await freePort()}`;
       const found = await connectTo({ endpoints: [nobody, nobody, server.url] });
       expect(await found.put("a", "1")).toEqual({ revision: 2 });
     });
 
-    test("says why there is none", async () => {
+    test("reports why no member is reachable", async () => {
       const port = await freePort();
       await expect(connect({ transport, endpoints: [`http://127.0.0.1:${port}`] })).rejects.toMatchObject({
         code: "CONCORD_UNREACHABLE",
@@ -187,7 +187,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       });
     });
 
-    test("never goes from one cluster to another", async () => {
+    test("never switches to another cluster", async () => {
       const stranger = await startTestServer({ node: new LocalNode({ clusterId: "c000000000000002" }) });
       opened.push(stranger);
       const target = { port: server.port };
@@ -200,7 +200,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await turncoat.close();
     });
 
-    test("a member that stops hands over to another one without a request lost", async () => {
+    test("fails over from a stopping member without losing a request", async () => {
       const other = await anotherMember();
       const both = await connectTo({ endpoints: [proxy.url, other.url] });
       const writes = Array.from({ length: 50 }, (_, at) => both.put("k", String(at)));
@@ -211,7 +211,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   });
 
   describe("the outcome of a write", () => {
-    test("whose answer was lost is found out, and the write done once", async () => {
+    test("is recovered if the response was lost, and the write is applied once", async () => {
       proxy.answersToPass = 0;
       const write = client.put("a", "1");
       await applied(2);
@@ -224,7 +224,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       expect(await client.writeRevision(idempotencyKey)).toBe(3);
     });
 
-    test("is unknown when there was no room for an idempotency key and the answer was lost", async () => {
+    test("is unknown if the idempotency table was full and the response was lost", async () => {
       const full = await startTestServer({ idempotency: { ttlMs: 86_400_000, budgetBytes: 0 } });
       opened.push(full);
       const between = await FaultProxy.open(() => full.port);
@@ -240,7 +240,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await between.close();
     });
 
-    test("is unknown when nobody answers in time, and failed when it was never sent", async () => {
+    test("is unknown if no response arrives in time, and failed if it was never sent", async () => {
       proxy.answersToPass = 0;
       await expect(client.put("a", "1", { timeoutMs: 200 })).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
       await expect(client.read("a", { timeoutMs: 200 })).rejects.toMatchObject({ code: "CONCORD_TIMEOUT" });
@@ -265,7 +265,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
 
     // Over REST it waits for a connection of HTTP, and its number with it.
     if (transport === "session")
-      test("is failed when it was held back until its time was over: it is not sent any more", async () => {
+      test("is failed if it timed out while queued, and it is not sent afterwards", async () => {
         proxy.answersToPass = 0;
         const writes = await Promise.allSettled(
           Array.from({ length: 25 }, (_, at) => client.put("a", String(at), { timeoutMs: 200 })),
@@ -280,7 +280,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
         expect(server.node.machine.revision).toBe(22);
       });
 
-    test("waits for a leader, and fails when there is none in time", async () => {
+    test("is failed if no leader is elected in time", async () => {
       server.node.situation.leaderless = true;
       // The time may also end while an attempt is on its way.
       await expect(client.put("a", "1", { timeoutMs: 300 })).rejects.toMatchObject({
@@ -293,7 +293,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     });
   });
 
-  test("an idempotency key stands for the same write over either transport", async () => {
+  test("an idempotency key identifies the same write over either transport", async () => {
     const other = await connectTo({ endpoints: [server.url], transport: transport === "rest" ? "session" : "rest" });
     const then = [op.put("c", "1"), op.get({ prefix: "" }, { sortBy: "mod", limit: 1 }), op.touch("a", 1500)];
     const writes: readonly ((store: Client, options: WriteOptions) => Promise<unknown>)[] = [
@@ -328,7 +328,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     const from = (first: number, last: number): number[] =>
       Array.from({ length: last - first + 1 }, (_, at) => first + at);
 
-    test("outlives its connections without a gap and without a change twice", async () => {
+    test("survives reconnections without missing or repeating a change", async () => {
       const writer = await connectTo({ endpoints: [server.url] });
       const watch = client.watch({ prefix: "k" });
       await watch.started;
@@ -341,7 +341,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       expect(proxy.connections).toBeGreaterThan(2);
     });
 
-    test("begins before what the program does next", async () => {
+    test("starts before the program's next request", async () => {
       const watch = client.watch({ key: "k" });
       const { revision } = await client.put("k", "1");
       expect(await watch.next()).toMatchObject({ value: { revision } });
@@ -349,7 +349,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await watch.return?.();
     });
 
-    test("of a program that is slow keeps a bounded queue, and misses nothing", async () => {
+    test("keeps a bounded queue for a slow consumer, and misses nothing", async () => {
       const watch = client.watch({ key: "k" });
       await watch.started;
       const value = new Uint8Array(500_000);
@@ -357,7 +357,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       expect(await valuesOf(watch, 41)).toEqual(from(2, 41));
     });
 
-    test("tells of puts or deletes alone, and of what was there before", async () => {
+    test("can report only puts or only deletes, and previous values", async () => {
       const deletes = client.watch({ key: "k" }, { only: "delete", previous: true });
       const puts = client.watch({ key: "k" }, { only: "put" });
       await client.put("k", "1");
@@ -370,7 +370,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await deletes.return?.();
     });
 
-    test("says when compaction overtook it, and ends with its signal", async () => {
+    test("reports when its history is compacted, and ends with its signal", async () => {
       await client.put("k", "1");
       await client.put("k", "2");
       await client.compact(3);
@@ -386,7 +386,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       expect(await client.watch({ key: "k" }, { signal: AbortSignal.abort() }).next()).toMatchObject({ done: true });
     });
 
-    test("of a member that stops goes on at another one", async () => {
+    test("resumes on another member when its member stops", async () => {
       const other = await anotherMember();
       const both = await connectTo({ endpoints: [server.url, other.url] });
       const watch = both.watch({ key: "k" });
@@ -399,7 +399,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   });
 
   describe("leases and locks", () => {
-    test("a lease takes its keys along", async () => {
+    test("the keys of a lease are deleted with it", async () => {
       const lease = await client.lease(60);
       await client.put("a", "1", { lease: lease.id });
       expect((await client.read("a"))?.lease).toBe(lease.id);
@@ -416,7 +416,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       });
     });
 
-    test("a lease that is kept alive tells when it is gone", async () => {
+    test("keepAlive reports when the lease is gone", async () => {
       const lease = await client.lease(2);
       const stop = new AbortController();
       const lost = lease.keepAlive(stop.signal);
@@ -428,7 +428,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await kept;
     });
 
-    test("a lease of years is not asked to be renewed at once", async () => {
+    test("a lease with a TTL of years is not renewed immediately", async () => {
       const warnings: string[] = [];
       const note = (warning: Error): void => void warnings.push(warning.name);
       process.on("warning", note);
@@ -447,7 +447,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await long.revoke();
     });
 
-    test("a lock has one holder at a time, over REST too", async () => {
+    test("a lock has one holder at a time, including over REST", async () => {
       const first = await client.lock("jobs");
       await expect(client.lock("jobs")).rejects.toMatchObject({ code: "CONCORD_LOCK_HELD" });
       const rest = await fetch(`${server.url}/api/v1/locks/jobs`, {
@@ -478,7 +478,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     const contenders = async (name: string): Promise<number> =>
       (await client.page({ prefix: `${name}/` }, { limit: 1 })).count;
 
-    test("one leads, the others see it and what it proclaims", async () => {
+    test("one candidate leads, and the others observe it and its proclamations", async () => {
       const seen: string[] = [];
       const stop = new AbortController();
       const observing = (async () => {
@@ -505,7 +505,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       expect(await client.leases()).toEqual([]);
     });
 
-    test("whoever waits goes on when its lease was lost, and leaves nothing behind when it gives up", async () => {
+    test("a waiting candidate continues after losing its lease, and leaves no keys when it cancels", async () => {
       const lease = await client.lease(60);
       const leading = await client.campaign("e", "ann", { lease });
       const stop = new AbortController();
@@ -522,7 +522,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       expect(await lease.timeToLive({ keys: true })).toMatchObject({ keys: [] });
     });
 
-    test("observers end with the client", async () => {
+    test("observers end when the client closes", async () => {
       const leader = client.observe("e").next();
       await client.close();
       expect(await leader).toMatchObject({ done: true });
@@ -530,7 +530,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   });
 });
 
-describe("where something refuses WebSockets", () => {
+describe("behind a proxy that rejects WebSockets", () => {
   /** Passes on what is no upgrade, as a proxy does that knows no better. */
   const proxyTo = async (target: string, reject: (response: ServerResponse) => void): Promise<Server> => {
     const server = createServer((incoming, outgoing) => {
@@ -553,9 +553,9 @@ describe("where something refuses WebSockets", () => {
   };
 
   test.each([
-    ["says so", (response: ServerResponse) => response.writeHead(400).end("<h1>Bad request</h1>")],
-    ["is of no help", (response: ServerResponse) => response.writeHead(502).end()],
-  ])("and %s, REST reaches the member", async (_what, reject) => {
+    ["a clear rejection", (response: ServerResponse) => response.writeHead(400).end("<h1>Bad request</h1>")],
+    ["an unspecific error", (response: ServerResponse) => response.writeHead(502).end()],
+  ])("REST reaches the member after %s", async (_what, reject) => {
     const member = await startTestServer();
     const between = await proxyTo(member.url, reject);
     const url = `http://127.0.0.1:${(between.address() as AddressInfo).port}`;

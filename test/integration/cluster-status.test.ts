@@ -24,7 +24,7 @@ async function status(query = "", headers = {}): Promise<ClusterStatus> {
   return body;
 }
 
-test("one member tells of all, and after the first answer only what is new", async () => {
+test("one member reports on all members, and sends only new data after the first response", async () => {
   await eventually(async () => expect((await request("/api/v1/kv/k", { method: "PUT", body: "v" })).ok).toBe(true));
   await (await fetch(`${cluster.urls[1]}/admin/v1/snapshot`)).arrayBuffer();
   const { history } = await eventually(async () => {
@@ -46,7 +46,7 @@ test("one member tells of all, and after the first answer only what is new", asy
   expect((await status("?since=nonsense")).history?.isComplete).toBe(true);
 });
 
-test("details, history and settings need monitor, and secrets are never shown", async () => {
+test("details, history and settings require the monitor capability, and secrets are never shown", async () => {
   const seen = await status("", STRANGER);
   expect(seen.members.map(({ name }) => name)).toEqual(["a", "b", "c"]);
   expect(JSON.stringify(seen)).not.toMatch(/"(details|history|roundTripMs)"/);
@@ -59,7 +59,7 @@ test("details, history and settings need monitor, and secrets are never shown", 
   });
 });
 
-test("the address of a client that renews a lease needs monitor, also with auth off", async () => {
+test("the address of a client that renews a lease requires the monitor capability, even with auth off", async () => {
   const body = JSON.stringify({ ttlSeconds: 600, id: "00000000000000a7" });
   const headers = { "content-type": "application/json" };
   expect((await request("/api/v1/leases", { method: "POST", headers, body })).ok).toBe(true);
@@ -74,7 +74,7 @@ test("the address of a client that renews a lease needs monitor, also with auth 
   expect(await renewer(STRANGER)).toEqual({ member: "a", timeMs: expect.any(Number) as number });
 });
 
-test("members that stop keep their last details, and the last one tells since when it has no majority", async () => {
+test("stopped members keep their last details, and the last member reports when it lost the majority", async () => {
   await cluster.servers[2]!.stop();
   const silentSinceMs = await eventually(async () => {
     const { members, health, history, noMajoritySinceMs } = await status();

@@ -35,7 +35,7 @@ async function readUntil(stream: Readable, isExpected: (mark: LogMark) => boolea
   throw new Error("The log ended");
 }
 
-test("any member gives the log behind an entry, says how far the cluster is, and goes on", async () => {
+test("any member streams the log after an entry, reports the cluster's progress, and keeps streaming", async () => {
   await using store = await connect({ endpoints: cluster.urls });
   const { appliedIndex: after } = await admin.status();
   const { revision } = await store.put("a", "1");
@@ -52,7 +52,7 @@ test("any member gives the log behind an entry, says how far the cluster is, and
 });
 
 test.runIf(IS_DEEP)(
-  "a member keeps what its last reader may have lost, others let go of it behind their checkpoints",
+  "a member retains the entries that its last reader may have lost, while others discard them after a checkpoint",
   async () => {
     await using store = await connect({ endpoints: cluster.urls });
     await using other = new AdminClient(cluster.urls[1]!);

@@ -32,7 +32,7 @@ const stateOf = (store: Concord) => {
   return { compressedValues, savedBytes, databaseBytes };
 };
 
-test("longer values than configured are compressed, and others when a write wants it", async () => {
+test("values above the threshold are compressed, and smaller ones on request", async () => {
   const store = await start({ memory: true, compressValuesOver: 1024 });
   await store.put("a", LONG);
   await store.put("b", LONG, { compress: false });
@@ -48,7 +48,7 @@ test("longer values than configured are compressed, and others when a write want
   });
 });
 
-test("they are there after a restart, from the log and from a checkpoint", async () => {
+test("compressed values survive a restart, from the log and from a checkpoint", async () => {
   const options = { dataDir: directory, compressValuesOver: 1024 };
   const first = await start(options);
   for (let at = 0; at < 20; at += 1) await first.put(`k${at}`, `${LONG}${at}`);
@@ -68,7 +68,7 @@ test("they are there after a restart, from the log and from a checkpoint", async
   expect(stateOf(third)).toMatchObject({ compressedValues: 20, savedBytes: before.savedBytes });
 });
 
-test("a member that joins gets them with the state, and all have the same", async () => {
+test("a joining member receives them in the snapshot, and all members have the same data", async () => {
   const peerUrls = async (): Promise<string[]> => [`http://127.0.0.1:${await freePort()}`];
   const [a, b] = [
     { name: "a", peerUrls: await peerUrls() },
@@ -94,7 +94,7 @@ test("a member that joins gets them with the state, and all have the same", asyn
   expect(stateOf(second)).toEqual(stateOf(first));
 });
 
-test("the command line says of a value whether it is kept compressed", async () => {
+test("the command line shows whether a value is stored compressed", async () => {
   const server = await openServer();
   const compressed = async () =>
     /^concord_store_compressed_values (\d+)$/m.exec(await (await fetch(`${server.url}/metrics`)).text())?.[1];
@@ -107,7 +107,7 @@ test("the command line says of a value whether it is kept compressed", async () 
 });
 
 describe("in a session", () => {
-  test("writes of one frame are applied in their order, whichever are compressed", async () => {
+  test("writes in one frame are applied in order, whichever of them are compressed", async () => {
     const server = await openServer();
     const session = await SessionTester.connect(server.url);
     const values = Array.from({ length: 30 }, (_, at) => (at % 3 === 0 ? `${LONG.repeat(20)}${at}` : String(at)));

@@ -108,7 +108,7 @@ function valueAt(member: LocalNode | ConcordNode, n: number): string | undefined
 }
 
 describe("merge", () => {
-  test("on one key through three members at once loses no field and writes none twice", async () => {
+  test("of one key through three members concurrently neither loses nor duplicates a field", async () => {
     const [clock, prng] = [new SimClock(), new Prng(1)];
     const faults = {
       delayMinMs: 0.1,
@@ -138,7 +138,7 @@ describe("merge", () => {
     }
   });
 
-  test("keeps what a faster writer wrote, and tests it again", async () => {
+  test("keeps a concurrent write, and evaluates the filter again", async () => {
     writeBeforeTxn(1, put(keyOf(0), DONE));
     await service.merge(ANN, mergeOf("a"));
     expect(valueOf(0)).toBe('{"state":"done","a":1}');
@@ -147,7 +147,7 @@ describe("merge", () => {
     expect(valueOf(0)).toBe(READY);
   });
 
-  test("takes turns on a key, and one that gives up waiting is neither applied nor lets the next overtake", async () => {
+  test("is serialized per key, and one that times out is not applied and does not reorder the others", async () => {
     let release = (): void => undefined;
     const held = new Promise<void>((resolve) => (release = resolve));
     beforeTxn = (): unknown => held;
@@ -164,14 +164,14 @@ describe("merge", () => {
 });
 
 describe("delete with where", () => {
-  test("tests a row again that has changed since its test", async () => {
+  test("evaluates a key again if it changed after its evaluation", async () => {
     await fill(5);
     writeBeforeTxn(1, put(keyOf(0), READY), put(keyOf(1), DONE), removal(2), put(keyOf(3), DONE.padEnd(1_100_000)));
     expect((await service.delete(ANN, DELETE)).reply).toMatchObject({ deleted: 2, unread: 1 });
     expect([0, 1, 2, 3, 4].filter((n) => valueOf(n) !== undefined)).toEqual([0, 3]);
   });
 
-  test("deletes the rest of its page although one row keeps changing", async () => {
+  test("deletes the rest of the page even if one key keeps changing", async () => {
     await fill(401);
     beforeTxn = (): unknown => {
       vi.advanceTimersByTime(TIMEOUT_MS / 5);
@@ -181,7 +181,7 @@ describe("delete with where", () => {
     expect(node.info().keys).toBe(1);
   });
 
-  test("tests the newest rows for each page", async () => {
+  test("evaluates each page at the newest revision", async () => {
     await fill(2002);
     const { deleted, cursor = EMPTY } = (await service.delete(ANN, DELETE)).reply;
     expect([deleted, txns]).toEqual([2000, 5]);
@@ -190,7 +190,7 @@ describe("delete with where", () => {
     expect([0, 2000, 2001].map(valueOf)).toEqual([DONE, undefined, READY]);
   });
 
-  test("stops when its user loses the right, and is unknown then", async () => {
+  test("stops with an unknown outcome when its user loses the permission", async () => {
     await fill(401);
     await enableAuth();
     writeBeforeTxn(2, access(user("ann")));
@@ -202,7 +202,7 @@ describe("delete with where", () => {
 });
 
 describe("revert", () => {
-  test("does not bring a row back again that was deleted after its first attempt", async () => {
+  test("does not restore a key that was deleted after the first attempt", async () => {
     const request = revertOf(await fill(1), await write(removal(0)));
     expect((await service.revert(ANN, request)).reply).toMatchObject({ reverted: 1 });
     await write(removal(0));
@@ -210,7 +210,7 @@ describe("revert", () => {
     expect(valueOf(0)).toBeUndefined();
   });
 
-  test("does not bring it back either when a compaction has erased that delete meanwhile", async () => {
+  test("does not restore that key even if a compaction has since discarded the delete", async () => {
     const request = revertOf(await fill(401), await write({ type: "delete", ...RANGE, previous: false }));
     const revision = await write(put(keyOf(400), READY), removal(400), put("other", ""));
     writeBeforeTxn(1, { type: "compact", revision });
@@ -221,7 +221,7 @@ describe("revert", () => {
     expect(valueOf(400)).toBeUndefined();
   });
 
-  test("that stops halfway names the until with which a second one spares newer writes", async () => {
+  test("that stops halfway reports the until with which a retry preserves newer writes", async () => {
     const [good, until] = [await fill(402, READY), await fill(402)];
     writeBeforeTxn(2, FULL);
     const stopped = service.revert(ANN, revertOf(good));
@@ -236,7 +236,7 @@ describe("revert", () => {
   });
 });
 
-test("a full store refuses merge and revert, and lets a delete make room", async () => {
+test("a full store rejects merge and revert, but allows a delete to free space", async () => {
   const good = await fill(2, READY);
   await write(put(keyOf(0), DONE), FULL);
   await expect(service.merge(ANN, mergeOf("a"))).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
@@ -255,7 +255,7 @@ test("a request counts once for the rate limit, however many steps it has", asyn
   expect(txns).toBe(6);
 });
 
-test("the audit log names each write and its user, but no lost attempt, where or patch", async () => {
+test("the audit log records each write and its user, but no failed attempt, where or patch", async () => {
   const directory = mkdtempSync(join(tmpdir(), "concord-conditional-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const log = new AuditLog("a", new FileSink(directory, { bytesMax: 1 << 20, reserveBytes: 0 }), SILENT_LOGGER);

@@ -45,7 +45,7 @@ const statusOf = async (url: string, init?: RequestInit): Promise<number> => (aw
 const bodyOf = async (url: string, init?: RequestInit): Promise<unknown> => (await fetch(url, init)).json();
 const PUT = { method: "PUT", body: "1" };
 
-test("the pages come from this machine, and about.json from the member", async () => {
+test("serves the pages locally, and about.json from the member", async () => {
   const { url: endpoint } = await member({ enableConsole: false, consoleLabel: "production" });
   const server = new ConsoleServer({
     routes: () => Promise.resolve([routeTo(endpoint, {})]),
@@ -63,7 +63,7 @@ test("the pages come from this machine, and about.json from the member", async (
   expect(await bodyOf(`${url}about.json`)).toMatchObject({ label: "production", version: "0.0.0-test" });
 });
 
-test("a member without about.json gets one without features", async () => {
+test("serves an about.json without features if the member has none", async () => {
   const problem = JSON.stringify({ code: "CONCORD_NOT_FOUND" });
   const { url } = await start(await oddMember((_request, response) => response.writeHead(404).end(problem)));
   expect(await bodyOf(`${url}about.json`)).toEqual({
@@ -75,7 +75,7 @@ test("a member without about.json gets one without features", async () => {
   });
 });
 
-test("writes, reads, watches and sessions of its own page are passed on, until it is interrupted", async () => {
+test("proxies writes, reads, watches and sessions from its own page until it is interrupted", async () => {
   const running = await start((await member()).url);
   const { base } = running;
   const headers = { origin: new URL(base).origin };
@@ -90,7 +90,7 @@ test("writes, reads, watches and sessions of its own page are passed on, until i
   await session.closed;
 });
 
-test("nothing is served without the secret, to other pages, or beside the API", async () => {
+test("serves nothing without the secret, to other origins, or outside the API", async () => {
   const { base } = await start((await member()).url);
   const { origin } = new URL(base);
   for (const wrong of [origin, `${origin}/x`, base.slice(0, -1), `${base}x`]) {
@@ -104,7 +104,7 @@ test("nothing is served without the secret, to other pages, or beside the API", 
   for (const path of ["/metrics", "/v3/kv/range"]) expect(await statusOf(base + path)).toBe(404);
 });
 
-test("the rights of the member's machine are not lent to anybody behind a proxy", async () => {
+test("does not give proxied clients the permissions of a local connection to the member", async () => {
   const { url } = await member();
   const own = await start(url);
   expect(await statusOf(`${own.base}/admin/v1/status`)).toBe(200);
@@ -116,7 +116,7 @@ test("the rights of the member's machine are not lent to anybody behind a proxy"
   );
 });
 
-test("the member sees no origin, referrer or cookie; one of the last release knows a stranger by the host", async () => {
+test("sends no origin, referrer or cookie, and a released member recognizes a remote client by the host", async () => {
   const url = await oddMember(({ headers }, response) => response.end(JSON.stringify(headers)));
   const { base } = await start(url, "--console-origins=https://ops.example.org");
   const headers = { origin: "https://ops.example.org", referer: `${base}/console/`, cookie: "a=b" };
@@ -125,7 +125,7 @@ test("the member sees no origin, referrer or cookie; one of the last release kno
   expect(Object.keys(seen).filter((name) => name in headers)).toEqual([]);
 });
 
-test("a client certificate is added, and a missing one is named at the start", async () => {
+test("adds a client certificate, and reports a missing one at startup", async () => {
   const { tls, ca, client } = await serverTls();
   const endpoint = `https://localhost:${(await member({ tls })).port}`;
   const trust = `--cacert=${file("ca.crt", ca)}`;
@@ -140,7 +140,7 @@ test("a client certificate is added, and a missing one is named at the start", a
 });
 
 describe("choosing a member", () => {
-  test("one that is ready comes first, then one that answers; a write goes on if nothing was sent", async () => {
+  test("prefers a ready member, then one that responds, and retries a write only if nothing was sent", async () => {
     const [leaving, ready] = [await member(), await member()];
     leaving.leave();
     const { base } = await start(`${leaving.url},${ready.url}`);
@@ -154,7 +154,7 @@ describe("choosing a member", () => {
     await expect(start(ready.url)).rejects.toThrow(`Status 69: Failed: ${ready.url} is not responding`);
   });
 
-  test("without a majority, a member that hangs does not keep the console from one that answers", async () => {
+  test("without a majority, skips a member that hangs for one that responds", async () => {
     const silent = createServer(() => undefined);
     await once(silent.listen(0, "127.0.0.1"), "listening");
     onTestFinished(() => silent.close().closeAllConnections());
@@ -166,7 +166,7 @@ describe("choosing a member", () => {
     expect(await statusOf(`${base}/api/v1/status`)).toBe(200);
   });
 
-  test("a read whose answer is lost is sent again, and a write is not", async () => {
+  test("retries a read whose response was lost, but not a write", async () => {
     const seen: string[] = [];
     const url = await oddMember(({ method = "", socket }, response) => {
       if (seen.includes(method)) response.end();
@@ -199,7 +199,7 @@ describe("with auth on", () => {
     return url;
   }
 
-  test("the user's login is added to requests and sessions, and renewed; the page's own token comes first", async () => {
+  test("adds the user's login to requests and sessions and renews it, but the page's own token takes precedence", async () => {
     const url = await memberWithAuth();
     const { base } = await start(url, root);
     await SessionTester.connect(base);
@@ -222,7 +222,7 @@ describe("with auth on", () => {
   });
 });
 
-test("the browser is given a file for this user alone, which is removed after the first visit", async () => {
+test("the browser opens a file that only this user can read, which is removed after the first visit", async () => {
   const { url: endpoints } = await member();
   const given = join(directory, "given");
   const env = { BROWSER: file("browser", `#!/bin/sh\nprintf %s "$*" >${given}.new && mv ${given}.new ${given}\n`) };

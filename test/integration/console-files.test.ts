@@ -21,7 +21,7 @@ async function another(options: Parameters<typeof startTestServer>[0]): Promise<
   return other.url;
 }
 
-test("the page comes with its policy, for any origin, and is not sent to a browser that has it", async () => {
+test("the page is served with its security policy for any origin, and is not resent if it is cached", async () => {
   const page = await fetch(`${server.url}/console/`, { headers: { origin: "https://elsewhere.example.org" } });
   expect(await page.text()).toBe(CONSOLE_BUILD["index.html"]);
   expect(Object.fromEntries(page.headers)).toMatchObject({
@@ -44,14 +44,14 @@ test.each([
   ["br, GZIP;q=0.5", "gzip"],
   ["gzip;q=0", null],
   ["identity", null],
-])("a file with a hash is kept for a year; accepting %s gives %s", async (accepted, encoding) => {
+])("a file with a hash is cached for a year, and accepting %s returns %s", async (accepted, encoding) => {
   const file = await fetch(`${server.url}/console/app-3f2a9c1d.js`, { headers: { "accept-encoding": accepted } });
   expect(file.headers.get("content-encoding")).toBe(encoding);
   expect(file.headers.get("cache-control")).toBe("public, max-age=31536000, immutable");
   expect(await file.text()).toBe(CONSOLE_BUILD["app-3f2a9c1d.js"]);
 });
 
-test("HEAD tells the length", async () => {
+test("HEAD returns the length", async () => {
   const headers = { "accept-encoding": "identity" };
   const file = await fetch(`${server.url}/console/licences.txt`, { method: "HEAD", headers });
   expect([file.headers.get("content-length"), file.headers.get("cache-control")]).toEqual(["3", "no-cache"]);
@@ -63,13 +63,13 @@ test.each(["/", "/console"])("%s redirects to the page, under any prefix", async
   expect([status, target.pathname]).toEqual([302, "/kv/console/"]);
 });
 
-test("nothing but the files of the build is served", async () => {
+test("only the files of the build are served", async () => {
   writeFileSync(join(directory, "beside.txt"), "");
   for (const name of ["..%2Fbeside.txt", "index.html.gz", "__proto__", "a/index.html", "%00"])
     expect((await fetch(`${server.url}/console/${name}`)).status, name).toBe(404);
 });
 
-test("a missing build is named, and found once it is there", async () => {
+test("a missing build is reported, and is served once it exists", async () => {
   const late = join(directory, "late");
   const url = await another({ consoleFolder: late });
   const missing = await fetch(`${url}/console/`);
@@ -97,7 +97,7 @@ test("about.json has the label and the links, no token, and no audit without a l
   });
 });
 
-test("about.json names the ConcordCluster, from the address that the operator gives a member", async () => {
+test("about.json names the ConcordCluster, derived from the address that the operator gives the member", async () => {
   const cluster = { name: "shop-m2", namespace: "team-a", uid: "test-uid" };
   const url = await another({ advertiseClientUrls: [clientUrl(cluster, memberName(cluster, 14))] });
   expect(await (await fetch(`${url}/console/about.json`)).json()).toMatchObject({

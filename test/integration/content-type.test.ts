@@ -27,7 +27,7 @@ describe("the content type of a value, over REST", () => {
     (await rest.connection.call({ method: "GET", path: PATH, headers: { accept: "application/octet-stream" } }))
       .headers;
 
-  test("is that of the PUT, and goes with the bare value", async () => {
+  test("is taken from the PUT, and is returned with the raw value", async () => {
     await put("text/html; charset=utf-8", "<b>");
     expect(await rest.get<Row>(PATH)).toMatchObject({ valueText: "<b>", contentType: "text/html; charset=utf-8" });
     const headers = await bare();
@@ -36,7 +36,7 @@ describe("the content type of a value, over REST", () => {
   });
 
   test.each([undefined, "application/octet-stream", "application/x-www-form-urlencoded"])(
-    "%s says nothing",
+    "%s is not stored as a content type",
     async (type) => {
       await put("text/plain");
       await put(type);
@@ -45,14 +45,14 @@ describe("the content type of a value, over REST", () => {
     },
   );
 
-  test("belongs to the version: history keeps it", async () => {
+  test("is stored per version, and is kept in the history", async () => {
     await put("text/plain", "1");
     await put("application/json", "2");
     const { items } = await rest.get<History>("/api/v1/history/k");
     expect(items.map(({ contentType }) => contentType)).toEqual(["application/json", "text/plain"]);
   });
 
-  test("in bulk and in txns", async () => {
+  test("is supported in bulk requests and txns", async () => {
     await rest.post("/api/v1/bulk/put", {
       items: [{ keyText: "k", valueText: "{}", contentType: "application/json" }],
     });
@@ -70,7 +70,7 @@ describe("the content type of a value, over REST", () => {
     ]);
   });
 
-  test("too long or not ASCII is refused, and nothing is written", async () => {
+  test("is rejected if it is too long or not ASCII, and nothing is written", async () => {
     for (const type of ["a".repeat(CONTENT_TYPE_MAX + 1), "te\u00e9xt"])
       await expect(put(type)).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
     const items = [{ keyText: "k", valueText: "v", contentType: "a\n" }];
@@ -79,8 +79,8 @@ describe("the content type of a value, over REST", () => {
   });
 });
 
-describe("the content type of a value, in process", () => {
-  test("comes with the row, until a put that names none", async () => {
+describe("the content type of a value, embedded", () => {
+  test("is returned with the entry until a put omits it", async () => {
     await using store = await Concord.open({ memory: true });
     await store.put("k", "{}", { contentType: "application/json" });
     expect(store.get("k")?.contentType).toBe("application/json");

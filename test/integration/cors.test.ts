@@ -84,7 +84,7 @@ describe.each(["HTTP/1.1", "HTTP/2"])("over %s", (protocol) => {
   });
 });
 
-test("etcd's --cors allows no page, and its warning names the flag that does", () => {
+test("etcd's --cors allows no origin, and its warning names the flag that does", () => {
   expect(loadConfiguration(["--cors=*"], {})).toMatchObject({
     consoleOrigins: [],
     warnings: ["--cors has no effect; list the web pages that may use the REST API in --console-origins"],

@@ -3,7 +3,7 @@ import { connect } from "../../node/client/connect.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
-test("a leader that is told to stop hands over, says that it is not ready, and serves on until it is forgotten", async () => {
+test("a stopping leader transfers leadership, reports that it is not ready, and keeps serving during the shutdown delay", async () => {
   // Nobody waits for so long: the stop comes earlier.
   const cluster = await ServerCluster.start(SILENT_LOGGER, ["--shutdown-delay-duration=1h", "--shutdown-timeout=2h"]);
   try {

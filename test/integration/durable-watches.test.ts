@@ -50,7 +50,7 @@ test("each holder renews the position at once, however briefly it runs", async (
   await end;
 });
 
-test("a holder that has lost its lease is told, and a store that closes ends the loop", async () => {
+test("a holder is notified when it loses its lease, and closing the store ends the loop", async () => {
   const store = await Concord.open({ memory: true });
   const lost = store.consume("lost", { key: "a" }, { ttlSeconds: 600, keepSeconds: 1 });
   await ((await lost.next()).value as ConsumedBatch).done();

@@ -46,7 +46,7 @@ test("auth can be turned on for existing data, and the program keeps all permiss
   expect((await runCommand(["audit", "query", join(folder, "audit")])).out).toContain("app");
 });
 
-test("auth that was disabled is on again after the next start", async () => {
+test("auth that was disabled is enabled again at the next start", async () => {
   {
     await using _store = await Concord.open(guarded());
     expect(await asRoot("auth", "disable")).toMatchObject({ status: 0 });
@@ -71,6 +71,6 @@ test.each([
   await (await Concord.open({ dataDir: folder })).close();
 });
 
-test("auth needs a directory for root's token", async () => {
+test("auth requires a data directory for the root token", async () => {
   await expect(Concord.open({ memory: true, auth: "on" })).rejects.toThrow("requires a dataDir");
 });

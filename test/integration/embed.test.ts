@@ -47,7 +47,7 @@ describe("a store in memory", () => {
     expect(store.get(keyBytes)?.text()).toBe("v".repeat(length));
   });
 
-  test("with pooledBuffers, rows share a buffer that the store does not use", async () => {
+  test("with pooledBuffers, entries share a buffer that the store does not use", async () => {
     const store = await start({ memory: true, pooledBuffers: true });
     const long = "v".repeat(100_000);
     await store.txn({ then: [op.put("a", "one"), op.put("b", "two"), op.put("long", long)] });
@@ -67,7 +67,7 @@ describe("a store in memory", () => {
     await expect(start({ memory: true, pooledBuffers: "yes" as never })).rejects.toThrow("expected true or false");
   });
 
-  test("keeps working after the buffer of a row from a txn was transferred", async () => {
+  test("keeps working after the buffer of an entry from a txn was transferred", async () => {
     const store = await start({ memory: true });
     await store.put("a", "one");
     const swap = async (value: string) =>
@@ -79,7 +79,7 @@ describe("a store in memory", () => {
     expect(Buffer.from((await swap("three")).previous.value).toString()).toBe("two");
   });
 
-  test("reads at once what it wrote", async () => {
+  test("reads its own writes immediately", async () => {
     const store = await start({ memory: true });
     const { revision } = await store.put("flags/a", "on");
     expect(store.get("flags/a")).toMatchObject({ key: "flags/a", modRevision: revision, version: 1 });
@@ -98,7 +98,7 @@ describe("a store in memory", () => {
     expect(await store.list({ prefix: "" })).toEqual([]);
   });
 
-  test("knows what became of a key, newest first", async () => {
+  test("returns the history of a key, newest first", async () => {
     const store = await start({ memory: true });
     const first = await store.put("limit", "10");
     await store.put("other", "x");
@@ -117,7 +117,7 @@ describe("a store in memory", () => {
     await expect(store.history("limit", { fromRevision: 1 })).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
   });
 
-  test("changes several keys together or not at all", async () => {
+  test("changes several keys atomically", async () => {
     const store = await start({ memory: true });
     const take = { if: [when.missing("lock")], then: [op.put("lock", "me")], else: [op.get({ key: "lock" })] };
     expect(await store.txn(take)).toMatchObject({ succeeded: true });
@@ -127,7 +127,7 @@ describe("a store in memory", () => {
     expect(await store.txn(release)).toMatchObject({ succeeded: true });
   });
 
-  test("refuses a number that no entry of the log can hold, and goes on", async () => {
+  test("rejects a number that a log entry cannot represent, and keeps working", async () => {
     const store = await start({ memory: true });
     const bare = { key: Buffer.from("k"), rangeEnd: Buffer.alloc(0) };
     const compare = { ...bare, target: "mod", result: "equal", operand: 2 ** 60 } as const;
@@ -143,7 +143,7 @@ describe("a store in memory", () => {
     expect(() => store.get("k", { revision: 1.5 })).toThrow(expect.objectContaining(invalid) as Error);
   });
 
-  test("tells a watch of every change from where it began", async () => {
+  test("delivers every change from a watch's start revision", async () => {
     const store = await start({ memory: true });
     const stop = new AbortController();
     const watch = store.watch({ prefix: "k" }, { previous: true, signal: stop.signal });
@@ -159,7 +159,7 @@ describe("a store in memory", () => {
     expect(seen).toEqual(["put k1 a -", "put k1 b a", "delete k1 - b"]);
   });
 
-  test("says so when compaction overtakes a watch or a read", async () => {
+  test("reports when the revision of a watch or a read is compacted", async () => {
     const store = await start({ memory: true });
     await store.put("k", "1");
     const { revision } = await store.put("k", "2");
@@ -178,7 +178,7 @@ describe("a store in memory", () => {
     expect(() => store.get("")).toThrow(expect.objectContaining({ code: "CONCORD_KEY_EMPTY" }));
   });
 
-  test("leaves the program's signals alone, and refuses what comes after its end", async () => {
+  test("installs no signal handlers, and rejects requests after it is closed", async () => {
     const before = process.listenerCount("SIGTERM") + process.listenerCount("SIGINT");
     const store = await start({ memory: true });
     expect(process.listenerCount("SIGTERM") + process.listenerCount("SIGINT")).toBe(before);
@@ -188,7 +188,7 @@ describe("a store in memory", () => {
   });
 });
 
-test("a store on disk finds its data again, and has its directory alone", async () => {
+test("a store on disk keeps its data, and locks its directory", async () => {
   const dataDir = temporaryDirectory();
   {
     await using store = await Concord.open({ dataDir });
@@ -199,7 +199,7 @@ test("a store on disk finds its data again, and has its directory alone", async 
   expect(again.get("a")?.text()).toBe("1");
 });
 
-test("a store on disk answers a watch from the compacted revision as before its restart", async () => {
+test("a store on disk serves a watch from the compacted revision the same way after a restart", async () => {
   const dataDir = temporaryDirectory();
   const take = async (store: Concord, fromRevision: number): Promise<string[]> => {
     const seen: string[] = [];
@@ -224,7 +224,7 @@ test("a store on disk answers a watch from the compacted revision as before its 
   });
 });
 
-test("a row with a time to live ends in a delete, unless it is touched", async () => {
+test("a key with a TTL expires as a delete unless it is touched", async () => {
   const store = await start({ memory: true });
   const watch = store.watch({ prefix: "" });
   await store.txn({ then: [op.put("touched", "v", { ttlMs: 300 }), op.touch("touched", 60_000)] });
@@ -293,7 +293,7 @@ test("three programs form one store", async () => {
   });
 });
 
-test("three programs find each other by the SRV records of a service, as those come", async () => {
+test("three programs discover each other as their SRV records appear", async () => {
   const ports = [await freePort(), await freePort(), await freePort()];
   const targets = ports.map((port, at) => ({ host: `m${at}.localhost`, port }));
   const services: Record<string, typeof targets> = { "_peer._tcp.app.test": targets.slice(0, 2) };
@@ -325,7 +325,7 @@ test("three programs find each other by the SRV records of a service, as those c
   }
 });
 
-test("a service that does not name enough members is told of in one sentence", async () => {
+test("a service that lists too few members causes a clear error", async () => {
   const server = await NameServer.start({ services: { "_peer._tcp.app.test": [{ host: "m0.localhost", port: 1 }] } });
   try {
     const members = { service: "_peer._tcp.app.test", size: 3, servers: [server.address] };
@@ -342,8 +342,8 @@ test("a service that does not name enough members is told of in one sentence", a
 });
 
 test.each<[string, object, RegExp]>([
-  ["neither place", {}, /Expected either dataDir or memory: true/],
-  ["both places", { memory: true, dataDir: "/nowhere" }, /Expected either dataDir or memory: true/],
+  ["neither dataDir nor memory", {}, /Expected either dataDir or memory: true/],
+  ["both dataDir and memory", { memory: true, dataDir: "/nowhere" }, /Expected either dataDir or memory: true/],
   ["an empty name", { memory: true, name: "" }, /name must not be empty/],
   [
     "heartbeats slower than elections",
@@ -351,7 +351,7 @@ test.each<[string, object, RegExp]>([
     /heartbeatMs is 200/,
   ],
   [
-    "a cluster without itself",
+    "a cluster that omits this member",
     { memory: true, cluster: { members: [] } },
     /cluster\.members must include this member, "default"/,
   ],
@@ -360,7 +360,7 @@ test.each<[string, object, RegExp]>([
     { memory: true, cluster: { members: [{ name: "default", peerUrls: ["https://localhost:1"] }] } },
     /https, which requires cluster\.tls/,
   ],
-])("options with %s are refused with one sentence", async (_, options, sentence) => {
+])("options with %s are rejected with a clear error", async (_, options, sentence) => {
   await expect(Concord.open(options as OpenOptions)).rejects.toMatchObject({
     code: "CONCORD_CONFIGURATION_INVALID",
     message: expect.stringMatching(sentence) as string,

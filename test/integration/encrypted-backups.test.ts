@@ -77,8 +77,8 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-describe("a sealed backup", () => {
-  test("shows nothing of its data, and is restored with its key among others [C101]", async () => {
+describe("an encrypted backup", () => {
+  test("reveals none of its data, and is restored with a key file that contains its key [C101]", async () => {
     const saved = await snapshot("save", at("b"), first, "--verify", "-o", "json");
     const bytes = readFileSync(at("b"));
     expect(bytes.includes("in the clear")).toBe(false);
@@ -89,7 +89,7 @@ describe("a sealed backup", () => {
     expect(await restored(at("b"), keyFlag("both", SECOND, FIRST))).toBe("in the clear");
   });
 
-  test.each(["b.snap", "b.snap.zst"])("%s restores and founds nothing without its key, or changed", async (name) => {
+  test.each(["b.snap", "b.snap.zst"])("%s restores and bootstraps nothing if the key is missing or the file was modified", async (name) => {
     await store.put("long", randomBytes(4 * CHUNK_BYTES));
     await snapshot("save", at(name), first);
     await snapshot("save", at("plain"));
@@ -117,7 +117,7 @@ describe("a sealed backup", () => {
     expect(await snapshot("found", at(name), first, `--endpoints=${waiting}`)).toMatchObject(FINE);
   });
 
-  test("takes the place of an unsealed one, and never the other way round", async () => {
+  test("can replace an unencrypted backup, but not the reverse", async () => {
     const name = "s3://bucket/b.zst";
     await snapshot("save", name);
     expect(await snapshot("save", name, first)).toMatchObject(FINE);
@@ -129,7 +129,7 @@ describe("a sealed backup", () => {
     expect(bucket.objects.size).toBe(0);
   });
 
-  test("is not begun with a key file that is unusable", async () => {
+  test("is not started with an invalid key file", async () => {
     for (const flag of ["--seal-key-file=", `--seal-key-file=${at("none")}`, keyFlag("empty")]) {
       for (const command of ["snapshot save", "snapshot ship", "migrate save"])
         expectRejection(await run(...command.split(" "), at("b"), flag), "encryption key file");
@@ -156,7 +156,7 @@ describe("a sealed backup", () => {
 });
 
 test.each(["whole.snap", "whole.snap.zst", "shipped"])(
-  "%s of 0.1.0 is read with a key only when allowed",
+  "%s from 0.1.0 is read with a key only if explicitly allowed",
   async (name) => {
     const path = fileURLToPath(new URL(`../compat/released/0.1.0/backups/${name}`, import.meta.url));
     expect(await snapshot("verify", path)).toMatchObject(FINE);
@@ -165,7 +165,7 @@ test.each(["whole.snap", "whole.snap.zst", "shipped"])(
   },
 );
 
-describe("a sealed continuous backup", () => {
+describe("an encrypted continuous backup", () => {
   /** @returns what stops it */
   function ship(...argv: readonly string[]): () => Promise<CommandResult> {
     const stop = new AbortController();
@@ -195,7 +195,7 @@ describe("a sealed continuous backup", () => {
 
   const fullBackups = (): number => [...bucket.objects.keys()].filter((key) => key.includes("/snapshot-")).length;
 
-  test.runIf(IS_DEEP)("is turned on, resumed and given a new key, and each key restores its own time", async () => {
+  test.runIf(IS_DEEP)("can be enabled, resumed and given a new key, and each key restores its own period", async () => {
     const folder = "s3://bucket/prod/";
     let stop = ship(folder);
     const plain = await shipped("plain", folder);
@@ -223,7 +223,7 @@ describe("a sealed continuous backup", () => {
     expect(await snapshot("verify", folder, changing, "--allow-unsealed")).toMatchObject(FINE);
   });
 
-  test("gets nothing from a shipper without a key, which says why", async () => {
+  test("is not extended by a shipper without a key, which reports why", async () => {
     const folder = "s3://bucket/prod/";
     const stopEncrypted = ship(folder, first);
     await verifies(folder, first);
@@ -238,7 +238,7 @@ describe("a sealed continuous backup", () => {
     expect([...bucket.objects.keys()]).toEqual(before);
   });
 
-  test("loses what is unsealed to its retention, although nothing is written", async () => {
+  test("drops its unencrypted files after the retention period, even without new writes", async () => {
     const stop = ship(at("b"));
     await verifies(at("b/"));
     await stop();
@@ -247,7 +247,7 @@ describe("a sealed continuous backup", () => {
   });
 
   test.runIf(IS_DEEP)(
-    "takes no log of another cluster, no unsealed log and no data directory for its own",
+    "does not accept another cluster's log, an unencrypted log or a data directory as its own",
     async () => {
       const other = await startMember("other");
       await using theirs = await connect({ endpoints: [other] });
@@ -274,7 +274,7 @@ describe("a sealed continuous backup", () => {
     },
   );
 
-  test("is found beside an older one with another key, and not guessed beside a newer one", async () => {
+  test("is found next to an older one with another key, but not guessed next to a newer one", async () => {
     const stop = ship(at("b"), second, `--endpoints=${await startMember("other", "--cluster-uid=theirs")}`);
     await verifies(at("b/"), second);
     await stop();

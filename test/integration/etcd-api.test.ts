@@ -19,7 +19,7 @@ const put = (key: string, value: string) => etcd.call("KV", "Put", { key: bytes(
 const text = (value: Buffer | undefined): string | undefined => value?.toString();
 
 describe("KV", () => {
-  test("a write and a read carry the header etcd's clients rely on", async () => {
+  test("a write and a read return the header that etcd clients rely on", async () => {
     const written = await put("k", "v");
     expect(written.header).toEqual({
       cluster_id: BigInt("0xc000000000000001").toString(),
@@ -34,7 +34,7 @@ describe("KV", () => {
     expect([count, more, header.revision]).toEqual(["1", false, "2"]);
   });
 
-  test("put returns what it replaced, delete what it removed, when asked", async () => {
+  test("put and delete return the previous entries on request", async () => {
     await put("k", "1");
     const second = await etcd.call("KV", "Put", { key: bytes("k"), value: bytes("2"), prev_kv: true });
     expect(text(second.prev_kv?.value)).toBe("1");
@@ -43,7 +43,7 @@ describe("KV", () => {
     expect(text(removed.prev_kvs[0]?.value)).toBe("2");
   });
 
-  test("sorting comes before the limit, count ignores both, and more tells of the rest", async () => {
+  test("sorting applies before the limit, count ignores both, and more indicates remaining keys", async () => {
     for (const [key, value] of [
       ["a", "3"],
       ["b", "1"],
@@ -61,7 +61,7 @@ describe("KV", () => {
     expect([found.count, found.more]).toEqual(["3", true]);
   });
 
-  test("a txn answers with the replies of the branch it took, nested ones included", async () => {
+  test("a txn returns the responses of the branch that ran, including nested ones", async () => {
     const response = await etcd.call("KV", "Txn", {
       compare: [{ key: bytes("k"), target: "CREATE", result: "EQUAL", create_revision: 0 }],
       success: [
@@ -77,7 +77,7 @@ describe("KV", () => {
     expect(inner.header.revision).toBe("2");
   });
 
-  test("a txn that cannot write leaves no trace in the log", async () => {
+  test("a read-only txn adds no log entry", async () => {
     const before = server.node.info().commitIndex;
     await etcd.call("KV", "Txn", { success: [{ request_range: { key: bytes("k") } }] });
     expect(server.node.info().commitIndex).toBe(before);
@@ -93,7 +93,7 @@ describe("KV", () => {
       "etcdserver: mvcc: required revision is a future revision",
     ],
     ["unknown sort order", "Range", { key: bytes("k"), sort_order: 9 }, 3, "etcdserver: invalid sort option"],
-    ["lease that is not there", "Put", { key: bytes("k"), lease: 7 }, 5, "etcdserver: requested lease not found"],
+    ["unknown lease", "Put", { key: bytes("k"), lease: 7 }, 5, "etcdserver: requested lease not found"],
     [
       "value with ignore_value",
       "Put",
@@ -102,15 +102,15 @@ describe("KV", () => {
       "etcdserver: value is provided",
     ],
     [
-      "compaction in the future",
+      "compaction at a future revision",
       "Compact",
       { revision: 99 },
       11,
       "etcdserver: mvcc: required revision is a future revision",
     ],
-    ["operation without content", "Txn", { success: [{}] }, 3, "etcdserver: key not found"],
+    ["empty operation", "Txn", { success: [{}] }, 3, "etcdserver: key not found"],
     [
-      "key twice in a txn",
+      "duplicate key in a txn",
       "Txn",
       { success: [{ request_put: { key: bytes("k") } }, { request_put: { key: bytes("k") } }] },
       3,
@@ -123,12 +123,12 @@ describe("KV", () => {
       3,
       "etcdserver: too many operations in txn request",
     ],
-  ])("%s is refused with etcd's code and text", async (_what, method, request, code, details) => {
+  ])("%s is rejected with etcd's code and text", async (_what, method, request, code, details) => {
     await expect(etcd.call("KV", method, request)).rejects.toMatchObject({ code, details });
     expect(server.node.info().revision).toBe(1);
   });
 
-  test("numbers up to the ends of 64 bits are compared with", async () => {
+  test("comparisons support the full 64-bit range", async () => {
     await put("k", "v");
     const largest = "9223372036854775807";
     const compare = [
@@ -144,7 +144,7 @@ describe("KV", () => {
     });
   });
 
-  test("a compacted revision is refused, the compacted one itself is not", async () => {
+  test("a revision before the compaction is rejected, but the compaction revision is readable", async () => {
     await put("k", "1");
     await put("k", "2");
     await put("k", "3");
@@ -157,21 +157,21 @@ describe("KV", () => {
     expect(text(kvs[0]?.value)).toBe("2");
   });
 
-  test("a message beyond the limit is refused and the connection goes on", async () => {
+  test("a message above the limit is rejected, and the connection stays usable", async () => {
     await expect(etcd.call("KV", "Put", { key: bytes("k"), value: Buffer.alloc(2_200_000) })).rejects.toMatchObject({
       code: 8,
     });
     await put("k", "v");
   });
 
-  test("a write whose fate is unknown is Unavailable with etcd's text, and so is one that timed out", async () => {
+  test("a write with an unknown outcome or a timeout returns Unavailable with etcd's text", async () => {
     server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN", "a text of our own");
     await expect(put("k", "v")).rejects.toMatchObject({ code: 14, details: "etcdserver: request timed out" });
   });
 });
 
-describe("without a leader, and at a learner", () => {
-  test("a serializable read holds to the bounds in its metadata", async () => {
+describe("without a leader, and on a learner", () => {
+  test("a serializable read respects the bounds in its metadata", async () => {
     await put("k", "v");
     const read = (metadata: Record<string, string>) =>
       etcd.call("KV", "Range", { key: bytes("k"), serializable: true }, metadata);
@@ -199,7 +199,7 @@ describe("without a leader, and at a learner", () => {
     ).rejects.toMatchObject({ code: 14, details: "etcdserver: no leader" });
   });
 
-  test("a stream with hasleader ends, one without stays", async () => {
+  test("a stream with hasleader ends, and one without it stays open", async () => {
     const wants = etcd.watch({ hasleader: "true" });
     const stays = etcd.watch();
     for (const stream of [wants, stays]) {
@@ -227,7 +227,7 @@ describe("without a leader, and at a learner", () => {
 });
 
 describe("Watch", () => {
-  test("created first, then events in order from the start revision, with previous values", async () => {
+  test("sends created first, then events in order from the start revision, with previous values", async () => {
     await put("k", "1");
     await put("k", "2");
     await etcd.call("KV", "DeleteRange", { key: bytes("k") });
@@ -248,7 +248,7 @@ describe("Watch", () => {
     stream.cancel();
   });
 
-  test("many watches on one stream, filters, chosen ids, and nothing after a cancel", async () => {
+  test("supports many watches on one stream, filters and client ids, and sends nothing after a cancel", async () => {
     const stream = etcd.watch();
     stream.send({ create_request: { key: bytes("a"), range_end: bytes("z"), watch_id: 7, filters: ["NODELETE"] } });
     stream.send({ create_request: { key: bytes("a"), range_end: bytes("z"), filters: ["NOPUT"] } });
@@ -300,7 +300,7 @@ describe("Watch", () => {
     for (const stream of [empty, compacted]) expect(await stream.ended).toMatchObject({ code: 0 });
   });
 
-  test("a compacted start is cancelled with the revision to list from, a negative one is never begun", async () => {
+  test("cancels a compacted start with the revision to list from, and never starts at a negative revision", async () => {
     for (const value of ["1", "2", "3"]) await put("k", value);
     await etcd.call("KV", "Compact", { revision: 3 });
     const stream = etcd.watch();
@@ -317,7 +317,7 @@ describe("Watch", () => {
     stream.cancel();
   });
 
-  test("a watch from the compacted revision is served, without what was before it", async () => {
+  test("serves a watch from the compacted revision, without previous values", async () => {
     for (const value of ["1", "2"]) await put("k", value);
     await etcd.call("KV", "DeleteRange", { key: bytes("k") });
     await put("k", "3");
@@ -333,7 +333,7 @@ describe("Watch", () => {
     stream.cancel();
   });
 
-  test("a watch from the future gets nothing earlier, and no progress goes beyond what it was told", async () => {
+  test("a watch from a future revision gets no earlier events, and progress never passes what it has received", async () => {
     const stream = etcd.watch();
     stream.send({ create_request: { key: bytes("k"), start_revision: 4 } });
     await stream.next();
@@ -354,7 +354,7 @@ describe("Watch", () => {
     stream.cancel();
   });
 
-  test("progress on request covers all watches; progress by time comes to idle watches that asked", async () => {
+  test("requested progress covers all watches, and periodic progress goes to idle watches that enabled it", async () => {
     const stream = etcd.watch();
     stream.send({ create_request: { key: bytes("a"), progress_notify: true } });
     stream.send({ create_request: { key: bytes("b") } });
@@ -367,7 +367,7 @@ describe("Watch", () => {
     stream.cancel();
   });
 
-  test("one revision comes in one response, or in fragments for a client that allows them", async () => {
+  test("sends a revision in one response, or in fragments if the client allows them", async () => {
     await etcd.call("KV", "Txn", {
       success: Array.from({ length: 3 }, (_, at) => ({
         request_put: { key: bytes(`k${at}`), value: Buffer.alloc(600_000) },
@@ -392,7 +392,7 @@ describe("Watch", () => {
     await small.close();
   });
 
-  test("a client that reads slowly gets everything, in order", async () => {
+  test("a slow client receives every event in order", async () => {
     const stream = etcd.watch();
     stream.send({ create_request: { key: bytes("k") } });
     await stream.next();
@@ -409,7 +409,7 @@ describe("Watch", () => {
     stream.cancel();
   });
 
-  test("when the member stops, the stream ends with a status that sends the client elsewhere", async () => {
+  test("when the member stops, the stream ends with a status that makes the client fail over", async () => {
     const stream = etcd.watch();
     stream.send({ create_request: { key: bytes("k") } });
     await stream.next();
@@ -418,7 +418,7 @@ describe("Watch", () => {
   });
 });
 
-describe("Cluster, Maintenance, and what is not there", () => {
+describe("Cluster, Maintenance, and unsupported methods", () => {
   test("members and status", async () => {
     const { members } = await etcd.call("Cluster", "MemberList", { linearizable: true });
     expect(members).toEqual([
@@ -442,7 +442,7 @@ describe("Cluster, Maintenance, and what is not there", () => {
     expect(Number(status.dbSize)).toBeGreaterThan(0);
   });
 
-  test("the NOSPACE alarm is set, seen and disarmed", async () => {
+  test("the NOSPACE alarm can be raised, listed and disarmed", async () => {
     await etcd.call("Maintenance", "Alarm", { action: "ACTIVATE", memberID: "161", alarm: "NOSPACE" });
     const get = { action: "GET", memberID: 0, alarm: "NONE" };
     expect((await etcd.call("Maintenance", "Alarm", get)).alarms).toEqual([{ memberID: "161", alarm: "NOSPACE" }]);
@@ -454,15 +454,15 @@ describe("Cluster, Maintenance, and what is not there", () => {
     await put("k", "v");
   });
 
-  test("an empty store has a size: etcdctl divides by it", async () => {
+  test("an empty store reports a nonzero size, because etcdctl divides by it", async () => {
     expect((await etcd.call("Maintenance", "Status", {})).dbSize).toBe("1");
   });
 
-  test("defragmentation is done as soon as it is asked for", async () => {
+  test("defragmentation succeeds immediately", async () => {
     expect((await etcd.call("Maintenance", "Defragment", {})).header.member_id).toBe("161");
   });
 
-  test("leadership is moved by the leader alone, to a voter that there is", async () => {
+  test("only the leader can transfer leadership, and only to an existing voter", async () => {
     const move = (targetID: number) => etcd.call("Maintenance", "MoveLeader", { targetID });
     await expect(move(0)).rejects.toMatchObject({ code: 9, details: "etcdserver: bad leader transferee" });
     server.node.situation.leaderless = true;

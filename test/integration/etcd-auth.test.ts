@@ -22,7 +22,7 @@ const auth = async (method: string, fields = {}, metadata = {}) => etcd.call("Au
 const status = (code: number, text: string) => ({ code, details: `etcdserver: ${text}` });
 
 describe("a member without users", () => {
-  test("says so as an etcd does that has none: its clients then go on without their password", async () => {
+  test("responds like etcd with auth disabled, so that clients continue without their password", async () => {
     expect(await etcd.call("Auth", "AuthStatus", {})).toMatchObject({ enabled: false, authRevision: "1" });
     await expect(etcd.call("Auth", "Authenticate", { name: "root", password: "x" })).rejects.toMatchObject({
       code: 9,
@@ -32,7 +32,7 @@ describe("a member without users", () => {
       expect((await etcd.call("Auth", method, {})).header.member_id).toBe("161");
   });
 
-  test("keeps its machine version until something really changes", async () => {
+  test("keeps its machine version until a request changes something", async () => {
     const raise = vi.spyOn(server.node, "raiseVersion");
     await auth("AuthDisable");
     await expect(auth("AuthEnable")).rejects.toMatchObject(status(9, "root user does not exist"));
@@ -71,14 +71,14 @@ describe("with auth on", () => {
     await server.node.propose({ type: "access", epoch: 0, ...change });
   });
 
-  test("an empty password lets nobody in, and a failed login does not tell whether the user exists", async () => {
+  test("an empty password is rejected, and a failed login does not reveal whether the user exists", async () => {
     await auth("UserAdd", { name: "empty" }, root);
     const failed = status(3, "authentication failed, invalid user ID or password");
     for (const login of [{ name: "empty" }, { name: "web", password: "x" }, { name: "nobody", password: "x" }])
       await expect(auth("Authenticate", login)).rejects.toMatchObject(failed);
   });
 
-  test("the gateway signs in, and takes the token in every usual header", async () => {
+  test("the gateway supports login, and accepts the token in all common headers", async () => {
     const login = { name: "web", password: "secret" };
     await post("auth/user/changepw", login, { authorization: root.token });
     const { token } = (await (await post("auth/authenticate", login)).json()) as typeof web;
@@ -96,7 +96,7 @@ describe("with auth on", () => {
     expect((await post("auth/user/list", {}, { authorization: token })).status).toBe(403);
   });
 
-  test("[C85] a large request is parsed only for a user", async () => {
+  test("a large request is parsed only for an authenticated user [C85]", async () => {
     const broken = `{"success":[${"0,".repeat(20_000)}]}`;
     const responseTo = async (path: string, token: string): Promise<string> => {
       const headers = { authorization: token, "content-type": "application/json" };
@@ -114,18 +114,18 @@ describe("with auth on", () => {
     expect(await stream.ended).toMatchObject(status(16, "invalid auth token"));
   });
 
-  test("the gateway does not repeat a password that it cannot read", async () => {
+  test("the gateway does not echo a password that it cannot parse", async () => {
     for (const body of [{ password: 4711 }, '{"password":"4711"}'])
       expect(await (await post("auth/authenticate", body)).text()).toContain("is of the wrong type");
   });
 
-  test("maintenance is refused even if there is nothing to do", async () => {
+  test("maintenance is denied even if there is nothing to do", async () => {
     const denied = status(7, "permission denied");
     await expect(etcd.call("Maintenance", "Alarm", { action: "DEACTIVATE" }, web)).rejects.toMatchObject(denied);
     await expect(etcd.call("Maintenance", "MoveLeader", {}, web)).rejects.toMatchObject(denied);
   });
 
-  test("snapshot calls without credentials do not use up the places of backups", async () => {
+  test("snapshot calls without credentials do not use up the backup slots", async () => {
     const options = { method: "POST", headers: { expect: "100-continue" } };
     const idle = Array.from({ length: 4 }, () => request(`${server.url}/v3/maintenance/snapshot`, options));
     await Promise.all(idle.map(async (each) => once(each, "continue")));
@@ -134,7 +134,7 @@ describe("with auth on", () => {
     await Promise.all(idle.map(async (each) => once(each.end(), "response")));
   });
 
-  test("[C36] watches are answered in their order, although a refusal takes longer", async () => {
+  test("watch requests get their responses in order, even though a rejection takes longer [C36]", async () => {
     const stream = etcd.watch(web);
     const wide = { create_request: { ...key("a"), range_end: Buffer.from("c") } };
     for (const each of [wide, create("a"), create("c"), { cancel_request: { watch_id: 0 } }]) stream.send(each);
@@ -145,7 +145,7 @@ describe("with auth on", () => {
     expect(await stream.ended).toMatchObject({ code: 0 });
   });
 
-  test("a lost right cancels its watch only, and a lost credential fails the streams once [C51]", async () => {
+  test("a revoked permission cancels only its watch, and a revoked credential fails the streams once [C51]", async () => {
     const stream = etcd.watch(web);
     const renewals = etcd.stream("Lease", "LeaseKeepAlive", web);
     for (const each of ["a", "b"]) stream.send(create(each));
@@ -170,7 +170,7 @@ describe("with auth on", () => {
     expect(await again.next()).toMatchObject({ canceled: true, cancel_reason });
   });
 
-  test("a member that cannot confirm a refusal has the client try again", async () => {
+  test("a member that cannot confirm a denial makes the client retry", async () => {
     vi.spyOn(server.node, "barrier").mockRejectedValue(new ConcordError("CONCORD_NO_LEADER"));
     const stream = etcd.watch(web);
     stream.send(create("c"));
@@ -179,7 +179,7 @@ describe("with auth on", () => {
 });
 
 describe("gRPC's health service", () => {
-  test("says whether the member serves, and that other names are unknown", async () => {
+  test("reports whether the member is serving, and that other service names are unknown", async () => {
     expect((await etcd.call("Health", "Check", {})).status).toBe("SERVING");
     await expect(etcd.call("Health", "Check", { service: "nonsense" })).rejects.toMatchObject({ code: 5 });
     const unknown = etcd.serverStream("Health", "Watch", { service: "nonsense" });
@@ -187,7 +187,7 @@ describe("gRPC's health service", () => {
     unknown.cancel();
   });
 
-  test("tells a client that watches when the member leaves, and keeps no member from it", async () => {
+  test("notifies a watching client when the member shuts down, and does not delay the shutdown", async () => {
     const health = etcd.serverStream("Health", "Watch", {});
     expect((await health.next()).status).toBe("SERVING");
     server.leave();

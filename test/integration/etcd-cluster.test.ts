@@ -31,13 +31,13 @@ describe("Cluster", () => {
     ["a URL with a path", ["http://127.0.0.1:1/x"], 3, "etcdserver: given member URLs are invalid"],
     ["a socket without a path", ["unix://"], 3, "etcdserver: given member URLs are invalid"],
     ["a URL without a scheme", ["127.0.0.1:1"], 3, "etcdserver: given member URLs are invalid"],
-    ["a URL of a member", ["http://127.0.0.1:2380"], 9, "etcdserver: Peer URLs already exists"],
-  ])("%s is not added", async (_name, urls, code, details) => {
+    ["an existing member's URL", ["http://127.0.0.1:2380"], 9, "etcdserver: Peer URLs already exists"],
+  ])("adding a member with %s is rejected", async (_name, urls, code, details) => {
     await expect(add(urls)).rejects.toMatchObject({ code, details });
     expect((await etcd.call("Cluster", "MemberList", {})).members).toHaveLength(1);
   });
 
-  test("a member gets other peer URLs, and keeps its name and client URLs", async () => {
+  test("a member's peer URLs can be updated, and it keeps its name and client URLs", async () => {
     await etcd.call("Cluster", "MemberUpdate", { ID: 161, peerURLs: ["http://127.0.0.1:2390"] });
     const { members } = await etcd.call("Cluster", "MemberList", {});
     const member = { ID: "161", name: "a", peerURLs: ["http://127.0.0.1:2390"], clientURLs: ["http://127.0.0.1:2379"] };
@@ -48,19 +48,19 @@ describe("Cluster", () => {
   });
 
   test.each<[string, number, readonly string[], number, string]>([
-    ["without one", 161, [], 3, "etcdserver: given member URLs are invalid"],
-    ["that is none", 161, ["127.0.0.1:1"], 3, "etcdserver: given member URLs are invalid"],
-    ["of another member", 161, ["http://127.0.0.1:2390"], 9, "etcdserver: Peer URLs already exists"],
-  ])("a member gets no peer URL %s", async (_name, ID, peerURLs, code, details) => {
+    ["no peer URL", 161, [], 3, "etcdserver: given member URLs are invalid"],
+    ["an invalid peer URL", 161, ["127.0.0.1:1"], 3, "etcdserver: given member URLs are invalid"],
+    ["another member's peer URL", 161, ["http://127.0.0.1:2390"], 9, "etcdserver: Peer URLs already exists"],
+  ])("an update with %s is rejected", async (_name, ID, peerURLs, code, details) => {
     await add(["http://127.0.0.1:2390"]);
     await expect(etcd.call("Cluster", "MemberUpdate", { ID, peerURLs })).rejects.toMatchObject({ code, details });
   });
 
-  test("answers are of no revision, as etcd's are", async () => {
+  test("responses have no revision, as in etcd", async () => {
     expect((await etcd.call("Cluster", "MemberList", {})).header).toMatchObject({ member_id: "161", revision: "0" });
   });
 
-  test("a member that is not there is neither promoted, updated nor removed", async () => {
+  test("an unknown member cannot be promoted, updated or removed", async () => {
     for (const method of ["MemberPromote", "MemberUpdate", "MemberRemove"])
       for (const ID of [0, 5])
         await expect(etcd.call("Cluster", method, { ID, peerURLs: ["http://127.0.0.1:1"] })).rejects.toMatchObject({

@@ -38,7 +38,7 @@ const contender = (prefix: string, key: string): Promise<boolean> =>
     .then(() => true);
 
 describe("etcd's lock service", () => {
-  test("answers when the lock is held, and hands it on in the order of arrival", async () => {
+  test("responds once the lock is acquired, and passes it on in order of arrival", async () => {
     const { key } = await lock("m", ANN);
     expect(key.toString()).toBe("m/1234");
     // Whoever has it gets it again.
@@ -50,7 +50,7 @@ describe("etcd's lock service", () => {
     expect(await below("m/")).toEqual(["m/5678"]);
   });
 
-  test("a caller who gives up leaves the queue, and so does one whose lease ends", async () => {
+  test("a caller leaves the queue when it cancels or its lease ends", async () => {
     await lock("m", ANN);
     await expect(lock("m", BOB, { deadline: Date.now() + 300 })).rejects.toMatchObject({ code: 4 });
     await expect.poll(() => below("m/")).toEqual(["m/1234"]);
@@ -66,7 +66,7 @@ describe("etcd's lock service", () => {
     expect(await below("m/")).toEqual([]);
   });
 
-  test("grants a lease of 60 s to who names none", async () => {
+  test("grants a 60 s lease to a caller that specifies none", async () => {
     const { key } = await lock("m", 0);
     const { kvs } = await etcd.call("KV", "Range", { key });
     const [row] = kvs;
@@ -74,7 +74,7 @@ describe("etcd's lock service", () => {
     expect(await etcd.call("Lease", "LeaseTimeToLive", { ID: row?.lease })).toMatchObject({ grantedTTL: "60" });
   });
 
-  test("excludes the locks of the REST door", async () => {
+  test("is mutually exclusive with locks of the REST API", async () => {
     const rest = new RestTester(server.url);
     try {
       await rest.post("/api/v1/locks/m", { leaseId: ANN.toString(16).padStart(16, "0") });
@@ -84,7 +84,7 @@ describe("etcd's lock service", () => {
     }
   });
 
-  test("refuses what it cannot do", async () => {
+  test("rejects invalid requests", async () => {
     await expect(lock("m", 99)).rejects.toMatchObject({ details: "etcdserver: requested lease not found" });
     await expect(unlock(bytes(""))).rejects.toMatchObject({ details: "etcdserver: key is not provided" });
     expect((await unlock(bytes("none"))).header.revision).toBe("1");
@@ -92,7 +92,7 @@ describe("etcd's lock service", () => {
 });
 
 describe("etcd's election service", () => {
-  test("one leads, proclaims, and resigns", async () => {
+  test("a candidate leads, proclaims and resigns", async () => {
     const { leader } = await campaign(ANN, "v1");
     expect(leader).toEqual({ name: bytes("e"), key: bytes("e/1234"), rev: "2", lease: String(ANN) });
     // Campaigning again proclaims the new value.
@@ -135,31 +135,31 @@ describe("etcd's election service", () => {
     expect(await observer.ended).toMatchObject({ code: 1 });
   });
 
-  test("a candidate who gives up leaves the queue", async () => {
+  test("a candidate that cancels leaves the queue", async () => {
     await campaign(ANN, "v");
     await expect(campaign(BOB, "w", { deadline: Date.now() + 300 })).rejects.toMatchObject({ code: 4 });
     await expect.poll(() => below("e/")).toEqual(["e/1234"]);
   });
 
   test.each<[string, string, Record<string, unknown>, string]>([
-    ["nobody leads", "Leader", { name: bytes("e") }, "election: no leader"],
-    ["no leader's key is named", "Proclaim", { value: bytes("v") }, '"leader" field must be provided'],
-    ["no leader's key is named", "Resign", {}, '"leader" field must be provided'],
-    ["the leader's key is empty", "Proclaim", { leader: {} }, "etcdserver: key is not provided"],
-    ["the lease is none", "Campaign", { name: bytes("e"), lease: 9 }, "etcdserver: requested lease not found"],
-  ])("refuses when %s: %s", async (_name, method, request, details) => {
+    ["there is no leader", "Leader", { name: bytes("e") }, "election: no leader"],
+    ["the leader key is missing", "Proclaim", { value: bytes("v") }, '"leader" field must be provided'],
+    ["the leader key is missing", "Resign", {}, '"leader" field must be provided'],
+    ["the leader key is empty", "Proclaim", { leader: {} }, "etcdserver: key is not provided"],
+    ["the lease is invalid", "Campaign", { name: bytes("e"), lease: 9 }, "etcdserver: requested lease not found"],
+  ])("rejects the request when %s: %s", async (_name, method, request, details) => {
     await expect(election(method, request)).rejects.toMatchObject({ details });
   });
 });
 
-describe("locks and elections at the JSON gateway", () => {
+describe("locks and elections over the JSON gateway", () => {
   const base64 = (text: string): string => bytes(text).toString("base64");
   const post = async (path: string, body: object): Promise<unknown> => {
     const response = await fetch(server.url + path, { method: "POST", body: JSON.stringify(body) });
     return response.json();
   };
 
-  test("have etcd's paths", async () => {
+  test("use etcd's paths", async () => {
     expect(await post("/v3/lock/lock", { name: base64("m"), lease: ANN })).toMatchObject({ key: base64("m/1234") });
     expect(await post("/v3/lock/unlock", { key: base64("m/1234") })).toMatchObject({ header: { revision: "3" } });
     const won = await post("/v3/election/campaign", { name: base64("e"), lease: ANN, value: base64("v") });
@@ -179,7 +179,7 @@ describe("locks and elections at the JSON gateway", () => {
     expect(await post("/v3/election/leader", { name: base64("e") })).toMatchObject({ message: "election: no leader" });
   });
 
-  test("a client that goes away leaves the queue", async () => {
+  test("a client that disconnects leaves the queue", async () => {
     await lock("m", ANN);
     const gone = new AbortController();
     const body = JSON.stringify({ name: base64("m"), lease: BOB });

@@ -85,7 +85,7 @@ class Stream {
 }
 
 describe("keys and values", () => {
-  test("put, range and delete, under the names and in the forms of etcd", async () => {
+  test("put, range and delete use etcd's field names and formats", async () => {
     const written = await put("foo", "bar");
     const header = { cluster_id: "13835058055282163713", member_id: "161", raft_term: expect.any(String) };
     expect(written).toMatchObject({ status: 200, body: { header: { ...header, revision: "2" } } });
@@ -111,7 +111,7 @@ describe("keys and values", () => {
     expect(response.match(/HTTP\/1\.1 \d+/g)).toEqual(["HTTP/1.1 200", "HTTP/1.1 400", "HTTP/1.1 200"]);
   });
 
-  test("a txn in a txn, in etcd's form and in that of Go's structs", async () => {
+  test("accepts a nested txn in etcd's format and in that of Go's structs", async () => {
     const txn = (create: number, wrapped: boolean): object => {
       const wrap = (name: string, chosen: object): object => (wrapped ? { [name]: chosen } : chosen);
       return {
@@ -133,7 +133,7 @@ describe("keys and values", () => {
     expect((await post("/v3/kv/txn", txn(2, true))).body).toMatchObject({ succeeded: true });
   });
 
-  test("what goes in here comes out over gRPC, and a write may be tried again", async () => {
+  test("a write is visible over gRPC, and can be retried", async () => {
     const retried = { "idempotency-key": "once" };
     const request = { key: base64("k"), value: base64("v") };
     expect((await post("/v3/kv/put", request, retried)).body).toMatchObject({ header: { revision: "2" } });
@@ -146,7 +146,7 @@ describe("keys and values", () => {
 });
 
 describe("leases, members, maintenance", () => {
-  test("grant, time to live, list, keepalive and revoke, by both paths", async () => {
+  test("grant, time to live, list, keepalive and revoke work at both paths", async () => {
     expect((await post("/v3/lease/grant", { TTL: 100, ID: "9007199254740993" })).body).toMatchObject({
       ID: "9007199254740993",
       TTL: "100",
@@ -187,7 +187,7 @@ describe("leases, members, maintenance", () => {
     expect(await post("/v3/auth/status", {})).toMatchObject({ status: 200, body: { authRevision: "1" } });
   });
 
-  test("a snapshot is a stream of pieces with etcd's padding behind them", async () => {
+  test("a snapshot is a stream of chunks followed by etcd's padding", async () => {
     await put("k", "v");
     const response = await fetch(`${apis.url}/v3/maintenance/snapshot`, { method: "POST" });
     const lines = (await response.text()).trim().split("\n");
@@ -199,7 +199,7 @@ describe("leases, members, maintenance", () => {
 });
 
 describe("watch", () => {
-  test("events come line by line; a body that has ended does not end the watch", async () => {
+  test("events arrive one per line, and the end of the request body does not end the watch", async () => {
     const stream = new Stream("/v3/watch");
     stream.send({ create_request: { key: base64("k"), prev_kv: true } });
     stream.finish();
@@ -219,7 +219,7 @@ describe("watch", () => {
     stream.cancel();
   });
 
-  test("an open body goes on with requests: more watches, progress, cancel", async () => {
+  test("an open body can send further requests: more watches, progress, cancel", async () => {
     const stream = new Stream("/v3/watch");
     stream.send({ create_request: { key: base64("a"), watch_id: "7" } }, { createRequest: { key: base64("b") } });
     expect(await stream.next()).toMatchObject({ result: { watch_id: "7", created: true } });
@@ -235,7 +235,7 @@ describe("watch", () => {
     stream.cancel();
   });
 
-  test("a compacted start is cancelled with the revision to go on from", async () => {
+  test("a compacted start is cancelled with the revision to resume from", async () => {
     for (const value of ["1", "2", "3"]) await put("k", value);
     await post("/v3/kv/compaction", { revision: "3" });
     const stream = new Stream("/v3/watch");
@@ -245,7 +245,7 @@ describe("watch", () => {
     stream.cancel();
   });
 
-  test("a client that goes away takes its watches with it", async () => {
+  test("a client's watches are released when it disconnects", async () => {
     const open = async (): Promise<string> => (await fetch(`${apis.metricsUrl}/metrics`)).text();
     const stream = new Stream("/v3/watch");
     stream.send({ create_request: { key: base64("k") } });
@@ -255,7 +255,7 @@ describe("watch", () => {
     await expect.poll(open).toContain("concord_watches_open 0");
   });
 
-  test("a bad message behind a good one ends the stream with an error in a line of its own", async () => {
+  test("an invalid message after a valid one ends the stream with an error on its own line", async () => {
     const stream = new Stream("/v3/watch");
     stream.send({ create_request: { key: base64("k") } });
     expect(await stream.next()).toMatchObject({ result: { created: true } });
@@ -274,11 +274,11 @@ describe("watch", () => {
     "garbage",
     '{"create_request":{"key":"!"}}',
     '{"create_',
-  ])("the body %j, which asks for no watch, is refused at once", async (body) => {
+  ])("the body %j, which creates no watch, is rejected immediately", async (body) => {
     expect(await post("/v3/watch", body)).toMatchObject({ status: 400, body: { code: 3 } });
   });
 
-  test("a server that stops says so in the stream", async () => {
+  test("a stopping server reports the shutdown in the stream", async () => {
     const stream = new Stream("/v3/watch");
     stream.send({ create_request: { key: base64("k") } });
     await stream.next();
@@ -290,7 +290,7 @@ describe("watch", () => {
     apis = await startTestServer();
   });
 
-  test("a reader that falls behind gets everything once it reads", async () => {
+  test("a reader that falls behind receives everything once it resumes", async () => {
     const socket = connect(apis.port, "127.0.0.1");
     const body = JSON.stringify({ create_request: { key: base64("k") } });
     socket.write(`POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
@@ -309,7 +309,7 @@ describe("watch", () => {
 });
 
 describe("keepalive", () => {
-  test("every message has its answer in order, and the end of the body ends the stream", async () => {
+  test("every message gets a response in order, and the end of the body ends the stream", async () => {
     await post("/v3/lease/grant", { TTL: 100, ID: 77 });
     const stream = new Stream("/v3/lease/keepalive");
     stream.send({ ID: 77 }, { ID: "78" }, { ID: "77" });
@@ -322,7 +322,7 @@ describe("keepalive", () => {
     expect(await stream.next()).toBeUndefined();
   });
 
-  test("more renewals than may wait are all answered, and an empty body has none", async () => {
+  test("renewals beyond the queue limit all get a response, and an empty body gets none", async () => {
     await post("/v3/lease/grant", { TTL: 100, ID: 77 });
     const response = await fetch(`${apis.url}/v3/lease/keepalive`, { method: "POST", body: '{"ID":77}'.repeat(2500) });
     expect((await response.text()).match(/"TTL":"100"/g)).toHaveLength(2500);
@@ -332,7 +332,7 @@ describe("keepalive", () => {
 });
 
 describe("errors", () => {
-  test("all four fields, etcd's text and code, and the gateway's HTTP status", async () => {
+  test("have all four fields, etcd's text and code, and the gateway's HTTP status", async () => {
     expect(await post("/v3/kv/range", { key: "Zm9v", revision: 99 })).toMatchObject({
       status: 400,
       body: { code: 11 },
@@ -348,7 +348,7 @@ describe("errors", () => {
     });
   });
 
-  test("without a leader: 503, and metadata come in headers", async () => {
+  test("without a leader the status is 503, and metadata is read from headers", async () => {
     apis.node.situation.leaderless = true;
     const eventual = { key: "Zm9v", serializable: true };
     expect(await post("/v3/kv/range", { key: "Zm9v" })).toMatchObject({
@@ -361,7 +361,7 @@ describe("errors", () => {
     expect(watch).toMatchObject({ status: 503, body: { message: "etcdserver: no leader" } });
   });
 
-  test("a watch that wants a leader ends when there is none", async () => {
+  test("a watch that requires a leader ends when there is none", async () => {
     const stream = new Stream("/v3/watch", { "grpc-metadata-hasleader": "true" });
     stream.send({ create_request: { key: base64("k") } });
     await stream.next();
@@ -369,7 +369,7 @@ describe("errors", () => {
     expect(await stream.next()).toMatchObject({ error: { code: 14, message: "etcdserver: no leader" } });
   });
 
-  test("the client's time limit", async () => {
+  test("the client's timeout is validated and applied", async () => {
     const late = await post("/v3/kv/range", { key: "Zm9v" }, { "grpc-timeout": "1n" });
     expect(late).toMatchObject({ status: 504, body: { code: 4 } });
     expect((await post("/v3/kv/range", { key: "Zm9v" }, { "grpc-timeout": "5S" })).status).toBe(200);
@@ -384,7 +384,7 @@ describe("errors", () => {
     expect(await stream.next()).toBeUndefined();
   });
 
-  test("other methods, other paths, web pages", async () => {
+  test("other methods, other paths and requests from web pages are rejected", async () => {
     for (const method of ["GET", "PUT", "DELETE", "OPTIONS"]) {
       const response = await fetch(`${apis.url}/v3/kv/range`, { method });
       expect([response.status, (await response.json()) as object]).toMatchObject([501, { code: 12 }]);
@@ -402,7 +402,7 @@ describe("errors", () => {
   });
 });
 
-describe("bad input is refused with nothing done, and the server lives on", () => {
+describe("invalid input is rejected without effect, and the server keeps running", () => {
   afterEach(async () => {
     expect(apis.node.info().revision).toBe(1);
     expect((await post("/v3/kv/range", { key: "Zm9v" })).status).toBe(200);
@@ -410,12 +410,12 @@ describe("bad input is refused with nothing done, and the server lives on", () =
 
   test.each([
     ["bad base64", '{"key":"Zm9v!"}'],
-    ["a number beyond 64 bits", '{"key":"Zm9v","lease":"9223372036854775808"}'],
+    ["a number above 64 bits", '{"key":"Zm9v","lease":"9223372036854775808"}'],
     ["__proto__ alone", '{"__proto__":{"key":"Zm9v"}}'],
-    ["deep JSON", `{"x":${"[".repeat(50_000)}${"]".repeat(50_000)}}`],
+    ["deeply nested JSON", `{"x":${"[".repeat(50_000)}${"]".repeat(50_000)}}`],
     ["two messages", '{"key":"Zm9v"}{"key":"Zm9v"}'],
-    ["something behind the message", '{"key":"Zm9v"} x'],
-    ["a cut message", '{"key":"Zm9v"'],
+    ["data after the message", '{"key":"Zm9v"} x'],
+    ["a truncated message", '{"key":"Zm9v"'],
     ["an array", "[]"],
   ])("%s", async (_what, body) => {
     const response = await post("/v3/kv/put", body);
@@ -423,13 +423,13 @@ describe("bad input is refused with nothing done, and the server lives on", () =
     expect((response.body as { message: string }).message).not.toMatch(/\n|\.ts:|node_modules/);
   });
 
-  test("a txn nested deeper than etcd's clients may", async () => {
+  test("a txn nested deeper than the limit for etcd clients", async () => {
     const depth = 40;
     const txn = '{"success":[{"request_txn":'.repeat(depth) + "{}" + "}]}".repeat(depth);
     expect(await post("/v3/kv/txn", txn)).toMatchObject({ status: 400, body: { code: 3 } });
   });
 
-  test("bytes that are no UTF-8", async () => {
+  test("invalid UTF-8", async () => {
     const head = "POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 11\r\n\r\n";
     const bytes = Buffer.concat([Buffer.from(`${head}{"key":"`), Buffer.from([0xff]), Buffer.from('"}')]);
     expect(await rawExchange(apis.port, bytes)).toMatch(/^HTTP\/1\.1 400 [^]*not valid UTF-8/);
@@ -454,7 +454,7 @@ describe("bad input is refused with nothing done, and the server lives on", () =
   });
 
   test.each(["/v3/kv/put", "/v3/watch", "/v3/lease/keepalive"])(
-    "a length that is more than what comes, at %s",
+    "a Content-Length larger than the body, at %s",
     async (path) => {
       const socket = connect(apis.port, "127.0.0.1");
       socket.write(`POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n{"key":"Zm9v"`);
@@ -463,7 +463,7 @@ describe("bad input is refused with nothing done, and the server lives on", () =
     },
   );
 
-  test("a length that is less than what comes: the rest is no request, and ends the connection", async () => {
+  test("a Content-Length smaller than the body: the excess is an invalid request and closes the connection", async () => {
     const body = '{"key":"Zm9v"}';
     const head = `POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n`;
     const response = await rawExchange(apis.port, `${head}${body}${body}\r\n\r\n`);
@@ -471,7 +471,7 @@ describe("bad input is refused with nothing done, and the server lives on", () =
   });
 });
 
-test("a body has to arrive in time, unless it is a stream of requests [C71] [C88]", async () => {
+test("a body must arrive in time, unless it is a stream of requests [C71] [C88]", async () => {
   const node = new LocalNode();
   const services = new Services(node, {
     name: "a",
@@ -542,7 +542,7 @@ test("a body has to arrive in time, unless it is a stream of requests [C71] [C88
   server.close();
 });
 
-test("switched off, it is not there, and the other doors are", async () => {
+test("the gateway can be disabled without affecting the other APIs", async () => {
   const server = await startTestServer({ enableGrpcGateway: false });
   try {
     const response = await fetch(`${server.url}/v3/kv/range`, { method: "POST", body: '{"key":"Zm9v"}' });

@@ -17,7 +17,7 @@ afterEach(() => {
 const grant = (ID: string | number, TTL: string | number) => etcd.call("Lease", "LeaseGrant", { ID, TTL });
 
 describe("Lease", () => {
-  test("a lease is granted under the id that was asked for, or one of the server's", async () => {
+  test("a lease is granted with the requested id, or with a generated one", async () => {
     expect(await grant(7, 60)).toMatchObject({ ID: "7", TTL: "60", header: { revision: "1" } });
     const chosen = await grant(0, 1);
     expect(BigInt(chosen.ID)).toBeGreaterThan(0n);
@@ -27,7 +27,7 @@ describe("Lease", () => {
     expect(new Set(leases.map(({ ID }) => ID))).toEqual(new Set(["7", chosen.ID, "-9223372036854775808"]));
   });
 
-  test("its keys go with it, in one revision", async () => {
+  test("the keys of a lease are deleted with it, in one revision", async () => {
     await grant(7, 60);
     for (const key of ["b", "a"]) await etcd.call("KV", "Put", { key: bytes(key), value: bytes("1"), lease: 7 });
     const known = await etcd.call("Lease", "LeaseTimeToLive", { ID: 7, keys: true });
@@ -41,16 +41,16 @@ describe("Lease", () => {
   });
 
   test.each<[string, string, Record<string, unknown>, number, string]>([
-    ["an id that is taken", "LeaseGrant", { ID: 7, TTL: 5 }, 9, "etcdserver: lease already exists"],
-    ["too long a time", "LeaseGrant", { TTL: "9000000001" }, 11, "etcdserver: too large lease TTL"],
-    ["a time beyond 2^53", "LeaseGrant", { TTL: "9223372036854775807" }, 11, "etcdserver: too large lease TTL"],
-    ["the end of none", "LeaseRevoke", { ID: 8 }, 5, "etcdserver: requested lease not found"],
-  ])("%s is refused with etcd's code and text", async (_name, method, request, code, details) => {
+    ["an id that is in use", "LeaseGrant", { ID: 7, TTL: 5 }, 9, "etcdserver: lease already exists"],
+    ["a TTL that is too long", "LeaseGrant", { TTL: "9000000001" }, 11, "etcdserver: too large lease TTL"],
+    ["a TTL above 2^53", "LeaseGrant", { TTL: "9223372036854775807" }, 11, "etcdserver: too large lease TTL"],
+    ["revoking an unknown lease", "LeaseRevoke", { ID: 8 }, 5, "etcdserver: requested lease not found"],
+  ])("%s is rejected with etcd's code and text", async (_name, method, request, code, details) => {
     await grant(7, 60);
     await expect(etcd.call("Lease", method, request)).rejects.toMatchObject({ code, details });
   });
 
-  test("no lease is granted when there is no space, and those that are there are renewed and revoked", async () => {
+  test("a full store grants no new lease, but renews and revokes existing ones", async () => {
     await grant(7, 60);
     await etcd.call("Maintenance", "Alarm", { action: "ACTIVATE", memberID: 161, alarm: "NOSPACE" });
     await expect(grant(8, 60)).rejects.toMatchObject({ code: 8, details: "etcdserver: mvcc: database space exceeded" });
@@ -63,7 +63,7 @@ describe("Lease", () => {
 });
 
 describe("LeaseKeepAlive", () => {
-  test("answers every renewal in order; 0 for a lease that is not there", async () => {
+  test("responds to every renewal in order, with TTL 0 for an unknown lease", async () => {
     for (const ID of [1, 2]) await grant(ID, 60 + ID);
     const stream = etcd.stream("Lease", "LeaseKeepAlive");
     for (const ID of [2, 9, 1, 2]) stream.send({ ID });
@@ -78,7 +78,7 @@ describe("LeaseKeepAlive", () => {
     expect(await stream.ended).toMatchObject({ code: 0 });
   });
 
-  test("answers what was asked before the client's end", async () => {
+  test("responds to renewals that were sent before the client closed its side", async () => {
     await grant(1, 60);
     const stream = etcd.stream("Lease", "LeaseKeepAlive");
     for (let i = 0; i < 3_000; i += 1) stream.send({ ID: 1 });
@@ -99,7 +99,7 @@ describe("LeaseKeepAlive", () => {
     expect(await another.ended).toMatchObject({ code: 14, details: "etcdserver: no leader" });
   });
 
-  test("is not for learners", async () => {
+  test("is rejected by a learner", async () => {
     server.node.situation.learner = true;
     const stream = etcd.stream("Lease", "LeaseKeepAlive");
     expect(await stream.ended).toMatchObject({ code: 9, details: "etcdserver: rpc not supported for learner" });

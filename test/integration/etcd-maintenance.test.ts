@@ -30,7 +30,7 @@ async function hashKv(revision: number): Promise<HashMessage> {
 }
 
 describe("HashKV", () => {
-  test("the hash of a revision stays what it was when it was the newest", async () => {
+  test("the hash of a revision does not change after later writes", async () => {
     await put("a", "1");
     const then = await hashKv(0);
     expect(then).toMatchObject({ compact_revision: "-1", hash_revision: "2" });
@@ -44,7 +44,7 @@ describe("HashKV", () => {
     expect(await hashKv(5)).toMatchObject(now);
   });
 
-  test("a compaction changes no hash, though nobody can read what it removed", async () => {
+  test("a compaction changes no hash, although the removed history is no longer readable", async () => {
     await put("kept", "1");
     await put("changed", "1");
     await put("deleted", "1");
@@ -66,7 +66,7 @@ describe("HashKV", () => {
     expect(await whole()).not.toBe(history);
   });
 
-  test("compact_revision is where the history is compacted, also on the admin API", async () => {
+  test("compact_revision is the compaction revision, including in the admin API", async () => {
     for (const value of ["1", "2", "3", "4", "5"]) await put("a", value);
     await etcd.call("KV", "Compact", { revision: 3 });
     expect(await hashKv(0)).toMatchObject({ compact_revision: "3", hash_revision: "6" });
@@ -74,7 +74,7 @@ describe("HashKV", () => {
     expect(await response.json()).toMatchObject({ revision: 5, compactRevision: 3, hashedFrom: 5 });
   });
 
-  test("a revision that is compacted, or not there yet, has none", async () => {
+  test("a compacted or future revision has no hash", async () => {
     for (const value of ["1", "2", "3"]) await put("a", value);
     await etcd.call("KV", "Compact", { revision: 3 });
     await expect(hashKv(2)).rejects.toMatchObject({
@@ -123,7 +123,7 @@ describe("Alarm", () => {
 describe("Downgrade", () => {
   const downgrade = (action: string, version: string) => etcd.call("Maintenance", "Downgrade", { action, version });
 
-  test("there is no version to go back to, and nothing to cancel", async () => {
+  test("there is no version to downgrade to, and no downgrade to cancel", async () => {
     for (const action of ["VALIDATE", "ENABLE"]) {
       await expect(downgrade(action, "3.5.0")).rejects.toMatchObject({
         code: 3,
@@ -146,7 +146,7 @@ describe("Snapshot", () => {
 
   const snapshot = (): StreamClient => etcd.serverStream("Maintenance", "Snapshot", {});
 
-  test("whole pages with their SHA-256 behind them, and the last piece says that it is the last", async () => {
+  test("sends complete pages followed by their SHA-256, and marks the last chunk", async () => {
     for (let each = 0; each < 50; each++) await put(`k${each}`, Buffer.alloc(20_000, each));
     const stream = snapshot();
     const pieces: Piece[] = [];
@@ -160,7 +160,7 @@ describe("Snapshot", () => {
     expect(file.subarray(-32)).toEqual(createHash("sha256").update(file.subarray(0, -32)).digest());
   });
 
-  test("a reader that has gone, or never asks, leaves room for others [C92]", async () => {
+  test("a reader that disconnects or never sends its request does not block others [C92]", async () => {
     for (let each = 0; each < 10; each++) await put(`k${each}`, Buffer.alloc(500_000, each));
     const open = Array.from({ length: 4 }, snapshot);
     for (const stream of open) stream.pause();

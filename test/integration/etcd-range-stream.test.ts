@@ -45,7 +45,7 @@ const stream = (request: Request): StreamClient => etcd.serverStream("KV", "Rang
 const parts = (request: Request): Promise<Parts> => partsOf(stream(request));
 
 describe("RangeStream", () => {
-  test("the parts put together are the answer of Range", async () => {
+  test("the parts together equal the response of Range", async () => {
     for (let at = 0; at < 45; at += 1) await put(name(at), "v");
     const whole = await etcd.call("KV", "Range", rows);
     const response = await parts(rows);
@@ -59,20 +59,20 @@ describe("RangeStream", () => {
     expect(response.parts.at(-1)).toMatchObject({ header: whole.header, more: false, count: "45" });
   });
 
-  test("large rows come in small parts", async () => {
+  test("large entries are sent in small parts", async () => {
     for (let at = 0; at < 18; at += 1) await put(name(at), "v".repeat(400_000));
     const response = await parts(rows);
     expect(response.parts.map(({ kvs }) => kvs.length)).toEqual([10, 5, 3]);
   });
 
-  test.each([9, 10, 11, 30])("a limit of %s rows is kept over all parts", async (limit) => {
+  test.each([9, 10, 11, 30])("a limit of %s keys applies across all parts", async (limit) => {
     for (let at = 0; at < 31; at += 1) await put(name(at), "v");
     const response = await parts({ ...rows, limit });
     expect(response.parts.flatMap(({ kvs }) => kvs)).toHaveLength(limit);
     expect(response.parts.at(-1)).toMatchObject({ more: true, count: "31" });
   });
 
-  test("one key, nothing, a count and a revision are one part", async () => {
+  test("a single key, an empty result, a count and a past revision each take one part", async () => {
     const { header } = await put(name(1), "old");
     await put(name(1), "new");
     const revision = Number(header.revision);
@@ -81,7 +81,7 @@ describe("RangeStream", () => {
     expect((await parts({ key: bytes("none") })).parts).toMatchObject([{ kvs: [], count: "0" }]);
   });
 
-  test("what is written meanwhile is not in it", async () => {
+  test("concurrent writes are not included", async () => {
     for (let at = 0; at < 30; at += 1) await put(name(at), "x".repeat(400_000));
     const reading = stream(rows);
     reading.pause();
@@ -95,15 +95,15 @@ describe("RangeStream", () => {
 
   test.each<[string, Request, number, string]>([
     ["an empty key", { key: bytes("") }, 3, "etcdserver: key is not provided"],
-    ["another order", { ...rows, sort_order: 2 }, 12, "RangeStream does not support custom sort orders"],
-    ["another target", { ...rows, sort_target: 1 }, 12, "RangeStream does not support custom sort orders"],
+    ["another sort order", { ...rows, sort_order: 2 }, 12, "RangeStream does not support custom sort orders"],
+    ["another sort target", { ...rows, sort_target: 1 }, 12, "RangeStream does not support custom sort orders"],
     ["a revision filter", { ...rows, min_mod_revision: 3 }, 12, "RangeStream does not support revision filters"],
-    ["a revision to come", { ...rows, revision: 99 }, 11, "etcdserver: mvcc: required revision is a future revision"],
-  ])("%s is refused", async (_what, request, code, details) => {
+    ["a future revision", { ...rows, revision: 99 }, 11, "etcdserver: mvcc: required revision is a future revision"],
+  ])("%s is rejected", async (_what, request, code, details) => {
     expect(await parts(request)).toEqual({ parts: [], code, details });
   });
 
-  test("a learner answers the serializable ones", async () => {
+  test("a learner serves serializable requests", async () => {
     await put(name(1), "v");
     server.node.situation.learner = true;
     expect(await parts(rows)).toMatchObject({ code: 9, details: "etcdserver: rpc not supported for learner" });

@@ -48,7 +48,7 @@ describe("a member", () => {
       expect(await outcomeOf(nested([60, 60], () => get("large")))).toMatch(/would exceed \d+ bytes; read fewer/);
     });
 
-    test("rejects a write with too many rows or keys to pass, and changes nothing", async () => {
+    test("rejects a write that returns or scans too many keys, and changes nothing", async () => {
       const before = await revision();
       const rereads = txn([put("new", randomBytes(100_000)), nested([40, 40], () => get("new"))]);
       const sorts = nested([10, 10], () => list("small/", { sortTarget: "value", limit: 1 }));
@@ -65,7 +65,7 @@ describe("a member", () => {
     });
   });
 
-  test("repeats reads that were denied memory until all are complete", async () => {
+  test("retries reads that were denied memory until all are complete", async () => {
     const { outcome, bytes } = await sender(
       "gRPC",
       url,
@@ -104,7 +104,7 @@ describe("a member", () => {
     );
   });
 
-  test("applies a write whose rows have outgrown their estimate, and reports that the response is lost", async () => {
+  test("applies a write whose result has outgrown its estimate, and reports that the response is lost", async () => {
     const { revision: large } = await session.answer(put("shrunk", randomBytes(LARGE_BYTES)));
     await session.answer(put("shrunk", ""));
     const error = await session.refusal(withWrite(nested([60, 60], () => get("shrunk", { revision: large }))));
@@ -163,7 +163,7 @@ describe("a response that is encoded in steps equals one that is encoded at once
   });
 });
 
-test("fields are counted as the decoder reads them, also when a tag names the wrong wire type", () => {
+test("fields are counted as the decoder reads them, even if a tag has the wrong wire type", () => {
   const operations = Buffer.alloc(2000, Buffer.of(0x10, 0));
   const decoded = (): number => (TXN.requestDeserialize(operations) as { success: unknown[] }).success.length;
   expect(countFields(TXN.requestType, operations, Infinity)).toBeGreaterThanOrEqual(decoded());

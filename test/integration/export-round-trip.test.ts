@@ -52,7 +52,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-test.each(FORMATS)(`${KEYS} keys return byte for byte through the format %s`, async (format) => {
+test.each(FORMATS)(`${KEYS} keys survive a round trip byte for byte in the format %s`, async (format) => {
   const random = new Prng(41);
   const puts = Array.from({ length: KEYS }, (_, index) => sample(index, random));
   await store.delete({ prefix: "" });

@@ -116,7 +116,7 @@ describe("during an election", () => {
   });
 
   // clientv3 gives up on a watch that is cancelled, and on one whose stream fails with "no leader".
-  test.each([{}, HAS_LEADER])("a member that has yet to join sends a watch elsewhere, with %o", async (metadata) => {
+  test.each([{}, HAS_LEADER])("a member that has not joined yet makes a watch fail over, with %o", async (metadata) => {
     Object.assign(server.node.situation, { state: "waiting", leaderless: true });
     vi.spyOn(server.node, "watch").mockImplementation(() => {
       throw new ConcordError("CONCORD_WAITING");

@@ -51,7 +51,7 @@ const open = (quotaBytes: number): Promise<Concord> =>
   });
 
 test(
-  "an embedded store opens after a compaction, and after a restart with a larger quota",
+  "an embedded store accepts writes again after a compaction, and after a restart with a larger quota",
   { timeout: TIMEOUT_MS },
   async () => {
     let store = await open(QUOTA);
@@ -74,7 +74,7 @@ test(
   },
 );
 
-test("however fast a client writes, the first write after the one that passed the quota is refused", async () => {
+test("however fast a client writes, the first write after the one that exceeded the quota is rejected", async () => {
   await using store = await Concord.open({
     dataDir: join(directory, "fast"),
     quotaBytes: QUOTA,
@@ -85,7 +85,7 @@ test("however fast a client writes, the first write after the one that passed th
   expect((attempts - 1) * VALUE.length).toBeLessThanOrEqual(QUOTA + VALUE.length);
 });
 
-test("a cluster says who is full and what to do, and opens by itself", { timeout: TIMEOUT_MS }, async () => {
+test("a cluster reports which member is full and what to do, and resumes writes automatically", { timeout: TIMEOUT_MS }, async () => {
   const run = (...argv: readonly string[]) => runCommand(argv, { endpoints: cluster.urls[0] });
   expect(await run("alarm", "list")).toEqual({ status: 0, out: "No alarms are active\n", err: "" });
   await using client = await connect({ endpoints: cluster.urls });
@@ -111,7 +111,7 @@ test("a cluster says who is full and what to do, and opens by itself", { timeout
   expect(await run("alarm", "list")).toMatchObject({ out: "No alarms are active\n" });
 });
 
-test("the alarm of a member that is gone is lowered by a command", { timeout: TIMEOUT_MS }, async () => {
+test("a command clears the alarm of a member that is down", { timeout: TIMEOUT_MS }, async () => {
   await using client = await connect({ endpoints: cluster.urls.slice(0, 2) });
   await using admin = new AdminClient(cluster.urls[0]!);
   // A write may still be refused for what was full before, so that this one is not yet.

@@ -40,7 +40,7 @@ async function metric({ metricsUrl }: TestServer, name: string): Promise<number>
 }
 
 describe("methods", () => {
-  test.each(["/v3", "/v3beta"])("a watch at %s takes requests and sends changes until it is closed", async (prefix) => {
+  test.each(["/v3", "/v3beta"])("a watch at %s accepts requests and sends changes until it is closed", async (prefix) => {
     const server = await open();
     const watch = await call(`${server.url}${prefix}/watch`, WATCH_K);
     expect(await watch.next()).toMatchObject(CREATED);
@@ -70,7 +70,7 @@ describe("methods", () => {
     ]);
   });
 
-  test("a client that stops reading holds its watch back, and then gets each large change as one message", async () => {
+  test("a client that stops reading pauses its watch, and then gets each large change as one message", async () => {
     const server = await open();
     const watch = await call(`${server.url}/v3/watch`, WATCH_K);
     await watch.next();
@@ -96,7 +96,7 @@ describe("methods", () => {
 });
 
 describe("access and limits", () => {
-  test("a token counts as a subprotocol, a cookie or a header", async () => {
+  test("a token is accepted as a subprotocol, a cookie or a header", async () => {
     const server = await open();
     const { token, text } = newToken("root");
     await server.node.raiseVersion();
@@ -111,7 +111,7 @@ describe("access and limits", () => {
     expect(await range({})).toMatchObject({ message: "etcdserver: user name is empty" });
   });
 
-  test("pages of other origins are rejected in the handshake", async () => {
+  test("pages from other origins are rejected in the handshake", async () => {
     const { url, port } = await open({ consoleOrigins: ["https://console.example"] });
     for (const origin of [url, "https://console.example"])
       expect(await (await call(`${url}/v3/watch`, WATCH_K, { origin })).next()).toMatchObject(CREATED);
@@ -120,7 +120,7 @@ describe("access and limits", () => {
       await expect(call(`${url}/v3/watch`, WATCH_K, options)).rejects.toThrow("403");
   });
 
-  test("there is no socket at an unknown path, at the metrics port, or without the gateway", async () => {
+  test("no socket opens at an unknown path, on the metrics port, or with the gateway disabled", async () => {
     const [{ url, metricsUrl }, without] = [await open(), await open({ enableGrpcGateway: false })];
     for (const each of [`${url}/v3/nothing`, `${metricsUrl}/v3/watch`, `${without.url}/v3/watch`])
       await expect(call(each, WATCH_K)).rejects.toThrow("404");
@@ -136,7 +136,7 @@ describe("access and limits", () => {
     await expect.poll(used).toBe(0);
   });
 
-  test("a message that is invalid or too large ends its socket", async () => {
+  test("an invalid or oversized message closes its socket", async () => {
     const { url } = await open({ maxRequestBytes: 1000 });
     const invalid = await call(`${url}/v3/watch`, "watch k");
     expect([await invalid.next(), await invalid.closed]).toMatchObject([{ code: 3 }, 1000]);

@@ -175,12 +175,12 @@ describe("a unary call", () => {
     expect(observed).toEqual(["Echo 0"]);
   });
 
-  test("may come in as many frames as it has bytes", async () => {
+  test("can arrive one byte per frame", async () => {
     const chunks = [...message("split")].map((byte) => Buffer.of(byte));
     expect(await call("/test/Echo", { chunks })).toMatchObject({ messages: ["split"], status: 0 });
   });
 
-  test("may be as large as a message may be", async () => {
+  test("can have the maximum message size", async () => {
     const text = "x".repeat(MESSAGE_BYTES_MAX);
     expect((await call("/test/Echo", { chunks: [message(text)] })).messages).toEqual([text]);
   });
@@ -188,18 +188,18 @@ describe("a unary call", () => {
   test.each<[string, readonly Buffer[], number]>([
     ["none", [], 12],
     ["two", [message("a"), message("b")], 12],
-    ["two in one frame", [Buffer.concat([message("a"), message("b")])], 12],
+    ["two messages in one frame", [Buffer.concat([message("a"), message("b")])], 12],
     ["half a message", [message("hello").subarray(0, 7)], 13],
     ["half a prefix", [message("hello").subarray(0, 3)], 13],
     ["a message and a half", [message("a"), message("hello").subarray(0, 7)], 13],
-    ["bytes that are no message of the method", [message("unreadable")], 13],
-  ])("with %s is refused, and the connection goes on", async (_what, chunks, status) => {
+    ["bytes that are not a valid message for the method", [message("unreadable")], 13],
+  ])("with %s is rejected, and the connection stays usable", async (_what, chunks, status) => {
     expect(await call("/test/Echo", { chunks })).toMatchObject({ http: 200, status, trailersOnly: true, messages: [] });
     expect(observed).toEqual([`Echo ${status}`]);
     expect((await call("/test/Echo")).status).toBe(0);
   });
 
-  test("with a message over the limit is refused before its bytes come", async () => {
+  test("with a message over the limit is rejected before its bytes arrive", async () => {
     const prefix = message("x".repeat(MESSAGE_BYTES_MAX + 1)).subarray(0, 5);
     expect(await call("/test/Echo", { chunks: [prefix], open: true })).toMatchObject({
       status: 8,
@@ -209,23 +209,23 @@ describe("a unary call", () => {
     expect((await call("/test/Echo")).status).toBe(0);
   });
 
-  test("that fails tells why, whatever characters that takes", async () => {
+  test("that fails reports the reason, whatever characters it contains", async () => {
     const response = await call("/test/Fail");
     expect(response).toMatchObject({ http: 200, status: 2, details: "it is 100 % broken: näin", trailersOnly: true });
     expect(observed).toEqual(["Fail 2"]);
   });
 });
 
-describe("compression of requests", () => {
+describe("request compression", () => {
   test.each([
     ["gzip", gzipSync("hello")],
     ["deflate", deflateSync("hello")],
-  ])("%s is read", async (encoding, content) => {
+  ])("%s is decompressed", async (encoding, content) => {
     const options = { headers: { "grpc-encoding": encoding }, chunks: [compressed(content)] };
     expect(await call("/test/Echo", options)).toMatchObject({ messages: ["hello"], status: 0 });
   });
 
-  test("messages that are not compressed may come between", async () => {
+  test("uncompressed messages can be mixed with compressed ones", async () => {
     const headers = { "grpc-encoding": "gzip" };
     const chunks = [Buffer.concat([compressed(gzipSync("a")), message("b"), compressed(gzipSync("c")), message("d")])];
     const response = call("/test/Stream", { headers, chunks });
@@ -235,11 +235,11 @@ describe("compression of requests", () => {
   });
 
   test.each<[string, string | undefined, Buffer, number]>([
-    ["an encoding nobody knows", "snappy", bytes("x"), 12],
+    ["an unknown encoding", "snappy", bytes("x"), 12],
     ["a flag without an encoding", undefined, gzipSync("hello"), 13],
     ["content that is not compressed", "gzip", bytes("hello"), 13],
-    ["content that grows beyond the limit", "gzip", gzipSync(Buffer.alloc(MESSAGE_BYTES_MAX + 1)), 8],
-  ])("%s is refused [C65]", async (_what, encoding, content, status) => {
+    ["content that expands beyond the limit", "gzip", gzipSync(Buffer.alloc(MESSAGE_BYTES_MAX + 1)), 8],
+  ])("%s is rejected [C65]", async (_what, encoding, content, status) => {
     const headers = encoding === undefined ? {} : { "grpc-encoding": encoding };
     const response = await call("/test/Echo", { headers, chunks: [compressed(content)] });
     expect(response.status).toBe(status);
@@ -248,17 +248,17 @@ describe("compression of requests", () => {
   });
 });
 
-describe("what is no call", () => {
+describe("requests that are not valid calls", () => {
   test("another content type goes to the HTTP routes", async () => {
     const response = await call("/test/Echo", { headers: { "content-type": "application/json" } });
     expect(response).toMatchObject({ http: 404, status: -1 });
   });
 
-  test("so does another method", async () => {
+  test("another HTTP method goes to the HTTP routes", async () => {
     expect(await call("/test/Echo", { headers: { ":method": "PUT" } })).toMatchObject({ http: 404, status: -1 });
   });
 
-  test("a method that is not there is named", async () => {
+  test("an unknown method is named in the error", async () => {
     expect(await call("/test/Nothing")).toMatchObject({
       http: 200,
       status: 12,
@@ -276,8 +276,8 @@ describe("what is no call", () => {
   });
 });
 
-describe("time", () => {
-  test("a call that takes longer than its client waits ends with that status", async () => {
+describe("deadlines", () => {
+  test("a call that exceeds its deadline ends with DEADLINE_EXCEEDED", async () => {
     const response = await call("/test/Hang", { headers: { "grpc-timeout": "20m" } });
     expect(response).toMatchObject({ http: 200, status: 4, details: "Deadline exceeded", trailersOnly: true });
     expect(observed).toEqual(["Hang 4"]);
@@ -287,7 +287,7 @@ describe("time", () => {
     expect(observed).toEqual(["Hang 4", "Echo 0"]);
   });
 
-  test("the deadline holds for streams as well, and for requests that never come", async () => {
+  test("the deadline also applies to streams, and to requests that never arrive", async () => {
     const late = { headers: { "grpc-timeout": "20m" }, open: true };
     expect((await call("/test/Stream", late)).status).toBe(4);
     expect(reported).toEqual(["hello", "closed"]);
@@ -295,7 +295,7 @@ describe("time", () => {
     expect((await call("/test/Echo", { ...late, chunks: [] })).status).toBe(4);
   });
 
-  test("methods know the deadline", async () => {
+  test("methods receive the deadline", async () => {
     const before = Date.now();
     const response = call("/test/Hang", { headers: { "grpc-timeout": "1M" } });
     await expect.poll(() => hanging.length).toBe(1);
@@ -306,17 +306,17 @@ describe("time", () => {
     expect((await response).messages).toEqual(["done"]);
   });
 
-  test("one longer than timers count is no deadline that has passed", async () => {
+  test("a deadline beyond the range of timers does not expire immediately", async () => {
     expect((await call("/test/Echo", { headers: { "grpc-timeout": "99999999H" } })).status).toBe(0);
   });
 
-  test("what is no timeout is refused", async () => {
+  test("an invalid timeout is rejected", async () => {
     expect(await call("/test/Echo", { headers: { "grpc-timeout": "soon" } })).toMatchObject({ status: 13 });
   });
 });
 
-describe("a client that goes away", () => {
-  test("before its request is whole has called nothing", async () => {
+describe("a client that disconnects", () => {
+  test("before its request is complete invokes no method", async () => {
     const request = client.request({ ":method": "POST", ":path": "/test/Hang", "content-type": "application/grpc" });
     request.on("error", () => undefined);
     await new Promise((resolve) => request.write(message("x"), resolve));
@@ -325,7 +325,7 @@ describe("a client that goes away", () => {
     expect(hanging).toEqual([]);
   });
 
-  test("ends its call; the answer is dropped", async () => {
+  test("ends its call, and the response is dropped", async () => {
     const request = client.request({ ":method": "POST", ":path": "/test/Hang", "content-type": "application/grpc" });
     request.on("error", () => undefined);
     request.end(message("x"));
@@ -353,7 +353,7 @@ describe("a client that goes away", () => {
 });
 
 describe("a stream", () => {
-  test("speaks in both directions until both have ended", async () => {
+  test("carries messages in both directions until both sides have ended", async () => {
     const response = call("/test/Stream", { chunks: [message("echo"), message("x"), message("echo")] });
     await expect.poll(() => reported).toEqual(["echo", "x", "echo", "ended"]);
     stream.write("last");
@@ -362,7 +362,7 @@ describe("a stream", () => {
     expect(reported).toEqual(["echo", "x", "echo", "ended", "closed"]);
   });
 
-  test("ends with a status behind what was written, once, though the client never ends", async () => {
+  test("ends once, with a status after the written messages, even if the client never ends", async () => {
     const request = client.request({ ":method": "POST", ":path": "/test/Stream", "content-type": "application/grpc" });
     const trailers = new Promise<IncomingHttpHeaders>((resolve) => request.on("trailers", resolve));
     let received = Buffer.alloc(0);
@@ -378,7 +378,7 @@ describe("a stream", () => {
     request.close();
   });
 
-  test("is told to wait while the client does not read, and when to go on", async () => {
+  test("gets backpressure while the client does not read, and is notified when it can continue", async () => {
     const request = client.request({ ":method": "POST", ":path": "/test/Stream", "content-type": "application/grpc" });
     request.write(message("x"));
     await expect.poll(() => reported).toEqual(["x"]);
@@ -415,7 +415,7 @@ describe("a stream", () => {
 });
 
 describe("closing", () => {
-  test("answers what is under way, tells the client to go, and refuses what comes later", async () => {
+  test("completes calls in flight, sends GOAWAY, and rejects later calls", async () => {
     const away = new Promise<number>((resolve) => client.on("goaway", resolve));
     const response = call("/test/Hang");
     await expect.poll(() => hanging.length).toBe(1);
@@ -427,7 +427,7 @@ describe("closing", () => {
     expect(client.closed || client.destroyed).toBe(true);
   });
 
-  test("cuts what takes longer than the grace", async () => {
+  test("aborts calls that outlast the grace period", async () => {
     const response = call("/test/Hang");
     await expect.poll(() => hanging.length).toBe(1);
     await server.close(20);
@@ -436,7 +436,7 @@ describe("closing", () => {
   });
 });
 
-test("who is told to go has every call answered that began, and the others refused as not begun", async () => {
+test("after GOAWAY, started calls get a response and the others are rejected as not started", async () => {
   const begun = call("/test/Hang");
   await expect.poll(() => hanging.length).toBe(1);
   server.drain();

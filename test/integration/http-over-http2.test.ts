@@ -59,7 +59,7 @@ describe("routes", () => {
     }
   });
 
-  test("bodies larger than the flow-control windows go both ways, beside gRPC on one connection", async () => {
+  test("bodies larger than the flow-control windows work in both directions, on a connection shared with gRPC", async () => {
     const { doors, client } = await open();
     const value = randomBytes(600_000).toString("hex");
     const puts = ["a", "b", "c"].map(async (key) => client.send(`PUT /api/v1/kv/${key}`, value));
@@ -82,7 +82,7 @@ describe("routes", () => {
     expect((await new Http2Client(doors.metricsUrl).send("GET /api/v1/kv/k")).status).toBe(404);
   });
 
-  test("watches stream, and cancelling one leaves the connection to the others", async () => {
+  test("watches stream, and cancelling one does not affect the others on the connection", async () => {
     const { doors, client } = await open();
     const [events, gateway] = [client.open("GET /api/v1/watch?prefix=k"), client.open("POST /v3/watch")];
     gateway.write(WATCH_K);
@@ -127,7 +127,7 @@ describe("bad requests", () => {
     expect((await client.send("GET /api/v1/kv/k")).status).toBe(404);
   });
 
-  test("a body that is cut short or late writes nothing, and fails only its own request", async () => {
+  test("a truncated or late body writes nothing, and fails only its own request", async () => {
     const { client } = await open();
     fakeTimers("setTimeout", "clearTimeout");
     const [cancelled, late] = [client.open("PUT /api/v1/kv/k"), client.open("PUT /api/v1/kv/k")];
@@ -143,7 +143,7 @@ describe("bad requests", () => {
     expect((await client.send("GET /api/v1/kv/k")).status).toBe(404);
   });
 
-  test("a client that is still sending gets its rejection first, and is told to stop later", async () => {
+  test("a client that is still sending gets its rejection before its stream is reset", async () => {
     const { client } = await open({ maxRequestBytes: 1000 });
     fakeTimers("setTimeout", "clearTimeout");
     const upload = client.open("PUT /api/v1/kv/k", { "content-length": 3_000_000 });
@@ -166,7 +166,7 @@ describe("bad requests", () => {
     expect((await client.send("GET /api/v1/kv/k")).status).toBe(200);
   });
 
-  test("each request of a connection is authenticated by its own token", async () => {
+  test("each request on a connection is authenticated by its own token", async () => {
     const { doors, client } = await open();
     const root = newToken("root");
     await doors.node.raiseVersion();

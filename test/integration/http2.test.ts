@@ -106,8 +106,8 @@ async function withClient<T>(settings: object, work: (client: ClientHttp2Session
   }
 }
 
-describe("the client of Node.js", () => {
-  test("gets everything through windows of any size, on many streams at once", async () => {
+describe("the Node.js client", () => {
+  test("receives everything with any window size, on many concurrent streams", async () => {
     for (const initialWindowSize of [1, 1000, 65_535, 1_000_000]) {
       const sizes = [0, 1, 999, 16_384, 16_385, initialWindowSize === 1 ? 100 : 300_000];
       const responses = await withClient({ initialWindowSize }, async (client) =>
@@ -117,7 +117,7 @@ describe("the client of Node.js", () => {
     }
   });
 
-  test("sends more than its windows, and gets it back", async () => {
+  test("can send more than its windows, and receives the echo", async () => {
     const body = Buffer.alloc(3_000_000, "y");
     const response = await withClient({}, async (client) => request(client, "/echo", body));
     expect(response).toEqual({ bytes: body.length, end: "yes", reset: 0 });
@@ -134,7 +134,7 @@ describe("the client of Node.js", () => {
     });
   });
 
-  test("may give our headers any room in its table, and change its mind", async () => {
+  test("can set any header table size, and change it later", async () => {
     for (const headerTableSize of [0, 1024, 4096, 65_536]) {
       const responses = await withClient({ headerTableSize }, async (client) => {
         const first = await request(client, "/bytes/3");
@@ -151,7 +151,7 @@ describe("the client of Node.js", () => {
     }
   });
 
-  test("may change every other setting", async () => {
+  test("can change every other setting", async () => {
     const changes = [
       { enablePush: false, maxConcurrentStreams: 0 },
       { maxFrameSize: 2 ** 24 - 1 },
@@ -171,7 +171,7 @@ describe("the client of Node.js", () => {
     });
   });
 
-  test("may use any character that a header has, in Huffman code too", async () => {
+  test("can use any valid header character, including in Huffman coding", async () => {
     const values = Array.from({ length: 256 }, (_, code) => code)
       .filter((code) => code === 9 || (code >= 32 && code !== 127))
       .map((code) => `${"a".repeat(30)}${String.fromCharCode(code)}a`);
@@ -183,7 +183,7 @@ describe("the client of Node.js", () => {
     expect(received[0]?.headers).toMatchObject(headers);
   });
 
-  test("is refused what is more than may be under way, and what was not begun", async () => {
+  test("has streams above the concurrency limit rejected as not started", async () => {
     await withClient({}, async (client) => {
       await once(client, "remoteSettings");
       // Its own count would keep it from asking.
@@ -232,7 +232,7 @@ function listen(socket: Socket): Frame[] {
   return frames;
 }
 
-describe("a client that means no good", () => {
+describe("an abusive client", () => {
   const BEGIN = FLAG.endHeaders | FLAG.endStream;
   const PINGS = 2_000_000;
   const headers = (path: string): Buffer => encodeHeaders({ ":method": "POST", ":scheme": "http", ":path": path });
@@ -253,7 +253,7 @@ describe("a client that means no good", () => {
   });
   afterEach(() => socket.destroy());
 
-  test("and resets thousands of requests right after they began is cut off [C73]", async () => {
+  test("is disconnected if it resets thousands of requests right after starting them [C73]", async () => {
     const parts: Buffer[] = [];
     for (let id = 1; id < 6000; id += 2)
       parts.push(frame(FRAME.headers, FLAG.endHeaders, id, headers("/")), frame(FRAME.reset, 0, id, Buffer.alloc(4)));
@@ -266,14 +266,14 @@ describe("a client that means no good", () => {
 
   test.each([
     ["after their immediate response", (id: number) => [begun(id, "/bytes/1"), cancel(id)]],
-    ["by breaking a rule", (id: number) => [begun(id, "/"), number(FRAME.windowUpdate, id, 2 ** 31 - 1)]],
-  ])("and cancels thousands of requests %s is cut off too [C73]", async (_how, framesOf) => {
+    ["by violating the protocol", (id: number) => [begun(id, "/"), number(FRAME.windowUpdate, id, 2 ** 31 - 1)]],
+  ])("is disconnected if it cancels thousands of requests %s [C73]", async (_how, framesOf) => {
     socket.write(Buffer.concat(streamIds(3000).flatMap(framesOf)));
     await expect.poll(() => ended).toBe(1);
     expect(received.length).toBeLessThan(1500);
   });
 
-  test("and is cut off still gets the responses to its requests in flight", async () => {
+  test("still gets the responses to its requests in flight when it is disconnected", async () => {
     const flood = streamIds(3000, 3).flatMap((id) => [begun(id, "/"), cancel(id)]);
     socket.write(Buffer.concat([frame(FRAME.headers, BEGIN, 1, headers("/")), ...flood]));
     await expect
@@ -287,7 +287,7 @@ describe("a client that means no good", () => {
   test.each([
     ["after their response has begun", "/echo"],
     ["while they wait for their response", "/"],
-  ])("is not one that cancels thousands of requests %s", async (_when, path) => {
+  ])("is distinguished from one that cancels thousands of requests %s", async (_when, path) => {
     for (let round = 0; round < 30; round += 1) {
       const ids = streamIds(STREAMS_MAX, 1 + 2 * STREAMS_MAX * round);
       socket.write(Buffer.concat([...ids.map((id) => begun(id, path)), frame(FRAME.settings, FLAG.none, 0)]));
@@ -299,7 +299,7 @@ describe("a client that means no good", () => {
     expect(frames.map(({ type }) => type)).not.toContain(FRAME.goAway);
   });
 
-  test("is not one whose request crosses the announcement of a shutdown", async () => {
+  test("is distinguished from one whose request crosses a GOAWAY", async () => {
     await expect.poll(() => connections.length).toBe(1);
     connections[0]?.announceClose();
     const acknowledgement = frame(FRAME.ping, FLAG.ack, 0, Buffer.of(0, 0, 0, 0, 0, 0, 0, 1));
@@ -310,14 +310,14 @@ describe("a client that means no good", () => {
     expect(frames.some(({ type, stream }) => type === FRAME.data && stream === 1)).toBe(true);
   });
 
-  test("and never ends its headers is cut off as well", async () => {
+  test("is disconnected if it never ends its headers", async () => {
     const more = frame(FRAME.continuation, FLAG.none, 1);
     socket.write(Buffer.concat([frame(FRAME.headers, FLAG.none, 1), Buffer.alloc(more.length * 10_000, more)]));
     await expect.poll(() => ended).toBe(1);
     expect(received).toEqual([]);
   });
 
-  test("and asks without listening is not heard, until it listens", async () => {
+  test("is not read from while it does not read its responses", async () => {
     const ping = frame(FRAME.ping, FLAG.none, 0, Buffer.alloc(8));
     await expect.poll(() => frames.length).toBeGreaterThan(0);
     socket.pause();
@@ -336,7 +336,7 @@ describe("a client that means no good", () => {
     await expect.poll(() => received.at(-1)?.headers[":path"]).toBe("/late");
   });
 
-  test("and says nothing for the time between two questions is gone", async () => {
+  test("is disconnected if it stays silent between two pings", async () => {
     const requested = async (): Promise<void> => {
       const { bytesRead } = socket;
       connections[0]?.ask();
@@ -358,12 +358,12 @@ describe("a client that means no good", () => {
     ...Array.from({ length: 7 }, () => frame(FRAME.data, FLAG.none, 1, Buffer.alloc(16_384))),
   ]);
   test.each<[string, number, Buffer]>([
-    ["more data than the window", REASON.flowControl, PAUSED],
+    ["data that exceeds the window", REASON.flowControl, PAUSED],
     ["a frame that is too long", REASON.frameSize, frame(FRAME.data, FLAG.none, 1, Buffer.alloc(16_385))],
     ["padding longer than its frame", REASON.protocol, frame(FRAME.data, FLAG.padded, 1, Buffer.of(9))],
-    ["headers nobody can read", REASON.compression, frame(FRAME.headers, BEGIN, 1, Buffer.of(0xff))],
-    ["a stream with an even number", REASON.protocol, frame(FRAME.headers, BEGIN, 2, headers("/"))],
-  ])("%s ends the connection, with the reason", async (_what, reason, bytes) => {
+    ["undecodable headers", REASON.compression, frame(FRAME.headers, BEGIN, 1, Buffer.of(0xff))],
+    ["a stream with an even ID", REASON.protocol, frame(FRAME.headers, BEGIN, 2, headers("/"))],
+  ])("%s closes the connection with the matching error code", async (_what, reason, bytes) => {
     socket.write(bytes);
     await expect.poll(() => frames.find(({ type }) => type === FRAME.goAway)?.payload.readUInt32BE(4)).toBe(reason);
     await expect.poll(() => ended).toBe(1);

@@ -28,7 +28,7 @@ const put = (key: string, body: string, headers: Record<string, string>): Promis
 const json = ({ body }: Reply): unknown => JSON.parse(body.toString());
 
 describe("the Idempotency-Key header", () => {
-  test("has a write done once, and its retry answered as the first attempt was", async () => {
+  test("applies a write once, and returns the original response to a retry", async () => {
     const headers = { "idempotency-key": "order-17" };
     const first = await put("a", "1", headers);
     await put("a", "2", {});
@@ -41,7 +41,7 @@ describe("the Idempotency-Key header", () => {
     expect(json(requested)).toEqual({ revision: 2 });
   });
 
-  test("decides a condition once: the retry of a create is not refused for what the first attempt created", async () => {
+  test("evaluates a condition once, so a retried create does not conflict with its first attempt", async () => {
     const headers = { "idempotency-key": "create-1", "if-none-match": "*" };
     const first = await put("a", "1", headers);
     expect(json(await put("a", "1", headers))).toEqual(json(first));
@@ -57,7 +57,7 @@ describe("the Idempotency-Key header", () => {
     expect(json(first)).toEqual({ revision: 3, deleted: 1 });
   });
 
-  test("has txns, many keys and leases done once", async () => {
+  test("applies txns, bulk writes and lease requests once", async () => {
     const send = (path: string, body: object): Promise<Reply> =>
       http.call({
         method: "POST",
@@ -79,7 +79,7 @@ describe("the Idempotency-Key header", () => {
     }
   });
 
-  test("is refused for a lock, whose request can be sent again with its lease", async () => {
+  test("is rejected for a lock, whose request can be retried with its lease", async () => {
     const request = { method: "POST", path: "/api/v1/locks/l", body: JSON.stringify({ ttlSeconds: 60 }) } as const;
     const headers = { "content-type": "application/json" };
     await expect(http.call({ ...request, headers: { ...headers, "idempotency-key": "k" } })).rejects.toMatchObject({
@@ -90,7 +90,7 @@ describe("the Idempotency-Key header", () => {
     expect(json(await http.call(again))).toEqual(first);
   });
 
-  test("is a conflict for another write, and refused when it is empty or too long", async () => {
+  test("conflicts if reused for another write, and is rejected if empty or too long", async () => {
     await put("a", "1", { "idempotency-key": "k" });
     await expect(put("a", "2", { "idempotency-key": "k" })).rejects.toMatchObject({
       code: "CONCORD_IDEMPOTENCY_CONFLICT",
@@ -112,7 +112,7 @@ describe("the Idempotency-Key header", () => {
   });
 });
 
-test("etcd's clients give the key as metadata, and share it with the other doors", async () => {
+test("etcd clients send the key as metadata, and share it with the other APIs", async () => {
   const metadata = { "idempotency-key": "k" };
   const request = { key: Buffer.from("a"), value: Buffer.from("1") };
   const first = await etcd.call("KV", "Put", request, metadata);
@@ -127,7 +127,7 @@ test("etcd's clients give the key as metadata, and share it with the other doors
   expect(await etcd.call("Lease", "LeaseGrant", { TTL: 60 }, other)).toMatchObject({ ID: lease.ID, TTL: "60" });
 });
 
-test("an embedded store remembers over a restart", async () => {
+test("an embedded store remembers idempotency keys across a restart", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "concord-idempotency-"));
   try {
     const options = { idempotencyKey: Buffer.from("k") };

@@ -162,7 +162,7 @@ test("an export to a folder replaces only an earlier export, and neither command
   expect((await run(["import", own])).err).toContain("its export was interrupted");
 });
 
-test("an interrupted import says what was written, and a repetition writes the rest", async () => {
+test("an interrupted import reports what was written, and a second run writes the rest", async () => {
   const input = { entries: numbered(700), hasAllContentTypes: true, warnings: [] };
   const stop = new AbortController();
   const options = { signal: stop.signal, onProgress: () => stop.abort() };

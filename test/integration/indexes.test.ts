@@ -18,7 +18,7 @@ async function built(node: LocalNode): Promise<void> {
   await vi.waitFor(async () => expect(await node.indexes()).toMatchObject([{ state: "ready" }]), 60_000);
 }
 
-test("an index tells a user nothing about rows that the user may not read", async () => {
+test("an index reveals nothing about keys that the user may not read", async () => {
   const node = new LocalNode();
   const service = new QueryService(node, new Authorizer(node, false));
   const write = async (command: Command): Promise<void> =>
@@ -70,7 +70,7 @@ test("/readyz waits for the indexes, /health does not, and /metrics shows them",
   expect(metrics).toContain("concord_query_rows_looked_total 1\n");
 });
 
-test("a replica builds its indexes again after a restart, and when its machine is replaced", () => {
+test("a replica rebuilds its indexes after a restart, and when its state machine is replaced", () => {
   const [clock, prng] = [new SimClock(), new Prng(1)];
   const faults = { delayMinMs: 0.1, delayMeanMs: 0.2, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
   const peer = { name: "a", peerUrls: ["http://a:2380"] };

@@ -54,7 +54,7 @@ beforeAll(async () => {
 
 afterAll(async () => cluster.stop());
 
-test("every member knows who changed a key and when, and tells those who may read it", async () => {
+test("every member reports who changed a key and when, to users who may read it", async () => {
   const beganMs = Date.now() - 1000;
   const first = await write("ann", "PUT /api/v1/kv/shop/price");
   const secret = await write("root", "PUT /api/v1/kv/secret");
@@ -84,7 +84,7 @@ test("every member knows who changed a key and when, and tells those who may rea
   expect(after).toEqual([oldest === undefined ? {} : items[2]]);
 });
 
-test("a key that went by itself has a cause", async () => {
+test("a key that was deleted automatically has a cause", async () => {
   const { id } = await request<GrantedLease>("ann", 0, "POST /api/v1/leases", { ttlSeconds: 600 });
   await write("ann", `PUT /api/v1/kv/shop/leased?lease=${id}`);
   const revoked = await write("bob", `DELETE /api/v1/leases/${id}`);
@@ -97,7 +97,7 @@ test("a key that went by itself has a cause", async () => {
     .toEqual([{ timeMs: expect.any(Number) as number, cause: "ttlExpired" }]);
 });
 
-test("queues and leases show holders and renewers by the caller's rights, also without a majority", async () => {
+test("queues and leases show holders and renewers according to the caller's permissions, even without a majority", async () => {
   const lock = (user: string, name: string): Promise<{ leaseId: string; fencingToken: number }> =>
     request(user, 0, `POST /api/v1/elections/${name}`, { ttlSeconds: 600, waitMs: 0, valueText: user });
   const held = await lock("ann", "shop%2Fjob");

@@ -15,7 +15,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-test("no lease ends before the time that its client was told, and every one that is left alone ends", async () => {
+test("no lease expires before the time reported to its client, and every abandoned lease expires", async () => {
   const { early, endless, left, kept } = await leasesThroughKills(cluster, sized(100, 300), sized(1, 4));
   expect({ early, endless }).toEqual({ early: [], endless: [] });
   expect(left.length).toBeGreaterThan(0);

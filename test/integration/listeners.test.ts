@@ -93,8 +93,8 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-describe("each listener keeps to its own rules, whatever the others allow", () => {
-  test("with TLS: nobody without a certificate, and only administrators administer", async () => {
+describe("each listener enforces its own rules, whatever the others allow", () => {
+  test("with TLS, a certificate is required, and only administrators can use the admin API", async () => {
     for (const port of [ports.secure, ports.both]) {
       const over = (path: string, pair?: KeyPair) =>
         query({ host: "127.0.0.1", port }, path, { ...(pair && { pair }), secure: true });
@@ -103,7 +103,7 @@ describe("each listener keeps to its own rules, whatever the others allow", () =
     }
   });
 
-  test("without TLS: this machine administers, asked by its own name, and no page of a stranger reads", async () => {
+  test("without TLS, only local requests to a local host name can use the admin API, and foreign pages cannot read", async () => {
     for (const port of [ports.plain, ports.both, ports.http]) {
       const over = (path: string, host: string) => query({ host: "127.0.0.1", port }, path, { host });
       expect([await over(ADMINISTER, "localhost"), await over(ADMINISTER, "10.0.0.1")]).toEqual([200, 403]);
@@ -117,7 +117,7 @@ describe("each listener keeps to its own rules, whatever the others allow", () =
     expect(await store.read(`by/${transport}`)).toMatchObject({ modRevision: revision });
   });
 
-  test("a socket in the file system is this machine; it speaks HTTP and gRPC", async () => {
+  test("a Unix socket counts as a local connection, and serves HTTP and gRPC", async () => {
     expect([await query({ socketPath }, READ), await query({ socketPath }, ADMINISTER)]).toEqual([404, 200]);
     const etcd = etcdClient(`unix://${socketPath}`);
     await etcd.call("KV", "Put", { key: Buffer.from("a"), value: Buffer.from("1") });
@@ -125,7 +125,7 @@ describe("each listener keeps to its own rules, whatever the others allow", () =
     etcd.close();
   });
 
-  test("one port for both serves gRPC with TLS and without", async () => {
+  test("a shared port serves gRPC with and without TLS", async () => {
     const [ca, key, cert] = [authority.certificate, client.privateKey, client.certificate].map((each) =>
       Buffer.from(each),
     );
@@ -137,7 +137,7 @@ describe("each listener keeps to its own rules, whatever the others allow", () =
   });
 });
 
-test("the file of a socket stays with the process that listens on it, and a dead one gives way", async () => {
+test("a socket file is not taken from a running process, but a stale one is replaced", async () => {
   const path = join(directory, "taken.sock");
   const start = async (): Promise<string> => {
     const flags = [`--data-dir=${join(directory, "second")}`, `--listen-client-urls=unix:${path}`];

@@ -58,7 +58,7 @@ describe.each(["embedded", "session", "rest"] as const)("a live map (%s)", (kind
     expect(inspect(small)).toBe("Map(1) { '1' => 'v' }");
   });
 
-  test("never shows a part of a transaction, even while a decoder waits", async () => {
+  test("never exposes part of a transaction, even while a decoder waits", async () => {
     const seen: unknown[] = [];
     const map: LiveMap<string> = await store.live("f/", {
       decode: async (row) => {
@@ -74,7 +74,7 @@ describe.each(["embedded", "session", "rest"] as const)("a live map (%s)", (kind
     expect(contents(map)).toEqual({ "f/a": "1", "f/b": "2" });
   });
 
-  test("gives a slow listener one change for each key, and forgets keys that came and went", async () => {
+  test("gives a slow listener one change per key, and omits keys that were created and deleted in between", async () => {
     await store.txn({ then: [op.put("f/changed", "0"), op.put("f/deleted", "0")] });
     using map = await store.live("f/", { decode: text });
     const updates = map.changes();
@@ -89,7 +89,7 @@ describe.each(["embedded", "session", "rest"] as const)("a live map (%s)", (kind
     ]);
   });
 
-  test("waits for any write, also one that does not change it", async () => {
+  test("can wait for any write, even one that does not change it", async () => {
     await store.put("f/a", '{"on":true}');
     using map = await store.live("f/", { decode: text, where: { "/on": true } });
     const { revision } = await store.put("f/b", '{"on":false}');
@@ -103,7 +103,7 @@ describe.each(["embedded", "session", "rest"] as const)("a live map (%s)", (kind
     });
   });
 
-  test("leaves out rows that cannot be decoded and binary keys", async () => {
+  test("skips binary keys and entries that cannot be decoded", async () => {
     using warnings = collectWarnings();
     await store.put("f/a", "1");
     using map = await store.live("f/", { decode: (row) => JSON.parse(row.text()) as unknown });
@@ -143,7 +143,7 @@ describe.each(["embedded", "session", "rest"] as const)("a live map (%s)", (kind
     await expect(second.waitFor(1000)).rejects.toMatchObject({ code: "CONCORD_STOPPED" });
   });
 
-  test("rejects wrong arguments", async () => {
+  test("rejects invalid arguments", async () => {
     for (const [prefix, options] of [[{ prefix: "f/" }], ["f/", { parse: text }], ["f/", { decode: "json" }]])
       await expect(store.live(prefix as never, options as never)).rejects.toMatchObject({
         code: "CONCORD_INVALID_ARGUMENT",

@@ -49,7 +49,7 @@ test("members listen --port-step apart, a killed one is restarted, and Ctrl-C st
   }
 });
 
-test("Ctrl-C ends a local cluster that is still starting, and other members than before are refused at once", async () => {
+test("Ctrl-C stops a local cluster that is still starting, and a changed member list is rejected immediately", async () => {
   const directory = mkdtempSync(join(tmpdir(), "concord-local-"));
   const first = (await freeMembers(directory, 3))[0];
   const port = new URL(first?.clientUrl ?? "").port;

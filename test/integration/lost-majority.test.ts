@@ -29,14 +29,14 @@ beforeAll(async () => {
 
 afterAll(async () => cluster.stop(), TIMEOUT_MS);
 
-test("the log says it once, as an error that names who is missing", { timeout: TIMEOUT_MS }, async () => {
+test("the loss is logged once, as an error that names the missing members", { timeout: TIMEOUT_MS }, async () => {
   await vi.waitFor(() => expect(reported("noLeader").at(-1)?.message).toBe(MISSING), WAIT);
   const [first, ...others] = reported("noLeader").filter(({ message }) => message === MISSING);
   expect(first).toMatchObject({ level: "error", missing: ["b", "c"] });
   expect(others).toEqual([]);
 });
 
-test("a write fails for certain, a read too, and both say who is missing", { timeout: TIMEOUT_MS }, async () => {
+test("a write and a read both fail definitively, and name the missing members", { timeout: TIMEOUT_MS }, async () => {
   const url = cluster.urls[0]!;
   const put = await fetch(`${url}/api/v1/kv/a`, { method: "PUT", body: "1" });
   expect(put.status).toBe(503);
@@ -58,11 +58,11 @@ test("a write fails for certain, a read too, and both say who is missing", { tim
     });
 });
 
-test("waiting for a leader is no slow request", () => {
+test("waiting for a leader is not logged as a slow request", () => {
   expect(lines.filter(({ message }) => message === "Slow request")).toEqual([]);
 });
 
-test("the log says that there is a leader again", { timeout: TIMEOUT_MS }, async () => {
+test("the log reports when there is a leader again", { timeout: TIMEOUT_MS }, async () => {
   await cluster.restart(1);
   await vi.waitFor(() => expect(reported("leader")).toHaveLength(1), WAIT);
   expect(reported("leader")).toMatchObject([{ level: "info", message: "There is a leader again" }]);

@@ -68,7 +68,7 @@ function expectVersion(version: 1 | 2, members: readonly SimMember[]): void {
   }
 }
 
-test("any member has the version raised, and logs and handshakes follow for good", () => {
+test("any member can raise the version, and logs and handshakes follow permanently", () => {
   expectVersion(1, [a, b, c]);
   const responses = [a, b, c].map((member) => query(member, RAISE));
   expect(responses.map((respond) => respond())).toEqual(["ok", "ok", "ok"]);
@@ -77,7 +77,7 @@ test("any member has the version raised, and logs and handshakes follow for good
   expectVersion(2, [b]);
 });
 
-test("a checkpoint with a page in parts raises the format of the log, but not the version", () => {
+test("a checkpoint with a multipart page raises the log format, but not the version", () => {
   const value = new Uint8Array(1 << 20);
   const rewrite = (bytes: number): number[] => {
     for (let written = 0; written < bytes; written += value.length)
@@ -93,7 +93,7 @@ test("a checkpoint with a page in parts raises the format of the log, but not th
   expect(b.replica.machine.stats()).toEqual(a.replica.machine.stats());
 });
 
-test("what an older release cannot decode is neither forwarded nor logged until the version is raised", () => {
+test("a command that an older release cannot decode is neither forwarded nor logged until the version is raised", () => {
   const commands = [add("n", 5n), put("k", "", { keepTtl: true }), txn([count("k", "l", "less", 5)], [put("k", "")])];
   const outcomes: (Outcome | undefined)[] = [];
   const propose = ({ replica }: SimMember, command: Command): void =>
@@ -113,7 +113,7 @@ test("what an older release cannot decode is neither forwarded nor logged until 
   expect(outcomes).toMatchObject([{ reply: { sum: 5n } }, { ok: true }, { reply: { succeeded: true } }]);
 });
 
-test("a member tells how to raise the version, but not because it has yet to apply that it was raised", async () => {
+test("a member explains how to raise the version, unless it merely has not applied the raise yet", async () => {
   const idempotency = { ttlMs: 1_000, budgetBytes: 1_000 };
   const { kv } = new Services(new ConcordNode(b.member, new ValueCompression({ compressValuesOver: 0 })), {
     name: "b",
@@ -144,7 +144,7 @@ test("a member tells how to raise the version, but not because it has yet to app
   expect(await adding()).toEqual({ type: "add", sum: 5n });
 });
 
-test("a learner that does not answer is named", () => {
+test("a learner that does not respond is named", () => {
   expect(query(a, { type: "addLearner", ...peer("d") })()).toBe("ok");
   runFor(1_000);
   d.pause(60_000);
@@ -152,13 +152,13 @@ test("a learner that does not answer is named", () => {
   expectVersion(1, [a, b, c]);
 });
 
-test("a member that was added and never ran is named", () => {
+test("a member that was added but never started is named", () => {
   expect(query(a, { type: "addVoter", peerUrls: [urlOf("e")] })()).toBe("ok");
   expect(query(b, RAISE)()).toMatch(/^CONCORD_MEMBERS_TOO_OLD: .* added at http:\/\/e:2380 and has never run/);
 });
 
 test.each(["applied", "only proposed"])(
-  "a member is asked too whose addition is %s while the others are asked",
+  "a member whose addition is %s during the version check is checked too",
   (how) => {
     if (how === "only proposed") a.holds = () => true;
     c.pause(100);
@@ -172,7 +172,7 @@ test.each(["applied", "only proposed"])(
   },
 );
 
-test("nobody is added while the version rises", () => {
+test("no member can be added while the version is being raised", () => {
   a.holds = () => true;
   const raised = query(a, RAISE);
   runFor(50);
@@ -184,7 +184,7 @@ test("nobody is added while the version rises", () => {
   expectVersion(2, [a, b, c, d]);
 });
 
-test("the request outlives a leader that had proposed it", () => {
+test("the request survives the loss of the leader that proposed it", () => {
   a.holds = () => true;
   const raised = query(b, RAISE);
   runFor(50);
@@ -195,7 +195,7 @@ test("the request outlives a leader that had proposed it", () => {
   expectVersion(2, [a, b, c]);
 });
 
-test("a restored cluster has the version and the roles of the moment to which its backup was replayed", async () => {
+test("a restored cluster has the version and the roles of the point to which its backup was replayed", async () => {
   const { machine, core } = a.replica;
   const backup = Readable.from([...snapshotChunks(machine, core.term)].flat());
   const replay = await Replay.from({ name: "backup", read: () => Promise.resolve(backup) }, {});

@@ -62,7 +62,7 @@ async function until(what: string, holds: () => boolean | Promise<boolean>): Pro
   throw new Error(`Within ${WAIT_MS} ms it did not happen that ${what}`);
 }
 
-describe("a member alone", () => {
+describe("a single member", () => {
   let directory: string;
   let member: LocalMember;
   let running: ChildProcess[];
@@ -101,9 +101,9 @@ describe("a member alone", () => {
     return response?.ok === true;
   };
 
-  test("a second process on the same data directory says who holds it, and ends", async () => {
+  test("a second process on the same data directory reports the holder and exits", async () => {
     const first = start();
-    await until("the first member takes a write", put);
+    await until("the first member accepts a write", put);
     const { status, lines } = await runToEnd(memberArguments(member, [member]));
     expect(status).toBe(65);
     const last = lines.at(-1);
@@ -113,7 +113,7 @@ describe("a member alone", () => {
     expect(await put()).toBe(true);
   });
 
-  test("an address that is taken is named, with the status of a bad configuration", async () => {
+  test("an address in use is named, with the exit status for an invalid configuration", async () => {
     const taken = createServer();
     await new Promise<void>((resolve) => taken.listen(Number(new URL(member.clientUrl).port), "127.0.0.1", resolve));
     try {
@@ -126,7 +126,7 @@ describe("a member alone", () => {
     }
   });
 
-  test("a certificate that is not there is named", async () => {
+  test("a missing certificate is named", async () => {
     member = { ...member, clientUrl: member.clientUrl.replace("http:", "https:") };
     const flags = ["--cert-file=/nowhere/tls.crt", "--key-file=/nowhere/tls.key"];
     const { status, output } = await runToEnd([...memberArguments(member, [member]), ...flags]);
@@ -138,9 +138,9 @@ describe("a member alone", () => {
   });
 
   test.each<[string, readonly string[], number, RegExp]>([
-    ["a flag that does not exist", ["--frobnicate=1"], 64, /unknown option '--frobnicate/],
-    ["a value that is none", ["--heartbeat-interval=soon"], 64, /heartbeat-interval.*soon/],
-  ])("%s: one clear sentence", async (_what, flags, expected, sentence) => {
+    ["an unknown flag", ["--frobnicate=1"], 64, /unknown option '--frobnicate/],
+    ["an invalid value", ["--heartbeat-interval=soon"], 64, /heartbeat-interval.*soon/],
+  ])("%s causes a one-line error", async (_what, flags, expected, sentence) => {
     const { status, output } = await runToEnd([...memberArguments(member, [member]), ...flags]);
     expect({ status, output }).toMatchObject({ status: expected, output: expect.stringMatching(sentence) as string });
     expect(output).not.toMatch(/\n\s+at /);
@@ -169,7 +169,7 @@ describe("a member of a cluster", () => {
     jsonLines(readFileSync(member.logFile, "utf8").slice(from));
   const logLength = (member: LocalMember): number => readFileSync(member.logFile, "utf8").length;
 
-  test("tells its traffic with each of the others in its metrics", async () => {
+  test("reports its traffic with each peer in its metrics", async () => {
     const leader = await cluster.leader();
     const status = await Promise.all(cluster.members.map((member) => cluster.status(member)));
     const ids = status.map((each) =>
@@ -177,7 +177,7 @@ describe("a member of a cluster", () => {
         .toString(16)
         .padStart(16, "0"),
     );
-    await until("both connections stand", async () => {
+    await until("both connections are open", async () => {
       const text = await (await fetch(`${leader.clientUrl}/metrics`)).text();
       const rows = [...text.matchAll(/^concord_peer_connected\{peer="(\w+)"\} 1$/gm)].map(([, peer = ""]) => peer);
       const received = [...text.matchAll(/^concord_peer_received_bytes_total\{.*\} (\d+)$/gm)].map(([, n]) =>
@@ -187,7 +187,7 @@ describe("a member of a cluster", () => {
     });
   });
 
-  test("with a damaged log gives up its id, says what and where, and votes again under a new one", async () => {
+  test("with a damaged log gives up its id, reports the damage and its location, and votes again under a new id", async () => {
     const member = await follower();
     const before = await cluster.status(member);
     await cluster.end(member, "SIGKILL");
@@ -202,14 +202,14 @@ describe("a member of a cluster", () => {
     expect((await cluster.status(member))?.memberId).not.toBe(before?.memberId);
   });
 
-  test("that finds its disk empty says so and ends", async () => {
+  test("that finds its disk empty reports it and exits", async () => {
     const member = await follower();
     await cluster.end(member, "SIGKILL");
     const kept = `${member.dataDir}-kept`;
     renameSync(member.dataDir, kept);
     const from = logLength(member);
     const child = cluster.run(member);
-    await until("the member ends", () => child.exitCode !== null);
+    await until("the member exits", () => child.exitCode !== null);
     expect(child.exitCode).toBe(78);
     expect(logOf(member, from).at(-1)).toMatchObject({
       code: "CONCORD_MEMBER_LOST_DATA",
@@ -221,7 +221,7 @@ describe("a member of a cluster", () => {
     await cluster.healthy();
   });
 
-  test("with a damaged checkpoint asks for the state and goes on under its id", async () => {
+  test("with a damaged checkpoint requests a snapshot and keeps its id", async () => {
     // The founder began with a checkpoint; the others may have none yet.
     const founder = cluster.members.find(({ dataDir }) =>
       readdirSync(dataDir).some((name) => name.startsWith("checkpoint-")),
@@ -241,12 +241,12 @@ describe("a member of a cluster", () => {
     expect((await cluster.status(founder))?.memberId).toBe(id);
     // It stays until the member has another state.
     await until(
-      "the damaged one is removed",
+      "the damaged checkpoint is removed",
       () => !readdirSync(founder.dataDir).some((name) => /damaged$/.test(name)),
     );
   });
 
-  test("whose data is of a newer version says so and ends, and the newer program goes on with it", async () => {
+  test("with data from a newer version reports it and exits, and the newer version can still use the data", async () => {
     const member = await follower();
     const id = (await cluster.status(member))?.memberId;
     await cluster.end(member, "SIGKILL");
@@ -258,7 +258,7 @@ describe("a member of a cluster", () => {
     const before = sizes();
     const from = logLength(member);
     const child = cluster.run(member);
-    await until("the member ends", () => child.exitCode !== null);
+    await until("the member exits", () => child.exitCode !== null);
     expect(child.exitCode).toBe(78);
     expect(logOf(member, from).at(-1)).toMatchObject({
       code: "CONCORD_DATA_NEWER",

@@ -27,7 +27,7 @@ async function scrape(url: string): Promise<Map<string, number>> {
   );
 }
 
-test("leaders, syncs and calls are counted at the member where they happened", async () => {
+test("leader changes, syncs and calls are counted on the member where they happened", async () => {
   const client = etcdClient(urls[0]!.slice("http://".length));
   try {
     for (let written = 0; written < 3; written += 1)
@@ -54,7 +54,7 @@ test("leaders, syncs and calls are counted at the member where they happened", a
   }
 });
 
-test("every member knows how far away the others are", async () => {
+test("every member reports the round-trip time to its peers", async () => {
   for (const url of urls) {
     await expect
       .poll(async () => {
@@ -67,7 +67,7 @@ test("every member knows how far away the others are", async () => {
   }
 });
 
-describe("what monitors etcd finds its series at a member", () => {
+describe("a member exports the series that etcd monitoring uses", () => {
   const known = new Set<string>();
 
   beforeAll(async () => {

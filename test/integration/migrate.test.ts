@@ -43,7 +43,7 @@ afterEach(async () => {
 
 const migrate = (...argv: readonly string[]) => runCommand(["migrate", ...argv], { endpoints: url });
 
-test("a backup is checked against a cluster, and every difference is named", async () => {
+test("a backup is checked against a cluster, and every difference is listed", async () => {
   for (let at = 0; at < 1_100; at += 1) await store.put(`k${at}`, `value ${at}`);
   const lease = await store.lease(500, { id: 0xaan });
   await store.put("leased", "v", { lease: lease.id });
@@ -68,7 +68,7 @@ test("a backup is checked against a cluster, and every difference is named", asy
   expect(shifted.out).toMatch(/\nand 1092 more\n$/);
 });
 
-test("rows that only one side has are differences", async () => {
+test("keys that exist on only one side are differences", async () => {
   for (const key of ["a", "c", "e"]) await store.put(key, "v");
   await migrate("save", file);
   for (const key of ["b", "d"]) await store.put(key, "v");
@@ -90,7 +90,7 @@ test("rows that only one side has are differences", async () => {
   });
 });
 
-test.runIf(IS_DEEP)("what is cancelled, or cannot be had, leaves no file", async () => {
+test.runIf(IS_DEEP)("a cancelled or failed migration leaves no file", async () => {
   const interrupted = AbortSignal.abort();
   const cancelled = await runCommand(["migrate", "save", file], { endpoints: url, interrupted });
   expect(cancelled).toMatchObject({ status: 130, err: expect.stringContaining("CONCORD_CANCELLED") });
@@ -103,7 +103,7 @@ test.runIf(IS_DEEP)("what is cancelled, or cannot be had, leaves no file", async
   expect(await migrate("check", file)).toMatchObject({ status: 74 });
 });
 
-test("of several members any that answers will do, with or without a scheme", async () => {
+test("any endpoint that responds is used, with or without a scheme", async () => {
   const endpoints = `127.0.0.1:${await freePort()},${new URL(url).host}`;
   expect(await runCommand(["migrate", "save", file], { endpoints })).toMatchObject({ status: 0 });
 });
@@ -136,7 +136,7 @@ async function migrateInterrupted(source: EtcdSource, reported: string[] = []) {
   }
 }
 
-test("a compaction while the keys are read is noticed, and all begins anew", async () => {
+test("a compaction during the copy is detected, and the copy restarts", async () => {
   for (let at = 0; at < 500; at += 1) await store.put(`k${at}`, "v");
   const reported: string[] = [];
   const source = new Interrupted(async function* () {
@@ -149,7 +149,7 @@ test("a compaction while the keys are read is noticed, and all begins anew", asy
   expect(await migrate("check", file)).toMatchObject({ status: 0 });
 });
 
-test("rows that no member would take are named, and nothing is written", async () => {
+test("keys that a member would reject are listed, and nothing is written", async () => {
   await store.put("a", "v");
   await store.put("z", "v");
   const long = { key: Buffer.from("long"), value: Buffer.alloc((64 << 20) + 1) };

@@ -32,11 +32,11 @@ afterAll(async () => {
 
 /** What no type allows somewhere, by the name that a failure shows. */
 const ODD: Readonly<Record<string, unknown>> = {
-  "empty text": "",
-  "a number as text": "5",
-  "a lease as text": "694d7f3c00000001",
-  "half a character": "\ud800",
-  "text with a zero": "a\0b",
+  "an empty string": "",
+  "a number as a string": "5",
+  "a lease as a string": "694d7f3c00000001",
+  "a lone surrogate": "\ud800",
+  "a string with NUL": "a\0b",
   null: null,
   undefined,
   NaN,
@@ -47,7 +47,7 @@ const ODD: Readonly<Record<string, unknown>> = {
   Infinity,
   "minus infinity": -Infinity,
   "a bigint": 5n,
-  "a bigint below zero": -5n,
+  "a negative bigint": -5n,
   "a bigint beyond 64 bits": 2n ** 64n,
   true: true,
   false: false,
@@ -55,14 +55,14 @@ const ODD: Readonly<Record<string, unknown>> = {
   "an object without a prototype": Object.create(null),
   "an array": [],
   "an array of numbers": [107],
-  "an array with a hole": Array(1),
+  "a sparse array": Array(1),
   "a function": () => 5,
   "a symbol": Symbol("s"),
-  "no bytes": new Uint8Array(0),
-  "other numbers": Uint16Array.of(107),
+  "empty bytes": new Uint8Array(0),
+  "another typed array": Uint16Array.of(107),
   "a view": new DataView(new ArrayBuffer(1)),
-  "a time": new Date(0),
-  "what only looks like bytes": Object.create(Uint8Array.prototype),
+  "a date": new Date(0),
+  "an object that resembles bytes": Object.create(Uint8Array.prototype),
 };
 
 type Loose = any;
@@ -123,19 +123,19 @@ const CALLS: Readonly<Record<string, Call>> = {
   },
   "txn of one operation": { run: (store, { each }) => store.txn({ then: [each] }), valid: { each: PUT } },
   "txn of one condition": { run: (store, { each }) => store.txn({ if: [each] }), valid: { each: COMPARE } },
-  "put of a txn": {
+  "put in a txn": {
     run: (store, each) => store.txn({ then: [each] }),
     valid: { ...PUT, ttlMs: undefined, keepTtl: undefined },
   },
-  "range of a txn": { run: (store, each) => store.txn({ then: [each, PUT] }), valid: RANGE },
-  "read of a txn": { run: (store, each) => store.txn({ then: [each] }), valid: RANGE },
-  "delete of a txn": { run: (store, each) => store.txn({ then: [each] }), valid: { ...op.delete({ key: "gone" }) } },
-  "touch of a txn": { run: (store, each) => store.txn({ then: [each] }), valid: { ...op.touch("k", 0) } },
+  "range in a txn": { run: (store, each) => store.txn({ then: [each, PUT] }), valid: RANGE },
+  "read in a txn": { run: (store, each) => store.txn({ then: [each] }), valid: RANGE },
+  "delete in a txn": { run: (store, each) => store.txn({ then: [each] }), valid: { ...op.delete({ key: "gone" }) } },
+  "touch in a txn": { run: (store, each) => store.txn({ then: [each] }), valid: { ...op.touch("k", 0) } },
   "txn in a txn": {
     run: (store, each) => store.txn({ then: [each] }),
     valid: { type: "txn", compares: [COMPARE], success: [PUT], failure: [PUT] },
   },
-  "condition of a txn": { run: (store, each) => store.txn({ if: [each], then: [PUT] }), valid: COMPARE },
+  "condition in a txn": { run: (store, each) => store.txn({ if: [each], then: [PUT] }), valid: COMPARE },
   "condition on a value": { run: (store, each) => store.txn({ if: [each] }), valid: { ...when.value("k", "v") } },
   "condition on a lease": {
     run: (store, each) => store.txn({ if: [each] }),
@@ -169,7 +169,7 @@ const CALLS: Readonly<Record<string, Call>> = {
       explain: true,
     },
   },
-  "test of a where": {
+  "predicate in a where": {
     run: (store, where) => store.count({ prefix: "k" }, { where }),
     valid: { "/n": 1, not: { key: "k" } },
   },
@@ -182,7 +182,7 @@ const CALLS: Readonly<Record<string, Call>> = {
     valid: { key: "k", value: "v", updater: undefined, ttlMs: undefined, lease: undefined },
   },
   add: { run: (store, { key, delta }) => store.add(key, delta), valid: { key: "sum", delta: 1 } },
-  "add of a txn": { run: (store, each) => store.txn({ then: [each] }), valid: { ...op.add("sum", 1) } },
+  "add in a txn": { run: (store, each) => store.txn({ then: [each] }), valid: { ...op.add("sum", 1) } },
   "condition on a count": {
     run: (store, each) => store.txn({ if: [each], then: [PUT] }),
     valid: { ...when.count({ prefix: "k" }, "less", 5) },
@@ -275,12 +275,12 @@ async function expectWorking(): Promise<void> {
 }
 
 describe.each(Object.entries(CALLS))("%s", (name, call) => {
-  test("is done with what it is meant to get", async () => {
+  test("succeeds with valid arguments", async () => {
     await outcome(embedded, CALLS["lease"]!, { ttlSeconds: 5 });
     expect(await expectAlike(name, call, call.valid)).toMatch(/^done$|LEASE_NOT_FOUND/);
   });
 
-  test("says the same here and over a session to whatever else it gets", { timeout: 600_000 }, async () => {
+  test("behaves the same embedded and over a session for any other arguments", { timeout: 600_000 }, async () => {
     for (const argument of Object.keys(call.valid)) {
       for (const [what, value] of Object.entries(ODD)) {
         if (isRace(argument, value)) continue;
@@ -291,7 +291,7 @@ describe.each(Object.entries(CALLS))("%s", (name, call) => {
   });
 });
 
-test("calls at random, with odd arguments among the right ones", { timeout: 600_000 }, async () => {
+test("random calls that mix valid and invalid arguments behave the same", { timeout: 600_000 }, async () => {
   const prng = new Prng("odd arguments");
   const rejections = new Set<string>();
   for (let count = 0; count < sized(700, 20_000); count += 1) {
@@ -306,7 +306,7 @@ test("calls at random, with odd arguments among the right ones", { timeout: 600_
   await expectWorking();
 });
 
-test("changes of the membership are refused in process, too", async () => {
+test("an embedded member also rejects invalid membership changes", async () => {
   const { admin } = embedded;
   const url = "http://127.0.0.1:1";
   const calls: Readonly<Record<string, (value: Loose) => Promise<unknown>>> = {

@@ -22,7 +22,7 @@ describe("the operator and backups", () => {
     fake.server.storage.create(location, { metadata: { name, namespace: "default" }, ...object }, "test");
   }
 
-  test("a schedule makes a backup, and takes away with its data what it does not keep", async () => {
+  test("a schedule creates a backup, and deletes expired backups with their data", async () => {
     fake.createCluster("demo", { replicas: 1 });
     await fake.until("Ready", () => fake.isReady("demo"));
     const spec = { clusterRef: { name: "demo" }, destination: DESTINATION };
@@ -48,14 +48,14 @@ describe("the operator and backups", () => {
         .list(BACKUPS)
         .map(({ metadata }) => metadata.name)
         .filter((name) => name !== "old");
-    await fake.until("a backup of the schedule", () => others().length > 0);
+    await fake.until("a scheduled backup", () => others().length > 0);
     const [made = ""] = others();
-    await fake.until("the old one to be gone", () => fake.get(BACKUPS, "old") === undefined);
+    await fake.until("the old backup to be deleted", () => fake.get(BACKUPS, "old") === undefined);
     expect(fake.get(BACKUPS, made)?.["status"]).toMatchObject({ revision: 7, sizeBytes: 1000 });
     expect(others()).toEqual([made]);
   });
 
-  test("a cluster that is to begin with a backup tries again when that fails", async () => {
+  test("a failed restore of a new cluster is retried", async () => {
     fake.kubelet.brokenJobs.set("demo-m1-restore", "the volume is away");
     fake.createCluster("demo", { bootstrap: { restore: { destination: DESTINATION, path: "demo/1.snapshot" } } });
     const jobs: (string | undefined)[] = [];
@@ -69,7 +69,7 @@ describe("the operator and backups", () => {
     expect(new Set(jobs)).toEqual(new Set(["demo-m1-restore"]));
   });
 
-  test("the seal key goes to the pods that write or read backups, and to no others", async () => {
+  test("the encryption key is mounted only in pods that write or read backups", async () => {
     const specs = new Map<string | undefined, string>();
     fake.server.storage.onEvent(({ resource, object }) => {
       if (["batch/jobs", "apps/statefulsets"].includes(resource))
@@ -106,7 +106,7 @@ describe("the operator and backups", () => {
     expect(specs.get("demo-m1")).toBe(member);
   });
 
-  test("the backup to begin with is corrected while its Job fails", async () => {
+  test("the backup to restore from can be corrected while its Job is failing", async () => {
     fake.kubelet.brokenJobs.set("demo-m1-restore", "there is no such object");
     const restore = (path: string) => ({ bootstrap: { restore: { destination: DESTINATION, path } } });
     fake.createCluster("demo", restore("a typo"));

@@ -12,7 +12,7 @@ const KEYS = ["ca.crt", "tls.crt", "tls.key"];
 
 type Data = Readonly<Record<string, string>> | undefined;
 
-describe("the certificate of clients in another namespace", () => {
+describe("a copy of the client certificate in another namespace", () => {
   let fake: FakeCluster;
 
   beforeEach(async () => {
@@ -39,21 +39,21 @@ describe("the certificate of clients in another namespace", () => {
   };
   const says = (text: string) => fake.until(`the status to say: ${text}`, () => message().includes(text));
 
-  test("is filled in, and follows a renewal, a new authority and a new cluster", async () => {
+  test("is populated, and follows a renewal, a new CA and a new cluster", async () => {
     consent({ labels: { theirs: "1" } }, { data: { theirs: "MQ==" } });
     found();
-    await fake.until("it to be filled in", isCurrent);
+    await fake.until("the copy to be populated", isCurrent);
     expect(fake.server.storage.get(COPY)?.metadata).toMatchObject({ labels: { theirs: "1" } });
     expect(copy()?.["theirs"]).toBe("MQ==");
     expect(message()).toBe("");
 
     const [first, authority] = [copy()?.["tls.crt"], copy()?.["ca.crt"]];
     fake.server.storage.delete({ ...COPY, namespace: "databases" });
-    await fake.until("the renewed one", () => isCurrent() && copy()?.["tls.crt"] !== first);
+    await fake.until("the renewed certificate", () => isCurrent() && copy()?.["tls.crt"] !== first);
     expect(copy()?.["ca.crt"]).toBe(authority);
 
     fake.createOperation("rotate", { rotateCA: { overlapSeconds: 0 } }, "demo", "databases");
-    await fake.until("another authority", () => fake.outcomeOf("rotate", "databases") === "True Done" && isCurrent());
+    await fake.until("the new CA", () => fake.outcomeOf("rotate", "databases") === "True Done" && isCurrent());
     expect(copy()?.["ca.crt"]).not.toBe(authority);
 
     const former = copy()?.["ca.crt"];
@@ -61,14 +61,14 @@ describe("the certificate of clients in another namespace", () => {
     await fake.until("the cluster to be gone", () => source() === undefined);
     expect(copy()?.["ca.crt"]).toBe(former);
     found();
-    await fake.until("that of the new cluster", () => isCurrent() && copy()?.["ca.crt"] !== former);
+    await fake.until("the new cluster's certificate", () => isCurrent() && copy()?.["ca.crt"] !== former);
     const [certificate, issuer] = ["tls.crt", "ca.crt"].map(
       (key) => new X509Certificate(Buffer.from(copy()?.[key] ?? "", "base64")),
     );
     expect(certificate?.verify(issuer!.publicKey)).toBe(true);
   });
 
-  test("is written only where a Secret names the cluster, and nothing is made or deleted there [C120]", async () => {
+  test("is written only to a Secret that names the cluster, and nothing is created or deleted there [C120]", async () => {
     found();
     await says(
       "Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found. Create it without data",
@@ -80,17 +80,17 @@ describe("the certificate of clients in another namespace", () => {
       "ADDED /secrets shop/demo-client-tls",
     ]);
     fake.server.storage.patch(COPY, SECRET as unknown as JsonObject);
-    await fake.until("it to be filled in", isCurrent);
-    await fake.until("no complaint", () => message() === "");
+    await fake.until("the copy to be populated", isCurrent);
+    await fake.until("the fault to clear", () => message() === "");
     // As an application is installed anew.
     fake.server.storage.delete(COPY);
     fake.patchCluster("demo", { metadata: { annotations: { looked: "again" } } }, "databases");
     await says("Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found");
     consent();
-    await fake.until("the new one to be filled in", isCurrent);
+    await fake.until("the new copy to be populated", isCurrent);
   });
 
-  test("is missing with the API server's reason where the operator may not read, or not write", async () => {
+  test("is reported with the API server's reason if the operator may not read or write it", async () => {
     fake.server.faults = ({ path }) =>
       path.startsWith("/api/v1/namespaces/shop/") ? { type: "answer", status: 403 } : undefined;
     consent({}, { immutable: true });
@@ -101,9 +101,9 @@ describe("the certificate of clients in another namespace", () => {
     fake.server.faults = () => undefined;
     await says("Cannot update Secret shop/demo-client-tls: ");
     expect(message()).toContain("field is immutable when `immutable` is set");
-    await fake.until("a ready cluster all the same", () => fake.isReady("demo", "databases"));
+    await fake.until("a ready cluster", () => fake.isReady("demo", "databases"));
     fake.server.storage.delete(COPY);
     consent();
-    await fake.until("it to be filled in", isCurrent);
+    await fake.until("the copy to be populated", isCurrent);
   });
 });

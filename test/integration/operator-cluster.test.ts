@@ -7,7 +7,7 @@ import { FakeCluster } from "../support/fake-apiserver/index.ts";
 const level = process.env["CONCORD_TEST_LOG"];
 const log = level === undefined ? silentLogger : createLogger(level);
 
-describe("the operator on a cluster", () => {
+describe("the operator managing a cluster", () => {
   let fake: FakeCluster;
 
   beforeEach(async () => {
@@ -43,7 +43,7 @@ describe("the operator on a cluster", () => {
     await vi.waitUntil(isQuiet, { timeout: 180_000, interval: 25 });
   }
 
-  test("creates three members and founds them once", async () => {
+  test("creates three members and bootstraps them once", async () => {
     fake.startOperator();
     await ready();
     expect(fake.members.clusters).toHaveLength(1);
@@ -55,7 +55,7 @@ describe("the operator on a cluster", () => {
     expect(fake.members.changes).toHaveLength(5);
   });
 
-  test("helm-install-namespaced: works in the given namespaces only", async () => {
+  test("works only in the configured namespaces", async () => {
     fake.startOperator({ namespaces: ["default"] });
     fake.createCluster("other", { replicas: 1 }, "elsewhere");
     await ready({ replicas: 1 });
@@ -63,7 +63,7 @@ describe("the operator on a cluster", () => {
     expect(fake.server.requests.every(({ path }) => path.includes("/namespaces/default/"))).toBe(true);
   });
 
-  test("a rollout restarts followers first and moves the leader once", async () => {
+  test("restarts followers first in a rollout, and transfers leadership once", async () => {
     fake.startOperator();
     await ready();
     const before = pods();
@@ -80,7 +80,7 @@ describe("the operator on a cluster", () => {
     expect(fake.members.clusters[0]?.leaderChanges).toBe(1);
   });
 
-  test("bootstrap-seed-disk-wiped-does-not-rebootstrap: a wiped volume makes another member, never another cluster", async () => {
+  test("replaces a member whose volume was wiped, and never bootstraps a second cluster", async () => {
     fake.startOperator();
     await ready();
     const [victim] = fake.server.storage
@@ -110,7 +110,7 @@ describe("the operator on a cluster", () => {
     expect(fake.members.changes.filter((change) => change.startsWith("grant"))).toHaveLength(1);
   });
 
-  test("foreign-annotation-preserved, secret-edited-restored: repairs what others delete or edit, and leaves their additions alone", async () => {
+  test("repairs objects that others delete or edit, and preserves their additions", async () => {
     fake.startOperator();
     await ready();
     const service = { resource: "/services", namespace: "default", name: "demo" };
@@ -126,7 +126,7 @@ describe("the operator on a cluster", () => {
     await fake.until("the Service to be back", () => fake.get("/services", "demo-any") !== undefined);
   });
 
-  test("foreign-hpa-field-conflict-reported: who changes the same thing again and again is named, and gets no war", async () => {
+  test("reports a controller that keeps overwriting a field, and does not fight it", async () => {
     const WINDOW_MS = 1200;
     fake.startOperator({ conflictWindowMs: WINDOW_MS });
     await ready();
@@ -143,29 +143,29 @@ describe("the operator on a cluster", () => {
       if (object.metadata.name === set.name) setImmediate(scale);
     });
     scale();
-    await fake.until("the conflict to be told", () => fake.condition("demo", "Stalled") === "True");
+    await fake.until("the conflict to be reported", () => fake.condition("demo", "Stalled") === "True");
     const { status } = fake.get("concord.io/concordclusters", "demo") as { status?: unknown };
     expect(JSON.stringify(status)).toContain("StatefulSet demo-m1: kube-controller-manager keeps overwriting");
     expect(fake.condition("demo", "Available")).toBe("True");
     const [before, startedAt] = [scaled, performance.now()];
-    await fake.until("two more turns", () => scaled >= before + 2);
+    await fake.until("two more rounds", () => scaled >= before + 2);
     expect(performance.now() - startedAt).toBeGreaterThan(WINDOW_MS / 6);
     unsubscribe();
     await fake.until("peace", () => fake.isReady("demo") && replicas() === 1);
   });
 
-  test("does not take over an object of somebody else", async () => {
+  test("does not adopt an object that it does not own", async () => {
     const address = { resource: "/services", namespace: "default", name: "demo" };
     const theirs = { apiVersion: "v1", kind: "Service", metadata: { name: "demo" }, spec: { theirs: true } };
     fake.server.storage.create(address, theirs, "somebody");
     fake.startOperator();
     fake.createCluster("demo");
-    await fake.until("an event that tells it", () => events().length > 0);
+    await fake.until("an event that reports it", () => events().length > 0);
     expect(fake.server.storage.get(address)?.["spec"]).toEqual({ theirs: true });
     expect(fake.isReady("demo")).toBe(false);
   });
 
-  test("writes nothing in the steady state, also after a restart", async () => {
+  test("writes nothing in the steady state, even after a restart", async () => {
     const first = fake.startOperator();
     await ready();
     await quiet(first);
@@ -186,14 +186,14 @@ describe("the operator on a cluster", () => {
     expect(fake.server.storage.version).toBe(before);
   });
 
-  test("an object that the API server refuses is reported, and holds up nothing else", async () => {
+  test("reports an object that the API server rejects, and continues with the others", async () => {
     fake.startOperator();
     await ready();
     const [existing = ""] = claims();
     fake.server.faults = ({ method, path }) =>
       method === "PATCH" && path.endsWith(`/${existing}`) ? { type: "answer", status: 422 } : undefined;
     fake.patchCluster("demo", { spec: { replicas: 5, storage: { size: "2Gi" } } });
-    await fake.until("the refusal to be told", () => fake.condition("demo", "Stalled") === "True");
+    await fake.until("the rejection to be reported", () => fake.condition("demo", "Stalled") === "True");
     await fake.until("five members", () => fake.members.clusters[0]?.members.length === 5);
     const status = JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"]);
     expect(status).toContain(`PersistentVolumeClaim ${existing}: fault of the test`);
@@ -201,7 +201,7 @@ describe("the operator on a cluster", () => {
     await fake.until("Ready", () => fake.isReady("demo"));
   });
 
-  test("a typo in the storage class costs no more than its correction", async () => {
+  test("recovers once a typo in the storage class is corrected", async () => {
     const names = ["demo-m1-0", "demo-m2-0", "demo-m3-0"];
     for (const name of names) fake.kubelet.broken.set(name, "Unschedulable");
     fake.startOperator();
@@ -218,7 +218,7 @@ describe("the operator on a cluster", () => {
     expect(fake.members.clusters).toHaveLength(1);
   });
 
-  test("a misspelt field in podTemplate is named, and members keep what works", async () => {
+  test("reports a misspelled field in podTemplate, and keeps the members' working configuration", async () => {
     fake.startOperator();
     await ready();
     const before = pods();
@@ -227,12 +227,12 @@ describe("the operator on a cluster", () => {
     fake.server.faults = ({ method, path }) =>
       method === "PATCH" && path.includes("/statefulsets/") ? { type: "answer", status: 500, message } : undefined;
     fake.patchCluster("demo", { spec: { podTemplate: { spec: { nodeSelectr: { disk: "fast" } } } } });
-    await fake.until("the refusal to be told", () => fake.condition("demo", "Stalled") === "True");
+    await fake.until("the rejection to be reported", () => fake.condition("demo", "Stalled") === "True");
     expect(JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"])).toContain(sentence);
     expect(pods()).toEqual(before);
   });
 
-  test("what only an Event tells is in the status: why a volume is not mounted", async () => {
+  test("copies the reason why a volume is not mounted from an Event to the status", async () => {
     fake.kubelet.broken.set("demo-m1-0", "ContainerCreating");
     fake.startOperator();
     fake.createCluster("demo", { replicas: 1 });
@@ -249,7 +249,7 @@ describe("the operator on a cluster", () => {
     expect(reported()).not.toContain("FailedMount");
   });
 
-  test("a paused cluster is left alone", async () => {
+  test("leaves a paused cluster alone", async () => {
     const running = fake.startOperator();
     await ready();
     fake.patchCluster("demo", { spec: { paused: true, replicas: 5 } });
@@ -259,7 +259,7 @@ describe("the operator on a cluster", () => {
     await fake.until("five members", () => fake.isReady("demo") && fake.members.clusters[0]?.members.length === 5);
   });
 
-  test("a single member has no disruption budget: nobody could drain its node", async () => {
+  test("creates no disruption budget for a single member, because it would block draining the node", async () => {
     fake.startOperator();
     await ready();
     expect(fake.get("policy/poddisruptionbudgets", "demo")).toBeDefined();
@@ -268,7 +268,7 @@ describe("the operator on a cluster", () => {
     await fake.until("no budget", () => fake.get("policy/poddisruptionbudgets", "demo") === undefined);
   });
 
-  test("a deleted cluster leaves its volumes", async () => {
+  test("keeps the volumes of a deleted cluster", async () => {
     const running = fake.startOperator();
     await ready();
     const before = claims();
@@ -279,7 +279,7 @@ describe("the operator on a cluster", () => {
     expect(claims()).toEqual(before);
   });
 
-  test("certificates are issued anew without a restart, when names change or a Secret is lost", async () => {
+  test("reissues certificates without a restart when names change or a Secret is lost", async () => {
     fake.startOperator({ secretAgeMsMax: 0 });
     await ready();
     const before = pods();

@@ -59,7 +59,7 @@ function start(argv: readonly string[], rules = RULES) {
 
 const statusOf = async (url: string, init?: RequestInit): Promise<number> => (await fetch(url, init)).status;
 
-test("one command gives an administrator requests, large values and sessions", async () => {
+test("one command gives an administrator access to requests, large values and sessions", async () => {
   const running = await start(["shop"]);
   const { base } = running;
   expect(await (await fetch(`${base}/admin/v1/auth`)).json()).toEqual({ mode: "on" });
@@ -75,7 +75,7 @@ test("one command gives an administrator requests, large values and sessions", a
   });
 });
 
-test("who may not read the administrator's Secret, or names the clients', gets the rights of a client", async () => {
+test("a user who cannot read the admin Secret, or selects the client Secret, gets client permissions", async () => {
   fake.server.faults = ({ path }) => (path.endsWith("/shop-admin-tls") ? { type: "answer", status: 403 } : undefined);
   const limited = await start(["shop"]).finally(() => (fake.server.faults = () => undefined));
   for (const { base } of [limited, await start(["shop", "--secret", "shop-client-tls"])]) {
@@ -90,14 +90,14 @@ test.each([
   [["shop", "--secret", "none"], 'Secret "none" not found in namespace "default"'],
   [["shop", "--secret", "shop-m1-tls"], "must contain ca.crt, tls.crt and tls.key"],
   [["shop", "--context", "none"], 'The kubeconfig has no context "none"'],
-])("%j says: %s", (argv, message) => expect(start(argv)).rejects.toThrow(message));
+])("%j fails with: %s", (argv, message) => expect(start(argv)).rejects.toThrow(message));
 
 test.each([
   ["concordclusters", "get concordclusters"],
   ["pods", "list pods"],
   ["pods/portforward", "get and create pods/portforward"],
   ["secrets", "get the Secret shop-client-tls"],
-])("a missing right for %s is named", async (resource, right) => {
+])("a missing permission for %s is named", async (resource, right) => {
   const rules = RULES.filter(({ resources }) => !resources.includes(resource));
   await expect(start(["shop"], rules)).rejects.toThrow(`You need permission to ${right}`);
 });

@@ -62,14 +62,14 @@ const ORDERS: readonly (readonly [name: string, task: (clusterID: string) => Jso
   ],
 ];
 
-describe("operator-failpoint-sweep: an operator that dies after every single effect", () => {
+describe("an operator that crashes after every side effect", () => {
   let fake: FakeCluster;
 
   afterEach(async () => {
     await fake.close();
   });
 
-  test.runIf(IS_DEEP)("ca-rotation-operator-crash-midway: carries out every order once", async () => {
+  test.runIf(IS_DEEP)("completes every operation exactly once", async () => {
     fake = await FakeCluster.open();
     const killer = new Killer(fake, 1);
     fake.createCluster("demo");
@@ -99,7 +99,7 @@ describe("operator-failpoint-sweep: an operator that dies after every single eff
   });
 
   test.each(sized([4], [1, 3]))(
-    "bootstrap-operator-crash-each-step: founds once and scales 3-5-3 when it survives %i effects at a time",
+    "bootstraps once and scales 3-5-3 when it survives %i side effects at a time",
     async (effects) => {
       fake = await FakeCluster.open();
       const killer = new Killer(fake, effects);

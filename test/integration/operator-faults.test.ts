@@ -14,7 +14,7 @@ const ELECTION = {
   retryPeriodMs: 100,
 };
 
-describe("the operator on a bad day of the API server", () => {
+describe("the operator with an unreliable API server", () => {
   let fake: FakeCluster;
 
   beforeEach(async () => {
@@ -26,7 +26,7 @@ describe("the operator on a bad day of the API server", () => {
     await fake.close();
   });
 
-  test("api-429-storm, api-500-storm: every third request fails, at random and in every way, and the cluster becomes Ready once", async () => {
+  test("makes the cluster Ready and bootstraps it once when a third of all requests fail at random", async () => {
     const seed = 20261125;
     const random = new Prng(seed);
     fake.server.faults = () => {
@@ -43,7 +43,7 @@ describe("the operator on a bad day of the API server", () => {
     expect(fake.members.clusters).toHaveLength(1);
   });
 
-  test("crds-appear-later: kinds that are not installed keep it from nothing, and count once they are", async () => {
+  test("works without kinds that are not installed, and uses them once they are", async () => {
     fake.server.faults = ({ path }) => (path.includes("concordbackup") ? { type: "answer", status: 404 } : undefined);
     fake.startOperator();
     fake.createCluster("demo", { replicas: 1 });
@@ -56,7 +56,7 @@ describe("the operator on a bad day of the API server", () => {
     await fake.until("its Job", () => fake.get("batch/jobs", "b") !== undefined);
   });
 
-  test("watch-half-open-silent, stale-cache-no-double-delete: watches that fall silent do not make it act twice on what it has done", async () => {
+  test("does not repeat an action when its watches go silent", async () => {
     fake.startOperator();
     fake.createCluster("demo");
     await fake.until("Ready", () => fake.isReady("demo"));
@@ -72,14 +72,14 @@ describe("the operator on a bad day of the API server", () => {
     fake.members.hook = (when, call) => {
       if (when === "after" && call === "GET /admin/v1/status") looks += 1;
     };
-    await fake.until("the operator to look at its members a few times", () => looks >= 9);
+    await fake.until("the operator to poll its members a few times", () => looks >= 9);
     expect(deleted).toHaveLength(1);
     fake.server.endWatches();
     await fake.until("all pods to be new", () => deleted.length === 3 && fake.isReady("demo"));
     expect(new Set(deleted).size).toBe(3);
   });
 
-  test("watch-410-compaction: a lost history is no loss", async () => {
+  test("recovers when the history of a watch is compacted", async () => {
     fake.startOperator();
     fake.createCluster("demo");
     await fake.until("Ready", () => fake.isReady("demo"));
@@ -89,7 +89,7 @@ describe("the operator on a bad day of the API server", () => {
     await fake.until("the Service to be back", () => fake.get("/services", "demo-any") !== undefined);
   });
 
-  test("apiserver-restart: nothing is lost and nothing done twice, and what was edited meanwhile is done", async () => {
+  test("neither loses nor repeats work when the API server restarts, and applies edits made in between", async () => {
     fake.startOperator();
     fake.createCluster("demo");
     // In the middle of founding.
@@ -103,7 +103,7 @@ describe("the operator on a bad day of the API server", () => {
     expect(fake.members.changes.filter((change) => change.startsWith("grant"))).toHaveLength(1);
   });
 
-  test("operator-down-24h-simulated: it catches up with a day, and makes one backup, not twenty-four", async () => {
+  test("catches up after a day of downtime with one backup, not twenty-four", async () => {
     const backups = () => fake.server.storage.list("concord.io/concordbackups");
     // Yesterday. TLS has the real time, so certificates must not be from tomorrow.
     vi.useFakeTimers({ toFake: ["Date"], now: Date.now() - 24 * 3_600_000, shouldAdvanceTime: true });
@@ -137,7 +137,7 @@ describe("the operator on a bad day of the API server", () => {
     expect(backups()).toHaveLength(before + 1);
   });
 
-  test("of two operators one works; when its lease is taken it ends without another write", async () => {
+  test("runs on only one of two replicas, which exits without another write when it loses its lease", async () => {
     const running = new Map<string, RunningOperator>();
     let isOver = false;
     // As Kubernetes does: one that lost its lease, also because this process stood still, ends and comes again.
@@ -166,7 +166,7 @@ describe("the operator on a bad day of the API server", () => {
     await Promise.all(kept);
   });
 
-  test("a stopped operator hands its lease over at once", async () => {
+  test("releases its lease immediately when it stops", async () => {
     const first = fake.startOperator({ leaderElection: { ...ELECTION, identity: "first" } });
     fake.createCluster("demo", { replicas: 1 });
     await fake.until("Ready", () => fake.isReady("demo"));
@@ -177,7 +177,7 @@ describe("the operator on a bad day of the API server", () => {
     await fake.until("three members", () => fake.isReady("demo") && fake.members.clusters[0]?.members.length === 3);
   });
 
-  test("members that do not answer are never taken for members that are gone", async () => {
+  test("never treats unresponsive members as lost", async () => {
     fake.startOperator();
     fake.createCluster("demo");
     await fake.until("Ready", () => fake.isReady("demo"));
@@ -188,7 +188,7 @@ describe("the operator on a bad day of the API server", () => {
       throw new Error("partition");
     };
     fake.patchCluster("demo", { spec: { replicas: 5 } });
-    await fake.until("three looks at all members", () => pending >= 9);
+    await fake.until("three polls of all members", () => pending >= 9);
     expect(fake.members.changes).toEqual(before);
     expect(fake.server.storage.list("/pods").length).toBeGreaterThanOrEqual(3);
     expect(fake.isReady("demo")).toBe(false);

@@ -25,7 +25,7 @@ describe("operations on a cluster", () => {
   };
   const pods = () => fake.server.storage.list("/pods").map(({ metadata }) => metadata.uid);
 
-  test("are done one after the other, in the order of their making", async () => {
+  test("run one at a time, in order of creation", async () => {
     const before = pods();
     fake.createOperation("a-move", { transferLeader: {} });
     fake.createOperation("b-compact", { compact: {} });
@@ -41,7 +41,7 @@ describe("operations on a cluster", () => {
     await fake.until("Ready", () => fake.isReady("demo"));
   });
 
-  test("restore-in-place-operation: another cluster with the data of a backup, at the same address", async () => {
+  test("an in-place restore creates a new cluster from a backup at the same address", async () => {
     const before = fake.get("concord.io/concordclusters", "demo")?.["status"] as { clusterID: string };
     const restore = { destination: { volume: { claimName: "nas" } }, path: "demo.before.snap.zst" };
     fake.createOperation("wrong", { restore: { ...restore, confirmClusterID: "00000000000000bb" } });
@@ -57,7 +57,7 @@ describe("operations on a cluster", () => {
     expect(fake.server.storage.list("apps/statefulsets")).toHaveLength(3);
   });
 
-  test("ca-rotation: both authorities get new keys, and no pod restarts", async () => {
+  test("a CA rotation gives both CAs new keys without restarting a pod", async () => {
     const before = pods();
     const ca = (name: string) => fake.get("/secrets", `demo-${name}-ca`)?.["data"] as Record<string, string>;
     const old = [ca("client")["tls.key"], ca("peer")["tls.key"]];
@@ -71,7 +71,7 @@ describe("operations on a cluster", () => {
     expect(pods()).toEqual(before);
   });
 
-  test("an authority of somebody else takes over, and its successor too", async () => {
+  test("an external CA can take over, and so can its successor", async () => {
     const before = pods();
     const place = { resource: "/secrets", namespace: "default", name: "corporate" };
     const issue = async () => {
@@ -81,7 +81,7 @@ describe("operations on a cluster", () => {
     };
     const given = await issue();
     fake.patchCluster("demo", { spec: { tls: { client: { caSecretRef: { name: "corporate" } } } } });
-    await fake.until("the missing Secret to be told of", () => fake.condition("demo", "CertificatesReady") === "False");
+    await fake.until("the missing Secret to be reported", () => fake.condition("demo", "CertificatesReady") === "False");
     fake.server.storage.create(
       place,
       { apiVersion: "v1", kind: "Secret", metadata: { name: "corporate" }, data: given },
@@ -93,7 +93,7 @@ describe("operations on a cluster", () => {
     expect(pods()).toEqual(before);
   });
 
-  test("certmanager-issuer: an authority that is asked for and comes", async () => {
+  test("a CA is requested from a cert-manager issuer, and used once it is issued", async () => {
     fake.createCluster("issued", { replicas: 1, tls: { client: { issuerRef: { name: "company" } } } });
     const name = "issued-client-issued-ca";
     await fake.until("the Certificate", () => fake.get("cert-manager.io/certificates", name) !== undefined);
@@ -111,7 +111,7 @@ describe("operations on a cluster", () => {
     );
   });
 
-  test("an issuer without cert-manager: the status names it, and the cluster goes on", async () => {
+  test("an issuer without cert-manager is reported in the status, and the cluster keeps working", async () => {
     fake.server.faults = ({ path }) =>
       path.startsWith("/apis/cert-manager.io/") ? { type: "answer", status: 404 } : undefined;
     fake.patchCluster("demo", { spec: { replicas: 4, tls: { client: { issuerRef: { name: "company" } } } } });
@@ -122,24 +122,24 @@ describe("operations on a cluster", () => {
     expect(fake.condition("demo", "CertificatesReady")).toBe("False");
   });
 
-  test("disarmAlarms: a cluster that refuses writes says so, and takes them again", async () => {
+  test("a cluster that rejects writes reports it, and accepts them again after disarmAlarms", async () => {
     const [cluster] = fake.members.clusters;
     cluster?.alarms.push(cluster.leaderId);
     fake.patchCluster("demo", { spec: { progressDeadlineSeconds: 700 } });
-    await fake.until("the alarm to be told of", () => fake.condition("demo", "Degraded") === "True");
+    await fake.until("the alarm to be reported", () => fake.condition("demo", "Degraded") === "True");
     fake.createOperation("disarm", { disarmAlarms: {} });
     await outcome("disarm", "True Done");
     expect(fake.members.changes).toContain("disarm");
-    await fake.until("the end of it to be told of", () => fake.condition("demo", "Degraded") === "False");
+    await fake.until("the alarm to clear", () => fake.condition("demo", "Degraded") === "False");
   });
 
-  test("go by themselves when they are told to", async () => {
+  test("are deleted automatically if configured", async () => {
     fake.createOperation("short", { compact: {}, ttlSecondsAfterFinished: 0 });
-    await fake.until("it to be gone", () => fake.get("concord.io/concordoperations", "short") === undefined);
+    await fake.until("the operation to be deleted", () => fake.get("concord.io/concordoperations", "short") === undefined);
     expect(fake.members.changes).toContain("compact 7");
   });
 
-  test("wait for their cluster, and say so", async () => {
+  test("wait for their cluster, and report that they are waiting", async () => {
     fake.createOperation("early", { compact: {} }, "later");
     await outcome("early", "Unknown Pending");
     fake.createCluster("later", { replicas: 1 });

@@ -29,7 +29,7 @@ function start(flags: readonly string[], options?: readonly string[]): OperatorP
   return operator;
 }
 
-test("trace-per-reconcile: one span for each pass, and below it what was done for it", async () => {
+test("each reconcile has one span, with its requests as children", async () => {
   const receiver = await SpanReceiver.open();
   try {
     const operator = start([`--otlp-endpoint=${receiver.url}`]);
@@ -77,7 +77,7 @@ test("trace-per-reconcile: one span for each pass, and below it what was done fo
   }
 });
 
-test.runIf(IS_DEEP)("secrets-10k-unrelated-memory-flat: what belongs to others costs no memory", async () => {
+test.runIf(IS_DEEP)("memory use does not grow with unrelated objects", async () => {
   const COUNT = 10_000;
   const data = { value: "x".repeat(8192) };
   let edits = 0;

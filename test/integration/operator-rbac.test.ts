@@ -18,10 +18,10 @@ const REQUESTED_BY_OTHERS = [
   /^concord\.io\/[a-z]+\/finalizers update$/,
 ];
 
-describe("rbac-minimal-verbs: the operator's rights", () => {
+describe("the operator's RBAC permissions", () => {
   const granted = permissionsOf([...CLUSTER_RULES, ...LEASE_RULES]);
 
-  test("name what they are for, and let nobody look through Secrets [C121]", () => {
+  test("name their resources explicitly, and do not allow listing Secrets [C121]", () => {
     const all = [...granted, ...permissionsOf(OWN_POD_RULES)];
     expect(all.filter((right) => right.includes("*"))).toEqual([]);
     expect(all.filter((right) => /^\/secrets (list|watch|deletecollection)$/.test(right))).toEqual([]);
@@ -29,7 +29,7 @@ describe("rbac-minimal-verbs: the operator's rights", () => {
   });
 
   // Refused requests fail the tests that make them, so what is used was granted. This is the other half.
-  test("are all made use of by the tests of the operator [C121]", (context) => {
+  test("are all used by the operator's tests [C121]", (context) => {
     const missing = FILES.filter((file) => !existsSync(join(USED, file)));
     context.skip(missing.length > 0, `only in a run with ${missing.join(", ")}`);
     const used = new Set(FILES.flatMap((file) => readFileSync(join(USED, file), "utf8").split("\n")));

@@ -16,7 +16,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const CONCORD = join(ROOT, "node/cli/concord.js");
 const execute = promisify(execFile);
 
-describe("must-gather-report: concord report", () => {
+describe("concord report", () => {
   let fake: FakeCluster;
   let connection: Connection;
 
@@ -54,7 +54,7 @@ describe("must-gather-report: concord report", () => {
   const textOf = (report: Report, path: string): string | undefined =>
     report.files.find((file) => file.path === path)?.text;
 
-  test("holds the cluster, its backups and its children, and nothing of another", async () => {
+  test("contains the cluster, its backups and its child objects, and nothing from other clusters", async () => {
     const clusterRef = { name: "demo" };
     const destination = { s3: { bucket: "b", credentialsSecretRef: { name: "keys" } } };
     const backup = { apiVersion: "concord.io/v1alpha1", kind: "ConcordBackup", spec: { clusterRef, destination } };
@@ -83,7 +83,7 @@ describe("must-gather-report: concord report", () => {
     expect(report.failures).toEqual([expect.stringMatching(/^pods\/demo-m1-0\/readyz.txt: /)]);
   });
 
-  test("tells when certificates end, and no value of any Secret", async () => {
+  test("includes certificate expiry dates, but no Secret values", async () => {
     const report = await collect();
     const all = report.files.map(({ text }) => text).join("\n");
     const values = fake.server.storage
@@ -99,7 +99,7 @@ describe("must-gather-report: concord report", () => {
     expect(new Date(admin?.certificates[0]?.notAfter ?? 0).getTime()).toBeGreaterThan(Date.now());
   });
 
-  test("what does not answer is a line, whatever it is", async () => {
+  test("lists each item that could not be collected", async () => {
     for (const part of ["secrets", "nodes", "events", "pods", "concordbackups", "/apis/concord.io/v1alpha1"]) {
       fake.server.faults = ({ path }) => (path.endsWith(part) ? { type: "answer", status: 403 } : undefined);
       const report = await collect();
@@ -108,13 +108,13 @@ describe("must-gather-report: concord report", () => {
     }
   });
 
-  test("a name that nothing has is an error, and so is an API server that does not answer", async () => {
+  test("fails for an unknown name, and for an API server that does not respond", async () => {
     await expect(collect("dmeo")).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
     fake.server.faults = () => ({ type: "reset", when: "before" });
     await expect(collect()).rejects.toMatchObject({ code: "CONCORD_UNREACHABLE" });
   });
 
-  test("the command writes the archive for its owner alone, and says where", async () => {
+  test("writes an archive that only its owner can read, and prints the path", async () => {
     const directory = mkdtempSync(join(tmpdir(), "concord-report-"));
     try {
       const kubeconfig = join(directory, "config");

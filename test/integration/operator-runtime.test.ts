@@ -56,7 +56,7 @@ describe("RestClient", () => {
     expect(server.connections).toBeLessThanOrEqual(8);
   });
 
-  test("an absent object is undefined, and deleting it is no failure", async () => {
+  test("a missing object is undefined, and deleting it succeeds", async () => {
     expect(await client().get(RESOURCES.configMaps, "ns", "absent")).toBeUndefined();
     expect(await client().delete(RESOURCES.configMaps, "ns", "absent")).toBe(false);
   });
@@ -71,7 +71,7 @@ describe("RestClient", () => {
     expect(server.requests).toHaveLength(3);
   });
 
-  test("apply owns the fields it names and leaves those of others", async () => {
+  test("apply owns the fields that it sets, and preserves those of other managers", async () => {
     const rest = client();
     await rest.apply(configMap("a", { mine: "1", gone: "1" }));
     server.storage.patch({ resource: "/configmaps", namespace: "ns", name: "a" }, { data: { theirs: "1" } });
@@ -81,7 +81,7 @@ describe("RestClient", () => {
     expect(again.metadata.resourceVersion).toBe(response.metadata.resourceVersion);
   });
 
-  test("a precondition that does not hold is a conflict, and nothing is done", async () => {
+  test("a failed precondition is a conflict, and changes nothing", async () => {
     put("a");
     const rest = client();
     await expect(rest.delete(RESOURCES.configMaps, "ns", "a", { uid: "another" })).rejects.toMatchObject({
@@ -92,7 +92,7 @@ describe("RestClient", () => {
     expect(await rest.get(RESOURCES.configMaps, "ns", "a")).toBeDefined();
   });
 
-  test("waits as long as the server asks, and gives up only then", async () => {
+  test("waits as long as the server requests before it gives up", async () => {
     put("a");
     server.faults = ({ number }) => (number <= 1 ? { type: "answer", status: 429, retryAfterSeconds: 1 } : undefined);
     const startedMs = performance.now();
@@ -100,13 +100,13 @@ describe("RestClient", () => {
     expect(performance.now() - startedMs).toBeGreaterThanOrEqual(990);
   });
 
-  test("a failure without a wait is the caller's to handle", async () => {
+  test("a failure without Retry-After is returned to the caller", async () => {
     server.faults = () => ({ type: "answer", status: 500 });
     await expect(client().get(RESOURCES.configMaps, "ns", "a")).rejects.toBeInstanceOf(ApiError);
     expect(server.requests).toHaveLength(1);
   });
 
-  test("a server that says nothing is given up after the time-out", async () => {
+  test("a request to a silent server times out", async () => {
     server.faults = () => ({ type: "silence" });
     await expect(client({ timeoutMs: 50 }).get(RESOURCES.configMaps, "ns", "a")).rejects.toThrow("within 50 ms");
   });
@@ -173,14 +173,14 @@ describe("Reflector", () => {
     expect(lists()).toBe(1);
   });
 
-  test("goes on where it was when the server ends the watch", async () => {
+  test("resumes from its last version when the server ends the watch", async () => {
     server.endWatches();
     put("c");
     await storeShows(() => names().join() === "a,b,c");
     expect(lists()).toBe(1);
   });
 
-  test("lists anew when the history is gone, and tells of what was deleted meanwhile", async () => {
+  test("relists when the history is gone, and reports objects that were deleted in between", async () => {
     const deleted: string[] = [];
     store.onChange((change) => {
       if (change.type === "deleted") deleted.push(change.object.metadata.name);
@@ -196,7 +196,7 @@ describe("Reflector", () => {
     expect(lists()).toBeGreaterThan(1);
   });
 
-  test("survives every failure, without a storm of requests", async () => {
+  test("survives every kind of failure without flooding the server", async () => {
     let failures = 0;
     await new Promise<void>((resolve) => {
       server.faults = () => {
@@ -215,7 +215,7 @@ describe("Reflector", () => {
     expect(server.requests.length).toBe(before);
   });
 
-  test("notices a watch that fell silent", async () => {
+  test("detects a watch that has gone silent", async () => {
     server.sendBookmarks();
     server.silenceWatches();
     put("c");
@@ -235,7 +235,7 @@ describe("LeaderElector", () => {
         { holderIdentity?: string } | undefined
     )?.holderIdentity;
 
-  test("one leads at a time, and a released lease is taken at once", async () => {
+  test("one replica leads at a time, and a released lease is acquired immediately", async () => {
     const [a, b] = [elector("a"), elector("b")];
     await a.acquire();
     const waiting = b.acquire();
@@ -250,7 +250,7 @@ describe("LeaderElector", () => {
     expect(holder()).toBe("");
   });
 
-  test("a holder that does not renew is replaced, and knows that it must not write before that", async () => {
+  test("a holder that does not renew is replaced, and stops writing before that", async () => {
     const a = elector("a", soon);
     await a.acquire();
     server.faults = ({ write, path }) =>
@@ -264,7 +264,7 @@ describe("LeaderElector", () => {
     await Promise.all([a.close(), b.close()]);
   });
 
-  test("a lease that somebody else took is lost", async () => {
+  test("a lease that another replica acquired is lost", async () => {
     const a = elector("a");
     await a.acquire();
     const address = { resource: "coordination.k8s.io/leases", namespace: "ns", name: "lease" };
@@ -281,7 +281,7 @@ describe("EventRecorder", () => {
   const note = (text: string) => ({ type: "Warning" as const, reason: "Blocked", action: "Reconcile", note: text });
   const events = () => server.storage.list("/events");
 
-  test("repetitions are counted in the first, with the time of the last", async () => {
+  test("repeats are counted in the first event, with the time of the last", async () => {
     let nowMs = 1_000_000;
     const recorder = new EventRecorder(client(), silentLogger, { controller: "c", instance: "i", now: () => nowMs });
     recorder.record(regarding, note("no"));
@@ -315,7 +315,7 @@ describe("EventRecorder", () => {
     ]);
   });
 
-  test("a note is as long as the API server takes it, which counts bytes", async () => {
+  test("a note is truncated to the API server's limit in bytes", async () => {
     const recorder = new EventRecorder(client(), silentLogger, { controller: "c", instance: "i" });
     recorder.record(regarding, note(`${"x".repeat(1023)}über alles`));
     await recorder.flush();
@@ -324,14 +324,14 @@ describe("EventRecorder", () => {
     expect(written).toMatch(/^x+…$/);
   });
 
-  test("an object that causes too many loses the surplus", async () => {
+  test("excess events for one object are dropped", async () => {
     const recorder = new EventRecorder(client(), silentLogger, { controller: "c", instance: "i" });
     for (let number = 0; number < 100; number += 1) recorder.record(regarding, note(String(number)));
     await recorder.flush();
     expect(events()).toHaveLength(25);
   });
 
-  test("an API server that refuses delays nobody and breaks nothing", async () => {
+  test("an API server that rejects events causes no delay or failure", async () => {
     server.faults = () => ({ type: "answer", status: 500 });
     const recorder = new EventRecorder(client(), silentLogger, { controller: "c", instance: "i" });
     recorder.record(regarding, note("no"));
@@ -340,7 +340,7 @@ describe("EventRecorder", () => {
   });
 });
 
-test("health answers what it is told, and the metrics", async () => {
+test("the health server serves the probes and the metrics", async () => {
   let problem = "caches have not synced yet";
   const health = new HealthServer({
     address: "127.0.0.1:0",

@@ -119,13 +119,13 @@ afterAll(async () => {
   await fake.close();
 });
 
-test("the certificate for backups may do nothing else", async () => {
+test("the backup certificate has no other permissions", async () => {
   await soon(() => value("demo-backup-tls", "tls.crt")).not.toBe("");
   const { permissions, capabilities } = await me(withSecret("demo-backup-tls"));
   expect([permissions, capabilities.toSorted()]).toEqual([[], ["backup", "monitor"]]);
 });
 
-test("objects of one name in two namespaces are two users", async () => {
+test("objects with the same name in two namespaces are two users", async () => {
   expect([await whoIs(tokenIn("a")), await whoIs(tokenIn("b"))]).toEqual(["shop/a/web", "shop/b/web"]);
   expect(value("web-concord", "username", "a")).toBe("shop/a/web");
   expect((await admin.access.user("shop/a/web")).roles).toEqual(["shop/concorduser:a/web"]);
@@ -149,7 +149,7 @@ test("the limits follow the spec, and the status shows the usage", async () => {
   });
 });
 
-test("a namespace cannot let itself in", async () => {
+test("a namespace cannot grant itself access", async () => {
   createTenant(tenant("shop", "stranger"), { prefix: "shop/", namespaces: ["stranger"] });
   createUser(user("stranger"));
   createUser(user("a", "plain"), {});
@@ -177,7 +177,7 @@ test("only permissions inside the prefix are granted", async () => {
   ]);
 });
 
-test("a tenant gets neither the name nor the keys of another one", async () => {
+test("a tenant cannot take the name or the keys of another tenant", async () => {
   await admin.access.putTenant("manual", { prefix: "manual/" });
   for (const [name, prefix, reason] of [
     ["manual", "manual/", "NameTaken"],
@@ -193,7 +193,7 @@ test("a tenant gets neither the name nor the keys of another one", async () => {
   expect((await admin.access.tenants()).map(({ name }) => name)).toEqual(["manual", "shop"]);
 });
 
-test("a ServiceAccount proves its user, with the keys that the API server has now", async () => {
+test("a ServiceAccount authenticates as its user, with the API server's current keys", async () => {
   const [first, old] = [newSigningKey("first"), tokenIn("a")];
   change(user("a"), { serviceAccounts: ["one"], token: { enabled: false } });
   await reaches(user("a"), "AsSpecified");
@@ -231,7 +231,7 @@ test("a ServiceAccount belongs to one user, and two users can swap theirs", asyn
   await soon(subjects).toEqual(["kubernetes:system:serviceaccount:a:one"]);
 });
 
-test("the issuer of another Kubernetes stays and proves no ConcordUser, while that of a restored cluster is replaced", async () => {
+test("another Kubernetes cluster's issuer is kept but authenticates no ConcordUser, and a restored cluster's is replaced", async () => {
   const { keys } = await admin.access.issuer("kubernetes");
   const other = { url: ISSUER, audiences: ["https://former.default.svc:2379"] };
   const key = { ...generateKeyPairSync("ed25519").publicKey.export({ format: "jwk" }), kty: "OKP" };
@@ -243,7 +243,7 @@ test("the issuer of another Kubernetes stays and proves no ConcordUser, while th
   await reaches(user("a"), "AsSpecified");
 });
 
-test("while the Secrets and the status of one namespace fail, its users still lose rights, and others are served", async () => {
+test("while Secret and status writes fail in one namespace, its users still lose permissions, and others are served", async () => {
   fake.server.faults = ({ path }) => (path.includes("/namespaces/a/") ? { type: "answer", status: 500 } : undefined);
   const token = value("job-concord", "token", "a");
   change(user("a"), { permissions: [] });
@@ -256,7 +256,7 @@ test("while the Secrets and the status of one namespace fail, its users still lo
   fake.server.faults = () => undefined;
 });
 
-test("a namespace that is taken off the list loses its access", async () => {
+test("a namespace that is removed from the list loses its access", async () => {
   change(tenant("shop"), { namespaces: ["a", "c"] });
   await soon(usernames).not.toContain("shop/b/web");
   await expect(whoIs(tokenIn("b"))).rejects.toMatchObject(INVALID);

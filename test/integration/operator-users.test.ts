@@ -82,7 +82,7 @@ describe("the users of a cluster with a real member", () => {
     await fake.close();
   });
 
-  test("a new cluster has auth on, and every client certificate has all keys", async () => {
+  test("a new cluster has auth on, and every client certificate can access all keys", async () => {
     await fake.until("it to be ready", () => fake.isReady("demo"));
     expect(fake.get(CLUSTERS, "demo")?.["status"]).toMatchObject({ access: { mode: "On" }, machineVersion: 2 });
     const ca = {
@@ -96,7 +96,7 @@ describe("the users of a cluster with a real member", () => {
     await expect(client({}).me()).rejects.toMatchObject({ code: "CONCORD_CREDENTIALS_MISSING" });
   });
 
-  test("the Secret proves the user, whose permissions follow the spec", async () => {
+  test("the Secret authenticates as the user, whose permissions follow the spec", async () => {
     await soon(() => reason("web")).toBe("AsSpecified");
     expect(value("web-concord", "endpoints")).toBe("https://demo.default.svc:2379");
     const web = withToken(token());
@@ -136,7 +136,7 @@ describe("the users of a cluster with a real member", () => {
     await expect(withToken(old).me()).rejects.toMatchObject({ code: "CONCORD_TOKEN_INVALID" });
   });
 
-  test("users and Secrets of others are left alone, also when the objects are deleted", async () => {
+  test("users and Secrets that the operator does not own are left alone, even when the objects are deleted", async () => {
     const access = admin();
     const ada = await access.putUser("ada", { roles: [] });
     fake.server.storage.create(
@@ -153,7 +153,7 @@ describe("the users of a cluster with a real member", () => {
     expect(await access.user("ada")).toEqual(ada);
   });
 
-  test("with auth off, a connection without a certificate gets nothing, although it was made before", async () => {
+  test("with auth off, a connection without a certificate is denied, even if it was opened earlier", async () => {
     const web = withToken(token());
     await web.me();
     await setSpec({ access: { mode: "Off" } });
@@ -163,11 +163,11 @@ describe("the users of a cluster with a real member", () => {
     await soon(() => reason("web")).toBe("AuthNotOn");
   });
 
-  test("the token stays valid in a cluster that has other data and another authority, and turns auth on later", async () => {
+  test("the token stays valid in a cluster that has other data and another CA, and enables auth later", async () => {
     const [old, authority] = [token(), value("web-concord", "ca.crt")];
     await Promise.all(clients.splice(0).map((each) => each.close()));
     fake.server.storage.delete(at(CLUSTERS, "demo"));
-    await fake.until("the pod to go", () => fake.get("/pods", "demo-m1-0") === undefined);
+    await fake.until("the pod to be deleted", () => fake.get("/pods", "demo-m1-0") === undefined);
     fake.createCluster("demo", { replicas: 1, access: { mode: "Off" } });
     await fake.until("it to be ready", () => fake.isReady("demo"));
     await soon(() => value("web-concord", "ca.crt")).not.toBe(authority);

@@ -29,7 +29,7 @@ async function certificates(root: KeyPair, ca: KeyPair): Promise<Readonly<Record
   return issueLeaves({ leaves: [leaf("server"), leaf("client")], trust }, { client: material, peer: material });
 }
 
-test("members let in the clients of their own authority, and not all of the company", async () => {
+test("members accept clients of their own CA, but not of the company's other CAs", async () => {
   const [root, ours, theirs] = await companyAuthorities("ours", "theirs");
   const [own, other] = [await certificates(root, ours!), await certificates(root, theirs!)];
   const directory = mkdtempSync(join(tmpdir(), "concord-given-"));

@@ -4,7 +4,7 @@ import type { Settled } from "../../node/runtime/settled.ts";
 import { put } from "../model/machine-fixture.ts";
 import { runningCluster } from "../support/sim-cluster.ts";
 
-test("a machine that stands still for twice as long as a request may take fails none", () => {
+test("a stall of twice the request timeout fails no request", () => {
   const { members, until } = runningCluster();
   const results: Settled<Outcome>[] = [];
   for (const { replica } of members) replica.propose(put("k", "v"), 5_000, (result) => results.push(result));
@@ -13,7 +13,7 @@ test("a machine that stands still for twice as long as a request may take fails 
   expect(results).toEqual(members.map(() => expect.objectContaining({ ok: true }) as unknown));
 });
 
-test("nor does it when it has stalled briefly just before", () => {
+test("a long stall right after a brief one fails no request", () => {
   const { clock, members, until } = runningCluster();
   const stalledAt = clock.now;
   for (const member of members) member.pause(1_500);
@@ -25,7 +25,7 @@ test("nor does it when it has stalled briefly just before", () => {
   expect(results).toEqual(members.map(() => expect.objectContaining({ ok: true }) as unknown));
 });
 
-test("requests still time out at a member that stands still again and again", () => {
+test("requests still time out on a member that stalls repeatedly", () => {
   const { clock, members, until } = runningCluster();
   const leader = members.find(({ leads }) => leads)!;
   for (const member of members) if (member !== leader) member.pause(3_600_000);

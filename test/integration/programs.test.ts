@@ -35,7 +35,7 @@ afterAll(async () => {
 });
 
 const STORES: readonly (readonly [name: string, store: () => KeyValueStore])[] = [
-  ["in process", () => embedded],
+  ["embedded", () => embedded],
   ["over a session", () => session],
   ["over REST", () => rest],
 ];
@@ -76,7 +76,7 @@ const MISTAKES: readonly (readonly [call: string, run: (store: Loose) => unknown
   ],
   ['txn({ then: op.put("a", "1") })', (s) => s.txn({ then: op.put("a", "1") }), "then is an object, expected an array"],
   ["history(5)", (s) => s.history(5), "key is 5, expected a string or a Uint8Array"],
-  ["touch without a time", (s) => s.touch("a"), "ttlMs is undefined, expected an integer of at least 0"],
+  ["touch without a TTL", (s) => s.touch("a"), "ttlMs is undefined, expected an integer of at least 0"],
   ['lease("60")', (s) => s.lease("60"), 'ttlSeconds is "60", expected a positive integer'],
   ["campaign without a value", (s) => s.campaign("e"), "value is undefined, expected a string or a Uint8Array"],
   [
@@ -105,16 +105,16 @@ const MISTAKES: readonly (readonly [call: string, run: (store: Loose) => unknown
 ];
 
 describe.each(STORES)("%s", (_, store) => {
-  test.each(MISTAKES)("%s is refused by its name and type", async (_call, run, message) => {
+  test.each(MISTAKES)("%s is rejected with the argument's name and type", async (_call, run, message) => {
     expect(await reported(() => run(store()))).toContain(`CONCORD_INVALID_ARGUMENT: ${message}`);
     expect(await reported(() => store().put("n", "v"))).toBe("done");
   });
 
-  test("no options at all may be null", async () => {
+  test("the options argument can be null", async () => {
     expect(await reported(() => (store() as Loose).put("n", "v", null))).toBe("done");
   });
 
-  test("a value of 3 MB: the message names the limit and the setting", async () => {
+  test("the error for a 3 MB value names the limit and the setting", async () => {
     for (const write of [
       () => store().put("large", new Uint8Array(3_000_000)),
       () => store().txn({ then: [op.put("large", new Uint8Array(1_600_000))] }),
@@ -124,7 +124,7 @@ describe.each(STORES)("%s", (_, store) => {
       );
   });
 
-  test("a watch that is taken up again after any change leaves nothing out", async () => {
+  test("a watch that resumes after any change misses nothing", async () => {
     const at = store();
     await at.delete({ prefix: "w/" });
     const { revision } = await at.txn({ then: [op.put("w/1", "a"), op.put("w/2", "a"), op.put("w/3", "a")] });
@@ -151,7 +151,7 @@ describe.each(STORES)("%s", (_, store) => {
     }
   });
 
-  test("the last change of a revision is known, however many others it has", async () => {
+  test("the last change of a revision is marked, however many changes the revision has", async () => {
     const at = store();
     // More than a watch gets at once, of which the rest concerns another one.
     const keys = Array.from(
@@ -178,7 +178,7 @@ describe.each(STORES)("%s", (_, store) => {
     await at.delete("m/");
   });
 
-  test("closing a store gives up what it leads and what it waits for", async () => {
+  test("closing a store resigns its leaderships and leaves its queues", async () => {
     const others = store();
     const open = (): Promise<KeyValueStore> =>
       others === embedded
@@ -200,7 +200,7 @@ describe.each(STORES)("%s", (_, store) => {
   });
 });
 
-test("a member that closes leaves no lock of its own behind", async () => {
+test("a closing member releases its own locks", async () => {
   const dataDir = join(directory, "locks");
   {
     await using store = await Concord.open({ dataDir });
@@ -215,12 +215,12 @@ describe("an address", () => {
   test.each<[string, Loose, string]>([
     ["nothing", undefined, 'The argument of connect is undefined, expected { endpoints: ["host:2379"] }'],
     ["text", "host:2379", 'The argument of connect is "host:2379", expected { endpoints: ["host:2379"] }'],
-    ["endpoints as text", { endpoints: "host:2379" }, 'endpoints is "host:2379", expected an array of addresses'],
+    ["endpoints as a string", { endpoints: "host:2379" }, 'endpoints is "host:2379", expected an array of addresses'],
     ["no endpoints", { endpoints: [] }, "endpoints is an array, expected an array of addresses"],
     ["hosts", { hosts: ["a"] }, "endpoints is undefined, expected an array of addresses"],
     ["a number", { endpoints: [2379] }, "2379 is not an address like https://host:2379"],
-    ["a time", { endpoints: ["a"], timeoutMs: -1 }, "timeoutMs is -1, expected a number of milliseconds"],
-  ])("connect with %s shows the right form", async (_, options, message) => {
+    ["a negative timeout", { endpoints: ["a"], timeoutMs: -1 }, "timeoutMs is -1, expected a number of milliseconds"],
+  ])("connect with %s shows the expected format", async (_, options, message) => {
     expect(await reported(() => connect(options))).toContain(`CONCORD_INVALID_ARGUMENT: ${message}`);
   });
 });
@@ -232,18 +232,18 @@ test.each<[string, Loose, string]>([
     'The argument of Concord.open is undefined, expected { dataDir: "./data" } or { memory: true }',
   ],
   ["a path", "./data", 'The argument of Concord.open is "./data", expected { dataDir: "./data" } or { memory: true }'],
-  ["another name", { path: "./data" }, "Expected either dataDir or memory: true"],
-  ["a quota as text", { memory: true, quotaBytes: "1GiB" }, 'quotaBytes is "1GiB", expected a positive integer'],
-  ["a number as folder", { dataDir: 5 }, "dataDir is 5, expected text"],
-  ["no logger", { memory: true, logger: {} }, "logger.debug is undefined, expected a function"],
-  ["a cluster as text", { memory: true, cluster: "a,b" }, 'cluster is "a,b", expected { members: ['],
+  ["an unknown option name", { path: "./data" }, "Expected either dataDir or memory: true"],
+  ["a quota as a string", { memory: true, quotaBytes: "1GiB" }, 'quotaBytes is "1GiB", expected a positive integer'],
+  ["a number as the directory", { dataDir: 5 }, "dataDir is 5, expected text"],
+  ["an invalid logger", { memory: true, logger: {} }, "logger.debug is undefined, expected a function"],
+  ["a cluster as a string", { memory: true, cluster: "a,b" }, 'cluster is "a,b", expected { members: ['],
   [
-    "a member as text",
+    "a member as a string",
     { memory: true, cluster: { members: ["a"] } },
     'cluster.members[0] is "a", expected { name, peerUrls }',
   ],
   [
-    "a URL as text",
+    "a URL as a string",
     { memory: true, cluster: { members: [{ name: "a", peerUrls: "b" }] } },
     'cluster.members[0].peerUrls is "b"',
   ],
@@ -252,18 +252,18 @@ test.each<[string, Loose, string]>([
     { memory: true, maxRequestBytes: 2 ** 30 },
     "maxRequestBytes is 1073741824, expected at most 67108864",
   ],
-])("Concord.open with %s shows the right form", async (_, options, message) => {
+])("Concord.open with %s shows the expected format", async (_, options, message) => {
   expect(await reported(() => Concord.open(options))).toContain(`CONCORD_CONFIGURATION_INVALID: ${message}`);
 });
 
-test("a larger value is taken where the program says so", async () => {
+test("a larger value is accepted if the program raises the limit", async () => {
   await using store = await Concord.open({ memory: true, maxRequestBytes: 4_000_000 });
   await store.put("large", new Uint8Array(3_000_000));
   expect(store.get("large")?.value.length).toBe(3_000_000);
 });
 
 describe("a backup of a store that is in use", () => {
-  test("is verified and restored by the commands, and opened", async () => {
+  test("can be verified and restored by the CLI, and then opened", async () => {
     const dataDir = join(directory, "running");
     await using store = await Concord.open({ dataDir });
     await store.put("a", "before");
@@ -284,7 +284,7 @@ describe("a backup of a store that is in use", () => {
     expect(readdirSync(directory).filter((name) => name.includes("partial"))).toEqual([]);
   });
 
-  test("takes the place of nothing else, and says so", async () => {
+  test("does not overwrite an unrelated file, and reports why", async () => {
     const file = join(directory, "of-another");
     await using other = await Concord.open({ memory: true });
     await other.backup(file);
@@ -298,7 +298,7 @@ describe("a backup of a store that is in use", () => {
   });
 });
 
-test("metrics join those of the program, and leave with the store", async () => {
+test("metrics are added to the program's registry, and removed when the store closes", async () => {
   const own = new Registry();
   collectDefaultMetrics({ register: own });
   new Counter({ name: "app_jobs_total", help: "Jobs", registers: [own] }).inc();

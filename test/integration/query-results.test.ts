@@ -44,7 +44,7 @@ describe.each(["embedded", "session", "rest"] as const)("query results: %s", (tr
     expect(await store.delete(jobs, { where })).toMatchObject({ deleted: 1, unread: 0 });
   });
 
-  test("list, count and watch warn of the rows that they skip", async () => {
+  test("list, count and watch warn about the keys that they skip", async () => {
     const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
     onTestFinished(() => warn.mockRestore());
     const logs = { prefix: "logs/" };

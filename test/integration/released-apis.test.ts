@@ -24,22 +24,22 @@ const DEGRADED = /^\{"argv":\["status","-o","json"\]\}: answer\.status is 1, was
 const FREE_FORM = "PUT /admin/v1/issuers/{name} takes.keys[].";
 
 test.each([
-  ["an answer as it was, and more", { a: 1, b: ["x"] }, { a: 1, b: ["x"], c: null }, 0],
-  ["a field that is gone", { a: 1, b: 2 }, { a: 1 }, 1],
+  ["the same response with additional fields", { a: 1, b: ["x"] }, { a: 1, b: ["x"], c: null }, 0],
+  ["a removed field", { a: 1, b: 2 }, { a: 1 }, 1],
   ["another value", { a: "1" }, { a: "2" }, 1],
   ["another type", { a: "1" }, { a: 1 }, 1],
-  ["null where something was", { a: { b: 1 } }, { a: null }, 1],
-  ["something where null was", { a: null }, { a: { b: 1 } }, 1],
+  ["null instead of a value", { a: { b: 1 } }, { a: null }, 1],
+  ["a value instead of null", { a: null }, { a: { b: 1 } }, 1],
   ["a longer list", { a: [1] }, { a: [1, 2] }, 1],
   ["another term", { term: 2 }, { term: 7 }, 0],
   ["no term", { term: 2 }, {}, 1],
-  ["a time to live, a moment later", { ttlSeconds: 86_400 }, { ttlSeconds: 86_390.5 }, 0],
-  ["a time to live that is another one", { ttlSeconds: 86_400 }, { ttlSeconds: 43_200 }, 1],
+  ["a TTL read a moment later", { ttlSeconds: 86_400 }, { ttlSeconds: 86_390.5 }, 0],
+  ["a different TTL", { ttlSeconds: 86_400 }, { ttlSeconds: 43_200 }, 1],
 ] as const)("%s", (_, recorded, response, count) => {
   expect(differences(recorded, response)).toHaveLength(count);
 });
 
-describe.each(Release.all())("a program of $version", (release) => {
+describe.each(Release.all())("a program written for $version", (release) => {
   let member: TodaysMember;
   beforeAll(async () => {
     member = await TodaysMember.start();
@@ -54,21 +54,21 @@ describe.each(Release.all())("a program of $version", (release) => {
     return found.filter((change) => !expected.some((each) => each.test(change)));
   }
 
-  test.each(["rest", "admin", "gateway"])("at the door %s", async (api) => {
+  test.each(["rest", "admin", "gateway"])("gets the same responses from the API %s", async (api) => {
     expect(await changes(api, (request: HttpRequest) => sendHttp(member.url, request))).toEqual([]);
   });
 
-  test("with a client of etcd", async () => {
+  test("gets the same responses with an etcd client", async () => {
     using client = new EtcdClient(member.url, release.path("doors"));
     expect(await changes("etcd", client.ask.bind(client))).toEqual([]);
   });
 
-  test("in a session", async () => {
+  test("gets the same responses in a session", async () => {
     using client = new SessionClient(member.url);
     expect(await changes("session", client.ask.bind(client))).toEqual([]);
   });
 
-  test("on the command line", async () => {
+  test("gets the same output on the command line", async () => {
     const run = async ({ argv, stdin = "" }: CommandLine) =>
       responseOfCommand(await runCommand(argv, { endpoints: member.url, stdin: Buffer.from(stdin) }));
     expect(await changes("commands", run)).toEqual([]);

@@ -71,7 +71,7 @@ describe.each(["embedded", "session", "rest"] as const)("%s", (transport) => {
     expect(await call(store)).toEqual(result);
   });
 
-  test("one options object serves all calls, and each takes what it knows", async () => {
+  test("one options object works for all calls, and each uses the options that it knows", async () => {
     const controller = new AbortController();
     const options = { signal: controller.signal, ...PATIENT, consistency: "strong", only: "all" } as Loose;
     const watch = store.watch({ key: "o" }, options);
@@ -110,7 +110,7 @@ describe.each(["embedded", "session", "rest"] as const)("%s", (transport) => {
     expect(await store.read("a-kept")).toBeDefined();
   });
 
-  test("a row or a change selects its own key, also one that is not UTF-8", async () => {
+  test("an entry or a change selects its own key, even if that is not UTF-8", async () => {
     const binary = Uint8Array.of(0x72, 0xff);
     for (const key of [binary, "r\ufffd", "r1"]) await store.put(key, "v");
     const rows = await store.list({ prefix: "r" });
@@ -122,7 +122,7 @@ describe.each(["embedded", "session", "rest"] as const)("%s", (transport) => {
     expect(warnings.take()).toEqual([]);
   });
 
-  test("accepts other containers of bytes", async () => {
+  test("accepts other byte containers", async () => {
     const { buffer } = Uint8Array.from(AB);
     for (const bytes of [AB, buffer, new DataView(buffer), Int8Array.from(AB), Uint8ClampedArray.from(AB)]) {
       await loose().put(bytes, bytes, { contentType: null });
@@ -165,7 +165,7 @@ test("Concord.open accepts a member list with fields of the application", async 
   expect(store.status().memberName).toBe("a");
 });
 
-test("connect accepts URL objects, converts numbers, and ignores what it does not know", async () => {
+test("connect accepts URL objects, converts numbers, and ignores unknown options", async () => {
   const options = {
     timeoutMs: "60000",
     connectTimeoutMs: "60000",
@@ -191,7 +191,7 @@ test("the body of a raw response can be read as JSON or text", async () => {
   }
 });
 
-test("TLS settings have the forms of node:tls", async () => {
+test("TLS settings accept the formats of node:tls", async () => {
   const { tls, ca, client } = await serverTls();
   const server = await startTestServer({ tls });
   const status = async (settings: Loose): Promise<unknown> => {

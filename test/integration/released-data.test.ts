@@ -38,7 +38,7 @@ const statesOf = ({ machineVersion }: Release): readonly string[] =>
   machineVersion >= sized(2, Infinity) ? ["stopped"] : ["stopped", "killed"];
 
 test.each(releases.flatMap((release) => statesOf(release).map((state) => ({ release, state }))))(
-  "the data of a member of $release.version that was $state",
+  "opens the data of a $release.version member that was $state",
   async ({ release, state }) => {
     await using member = await TodaysMember.start(unpack(release, state));
     expect(await changes(release, member.url, state)).toEqual([]);
@@ -61,7 +61,7 @@ test.each(
       { release, name: "shipped", state: "stopped", flags: [`--to-revision=${stopped}`] },
     ];
   }),
-)("the backup $name of $release.version, $flags", async ({ release, name, state, flags }) => {
+)("restores the backup $name from $release.version, $flags", async ({ release, name, state, flags }) => {
   await using member = await TodaysMember.start(restore(release, name, flags));
   expect(await changes(release, member.url, state)).toEqual([]);
 });
@@ -77,7 +77,7 @@ test.each(
         { release, name: "an encrypted continuous backup", fill: restore(release, "sealed-shipped", key) },
       ];
     }),
-)("users, tenants, counters, indexes and durable watches in $name of $release.version", async ({ release, fill }) => {
+)("reads users, tenants, counters, indexes and durable watches in $name from $release.version", async ({ release, fill }) => {
   await using member = await TodaysMember.start(fill);
   const { root } = release.json("data/secrets.json") as Secrets;
   expect(await changes(release, member.url, "access", bearer(root))).toEqual([]);

@@ -86,7 +86,7 @@ beforeAll(async () => {
   commands = [...commandNames(await outputOf("completion", "bash")), ...flags];
 });
 
-describe.each(Release.all())("what was written for $version", (release) => {
+describe.each(Release.all())("resources and configuration written for $version", (release) => {
   const resources = loadAll(release.text("resources.yaml")) as readonly Resource[];
   const names = release.json("names.json") as {
     readonly commands: readonly string[];
@@ -97,7 +97,7 @@ describe.each(Release.all())("what was written for $version", (release) => {
     admitted(resource);
   });
 
-  test("every field, command and flag is there", () => {
+  test("every field, command and flag still exists", () => {
     expect(missing(names.resources, resourceNames(DEFINITIONS))).toEqual([]);
     expect(missing(names.commands, commands)).toEqual([]);
   });

@@ -71,7 +71,7 @@ describe("a member", () => {
     });
   });
 
-  test("takes flags without effect with or without a value", () => {
+  test("accepts flags without effect, with or without a value", () => {
     const argv = ["--metrics", "--name=a", "--pre-vote", "yes", "--cors", "-", "--logger"];
     expect(loadConfiguration(argv, {})).toMatchObject({ name: "a", warnings: { length: 4 } });
   });

@@ -51,7 +51,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-test("limits of every door, and the quota, are others from then on", async () => {
+test("a reload changes the limits of every API, and the quota", async () => {
   await using kv = new RestKv(url);
   const large = "x".repeat(2_000);
   const put = { request_put: { key: Buffer.from("k"), value: Buffer.from("v") } };
@@ -71,7 +71,7 @@ test("limits of every door, and the quota, are others from then on", async () =>
   await Promise.all([session.close(), second.close()]);
 });
 
-test("the status has the hash of what is in force, and a metric tells of a file that is not", async () => {
+test("the status has the hash of the active configuration, and a metric reports a file that was not applied", async () => {
   await using admin = new AdminClient(url);
   const hash = async (): Promise<string | undefined> => (await admin.status()).configHash;
   const first = await hash();

@@ -35,7 +35,7 @@ const statusOf = (response: string): number => Number(/^HTTP\/1\.1 (\d{3})/.exec
 
 describe("keys and values", () => {
   test.each(["strong", "leader", "eventual"] as const)(
-    "a read that is %s says what it is worth",
+    "a %s read reports its consistency",
     async (consistency) => {
       await kv.put("k", "v");
       expect(await kv.get("k", { consistency, minRevision: 2, maxStalenessMs: 60_000 })).toMatchObject({
@@ -57,7 +57,7 @@ describe("keys and values", () => {
     },
   );
 
-  test("a value comes back byte for byte, bare or in JSON", async () => {
+  test("a value is returned byte for byte, raw or in JSON", async () => {
     const value = Uint8Array.from({ length: 256 }, (_, byte) => byte);
     expect(await kv.put("k", value)).toEqual({ revision: 2 });
     const bare = await http.call({
@@ -100,7 +100,7 @@ describe("keys and values", () => {
     "ключ",
     "😀".repeat(256),
     "+",
-  ])("the key %j is kept as it is [C45] [C58]", async (key) => {
+  ])("the key %j is stored unchanged [C45] [C58]", async (key) => {
     await kv.put(key, "v");
     expect((await kv.get(key)).key).toBe(Buffer.from(key).toString("base64"));
     expect((await kv.list(key)).items.map((row) => row.keyText)).toEqual([key]);
@@ -109,18 +109,18 @@ describe("keys and values", () => {
     expect(({} as Record<string, unknown>)["polluted"]).toBeUndefined();
   });
 
-  test("keys that are no UTF-8 have no text", async () => {
+  test("keys that are not UTF-8 have no text field", async () => {
     const key = Uint8Array.of(0xff, 0xfe, 0x00);
     await kv.put(key, "v");
     expect(await kv.get(key)).not.toHaveProperty("keyText");
   });
 
-  test("slashes in the path are part of the key, written or escaped", async () => {
+  test("slashes in the path are part of the key, whether literal or escaped", async () => {
     await http.call({ method: "PUT", path: "/api/v1/kv/a/b%2Fc", body: "v" });
     expect((await kv.get("a/b/c")).valueText).toBe("v");
   });
 
-  test("conditions by ETag: create only, replace only what was seen", async () => {
+  test("ETag conditions support create-only and replace-if-unchanged", async () => {
     const path = "/api/v1/kv/k";
     const put = (headers: Record<string, string>): Promise<unknown> =>
       http.call({ method: "PUT", path, headers, body: "v" });
@@ -135,7 +135,7 @@ describe("keys and values", () => {
     await expect(put({ "if-match": "3" })).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
   });
 
-  test("many large rows come whole, and more than an answer may have are refused", async () => {
+  test("many large entries are returned in full, and a response above the limit is rejected", async () => {
     const value = Buffer.alloc(1_048_576, "é");
     for (let at = 0; at < 64; at += 1)
       await server.node.propose(putOf({ key: Buffer.from(`large/${String(at).padStart(2, "0")}`), value, lease: 0n }));
@@ -150,7 +150,7 @@ describe("keys and values", () => {
     expect((await kv.list("large/", { keysOnly: "true" })).items).toHaveLength(64);
   });
 
-  test("a list goes on page by page at the revision of the first page", async () => {
+  test("a list is paginated at the revision of its first page", async () => {
     for (const key of ["p/a", "p/b", "p/c", "q"]) await kv.put(key, key);
     const first = await kv.list("p/", { limit: 2 });
     expect(first.items.map((row) => row.keyText)).toEqual(["p/a", "p/b"]);
@@ -164,7 +164,7 @@ describe("keys and values", () => {
     });
   });
 
-  test("reading the past, and what compaction took", async () => {
+  test("past revisions are readable until they are compacted", async () => {
     await kv.put("k", "1");
     await kv.put("k", "2");
     expect((await kv.get("k", { revision: 2 })).valueText).toBe("1");
@@ -173,7 +173,7 @@ describe("keys and values", () => {
     await expect(kv.get("k", { revision: 99 })).rejects.toMatchObject({ code: "CONCORD_FUTURE_REVISION" });
   });
 
-  test("without a leader: 503 with Retry-After, while eventual reads work", async () => {
+  test("without a leader, requests get 503 with Retry-After, but eventual reads work", async () => {
     await kv.put("k", "v");
     server.node.situation.leaderless = true;
     await expect(kv.get("k")).rejects.toMatchObject({ code: "CONCORD_NO_LEADER", retryable: true });
@@ -181,13 +181,13 @@ describe("keys and values", () => {
     expect((await kv.get("k", { consistency: "eventual" })).valueText).toBe("v");
   });
 
-  test("an unknown outcome is told apart from a failure", async () => {
+  test("an unknown outcome is distinguished from a failure", async () => {
     server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
     await expect(kv.put("k", "v")).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN", outcome: "unknown" });
   });
 });
 
-describe("bad input is refused with one sentence and nothing done", () => {
+describe("invalid input is rejected with a one-line error and no effect", () => {
   test.each<[string, Call, string]>([
     ["empty key", { method: "GET", path: "/api/v1/kv/" }, "CONCORD_KEY_EMPTY"],
     [
@@ -195,17 +195,17 @@ describe("bad input is refused with one sentence and nothing done", () => {
       { method: "PUT", path: `/api/v1/kv/${"k".repeat(1025)}`, body: "v" },
       "CONCORD_INVALID_ARGUMENT",
     ],
-    ["half an escape", { method: "GET", path: "/api/v1/kv/%" }, "CONCORD_INVALID_ARGUMENT"],
-    ["escape that is none", { method: "GET", path: "/api/v1/kv/%zz" }, "CONCORD_INVALID_ARGUMENT"],
+    ["truncated escape", { method: "GET", path: "/api/v1/kv/%" }, "CONCORD_INVALID_ARGUMENT"],
+    ["invalid escape", { method: "GET", path: "/api/v1/kv/%zz" }, "CONCORD_INVALID_ARGUMENT"],
     ["unknown parameter", { method: "GET", path: "/api/v1/kv?offset=1" }, "CONCORD_INVALID_ARGUMENT"],
-    ["parameter of a prototype", { method: "GET", path: "/api/v1/kv?__proto__=1" }, "CONCORD_INVALID_ARGUMENT"],
+    ["parameter named after a prototype property", { method: "GET", path: "/api/v1/kv?__proto__=1" }, "CONCORD_INVALID_ARGUMENT"],
     ["parameter in brackets", { method: "GET", path: "/api/v1/kv?limit[]=1" }, "CONCORD_INVALID_ARGUMENT"],
     ["repeated parameter", { method: "GET", path: "/api/v1/kv?limit=1&limit=2" }, "CONCORD_INVALID_ARGUMENT"],
     ["a negative bound", { method: "GET", path: "/api/v1/kv/k?maxStalenessMs=-1" }, "CONCORD_INVALID_ARGUMENT"],
-    ["a bound in words", { method: "GET", path: "/api/v1/kv?minRevision=new" }, "CONCORD_INVALID_ARGUMENT"],
-    ["consistency in capitals", { method: "GET", path: "/api/v1/kv/k?consistency=STRONG" }, "CONCORD_INVALID_ARGUMENT"],
+    ["a non-numeric bound", { method: "GET", path: "/api/v1/kv?minRevision=new" }, "CONCORD_INVALID_ARGUMENT"],
+    ["consistency in uppercase", { method: "GET", path: "/api/v1/kv/k?consistency=STRONG" }, "CONCORD_INVALID_ARGUMENT"],
     ["limit below one", { method: "GET", path: "/api/v1/kv?limit=0" }, "CONCORD_INVALID_ARGUMENT"],
-    ["limit beyond the most", { method: "GET", path: "/api/v1/kv?limit=1000000000" }, "CONCORD_INVALID_ARGUMENT"],
+    ["limit above the maximum", { method: "GET", path: "/api/v1/kv?limit=1000000000" }, "CONCORD_INVALID_ARGUMENT"],
     ["negative revision", { method: "GET", path: "/api/v1/kv/k?revision=-1" }, "CONCORD_INVALID_ARGUMENT"],
     ["forged cursor", { method: "GET", path: "/api/v1/kv?cursor=AAAA" }, "CONCORD_INVALID_ARGUMENT"],
     [
@@ -213,10 +213,10 @@ describe("bad input is refused with one sentence and nothing done", () => {
       { method: "PUT", path: "/api/v1/kv/k?ttl=1", body: "v" },
       "CONCORD_INVALID_ARGUMENT",
     ],
-    ["method that is not there", { method: "POST", path: "/api/v1/kv/k" }, "CONCORD_METHOD_NOT_ALLOWED"],
-    ["path that is not there", { method: "GET", path: "/api/v2/kv" }, "CONCORD_NOT_FOUND"],
+    ["unsupported method", { method: "POST", path: "/api/v1/kv/k" }, "CONCORD_METHOD_NOT_ALLOWED"],
+    ["unknown path", { method: "GET", path: "/api/v2/kv" }, "CONCORD_NOT_FOUND"],
     ["path with a dot segment", { method: "GET", path: "/api/v1/../v1/kv/k" }, "CONCORD_NOT_FOUND"],
-    ["address that is too long", { method: "GET", path: `/${"a".repeat(65_000)}` }, "CONCORD_URI_TOO_LONG"],
+    ["URL that is too long", { method: "GET", path: `/${"a".repeat(65_000)}` }, "CONCORD_URI_TOO_LONG"],
     [
       "value that is too large",
       { method: "PUT", path: "/api/v1/kv/k", body: Buffer.alloc(100_001) },
@@ -239,7 +239,7 @@ describe("bad input is refused with one sentence and nothing done", () => {
     expect(server.node.info().revision).toBe(1);
   });
 
-  test("a body is refused by its announced length before it is read [C61]", async () => {
+  test("a body is rejected by its declared length before it is read [C61]", async () => {
     const response = await raw("PUT /api/v1/kv/k HTTP/1.1\r\nContent-Length: 99999999");
     expect(statusOf(response)).toBe(413);
     const expecting = await raw("PUT /api/v1/kv/k HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 99999999");
@@ -247,34 +247,34 @@ describe("bad input is refused with one sentence and nothing done", () => {
     expect(statusOf(expecting)).toBe(413);
   });
 
-  test("an endless chunked body is cut at the limit [C67]", async () => {
+  test("an endless chunked body is aborted at the limit [C67]", async () => {
     const chunk = `10000\r\n${"x".repeat(65_536)}\r\n`;
     expect(statusOf(await raw("PUT /api/v1/kv/k HTTP/1.1\r\nTransfer-Encoding: chunked", chunk + chunk))).toBe(413);
   });
 
   test.each([
-    ["no HTTP at all", "\x16\x03\x01hello\r\n\r\n"],
+    ["not HTTP", "\x16\x03\x01hello\r\n\r\n"],
     [
-      "length and chunks at once",
+      "both Content-Length and chunks",
       "PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
     ],
     ["unknown transfer encoding", "PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: xchunked\r\n\r\nabc"],
     ["folded header", "GET /livez HTTP/1.1\r\nHost: x\r\nA: b\r\n c\r\n\r\n"],
     ["no Host", "GET /livez HTTP/1.1\r\n\r\n"],
     ["absolute target", "GET http://x/livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"],
-  ])("%s: 400 and the end of the connection [C67] [C74]", async (_what, bytes) => {
+  ])("%s: responds with 400 and closes the connection [C67] [C74]", async (_what, bytes) => {
     expect(statusOf(await rawExchange(server.port, bytes))).toBe(400);
     expect(server.node.info().revision).toBe(1);
   });
 
-  test("TRACE and OPTIONS get 405, CONNECT no tunnel, and the process lives on [C69]", async () => {
+  test("TRACE and OPTIONS get 405, CONNECT opens no tunnel, and the process keeps running [C69]", async () => {
     expect(statusOf(await raw("TRACE /livez HTTP/1.1"))).toBe(405);
     expect(statusOf(await raw("OPTIONS /api/v1/kv/k HTTP/1.1"))).toBe(405);
     expect(await raw("CONNECT example.org:443 HTTP/1.1")).not.toContain(" 200 ");
     expect((await http.call({ method: "GET", path: "/livez" })).body.toString()).toBe("ok");
   });
 
-  test("pipelined requests are answered in order", async () => {
+  test("pipelined requests get their responses in order", async () => {
     const request = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
     const response = await rawExchange(
       server.port,
@@ -283,7 +283,7 @@ describe("bad input is refused with one sentence and nothing done", () => {
     expect(response.match(/HTTP\/1\.1 200 OK/g)).toHaveLength(51);
   });
 
-  test("a connection that sends only the beginning of a method is not spun on, and others are served", async () => {
+  test("a connection that sends only part of a method causes no busy loop, and others are served", async () => {
     const socket = connect(server.port, "127.0.0.1");
     await new Promise((resolve) => socket.write("P", resolve));
     await kv.put("k", "v");
@@ -293,8 +293,8 @@ describe("bad input is refused with one sentence and nothing done", () => {
   });
 });
 
-describe("admin door", () => {
-  test("AdminClient against the real door", async () => {
+describe("admin API", () => {
+  test("AdminClient works against the real API", async () => {
     await using admin = new AdminClient(server.url);
     expect(await admin.status()).toMatchObject({ state: "running", role: "leader", name: "a", version: "0.0.0-test" });
     const added = await admin.addLearner({ name: "b", peerUrls: ["http://127.0.0.1:1"] });
@@ -332,26 +332,26 @@ describe("admin door", () => {
 
   test.each<[string, Record<string, string>, string, string]>([
     ["form content", { "content-type": "text/plain" }, '{"to":""}', "CONCORD_UNSUPPORTED_MEDIA_TYPE"],
-    ["no JSON", { "content-type": "application/json" }, '{"to":', "CONCORD_INVALID_ARGUMENT"],
-    ["unknown field", { "content-type": "application/json" }, '{"to":"","x":1}', "CONCORD_INVALID_ARGUMENT"],
+    ["a body that is not JSON", { "content-type": "application/json" }, '{"to":', "CONCORD_INVALID_ARGUMENT"],
+    ["an unknown field", { "content-type": "application/json" }, '{"to":"","x":1}', "CONCORD_INVALID_ARGUMENT"],
     ["__proto__", { "content-type": "application/json" }, '{"to":"","__proto__":{}}', "CONCORD_INVALID_ARGUMENT"],
     [
-      "another site's page",
+      "another site's origin",
       { "content-type": "application/json", origin: "http://evil.example" },
       '{"to":""}',
       "CONCORD_PERMISSION_DENIED",
     ],
     [
-      "another site's name",
+      "another site's host name",
       { "content-type": "application/json", host: "evil.example" },
       '{"to":""}',
       "CONCORD_PERMISSION_DENIED",
     ],
-  ])("a transfer with %s is refused", async (_what, headers, body, code) => {
+  ])("a transfer with %s is rejected", async (_what, headers, body, code) => {
     expect((await rejection({ method: "POST", path: "/admin/v1/transfer", headers, body })).code).toBe(code);
   });
 
-  test("nobody there, and a server that goes away", async () => {
+  test("AdminClient reports an unreachable server, and one that disconnects", async () => {
     await server.close();
     await using admin = new AdminClient(server.url);
     await expect(admin.status()).rejects.toMatchObject({ code: "CONCORD_UNREACHABLE", retryable: true });
@@ -366,7 +366,7 @@ describe("probes and metrics", () => {
     return [response.status, await response.text()];
   };
 
-  test("live without a quorum, ready only with one", async () => {
+  test("a member is live without a quorum, but ready only with one", async () => {
     expect(await status(server.url, "/readyz")).toEqual([200, "ok"]);
     server.node.situation.leaderless = true;
     expect(await status(server.url, "/livez")).toEqual([200, "ok"]);
@@ -387,7 +387,7 @@ describe("probes and metrics", () => {
     expect(await status(server.url, "/health?serializable=true")).toEqual([200, '{"health":"true","reason":""}']);
   });
 
-  test("a waiting member has started and lives, but is not ready", async () => {
+  test("a waiting member is started and live, but not ready", async () => {
     server.node.situation.state = "waiting";
     const codes = await Promise.all(
       ["/livez", "/startupz", "/readyz"].map(async (path) => (await status(server.url, path))[0]),
@@ -397,14 +397,14 @@ describe("probes and metrics", () => {
     expect((await status(server.url, "/livez"))[0]).toBe(503);
   });
 
-  test("/version speaks etcd's JSON", async () => {
+  test("/version returns etcd's JSON format", async () => {
     expect(await status(server.url, "/version")).toEqual([
       200,
       '{"etcdserver":"3.6.0","etcdcluster":"3.6.0","storage":"3.6.0"}',
     ]);
   });
 
-  test("metrics count requests by closed labels; the metrics address serves nothing else [C50] [C98]", async () => {
+  test("request metrics have a fixed set of labels, and the metrics address serves nothing else [C50] [C98]", async () => {
     await kv.put("secret-key", "v");
     await rejection({ method: "GET", path: "/made-up-path" });
     const [code, text] = await status(server.metricsUrl, "/metrics");

@@ -6,7 +6,7 @@ import { serverForAll } from "../support/server-fixture.ts";
 
 const server = serverForAll();
 
-test("the page and everything that it names is served here, and may talk to nobody else", async () => {
+test("the page and all its assets are served locally, and may not contact other hosts", async () => {
   const page = await fetch(`${server.url}/api/docs`);
   expect(page.headers.get("content-type")).toBe("text/html; charset=utf-8");
   expect(page.headers.get("content-security-policy")).toMatch(/^default-src 'none'; script-src 'self';/);
@@ -26,14 +26,14 @@ test("the page and everything that it names is served here, and may talk to nobo
   expect(await (await fetch(server.url + document)).json()).toMatchObject({ openapi: "3.1.0" });
 });
 
-test("other files are not", async () => {
+test("other files are not served", async () => {
   for (const name of ["package.json", "..%2Fpackage.json", "__proto__", "toString"])
     expect((await fetch(`${server.url}/api/docs/${name}`)).status).toBe(404);
 });
 
 const hasRecentCurl = spawnSync("curl", ["--url-query", "a=b", "--version"]).status === 0;
 
-test.runIf(hasRecentCurl)("the commands of docs/develop/rest-queries.md succeed, one after the other", async () => {
+test.runIf(hasRecentCurl)("the commands in docs/develop/rest-queries.md succeed in order", async () => {
   await server.node.raiseVersion();
   const blocks = textOf("docs/develop/rest-queries.md").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
   // Without the address of `npm start`, and without the watch, which never ends.

@@ -17,7 +17,7 @@ afterEach(async () => {
 const HELD = "000000000000002a";
 
 describe("elections over REST", () => {
-  test("one leads, proclaims and resigns; names may have slashes", async () => {
+  test("a candidate leads, proclaims and resigns, and names can contain slashes", async () => {
     const won = await rest.post<WonElection>("/api/v1/elections/a%2Fb", { ttlSeconds: 60, valueText: "ann" });
     expect(won).toMatchObject({ name: "a/b", keyText: `a/b/${BigInt(`0x${won.leaseId}`).toString(16)}` });
     const leader = (): Promise<RowRead> => rest.get<RowRead>("/api/v1/elections/a%2Fb");
@@ -37,17 +37,17 @@ describe("elections over REST", () => {
 
   test.each([
     ["no lease", "POST", "e", { valueText: "v" }, "CONCORD_INVALID_ARGUMENT"],
-    ["a lease and a time", "POST", "e", { leaseId: HELD, ttlSeconds: 5 }, "CONCORD_INVALID_ARGUMENT"],
-    ["a lease that is not there", "POST", "e", { leaseId: HELD }, "CONCORD_LEASE_NOT_FOUND"],
-    ["a long wait", "POST", "e", { ttlSeconds: 5, waitMs: 60_001 }, "CONCORD_INVALID_ARGUMENT"],
+    ["both a lease and a TTL", "POST", "e", { leaseId: HELD, ttlSeconds: 5 }, "CONCORD_INVALID_ARGUMENT"],
+    ["an unknown lease", "POST", "e", { leaseId: HELD }, "CONCORD_LEASE_NOT_FOUND"],
+    ["a wait that is too long", "POST", "e", { ttlSeconds: 5, waitMs: 60_001 }, "CONCORD_INVALID_ARGUMENT"],
     ["no name", "POST", "", { ttlSeconds: 5 }, "CONCORD_KEY_EMPTY"],
     ["a name of 1008 bytes", "POST", "e".repeat(1008), { ttlSeconds: 5 }, "CONCORD_INVALID_ARGUMENT"],
-    ["a name that is no text", "POST", "%FF", { ttlSeconds: 5 }, "CONCORD_INVALID_ARGUMENT"],
+    ["a name that is not UTF-8", "POST", "%FF", { ttlSeconds: 5 }, "CONCORD_INVALID_ARGUMENT"],
     ["a proclamation without a token", "PUT", `e/${HELD}`, { valueText: "v" }, "CONCORD_INVALID_ARGUMENT"],
-    ["a proclamation of nobody", "PUT", `e/${HELD}`, { fencingToken: 0 }, "CONCORD_INVALID_ARGUMENT"],
-    ["a proclamation of who does not lead", "PUT", `e/${HELD}`, { fencingToken: 1 }, "CONCORD_ELECTION_NOT_LEADER"],
+    ["a proclamation without a leader", "PUT", `e/${HELD}`, { fencingToken: 0 }, "CONCORD_INVALID_ARGUMENT"],
+    ["a proclamation by a non-leader", "PUT", `e/${HELD}`, { fencingToken: 1 }, "CONCORD_ELECTION_NOT_LEADER"],
     ["a resignation without a token", "DELETE", `e/${HELD}`, undefined, "CONCORD_INVALID_ARGUMENT"],
-  ] as const)("%s is refused, and nothing is done", async (_what, method, path, body, code) => {
+  ] as const)("%s is rejected without effect", async (_what, method, path, body, code) => {
     expect((await rest.refusal(method, `/api/v1/elections/${path}`, body)).code).toBe(code);
     expect(server.node.machine.revision).toBe(1);
   });

@@ -22,7 +22,7 @@ const history = (query = ""): Promise<History> => rest.get<History>(`/api/v1/his
 const reported = ({ items }: History): unknown => items.map(({ type, valueText }) => valueText ?? type);
 
 describe("the history of a key, over REST", () => {
-  test("has every put and delete, newest first, and of this key alone", async () => {
+  test("lists every put and delete of that key only, newest first", async () => {
     const first = await put("k", "1");
     await put("kk", "other");
     await put("k", "2");
@@ -42,7 +42,7 @@ describe("the history of a key, over REST", () => {
     expect((await rest.get<History>("/api/v1/history/never")).items).toEqual([]);
   });
 
-  test("goes on page by page", async () => {
+  test("is paginated", async () => {
     for (const value of ["1", "2", "3", "4", "5"]) await put("k", value);
     const pages: unknown[] = [];
     for (let to: number | undefined = 0; to !== undefined;) {
@@ -53,7 +53,7 @@ describe("the history of a key, over REST", () => {
     expect(pages).toEqual([["5", "4"], ["3", "2"], ["1"]]);
   });
 
-  test("reaches back to the compaction, with the row that it left", async () => {
+  test("reaches back to the compaction, including the version that it kept", async () => {
     await put("k", "1");
     await put("k", "2");
     const compacted = await put("other", "x");
@@ -65,14 +65,14 @@ describe("the history of a key, over REST", () => {
     expect(reported(await history(`?from=${compacted}`))).toEqual(["3"]);
   });
 
-  test("refuses what it does not understand", async () => {
+  test("rejects invalid parameters", async () => {
     for (const path of ["?from=-1", "?limit=-1", "?since=1", "?to=x"])
       expect((await rest.refusal("GET", `/api/v1/history/k${path}`)).code).toBe("CONCORD_INVALID_ARGUMENT");
     expect((await rest.refusal("GET", "/api/v1/history/")).code).toBe("CONCORD_KEY_EMPTY");
     expect((await rest.refusal("DELETE", "/api/v1/history/k")).code).toBe("CONCORD_METHOD_NOT_ALLOWED");
   });
 
-  test("is there for keys of any bytes", async () => {
+  test("works for binary keys", async () => {
     for (const value of ["1", "2"]) await rest.send("PUT", "/api/v1/kv/%00%2F%FF", value);
     const { items, next } = await rest.get<History>("/api/v1/history/%00%2F%FF?limit=1");
     expect([items[0]?.valueText, next]).toEqual(["2", (items[0]?.modRevision ?? 0) - 1]);

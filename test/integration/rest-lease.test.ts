@@ -15,7 +15,7 @@ afterEach(async () => {
 });
 
 describe("leases over REST", () => {
-  test("a lease from its grant to its end", async () => {
+  test("a lease works from grant to revocation", async () => {
     const { id, ttlSeconds } = await rest.post<GrantedLease>("/api/v1/leases", { ttlSeconds: 60 });
     expect(id).toMatch(/^[0-9a-f]{16}$/);
     expect(ttlSeconds).toBe(60);
@@ -43,14 +43,14 @@ describe("leases over REST", () => {
     }
   });
 
-  test("a chosen id is the one of etcd's clients, and is given once", async () => {
+  test("a client-chosen id is the one that etcd clients see, and is granted only once", async () => {
     const id = "00000000000000ff";
     expect(await rest.post("/api/v1/leases", { ttlSeconds: 1, id })).toMatchObject({ id, ttlSeconds: 2 });
     expect(server.node.leases().map((lease) => lease.id)).toEqual([255n]);
     expect((await rest.refusal("POST", "/api/v1/leases", { ttlSeconds: 1, id })).code).toBe("CONCORD_LEASE_EXISTS");
   });
 
-  test("a key that is put without a lease loses the one it had", async () => {
+  test("a put without a lease detaches the key from its lease", async () => {
     const { id } = await rest.post<GrantedLease>("/api/v1/leases", { ttlSeconds: 60 });
     await rest.send("PUT", `/api/v1/kv/k?lease=${id}`, "1");
     await rest.send("PUT", "/api/v1/kv/k", "2");
@@ -58,20 +58,20 @@ describe("leases over REST", () => {
   });
 
   test.each<[string, "GET" | "POST" | "PUT" | "DELETE", string, unknown, string]>([
-    ["no time to live", "POST", "/api/v1/leases", {}, "CONCORD_INVALID_ARGUMENT"],
-    ["a time of zero", "POST", "/api/v1/leases", { ttlSeconds: 0 }, "CONCORD_INVALID_ARGUMENT"],
-    ["a time that is text", "POST", "/api/v1/leases", { ttlSeconds: "60" }, "CONCORD_INVALID_ARGUMENT"],
-    ["a time beyond the longest", "POST", "/api/v1/leases", { ttlSeconds: 1e15 }, "CONCORD_LEASE_TTL_TOO_LARGE"],
-    ["a misspelt field", "POST", "/api/v1/leases", { ttl: 60, ttlSeconds: 60 }, "CONCORD_INVALID_ARGUMENT"],
+    ["a missing TTL", "POST", "/api/v1/leases", {}, "CONCORD_INVALID_ARGUMENT"],
+    ["a TTL of zero", "POST", "/api/v1/leases", { ttlSeconds: 0 }, "CONCORD_INVALID_ARGUMENT"],
+    ["a TTL as a string", "POST", "/api/v1/leases", { ttlSeconds: "60" }, "CONCORD_INVALID_ARGUMENT"],
+    ["a TTL above the maximum", "POST", "/api/v1/leases", { ttlSeconds: 1e15 }, "CONCORD_LEASE_TTL_TOO_LARGE"],
+    ["a misspelled field", "POST", "/api/v1/leases", { ttl: 60, ttlSeconds: 60 }, "CONCORD_INVALID_ARGUMENT"],
     ["an id of zero", "POST", "/api/v1/leases", { ttlSeconds: 60, id: "0".repeat(16) }, "CONCORD_INVALID_ARGUMENT"],
     ["an id in decimal", "GET", "/api/v1/leases/255", undefined, "CONCORD_INVALID_ARGUMENT"],
-    ["an id in capitals", "GET", "/api/v1/leases/00000000000000FF", undefined, "CONCORD_INVALID_ARGUMENT"],
-    ["no id", "GET", "/api/v1/leases/", undefined, "CONCORD_INVALID_ARGUMENT"],
-    ["another action", "POST", "/api/v1/leases/00000000000000ff/renew", undefined, "CONCORD_NOT_FOUND"],
+    ["an id in uppercase", "GET", "/api/v1/leases/00000000000000FF", undefined, "CONCORD_INVALID_ARGUMENT"],
+    ["an invalid id", "GET", "/api/v1/leases/", undefined, "CONCORD_INVALID_ARGUMENT"],
+    ["an unknown action", "POST", "/api/v1/leases/00000000000000ff/renew", undefined, "CONCORD_NOT_FOUND"],
     ["a put to the list", "PUT", "/api/v1/leases", {}, "CONCORD_METHOD_NOT_ALLOWED"],
-    ["keys that are neither", "GET", "/api/v1/leases/00000000000000ff?keys=1", undefined, "CONCORD_INVALID_ARGUMENT"],
-    ["a key on no lease id", "PUT", "/api/v1/kv/k?lease=x", undefined, "CONCORD_INVALID_ARGUMENT"],
-  ])("%s is refused", async (_what, method, path, body, code) => {
+    ["a keys parameter that is not a boolean", "GET", "/api/v1/leases/00000000000000ff?keys=1", undefined, "CONCORD_INVALID_ARGUMENT"],
+    ["a key with an invalid lease id", "PUT", "/api/v1/kv/k?lease=x", undefined, "CONCORD_INVALID_ARGUMENT"],
+  ])("%s is rejected", async (_what, method, path, body, code) => {
     const error = await rest.refusal(method, path, body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);

@@ -25,7 +25,7 @@ const contenders = async (): Promise<number> =>
   (await rest.get<{ count: number }>("/api/v1/kv?prefix=l/&keysOnly=true")).count;
 
 describe("locks over REST", () => {
-  test("one holds it, the next one gets it with a greater token", async () => {
+  test("a lock has one holder, and the next holder gets a greater token", async () => {
     const first = await lock({ ttlSeconds: 60 });
     expect(first).toMatchObject({
       name: "l",
@@ -47,7 +47,7 @@ describe("locks over REST", () => {
     expect(await unlock(first)).toMatchObject({ deleted: 0 });
   });
 
-  test("those who wait get it in the order they came", async () => {
+  test("waiters acquire the lock in order of arrival", async () => {
     const first = await lock({ ttlSeconds: 60 });
     const order: number[] = [];
     const waiting: Promise<AcquiredLock>[] = [];
@@ -62,7 +62,7 @@ describe("locks over REST", () => {
     expect(order).toEqual([1, 2, 3]);
   });
 
-  test("whoever gives up in the middle of the queue lets nobody pass the holder", async () => {
+  test("a waiter that gives up in the middle of the queue does not let others overtake the holder", async () => {
     const first = await lock({ ttlSeconds: 60 });
     const second = rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 100 });
     // Its key exists only for a moment, but the revision that created it stays.
@@ -78,7 +78,7 @@ describe("locks over REST", () => {
     expect((await third).fencingToken).toBeGreaterThan(first.fencingToken);
   });
 
-  test("a lease of the caller's: its end is the end of the lock, and it holds a lock once", async () => {
+  test("a lock on the caller's lease ends with that lease, and a lease holds a lock only once", async () => {
     const { id } = await rest.post<GrantedLease>("/api/v1/leases", { ttlSeconds: 60 });
     const held = await lock({ leaseId: id });
     expect(held.leaseId).toBe(id);
@@ -89,7 +89,7 @@ describe("locks over REST", () => {
     expect((await next).fencingToken).toBeGreaterThan(held.fencingToken);
   });
 
-  test("a lease that ends during the wait ends the wait's success", async () => {
+  test("a wait fails if its lease ends", async () => {
     const first = await lock({ ttlSeconds: 60 });
     const { id } = await rest.post<GrantedLease>("/api/v1/leases", { ttlSeconds: 60 });
     const waiting = rest.refusal("POST", "/api/v1/locks/l", { leaseId: id, waitMs: 10_000 });
@@ -99,7 +99,7 @@ describe("locks over REST", () => {
     expect((await waiting).code).toBe("CONCORD_LEASE_NOT_FOUND");
   });
 
-  test("a client that leaves gives up its place and the lease that was made for it", async () => {
+  test("a client that disconnects leaves the queue, and the lease granted for it is revoked", async () => {
     const first = await lock({ ttlSeconds: 60 });
     const abort = new AbortController();
     const left = fetch(`${server.url}/api/v1/locks/l`, {
@@ -117,7 +117,7 @@ describe("locks over REST", () => {
     expect(await contenders()).toBe(0);
   });
 
-  test("a server that stops ends the wait", async () => {
+  test("a stopping server ends the wait", async () => {
     await lock({ ttlSeconds: 60 });
     const waiting = rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 10_000 });
     await expect.poll(contenders).toBe(2);
@@ -126,7 +126,7 @@ describe("locks over REST", () => {
     server = await startTestServer();
   });
 
-  test("a mutex of etcd's clients and a lock exclude each other", async () => {
+  test("an etcd client's mutex and a lock are mutually exclusive", async () => {
     const client = etcdClient(`127.0.0.1:${server.port}`, credentials.createInsecure());
     try {
       // What clientv3/concurrency does: a key below the name, of the session's lease.
@@ -142,7 +142,7 @@ describe("locks over REST", () => {
     }
   });
 
-  test("locks do not see those whose names begin alike", async () => {
+  test("locks whose names share a prefix are independent", async () => {
     await lock({ ttlSeconds: 60 }, "l");
     await lock({ ttlSeconds: 60 }, "ll");
     expect((await lock({ ttlSeconds: 60 }, "a%2Fb")).name).toBe("a/b");
@@ -152,17 +152,17 @@ describe("locks over REST", () => {
   test.each<[string, "GET" | "POST" | "DELETE", string, unknown, string]>([
     ["no lease", "POST", "l", {}, "CONCORD_INVALID_ARGUMENT"],
     ["two leases", "POST", "l", { ttlSeconds: 60, leaseId: "00000000000000ff" }, "CONCORD_INVALID_ARGUMENT"],
-    ["a lease that is not there", "POST", "l", { leaseId: "00000000000000ff" }, "CONCORD_LEASE_NOT_FOUND"],
-    ["a wait below zero", "POST", "l", { ttlSeconds: 60, waitMs: -1 }, "CONCORD_INVALID_ARGUMENT"],
-    ["a wait beyond the longest", "POST", "l", { ttlSeconds: 60, waitMs: 60_001 }, "CONCORD_INVALID_ARGUMENT"],
+    ["an unknown lease", "POST", "l", { leaseId: "00000000000000ff" }, "CONCORD_LEASE_NOT_FOUND"],
+    ["a negative wait", "POST", "l", { ttlSeconds: 60, waitMs: -1 }, "CONCORD_INVALID_ARGUMENT"],
+    ["a wait above the maximum", "POST", "l", { ttlSeconds: 60, waitMs: 60_001 }, "CONCORD_INVALID_ARGUMENT"],
     ["an empty name", "POST", "", { ttlSeconds: 60 }, "CONCORD_KEY_EMPTY"],
     ["a name of 1008 bytes", "POST", "l".repeat(1008), { ttlSeconds: 60 }, "CONCORD_INVALID_ARGUMENT"],
-    ["a name that is no UTF-8", "POST", "%ff", { ttlSeconds: 60 }, "CONCORD_INVALID_ARGUMENT"],
-    ["a name with a bare slash", "POST", "a/b", { ttlSeconds: 60 }, "CONCORD_METHOD_NOT_ALLOWED"],
+    ["a name that is not UTF-8", "POST", "%ff", { ttlSeconds: 60 }, "CONCORD_INVALID_ARGUMENT"],
+    ["a name with an unescaped slash", "POST", "a/b", { ttlSeconds: 60 }, "CONCORD_METHOD_NOT_ALLOWED"],
     ["a release without a lease", "DELETE", "l", undefined, "CONCORD_METHOD_NOT_ALLOWED"],
-    ["a release by a name", "DELETE", "l/me", undefined, "CONCORD_INVALID_ARGUMENT"],
-    ["a look at a lock", "GET", "l", undefined, "CONCORD_METHOD_NOT_ALLOWED"],
-  ])("%s is refused", async (_what, method, path, body, code) => {
+    ["a release with an invalid lease id", "DELETE", "l/me", undefined, "CONCORD_INVALID_ARGUMENT"],
+    ["a GET of a lock", "GET", "l", undefined, "CONCORD_METHOD_NOT_ALLOWED"],
+  ])("%s is rejected", async (_what, method, path, body, code) => {
     const error = await rest.refusal(method, `/api/v1/locks/${path}`, body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);

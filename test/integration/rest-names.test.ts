@@ -93,7 +93,7 @@ describe("behind a proxy that rewrites paths", () => {
   });
 });
 
-describe("with a member that takes names only in the path", () => {
+describe("with a member that accepts names only in the path", () => {
   /** A quotation mark makes the parameter unknown, and the error then begins like that of a release. */
   const olderMember = (rewrite: (path: string) => string) =>
     rewritingProxy(server.port, (path, query) => {
@@ -108,7 +108,7 @@ describe("with a member that takes names only in the path", () => {
     await (await store.lock("jobs/nightly")).release();
   });
 
-  test("a large value is sent only in the form that the member takes", async () => {
+  test("a large value is sent only in the form that the member accepts", async () => {
     const paths: string[] = [];
     await using proxy = await olderMember((path) => (paths.push(path), path));
     await using store = await viaRest(proxy.url);

@@ -58,20 +58,20 @@ describe("queries over REST", () => {
     await expect(get(`b?${PROD}`)).rejects.toMatchObject({ code: "CONCORD_KEY_NOT_FOUND" });
   });
 
-  test("say when a row cannot be judged", async () => {
+  test("report keys that cannot be evaluated", async () => {
     await put("huge", { port: Array<number>(10_001).fill(3) });
     const filter = where({ "/port": { gt: 2 } });
     expect(await list(filter)).toMatchObject({ count: 1, unread: 1 });
     await expect(get(`huge?${filter}`)).rejects.toThrow("Cannot evaluate the filter");
   });
 
-  test("read a plus sign as a space in a where, and as itself in a key", async () => {
+  test("read a plus sign as a space in a where, and literally in a key", async () => {
     await put("x+1", { name: "a b+c" });
     const query = new URLSearchParams({ where: '{"/name": "a b+c"}' });
     expect(keysOf(await list(`prefix=x+&${query.toString()}`))).toBe("x+1");
   });
 
-  test("keep to the revision of their first page, until it is compacted", async () => {
+  test("stay at the revision of their first page until it is compacted", async () => {
     const { cursor } = await list(`${PROD}&limit=1`);
     const { revision } = await put("b", { env: "prod" });
     expect(await list(`${PROD}&cursor=${cursor}`)).toMatchObject({ items: [{ keyText: "c" }], revision: start });
@@ -79,7 +79,7 @@ describe("queries over REST", () => {
     await expect(list(`${PROD}&cursor=${cursor}`)).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
   });
 
-  test("refuse the cursor of another request [C76]", async () => {
+  test("reject the cursor of another request [C76]", async () => {
     const { cursor } = await list(`${PROD}&limit=1`);
     for (const line of [
       "GET /kv?",
@@ -98,7 +98,7 @@ describe("queries over REST", () => {
       await expectInvalid(`GET /kv?${PROD}&cursor=${damaged}`, /cursor/);
   });
 
-  test("have room for the longest where, two keys and a cursor, all escaped", async () => {
+  test("accept the longest where, two keys and a cursor, all escaped", async () => {
     const key = "%FF".repeat(1023);
     for (const last of ["%F1", "%F2"]) await put(key + last, {});
     const filter = Buffer.from("{}".padEnd(4096)).toString("hex").replace(/../g, "%$&");
@@ -107,7 +107,7 @@ describe("queries over REST", () => {
     await expect(list("&".repeat(URL_BYTES_MAX))).rejects.toMatchObject({ code: "CONCORD_URI_TOO_LONG" });
   });
 
-  test("use the index that a row defines", async () => {
+  test("use an index that is defined by a key", async () => {
     await put(".concord/index/by-env", { prefix: "", path: "/env" });
     await expect
       .poll(async () => (await rest.get<IndexList>("/api/v1/indexes")).items)
@@ -116,7 +116,7 @@ describe("queries over REST", () => {
   });
 });
 
-test("a watch says how each change matches", async () => {
+test("a watch reports how each change matches", async () => {
   await put("b", { env: "other" });
   await put("b", { env: "prod" });
   await put("a", { env: "prod" });
@@ -131,7 +131,7 @@ test("a watch says how each change matches", async () => {
 });
 
 describe("writes", () => {
-  test("change only rows that fit", async () => {
+  test("change only matching keys", async () => {
     for (const key of ["b", "missing"]) {
       expect((await rest.refusal("PUT", `/api/v1/kv/${key}?${PROD}`, {})).code).toBe("CONCORD_CONDITION_FAILED");
       expect((await rest.refusal("POST", `/api/v1/merge/${key}?${PROD}`, {})).code).toBe("CONCORD_CONDITION_FAILED");
@@ -143,7 +143,7 @@ describe("writes", () => {
     expect(keysOf(await list())).toBe("a b");
   });
 
-  test("merge once for an idempotency key, and keep large numbers", async () => {
+  test("merge once per idempotency key, and preserve large numbers", async () => {
     const headers = { "content-type": "application/merge-patch+json", "idempotency-key": "once" };
     const body = '{"env":null,"id":9007199254740993}';
     const call = { method: "POST", path: `/api/v1/merge/a?${PROD}`, headers, body } as const;
@@ -153,7 +153,7 @@ describe("writes", () => {
     await expect(rest.connection.call({ ...call, headers: {} })).rejects.toThrow("content type");
   });
 
-  test("show in a diff, page by page, and can be reverted", async () => {
+  test("appear in a paginated diff, and can be reverted", async () => {
     await rest.send("DELETE", "/api/v1/kv/a");
     const { revision: until } = await put("d", {});
     const path = `/api/v1/diff?prefix=&from=${start}&limit=1`;
@@ -195,20 +195,20 @@ describe("a filter is never ignored", () => {
   const WITHOUT_BODY = ["DELETE /kv/a?", "DELETE /kv?prefix=", "POST /revert?prefix=&revision=1"];
   const WRITES = ["PUT /kv/a?", "POST /merge/a?", ...WITHOUT_BODY];
 
-  test("if it is empty, damaged, misspelt or given twice", async () => {
+  test("if it is empty, malformed, misspelled or repeated", async () => {
     const texts = ["", "+", "null", "[]", "%22%22", "{", "%FF"].map((text) => `where=${text}`);
     for (const line of [...READS, ...WRITES])
       for (const query of [...texts, "where", "Where={}", `${PROD}&where={}`, where({ "/env": { ne: 1 } })])
         await expectInvalid(`${line}&${query}`, /where/, asJson("{}"));
   });
 
-  test("by a route that has none", async () => {
+  test("by a route that does not support one", async () => {
     const others = ENDPOINT_GROUPS.flatMap(({ endpoints }) => endpoints).filter(({ query }) => !("where" in query));
     for (const { method, path } of [...others, { method: "POST", path: "/v3/kv/deleterange" } as const])
       await expectInvalid(`${method} ${path}`, /where/, { path: `${path.replace(/\{\w+\}/g, "a")}?${PROD}` });
   });
 
-  test("in a body, or beside another condition", async () => {
+  test("in a body, or next to another condition", async () => {
     for (const line of [...WITHOUT_BODY, ...READS]) await expectInvalid(line, /in the query/, asJson(PROD));
     await expectInvalid("POST /txn", /where/, asJson('{"success":[{"delete":{"keyText":"a","where":{}}}]}'));
     await expectInvalid("POST /bulk/delete", /where/, asJson('{"keys":[{"keyText":"a"}],"where":{}}'));
@@ -216,11 +216,11 @@ describe("a filter is never ignored", () => {
   });
 });
 
-test("an until in the body of a revert is refused, because newer writes would be undone without it", async () => {
+test("an until in the body of a revert is rejected, because ignoring it would undo newer writes", async () => {
   await expectInvalid("POST /revert?prefix=&revision=1", /until.*in the query string/, asJson('{"until":2}'));
 });
 
-test("etcd's JSON gateway refuses a where, although it passes over other unknown fields", async () => {
+test("etcd's JSON gateway rejects a where, although it ignores other unknown fields", async () => {
   const deletion = '{"key":"YQ==","where":{"/env":"test"}}';
   for (const [path, body] of [
     ["/v3/kv/deleterange", deletion],
@@ -235,7 +235,7 @@ test("etcd's JSON gateway refuses a where, although it passes over other unknown
   expect(keysOf(await list())).toBe("a b c");
 });
 
-test("bad input is named, and changes nothing", async () => {
+test("invalid input is named in the error, and changes nothing", async () => {
   await expectInvalid("GET /kv?sortBy=constructor", /sortBy.*a path such as/);
   await expectInvalid("GET /kv?sortBy=/~2", /sortBy/);
   await expectInvalid("GET /kv?sortOrder=down", /ascend or descend/);

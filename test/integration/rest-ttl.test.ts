@@ -17,8 +17,8 @@ afterEach(async () => {
 
 const get = (key: string): Promise<Row> => rest.get<Row>(`/api/v1/kv/${key}`);
 
-describe("the time to live of a row, over REST", () => {
-  test("is shown, set anew without a revision, and taken away", async () => {
+describe("the TTL of a key, over REST", () => {
+  test("can be read, reset without a new revision, and removed", async () => {
     const { revision } = await rest.send<Written>("PUT", "/api/v1/kv/k?ttlSeconds=60", "v");
     const written = await get("k");
     expect(written).toMatchObject({ valueText: "v", modRevision: revision, version: 1 });
@@ -34,13 +34,13 @@ describe("the time to live of a row, over REST", () => {
     expect(await get("k")).toMatchObject({ modRevision: revision });
   });
 
-  test("a put without one makes the row stay", async () => {
+  test("is removed by a put without one", async () => {
     await rest.send("PUT", "/api/v1/kv/k?ttlSeconds=60", "1");
     await rest.send("PUT", "/api/v1/kv/k", "2");
     expect(await get("k")).not.toHaveProperty("ttlSeconds");
   });
 
-  test("ends in a delete of its own revision", async () => {
+  test("expires as a delete with its own revision", async () => {
     const { revision } = await rest.send<Written>("PUT", "/api/v1/kv/k?ttlSeconds=1", "v");
     server.node.pass(990);
     expect(await get("k")).toMatchObject({ ttlSeconds: 0.009 });
@@ -52,7 +52,7 @@ describe("the time to live of a row, over REST", () => {
     expect((await rest.refusal("PATCH", "/api/v1/kv/k?ttlSeconds=5")).code).toBe("CONCORD_KEY_NOT_FOUND");
   });
 
-  test("is exact to the thousandth", async () => {
+  test("has millisecond precision", async () => {
     await rest.send("PUT", "/api/v1/kv/k?ttlSeconds=1.5", "v");
     server.node.pass(1490);
     expect(await get("k")).toMatchObject({ ttlSeconds: 0.009 });
@@ -62,7 +62,7 @@ describe("the time to live of a row, over REST", () => {
     expect((await rest.refusal("GET", "/api/v1/kv/k")).code).toBe("CONCORD_KEY_NOT_FOUND");
   });
 
-  test("in bulk and in txns", async () => {
+  test("is supported in bulk requests and txns", async () => {
     const items = [
       { keyText: "a", valueText: "1", ttlSeconds: 100 },
       { keyText: "b", valueText: "2" },
@@ -87,7 +87,7 @@ describe("the time to live of a row, over REST", () => {
     expect((await get("c")).ttlSeconds).toBeGreaterThan(5);
   });
 
-  test("a condition guards a touch, and a key that names it makes it happen once", async () => {
+  test("can be touched conditionally, and only once per idempotency key", async () => {
     const { revision } = await rest.send<Written>("PUT", "/api/v1/kv/k", "v");
     const patch = async (headers: Record<string, string>) =>
       rest.connection.call({ method: "PATCH", path: "/api/v1/kv/k?ttlSeconds=60", headers });
@@ -102,7 +102,7 @@ describe("the time to live of a row, over REST", () => {
     expect(await get("k")).not.toHaveProperty("ttlSeconds");
   });
 
-  test("that is too large is refused with the code of the other doors", async () => {
+  test("is rejected with the same code as on the other APIs if it is too large", async () => {
     const path = `/api/v1/kv/k?ttlSeconds=${TTL_SECONDS_MAX + 1}`;
     expect((await rest.refusal("PUT", path, "v")).code).toBe("CONCORD_TTL_TOO_LARGE");
     const items = [{ keyText: "k", valueText: "v", ttlSeconds: TTL_SECONDS_MAX + 1 }];
@@ -118,7 +118,7 @@ describe("the time to live of a row, over REST", () => {
     ["POST", "/api/v1/bulk/touch", { items: [{ keyText: "k" }] }],
     ["POST", "/api/v1/bulk/touch", { items: [{ keyText: "k", ttlSeconds: "5" }] }],
     ["POST", "/api/v1/bulk/put", { items: [{ keyText: "k", valueText: "v", ttlSeconds: 0 }] }],
-  ] as const)("%s %s is refused, and nothing is done", async (method, path, body) => {
+  ] as const)("%s %s is rejected without effect", async (method, path, body) => {
     const before = server.node.info().revision;
     expect((await rest.refusal(method, path, body)).code).toBe("CONCORD_INVALID_ARGUMENT");
     expect(server.node.info().revision).toBe(before);

@@ -20,7 +20,7 @@ const txn = (body: object): Promise<TxnAnswer> => rest.post<TxnAnswer>("/api/v1/
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
 describe("txns over REST", () => {
-  test("compare and put, the old row, and reads behind the write", async () => {
+  test("compare and put, return the previous entry, and read their own writes", async () => {
     const create = {
       compare: [{ keyText: "k", target: "exists", exists: false }],
       success: [{ put: { keyText: "k", valueText: "1" } }],
@@ -43,7 +43,7 @@ describe("txns over REST", () => {
     });
   });
 
-  test("ranges, deletes and txns inside txns", async () => {
+  test("support ranges, deletes and nested txns", async () => {
     await rest.post("/api/v1/bulk/put", {
       items: ["p/a", "p/b", "p/c", "q"].map((keyText) => ({ keyText, valueText: keyText })),
     });
@@ -70,7 +70,7 @@ describe("txns over REST", () => {
     expect(response.results[0]?.get?.items[0]).not.toHaveProperty("value");
   });
 
-  test("compares by every target", async () => {
+  test("compare by every target", async () => {
     const { id } = await rest.post<GrantedLease>("/api/v1/leases", { ttlSeconds: 60 });
     await rest.send("PUT", "/api/v1/kv/k", "a");
     await rest.send("PUT", `/api/v1/kv/k?lease=${id}`, "b");
@@ -95,25 +95,25 @@ describe("txns over REST", () => {
   const nested = (levels: number): object => (levels === 0 ? put : { txn: { success: [nested(levels - 1)] } });
   test.each<[string, unknown, string]>([
     ["two operations in one", { success: [{ ...put, get: { keyText: "k" } }] }, "CONCORD_INVALID_ARGUMENT"],
-    ["an operation of none", { success: [{}] }, "CONCORD_INVALID_ARGUMENT"],
+    ["an empty operation", { success: [{}] }, "CONCORD_INVALID_ARGUMENT"],
     ["no key", { success: [{ put: { valueText: "v" } }] }, "CONCORD_INVALID_ARGUMENT"],
     ["two keys", { success: [{ put: { key: "aw==", keyText: "k", valueText: "v" } }] }, "CONCORD_INVALID_ARGUMENT"],
     ["an empty key", { success: [put, { get: { keyText: "" } }] }, "CONCORD_KEY_EMPTY"],
     ["no value", { success: [{ put: { keyText: "k" } }] }, "CONCORD_INVALID_ARGUMENT"],
-    ["base64 that is none", { success: [{ put: { key: "a!", valueText: "v" } }] }, "CONCORD_INVALID_ARGUMENT"],
-    ["half a surrogate", '{"success":[{"put":{"keyText":"\\ud800","valueText":""}}]}', "CONCORD_INVALID_ARGUMENT"],
+    ["invalid base64", { success: [{ put: { key: "a!", valueText: "v" } }] }, "CONCORD_INVALID_ARGUMENT"],
+    ["a lone surrogate", '{"success":[{"put":{"keyText":"\\ud800","valueText":""}}]}', "CONCORD_INVALID_ARGUMENT"],
     ["a key of 1025 bytes", { success: [{ get: { keyText: "k".repeat(1025) } }] }, "CONCORD_INVALID_ARGUMENT"],
     [
-      "prefix and end",
+      "both prefix and rangeEnd",
       { success: [{ get: { keyText: "k", prefix: true, rangeEnd: "" } }] },
       "CONCORD_INVALID_ARGUMENT",
     ],
     ["one key put twice", { success: [put, put] }, "CONCORD_DUPLICATE_KEY"],
     ["501 operations", { success: Array.from({ length: 501 }, () => put) }, "CONCORD_INVALID_ARGUMENT"],
-    ["17 txns in txns", { success: [nested(16)] }, "CONCORD_TOO_MANY_OPERATIONS"],
+    ["17 nested txns", { success: [nested(16)] }, "CONCORD_TOO_MANY_OPERATIONS"],
     ["a body that is all brackets", "[".repeat(100_000), "CONCORD_INVALID_ARGUMENT"],
     [
-      "a compare without operand",
+      "a compare without an operand",
       { compare: [{ keyText: "k", target: "version" }], success: [put] },
       "CONCORD_INVALID_ARGUMENT",
     ],
@@ -128,23 +128,23 @@ describe("txns over REST", () => {
       "CONCORD_INVALID_ARGUMENT",
     ],
     [
-      "an ordered existence",
+      "an ordering comparison on existence",
       { compare: [{ keyText: "k", target: "exists", result: "less", exists: true }], success: [put] },
       "CONCORD_INVALID_ARGUMENT",
     ],
     [
-      "a lease that is not there",
+      "an unknown lease",
       { success: [{ put: { ...put.put, lease: "00000000000000ff" } }] },
       "CONCORD_LEASE_NOT_FOUND",
     ],
     [
-      "a version that no number holds",
+      "a version out of range",
       { compare: [{ keyText: "k", target: "version", version: 1e300 }], success: [put] },
       "CONCORD_INVALID_ARGUMENT",
     ],
     ["an unknown field", { succes: [put] }, "CONCORD_INVALID_ARGUMENT"],
     ["an array", [], "CONCORD_INVALID_ARGUMENT"],
-  ])("%s: refused, nothing done", async (_what, body, code) => {
+  ])("%s is rejected without effect", async (_what, body, code) => {
     const error = await rest.refusal("POST", "/api/v1/txn", body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);
@@ -152,11 +152,11 @@ describe("txns over REST", () => {
   });
 });
 
-describe("many keys at once", () => {
+describe("bulk requests", () => {
   const names = Array.from({ length: 500 }, (_, at) => `k${at}`);
   const keys = names.map((keyText) => ({ keyText }));
 
-  test("500 are put, read and deleted, each time at one revision", async () => {
+  test("put, read and delete 500 keys, each at one revision", async () => {
     expect(await rest.post("/api/v1/bulk/put", { items: keys.map((key) => ({ ...key, valueText: "v" })) })).toEqual({
       revision: 2,
     });
@@ -167,7 +167,7 @@ describe("many keys at once", () => {
     expect(await rest.post("/api/v1/bulk/get", { keys: keys.slice(0, 1) })).toEqual({ revision: 3, items: [null] });
   });
 
-  test("all or nothing", async () => {
+  test("are atomic", async () => {
     const items = [
       { keyText: "a", valueText: "v" },
       { keyText: "b", valueText: "v", lease: "00000000000000ff" },
@@ -179,15 +179,15 @@ describe("many keys at once", () => {
   test.each<[string, string, unknown, string]>([
     ["none", "put", { items: [] }, "CONCORD_INVALID_ARGUMENT"],
     ["501", "get", { keys: [...keys, { keyText: "x" }] }, "CONCORD_INVALID_ARGUMENT"],
-    ["one key twice", "put", { items: [1, 2].map(() => ({ keyText: "a", valueText: "" })) }, "CONCORD_DUPLICATE_KEY"],
-    ["keys as texts", "delete", { keys: names }, "CONCORD_INVALID_ARGUMENT"],
+    ["a duplicate key", "put", { items: [1, 2].map(() => ({ keyText: "a", valueText: "" })) }, "CONCORD_DUPLICATE_KEY"],
+    ["keys as strings", "delete", { keys: names }, "CONCORD_INVALID_ARGUMENT"],
     ["an unknown action", "rename", { keys }, "CONCORD_NOT_FOUND"],
-  ])("%s of them are refused", async (_what, action, body, code) => {
+  ])("reject %s", async (_what, action, body, code) => {
     expect((await rest.refusal("POST", `/api/v1/bulk/${action}`, body)).code).toBe(code);
     expect(server.node.info().revision).toBe(1);
   });
 
-  test("the etcd door keeps to its 128 operations, nested ones included", async () => {
+  test("the etcd API keeps its limit of 128 operations, including nested ones", async () => {
     const client = etcdClient(`127.0.0.1:${server.port}`, credentials.createInsecure());
     try {
       const put = (at: number): object => ({ request_put: { key: Buffer.from(`k${at}`), value: Buffer.from("v") } });

@@ -77,7 +77,7 @@ class EventReader {
 const put = (key: string, value = "v"): Promise<unknown> => rest.send("PUT", `/api/v1/kv/${key}`, value);
 
 describe("a watch over REST", () => {
-  test("tells of puts and deletes, with the old rows when asked", async () => {
+  test("reports puts and deletes, with previous entries on request", async () => {
     const reader = await EventReader.open("prefix=p/&previous=true");
     expect(await reader.next()).toEqual({ event: "progress", id: "1", data: { revision: 1 } });
     await put("p/a", "1");
@@ -100,7 +100,7 @@ describe("a watch over REST", () => {
     reader.close();
   });
 
-  test("all changes of a revision come in one message", async () => {
+  test("sends all changes of a revision in one message", async () => {
     const reader = await EventReader.open("prefix=");
     const names = Array.from({ length: 300 }, (_, at) => `k${at}`);
     await rest.post("/api/v1/bulk/put", { items: names.map((keyText) => ({ keyText, valueText: "x".repeat(100) })) });
@@ -111,7 +111,7 @@ describe("a watch over REST", () => {
     reader.close();
   });
 
-  test("goes on behind the last id, without a gap and nothing twice", async () => {
+  test("resumes after the last event id without gaps or duplicates", async () => {
     const before = await EventReader.open("prefix=");
     await put("a");
     await put("b");
@@ -123,7 +123,7 @@ describe("a watch over REST", () => {
     after.close();
   });
 
-  test("whoever is cut off before the first change goes on from where it began", async () => {
+  test("resumes from its start if it is disconnected before the first change", async () => {
     const before = await EventReader.open("key=k");
     const id = (await before.next())?.id;
     before.close();
@@ -133,7 +133,7 @@ describe("a watch over REST", () => {
     after.close();
   });
 
-  test("from an old revision, and with a filter", async () => {
+  test("can start at an old revision, and apply a filter", async () => {
     await put("k");
     await rest.send("DELETE", "/api/v1/kv/k");
     const all = await EventReader.open("key=k&revision=1");
@@ -144,7 +144,7 @@ describe("a watch over REST", () => {
     deletes.close();
   });
 
-  test("an idle watch is told of progress, past changes of other keys", async () => {
+  test("reports progress past changes to other keys while it is idle", async () => {
     const reader = await EventReader.open("key=k");
     await put("other");
     for (let message = await reader.next(); message?.id !== "2"; message = await reader.next()) {
@@ -153,7 +153,7 @@ describe("a watch over REST", () => {
     reader.close();
   });
 
-  test("a watch that begins in the future never says it has come less far", async () => {
+  test("never reports progress before its start if it starts at a future revision", async () => {
     const reader = await EventReader.open("key=k&revision=4");
     expect((await reader.next())?.id).toBe("3");
     await put("k");
@@ -163,7 +163,7 @@ describe("a watch over REST", () => {
     reader.close();
   });
 
-  test("what compaction took ends the stream with where to list again from", async () => {
+  test("ends with the revision to list from when its history is compacted", async () => {
     for (let at = 0; at < 3; at += 1) await put("k");
     await server.node.propose({ type: "compact", revision: 4 });
     const reader = await EventReader.open("key=k&revision=2");
@@ -171,7 +171,7 @@ describe("a watch over REST", () => {
     expect(await reader.next()).toBeUndefined();
   });
 
-  test("a client that reads late, beyond every buffer, gets everything in order [C88]", async () => {
+  test("delivers everything in order to a client that falls behind by more than all buffers [C88]", async () => {
     const socket = connect(server.port, "127.0.0.1");
     await new Promise((resolve) => socket.once("connect", resolve));
     socket.pause();
@@ -192,7 +192,7 @@ describe("a watch over REST", () => {
     socket.destroy();
   });
 
-  test("a server that stops ends its streams as a whole", async () => {
+  test("ends cleanly when the server stops", async () => {
     const reader = await EventReader.open("prefix=");
     await put("k");
     expect((await reader.change())?.id).toBe("2");
@@ -202,7 +202,7 @@ describe("a watch over REST", () => {
     server = await startTestServer();
   });
 
-  test("a client that leaves takes its watch along", async () => {
+  test("is released when its client disconnects", async () => {
     const readers = await Promise.all([1, 2].map(() => EventReader.open("prefix=")));
     const watches = async (): Promise<string | undefined> =>
       /^concord_watches_open(?:\{.*\})? (\d+)$/m.exec(await (await fetch(`${server.metricsUrl}/metrics`)).text())?.[1];
@@ -216,12 +216,12 @@ describe("a watch over REST", () => {
     ["both", "key=a&prefix=b", {}],
     ["an empty key", "key=", {}],
     ["a key of 1025 bytes", `key=${"k".repeat(1025)}`, {}],
-    ["a revision below zero", "key=k&revision=-1", {}],
+    ["a negative revision", "key=k&revision=-1", {}],
     ["an unknown filter", "key=k&filter=put", {}],
-    ["previous that is neither", "key=k&previous=1", {}],
-    ["an id that is none", "key=k", { "last-event-id": "two" }],
+    ["a previous parameter that is not a boolean", "key=k&previous=1", {}],
+    ["an invalid event id", "key=k", { "last-event-id": "two" }],
     ["an unknown parameter", "key=k&start=1", {}],
-  ])("%s is refused", async (_what, query, headers) => {
+  ])("%s is rejected", async (_what, query, headers) => {
     const response = await fetch(`${server.url}/api/v1/watch?${query}`, { headers });
     expect(response.status).toBe(400);
     expect(await response.json()).toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });

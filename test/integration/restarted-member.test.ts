@@ -33,7 +33,7 @@ beforeEach(() => {
   const founding = ["a", "b", "c"].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
   const world = { clock, network, prng, founding };
   const members = founding.map((peer) => new SimMember(world, peer));
-  runUntil("a leader is in office", () => members.every(({ isRunning }) => isRunning) && members.some((m) => m.leads));
+  runUntil("a leader is elected", () => members.every(({ isRunning }) => isRunning) && members.some((m) => m.leads));
   leader = members.find(({ leads }) => leads)!;
   follower = members.find((member) => member !== leader)!;
 });
@@ -65,7 +65,7 @@ function crossed<T>(
   leader.holds = ({ type }, to) => type === kind.answer && to === follower.id;
   for (let requested = 1; requested <= REQUESTED; requested += 1) {
     request();
-    runUntil(`answer ${requested} is on its way`, () => leader.held.length >= requested);
+    runUntil(`response ${requested} is in flight`, () => leader.held.length >= requested);
   }
   const { appliedIndex } = leader.replica.machine;
   follower.restart();
@@ -77,17 +77,17 @@ function crossed<T>(
   retry((settled) => {
     result = settled;
   });
-  runUntil("the new process asks", () => follower.held.length > 0);
+  runUntil("the new process sends its request", () => follower.held.length > 0);
   leader.release();
   runFor(20);
   const early = result;
   follower.release();
-  runUntil("the new process has its answer", () => result !== undefined);
+  runUntil("the new process has its response", () => result !== undefined);
   return { early, result: result! };
 }
 
-describe("a member whose process was replaced does not take an answer to the old one", () => {
-  test("for what became of its write", () => {
+describe("a restarted member does not mistake a response to its previous process", () => {
+  test("for the outcome of its write", () => {
     const { early, result } = crossed<Outcome>(
       { request: "forward", answer: "forwardReply" },
       () => follower.replica.propose(put("k", "old"), TIMEOUT_MS, () => undefined),
@@ -107,7 +107,7 @@ describe("a member whose process was replaced does not take an answer to the old
     expect(result.ok).toBe(true);
   });
 
-  test("for the answer to its change of the membership", () => {
+  test("for the response to its membership change", () => {
     const unknown = "00000000000000ff";
     const { early, result } = crossed<MembershipResponse>(
       { request: "forwardAdmin", answer: "forwardAdminReply" },
@@ -120,7 +120,7 @@ describe("a member whose process was replaced does not take an answer to the old
 });
 
 // Its disk is full, for one. A member that waits for somebody to take over from it never ends, and so never starts again.
-test("a leader that had to end hands nothing over", async () => {
+test("a leader that stops on a fatal error does not attempt a leadership transfer", async () => {
   leader.replica.stop();
   await new ConcordNode(leader.member, new ValueCompression({ compressValuesOver: 0 })).resign(TIMEOUT_MS);
   expect(leader.replica.core.role).toBe("leader");

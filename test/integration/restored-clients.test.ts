@@ -158,7 +158,7 @@ describe.each(["session", "rest"] as const)("a running client (%s)", (transport)
     await expect(client.read("a")).rejects.toMatchObject({ code: "CONCORD_CLUSTER_MISMATCH" });
   });
 
-  test("rejects an unrelated cluster and a restore that reuses revisions, also after it was idle", async () => {
+  test("rejects an unrelated cluster and a restore that reuses revisions, even after it was idle", async () => {
     const port = await freePort();
     const own = await start("own", port);
     const client = await open(own.url);
@@ -177,7 +177,7 @@ describe.each(["session", "rest"] as const)("a running client (%s)", (transport)
   });
 });
 
-test("snapshot commands confirm a verification, and explain wrong times and durations", async () => {
+test("snapshot commands confirm a verification, and explain invalid times and durations", async () => {
   const { run, url } = await start("member", await freePort());
   await run("put", "a", "1");
   const file = join(directory, "backup");

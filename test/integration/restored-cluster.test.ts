@@ -71,7 +71,7 @@ async function lose(): Promise<MemberStatus & { readonly k7: number; readonly k0
   return { ...status, k7, k0Deleted };
 }
 
-test("three members restored from one file are the cluster that was lost, under a new name", async () => {
+test("three members restored from one file have the lost cluster's data under a new identity", async () => {
   const lost = await lose();
   const cluster = await start(3, async (members) => {
     for (const member of members) await restore(member, members);
@@ -110,7 +110,7 @@ test("three members restored from one file are the cluster that was lost, under 
   expect(await run("get", "more")).toMatchObject({ out: "v\n" });
 });
 
-test.runIf(IS_DEEP)("one member alone, with its revisions as they were", async () => {
+test.runIf(IS_DEEP)("a single member can be restored with its original revisions", async () => {
   const lost = await lose();
   const cluster = await start(1, async ([member]) => {
     const own = ["--name", member!.name, "--initial-advertise-peer-urls", member!.peerUrl, "--revision-bump", "0"];
@@ -122,7 +122,7 @@ test.runIf(IS_DEEP)("one member alone, with its revisions as they were", async (
   expect(await kv.read("k7")).toMatchObject({ modRevision: lost.k7 });
 });
 
-test.runIf(IS_DEEP)("a restore that is killed leaves nothing that starts, and can be repeated", async () => {
+test.runIf(IS_DEEP)("a killed restore leaves a directory that cannot start, and can be repeated", async () => {
   const cluster = await start(1);
   await using kv = await connect({ endpoints: [cluster.members[0]!.clientUrl] });
   for (let at = 0; at < 20; at += 1) await kv.put(`k${at}`, randomBytes(1_000_000));

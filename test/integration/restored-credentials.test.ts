@@ -83,7 +83,7 @@ beforeAll(async () => {
 afterEach(() => Promise.all(running.splice(0).map((server) => server.stop())));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test("passwords and API tokens come back, logins do not, and every command says so", async () => {
+test("passwords and API tokens are restored but logins are not, and every command reports that", async () => {
   expect(await concord("snapshot", "verify", backup)).toContain(ALL_BACK);
   const [restored, founded] = [await member("a"), await member("b")];
   await founded.start("--start-mode=wait");
@@ -96,7 +96,7 @@ test("passwords and API tokens come back, logins do not, and every command says 
   for (const { url } of [restored, founded]) await expectOldCredentials(url, 200);
 });
 
-test("members with new credentials share one new token of root, and refuse a member with the old ones", async () => {
+test("members with new credentials share one new root token, and reject a member with the old credentials", async () => {
   const [a, b, c] = [await member("a"), await member("b"), await member("c")];
   const list = `--initial-cluster=${a.entry},${b.entry},${c.entry}`;
   const out = await a.restore(list, "--new-credentials");
@@ -116,7 +116,7 @@ test("members with new credentials share one new token of root, and refuse a mem
   for (const { warnings } of [a, c]) await expect.poll(() => warnings.join()).toContain("cluster ID mismatch");
 });
 
-test("root gets into a cluster that was founded with new credentials as the output says", async () => {
+test("root can access a cluster bootstrapped with new credentials by following the output", async () => {
   const a = await member("a");
   const server = await a.start("--start-mode=wait");
   const found = ["snapshot", "found", backup, "--new-credentials", `--endpoints=${a.url}`, TIMEOUT];

@@ -57,7 +57,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-test("a copy of a member's data directory does not start beside the original", async () => {
+test("a copy of a member's data directory does not start while the original is running", async () => {
   const [a] = places as [Place];
   await running.get("a")?.stop();
   cpSync(join(directory, "a"), join(directory, "copy"), { recursive: true });
@@ -72,7 +72,7 @@ test("a copy of a member's data directory does not start beside the original", a
   await copy.stop();
 });
 
-test("a founding list that its data does not know is named, with the cluster that the data belongs to", async () => {
+test("an initial cluster list that does not match the data is reported, with the cluster that the data belongs to", async () => {
   const [, b] = places as [Place, Place];
   await running.get("b")?.stop();
   warnings.length = 0;
@@ -86,7 +86,7 @@ test("a founding list that its data does not know is named, with the cluster tha
   await running.get("b")?.ready();
 });
 
-test("a new member is told that the others of its list have a cluster without it", async () => {
+test("a new member reports that the others on its list already have a cluster without it", async () => {
   const late = await placeOf("late");
   warnings.length = 0;
   await start(late, [...places, late]);

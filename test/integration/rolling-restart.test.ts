@@ -20,7 +20,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-test("no client sees a request fail, nor a watch a gap, while members are restarted in turn", async () => {
+test("no request fails and no watch has a gap during a rolling restart", async () => {
   const { endpoints } = cluster;
   const clients = [
     grpcClient(endpoints),

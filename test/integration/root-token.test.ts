@@ -66,7 +66,7 @@ function withUnusedToken(name: string): { readonly dataDir: string; readonly fil
   return { dataDir, file };
 }
 
-test("a member on all addresses is closed, and root gets in after a crash, a restore and a lockout", async () => {
+test("a member that listens on all addresses requires auth, and root has access after a crash, a restore and a lockout", async () => {
   const { dataDir, file } = withUnusedToken("closed");
   const log = await start(dataDir, `http://0.0.0.0:${port}`);
   const first = tokenIn(file);
@@ -108,7 +108,7 @@ test("a member on all addresses is closed, and root gets in after a crash, a res
   await expectAccess(undefined, false);
 });
 
-test("an open cluster stays open, whatever later starts ask for", async () => {
+test("a cluster with auth off keeps it off, whatever flags later starts use", async () => {
   const { dataDir, file } = withUnusedToken("open");
   expect(await start(dataDir)).not.toContain("Configuration warning");
   await concord("auth", "recover", `--data-dir=${dataDir}`);
@@ -120,13 +120,13 @@ test("an open cluster stays open, whatever later starts ask for", async () => {
   expect(await metrics()).toContain("concord_cluster_machine_version 2");
 });
 
-test("recover refuses a directory that is not a member's", async () => {
+test("recover rejects a directory that is not a member's", async () => {
   const { status, err } = await runCommand(["auth", "recover", `--data-dir=${directory}`]);
   expect(status).toBe(64);
   expect(err).toContain("is not a member's data directory");
 });
 
-test("of a founding list only the founder has the file, and any member can replace it", async () => {
+test("only the bootstrapping member has the token file, and any member can replace the token", async () => {
   const files: string[] = [];
   const info = (message: string, fields?: Readonly<Record<string, unknown>>): void => {
     if (message.endsWith("is in a file")) files.push(String(fields?.["file"]));

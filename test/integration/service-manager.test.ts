@@ -99,7 +99,7 @@ test.runIf(process.platform === "linux")(
   },
 );
 
-test("a member leaves its messages to the launcher, and stops when the launcher is killed", async () => {
+test("a member leaves its notifications to the launcher, and stops when the launcher is killed", async () => {
   const child = start([...CONCORD, ...member], { [LAUNCHER_VARIABLE]: String(process.pid) }, "ipc");
   const relayed: unknown[] = [];
   child.on("message", (message) => relayed.push(message));

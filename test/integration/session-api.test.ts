@@ -35,7 +35,7 @@ const metric = async (name: string): Promise<number> => {
 };
 
 describe("requests", () => {
-  test("many in one frame, begun in their order, are answered under their ids", async () => {
+  test("in one frame start in order, and their responses carry their ids", async () => {
     session.send(
       { type: "request", id: 900, request: put("a", "1"), settings: {} },
       { type: "request", id: 7, request: put("a", "2", { previous: true }), settings: {} },
@@ -49,7 +49,7 @@ describe("requests", () => {
     expect(read.reply).toMatchObject({ type: "range", count: 1, more: false, rows: [{ version: 2 }] });
   });
 
-  test("every kind of request has its answer", async () => {
+  test("every kind of request gets its response", async () => {
     const compare = { key: utf8("k"), rangeEnd: NO_BYTES, target: "version", result: "equal", operand: 0 } as const;
     const txn: SessionRequest = {
       type: "txn",
@@ -105,7 +105,7 @@ describe("requests", () => {
     });
   });
 
-  test("a write with an idempotency key is done once, over REST and here", async () => {
+  test("a write with an idempotency key is applied once across REST and sessions", async () => {
     const settings = { idempotencyKey: utf8("once") };
     const first = await session.answer(put("a", "1"), settings);
     expect(await session.answer(put("a", "1"), settings)).toMatchObject({ revision: first.revision, replayed: true });
@@ -120,7 +120,7 @@ describe("requests", () => {
     expect(none.reply).toMatchObject({ writtenAt: undefined });
   });
 
-  test("a write that its client numbers is done once, at whichever session it comes", async () => {
+  test("a write with a sequence number is applied once, whichever session it arrives on", async () => {
     const sessionWrite = (sequence: number, acknowledgedBelow: number) => ({
       sessionWrite: { session: new Uint8Array(16).fill(7), sequence, acknowledgedBelow },
     });
@@ -142,7 +142,7 @@ describe("requests", () => {
     expect(await metric("concord_idempotency_sessions")).toBe(1);
   });
 
-  test("the outcome of a write that nobody knows is said to be unknown", async () => {
+  test("an unknown write outcome is reported as unknown", async () => {
     server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
     expect(await session.refusal(put("a", "1"))).toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
     server.node.situation.leaderless = true;
@@ -153,22 +153,22 @@ describe("requests", () => {
   test.each<[string, SessionRequest, object, string, string]>([
     ["an empty key", put("", "v"), {}, "CONCORD_KEY_EMPTY", "key is not provided"],
     ["a long key", put("k".repeat(1025), "v"), {}, "CONCORD_INVALID_ARGUMENT", "key has 1025 bytes; the limit is 1024"],
-    ["a key long in bytes", put("😀".repeat(257), "v"), {}, "CONCORD_INVALID_ARGUMENT", "key has 1028 bytes"],
+    ["a key with too many bytes", put("😀".repeat(257), "v"), {}, "CONCORD_INVALID_ARGUMENT", "key has 1028 bytes"],
     ["a large value", put("k", new Uint8Array(1_572_865)), {}, "CONCORD_REQUEST_TOO_LARGE", "--max-request-bytes"],
-    ["a row that ends at once", put("k", "v", { ttlMs: 0 }), {}, "CONCORD_INVALID_ARGUMENT", "ttlMs is 0"],
-    ["a row that outlives us", put("k", "v", { ttlMs: 2 ** 53 - 1 }), {}, "CONCORD_TTL_TOO_LARGE", "too large"],
+    ["a TTL of zero", put("k", "v", { ttlMs: 0 }), {}, "CONCORD_INVALID_ARGUMENT", "ttlMs is 0"],
+    ["a TTL that is too large", put("k", "v", { ttlMs: 2 ** 53 - 1 }), {}, "CONCORD_TTL_TOO_LARGE", "too large"],
     [
-      "a lease of no time",
+      "a lease with a TTL of zero",
       { type: "leaseGrant", id: 0n, ttlSeconds: 0 },
       {},
       "CONCORD_INVALID_ARGUMENT",
       "expected at least 1",
     ],
-    ["a lease that is not there", put("k", "v", { lease: 77n }), {}, "CONCORD_LEASE_NOT_FOUND", "lease not found"],
+    ["an unknown lease", put("k", "v", { lease: 77n }), {}, "CONCORD_LEASE_NOT_FOUND", "lease not found"],
     ["a future revision", get("k", { revision: 2 ** 40 }), {}, "CONCORD_FUTURE_REVISION", "future revision"],
-    ["a future minimum", get("k"), { level: "eventual", minRevision: 99 }, "CONCORD_FUTURE_REVISION", "future"],
+    ["a future minimum revision", get("k"), { level: "eventual", minRevision: 99 }, "CONCORD_FUTURE_REVISION", "future"],
     [
-      "an idempotency key of nothing",
+      "an empty idempotency key",
       put("k", "v"),
       { idempotencyKey: NO_BYTES },
       "CONCORD_INVALID_ARGUMENT",
@@ -176,11 +176,11 @@ describe("requests", () => {
     ],
     ...(
       [
-        ["a short id of a write session", { session: new Uint8Array(15) }, "has 15 bytes, expected 16"],
-        ["a write without a number", { sequence: 0 }, "number of the write is 0"],
+        ["a short write session id", { session: new Uint8Array(15) }, "has 15 bytes, expected 16"],
+        ["a write without a sequence number", { sequence: 0 }, "number of the write is 0"],
         ["a write that acknowledges itself", { acknowledgedBelow: 3 }, "acknowledges those below 3"],
         [
-          "a write far ahead",
+          "a sequence number too far ahead",
           { sequence: 1025 },
           "has sequence number 1025 and acknowledges those below 1; the difference must be 0 to 1023",
         ],
@@ -190,7 +190,7 @@ describe("requests", () => {
       return [what, put("k", "v"), { sessionWrite }, "CONCORD_INVALID_ARGUMENT", sentence];
     }),
     [
-      "a write with a key and a number",
+      "a write with both an idempotency key and a sequence number",
       put("k", "v"),
       {
         idempotencyKey: utf8("k"),
@@ -200,9 +200,9 @@ describe("requests", () => {
       "expected one",
     ],
     ["an endless wait", get("k"), { timeoutMs: 60_001 }, "CONCORD_INVALID_ARGUMENT", "expected 1 to 60000"],
-    ["a wait of nothing", get("k"), { timeoutMs: 0 }, "CONCORD_INVALID_ARGUMENT", "timeoutMs is 0"],
+    ["a timeout of zero", get("k"), { timeoutMs: 0 }, "CONCORD_INVALID_ARGUMENT", "timeoutMs is 0"],
     [
-      "a lock on nothing",
+      "a lock without a lease",
       { type: "lock", name: "l", lease: 0n, ttlSeconds: 0, waitMs: 0, keepPlace: false },
       {},
       "CONCORD_INVALID_ARGUMENT",
@@ -215,13 +215,13 @@ describe("requests", () => {
       "CONCORD_KEY_EMPTY",
       "name of the lock",
     ],
-  ])("%s is refused", async (_what, request, settings, code, sentence) => {
+  ])("%s is rejected", async (_what, request, settings, code, sentence) => {
     const rejection = await session.refusal(request, settings);
     expect(rejection).toMatchObject({ code, message: expect.stringContaining(sentence) as string });
     expect(server.node.machine.revision).toBe(1);
   });
 
-  test("of 500 operations in a txn all happen, of 501 none", async () => {
+  test("a txn with 500 operations is applied in full, and one with 501 not at all", async () => {
     const puts = (count: number) => Array.from({ length: count }, (_, at) => put(`k${at}`, "v"));
     const txn = (count: number) => ({ type: "txn", compares: [], success: puts(count), failure: [] }) as const;
     expect(await session.refusal(txn(501))).toMatchObject({ code: "CONCORD_TOO_MANY_OPERATIONS" });
@@ -230,7 +230,7 @@ describe("requests", () => {
     expect(await session.refusal(duplicate)).toMatchObject({ code: "CONCORD_DUPLICATE_KEY" });
   });
 
-  test("names of JavaScript are ordinary keys [C58]", async () => {
+  test("JavaScript property names are ordinary keys [C58]", async () => {
     for (const key of ["__proto__", "constructor", "prototype", "toString", "hasOwnProperty", "a\0b", "\n", "é"]) {
       await session.answer(put(key, key));
       const { reply } = await session.answer(get(key));
@@ -244,7 +244,7 @@ describe("requests", () => {
 });
 
 describe("watches", () => {
-  test("tell of every change from where they began, in order, with what was there before", async () => {
+  test("report every change from their start revision, in order, with previous values", async () => {
     await session.answer(put("k", "1"));
     const id = await session.watch("k", { startRevision: 2, previous: true });
     await session.answer(put("k", "2"));
@@ -261,7 +261,7 @@ describe("watches", () => {
     expect(await session.take(id, "ended")).toMatchObject({ reason: "cancelled", nextRevision: 5 });
   });
 
-  test("filter, and say how far they have come", async () => {
+  test("apply filters and report progress", async () => {
     const id = await session.watch("k", { rangeEnd: utf8("l"), filterPut: true });
     await session.answer(put("k", "1"));
     session.send({ type: "progress", id });
@@ -272,7 +272,7 @@ describe("watches", () => {
     expect(await session.take(id, "progress")).toMatchObject({ revision: 3 });
   });
 
-  test("from the future promise nothing before it", async () => {
+  test("that start at a future revision report no earlier progress", async () => {
     const id = await session.watch("k", { startRevision: 4 });
     session.send({ type: "progress", id });
     await session.answer(put("k", "2"));
@@ -283,7 +283,7 @@ describe("watches", () => {
     expect(session.messages.filter((each) => each.type === "progress" && each.revision < 3)).toEqual([]);
   });
 
-  test("below the compaction end with where history begins, and one from there goes on", async () => {
+  test("that start before the compaction end with the oldest revision, from which a new watch works", async () => {
     for (const value of ["1", "2", "3"]) await session.answer(put("k", value));
     await session.answer({ type: "compact", revision: 4 });
     const id = await session.watch("k", { startRevision: 2 });
@@ -292,7 +292,7 @@ describe("watches", () => {
     expect((await session.take(again, "changes")).changes).toMatchObject([{ row: { modRevision: 4 } }]);
   });
 
-  test("a large revision comes in fragments where that is allowed, else whole", async () => {
+  test("send a large revision in fragments if allowed, and otherwise in one message", async () => {
     const value = new Uint8Array(400_000);
     const whole = await session.watch("k", { rangeEnd: utf8("l") });
     const parts = await session.watch("k", { rangeEnd: utf8("l"), fragment: true });
@@ -308,13 +308,13 @@ describe("watches", () => {
     ]);
   });
 
-  test("of a member that stops end with where to go on", async () => {
+  test("end with the revision to resume from when their member stops", async () => {
     const id = await session.watch("k");
     server.node.endWatches();
     expect(await session.take(id, "ended")).toMatchObject({ reason: "stopped", nextRevision: 2 });
   });
 
-  test("of a key that is empty or too long are refused", async () => {
+  test("on an empty or oversized key are rejected", async () => {
     session.send({ type: "watch", id: 50, watch: watchOf("") });
     expect(await session.take(50, "error")).toMatchObject({ code: "CONCORD_KEY_EMPTY" });
     session.send({ type: "watch", id: 51, watch: watchOf("k".repeat(1026)) });
@@ -323,7 +323,7 @@ describe("watches", () => {
 });
 
 describe("locks", () => {
-  test("wait for their turn, and a wait can be cancelled", async () => {
+  test("are acquired in order, and a wait can be cancelled", async () => {
     const acquire = { type: "lock", name: "l", lease: 0n, ttlSeconds: 60, waitMs: 60_000, keepPlace: false } as const;
     const { reply } = await session.answer(acquire);
     const other = await another();
@@ -340,7 +340,7 @@ describe("locks", () => {
   });
 });
 
-describe("a place in a queue", () => {
+describe("a queue entry", () => {
   const contenders = async (): Promise<number> => {
     const { reply } = await session.answer({ ...get("l/"), rangeEnd: utf8("l0") });
     return (reply as { readonly count: number }).count;
@@ -350,7 +350,7 @@ describe("a place in a queue", () => {
   const lockOn = (id: bigint, waitMs: number, keepPlace = false) =>
     ({ type: "lock", name: "l", lease: id, ttlSeconds: 0, waitMs, keepPlace }) as const;
 
-  test("is not given up by the request that took it when another one on the lease has come since", async () => {
+  test("is not removed by the request that created it if a later request uses the same lease", async () => {
     const [holder, mine] = [await lease(), await lease()];
     await session.answer(lockOn(holder, 0));
     const [first, second] = [await another(), await another()];
@@ -367,7 +367,7 @@ describe("a place in a queue", () => {
     expect(await contenders()).toBe(1);
   });
 
-  test("stays when the time is over for who asks for it, and is gone on from", async () => {
+  test("can be kept after a timeout on request, and the wait resumes from it", async () => {
     const [holder, mine, later] = [await lease(), await lease(), await lease()];
     await session.answer(lockOn(holder, 0));
     expect(await session.refusal(lockOn(mine, 1, true))).toMatchObject({ code: "CONCORD_LOCK_HELD" });
@@ -384,7 +384,7 @@ describe("a place in a queue", () => {
 });
 
 describe("an election", () => {
-  test("is led, told of, and handed on; etcd's clients take part in it", async () => {
+  test("can be won, observed and handed over, including by etcd clients", async () => {
     const etcd = etcdClient(`127.0.0.1:${server.port}`);
     const campaign = { type: "campaign", name: "e", lease: 0n, ttlSeconds: 60, waitMs: 0, keepPlace: false } as const;
     const leader = { type: "leader", name: "e" } as const;
@@ -417,7 +417,7 @@ describe("an election", () => {
 });
 
 describe("limits", () => {
-  test("requests beyond what a session may have in flight are refused, the others answered", async () => {
+  test("requests above the session's in-flight limit are rejected, and the others are served", async () => {
     const frame = Array.from({ length: 53 }, (_, at) => at + 100);
     session.send(...frame.map((id) => ({ type: "request", id, request: get("k"), settings: {} }) as const));
     const responses = await Promise.all(frame.map((id) => session.take(id, "answer", "error")));
@@ -430,7 +430,7 @@ describe("limits", () => {
     expect(await metric('concord_session_limit_hits_total{limit="requests"}')).toBe(3);
   });
 
-  test("a frame of more records than requests and watches there may be ends the session, and does nothing", async () => {
+  test("a frame with more records than the request and watch limits ends the session without effect", async () => {
     session.send(
       ...Array.from({ length: 54 }, (_, at) => {
         return { type: "request", id: at + 1, request: put("k", "v"), settings: {} } as const;
@@ -440,7 +440,7 @@ describe("limits", () => {
     expect(server.node.machine.revision).toBe(1);
   });
 
-  test("watches beyond the limit are refused [C90]", async () => {
+  test("watches above the limit are rejected [C90]", async () => {
     for (const key of ["a", "b", "c"]) await session.watch(key);
     session.send({ type: "watch", id: 99, watch: watchOf("d") });
     expect(await session.take(99, "error")).toMatchObject({
@@ -450,7 +450,7 @@ describe("limits", () => {
     expect(await metric("concord_watches_open")).toBe(3);
   });
 
-  test("sessions beyond the limit are refused before they begin", async () => {
+  test("sessions above the limit are rejected before they start", async () => {
     await another();
     await another();
     await expect(SessionTester.connect(server.url)).rejects.toThrow("Unexpected server response: 429");
@@ -458,7 +458,7 @@ describe("limits", () => {
     expect(await metric('concord_session_limit_hits_total{limit="sessions"}')).toBe(1);
   });
 
-  test("a frame that is too large ends the session with 1009, whether it comes at once or in pieces [C90]", async () => {
+  test("an oversized frame ends the session with 1009, whether it arrives at once or in pieces [C90]", async () => {
     session.sendFrame(new Uint8Array(1_572_864 + 524_289));
     expect((await session.closed).code).toBe(1009);
     const other = await another();
@@ -466,7 +466,7 @@ describe("limits", () => {
     expect((await other.closed).code).toBe(1009);
   });
 
-  test("a client that does not read costs a bounded buffer; its watch ends with where to go on [C88] [C90]", async () => {
+  test("a client that does not read uses a bounded buffer, and its watch ends with a revision to resume from [C88] [C90]", async () => {
     const slow = await startTestServer({ maxSessionBufferBytes: 65_536, sessionSlowMs: 50 });
     const reader = await SessionTester.connect(slow.url);
     const writer = await SessionTester.connect(slow.url);
@@ -496,7 +496,7 @@ describe("limits", () => {
     await slow.close();
   });
 
-  test("a client that answers no ping is gone [C90]", async () => {
+  test("a client that does not respond to pings is disconnected [C90]", async () => {
     const pinging = await startTestServer({ sessionPingMs: 30 });
     const deaf = await SessionTester.connect(pinging.url, { autoPong: false, hello: false });
     // On a busy machine, the session can be closed before its welcome arrives.
@@ -507,7 +507,7 @@ describe("limits", () => {
     await pinging.close();
   });
 
-  test("a client that answers stays, also after this process stood still", async () => {
+  test("a client that responds to pings stays connected, even after this process stalls", async () => {
     const pinging = await startTestServer({ sessionPingMs: 200 });
     const alive = await SessionTester.connect(pinging.url);
     const pinged = async (): Promise<unknown> => new Promise((resolve) => alive.socket.once("ping", resolve));
@@ -522,18 +522,18 @@ describe("limits", () => {
   });
 });
 
-describe("frames that are not right", () => {
+describe("invalid frames", () => {
   const good = encodeClientMessages([{ type: "request", id: 9, request: put("half", "done"), settings: {} }]);
   const bad = (hex: string): Uint8Array => Buffer.concat([good, Buffer.from(hex.replaceAll(" ", ""), "hex")]);
 
   test.each<[string, Uint8Array, string]>([
-    ["cut off", bad("03 01 05"), "The frame ends within field 0 or its length"],
-    ["with the id 0", bad("08 00 00"), "A request has id 0, which is reserved; use a unique id"],
-    ["with an id twice", bad("08 09 00"), "The id 9 is already in use"],
+    ["that is truncated", bad("03 01 05"), "The frame ends within field 0 or its length"],
+    ["with id 0", bad("08 00 00"), "A request has id 0, which is reserved; use a unique id"],
+    ["with a duplicate id", bad("08 09 00"), "The id 9 is already in use"],
     ["with a second hello", bad("40 00 03 010101"), "A session may send only one hello"],
     ["empty", new Uint8Array(0), "The frame is empty"],
     ["of random bytes", Uint8Array.of(0xde, 0xad, 0xbe, 0xef), "The frame ends within field 0 or its length"],
-  ])("%s, end the session with 1002 and one sentence, and do nothing", async (_what, frame, sentence) => {
+  ])("a frame %s ends the session with 1002 and a reason, and has no effect", async (_what, frame, sentence) => {
     session.sendFrame(frame);
     expect(await session.take(0, "error")).toMatchObject({ code: "CONCORD_INVALID_ARGUMENT", message: sentence });
     expect(await session.closed).toEqual({ code: 1002, reason: sentence });
@@ -541,11 +541,11 @@ describe("frames that are not right", () => {
   });
 
   test.each<[string, string, string, string]>([
-    ["a field that nobody knows", "02 05 02 3000", "CONCORD_UNIMPLEMENTED", "Field 48 is not known here"],
-    ["a kind that nobody knows", "3f 05 00", "CONCORD_UNIMPLEMENTED", "Request of kind 63 is not known here"],
-    ["a field twice", "03 05 06 010161 010162", "CONCORD_INVALID_ARGUMENT", "Field 1 is given twice"],
+    ["an unknown field", "02 05 02 3000", "CONCORD_UNIMPLEMENTED", "Field 48 is not known here"],
+    ["an unknown kind", "3f 05 00", "CONCORD_UNIMPLEMENTED", "Request of kind 63 is not known here"],
+    ["a duplicate field", "03 05 06 010161 010162", "CONCORD_INVALID_ARGUMENT", "Field 1 is given twice"],
     ["a number beyond 2^53", "06 05 09 010720000000000000", "CONCORD_INVALID_ARGUMENT", "exceeds 2^53"],
-  ])("%s in a request refuses that request alone", async (_what, hex, code, sentence) => {
+  ])("%s in a request fails only that request", async (_what, hex, code, sentence) => {
     session.sendFrame(bad(hex));
     expect(await session.take(5, "error")).toMatchObject({
       code,
@@ -554,7 +554,7 @@ describe("frames that are not right", () => {
     expect(await session.take(9, "answer")).toMatchObject({ revision: 2 });
   });
 
-  test("text is refused with 1003, a session without a hello with 1002, an old version with 1008", async () => {
+  test("text is rejected with 1003, a session without a hello with 1002, and an old version with 1008", async () => {
     session.socket.send("hello");
     expect(await session.closed).toEqual({ code: 1003, reason: "The frame is text, expected binary" });
     const rude = await another({ hello: false });
@@ -566,7 +566,7 @@ describe("frames that are not right", () => {
     expect(server.node.machine.revision).toBe(1);
   });
 
-  test("a newer client is greeted with the version that is spoken here", async () => {
+  test("a newer client is welcomed with the version that the member supports", async () => {
     const newer = await another({ hello: false });
     newer.send({ type: "hello", id: 0, version: 9 }, { type: "request", id: 1, request: get("k"), settings: {} });
     expect(await newer.take(0, "welcome")).toMatchObject({
@@ -582,9 +582,9 @@ describe("frames that are not right", () => {
   test.each<[string, (socket: WebSocket) => void, number]>([
     ["with reserved bits", (socket) => void socketOf(socket).write(Buffer.from("f28000000000", "hex")), 1002],
     ["without a mask", (socket) => void socketOf(socket).write(Buffer.from("8200", "hex")), 1002],
-    ["of text that is no UTF-8", (socket) => socket.send(Buffer.from("ff", "hex"), { binary: false }), 1007],
-    ["of a reserved opcode", (socket) => void socketOf(socket).write(Buffer.from("838000000000", "hex")), 1002],
-  ])("%s, are what WebSocket itself refuses [C90]", async (_what, send, code) => {
+    ["of text that is not UTF-8", (socket) => socket.send(Buffer.from("ff", "hex"), { binary: false }), 1007],
+    ["with a reserved opcode", (socket) => void socketOf(socket).write(Buffer.from("838000000000", "hex")), 1002],
+  ])("a frame %s is rejected by the WebSocket layer [C90]", async (_what, send, code) => {
     send(session.socket);
     expect((await session.closed).code).toBe(code);
   });
@@ -620,18 +620,18 @@ describe("the handshake", () => {
       "Expected Sec-WebSocket-Protocol concord.v1",
     ],
     [
-      "of another WebSocket version",
+      "with another WebSocket version",
       handshake({ "Sec-WebSocket-Version": "8" }),
       426,
       "Expected Sec-WebSocket-Version 13",
     ],
     ["without a key", handshake({ "Sec-WebSocket-Key": "x" }), 400, "Sec-WebSocket-Key is missing"],
-    ["of a web page", handshake({ Origin: "https://example.org" }), 403, "https://example.org may not use"],
+    ["from a web page", handshake({ Origin: "https://example.org" }), 403, "https://example.org may not use"],
     ["at another path", handshake({}, "/api/v1/other"), 404, "There is nothing at GET /api/v1/other"],
     ["with a query", handshake({}, "/api/v1/session?a=1"), 400, "Unknown query parameter"],
     ["with another method", handshake({}, "/api/v1/session", "POST"), 405, "expected GET"],
-    ["that is none", handshake({ Upgrade: "h2c" }), 426, "a session requires a WebSocket upgrade"],
-  ])("%s is refused [C90]", async (_what, request, status, sentence) => {
+    ["without a WebSocket upgrade", handshake({ Upgrade: "h2c" }), 426, "a session requires a WebSocket upgrade"],
+  ])("%s is rejected [C90]", async (_what, request, status, sentence) => {
     const closing = request.replace(
       "Connection: Upgrade",
       request.includes("h2c") ? "Connection: close" : "Connection: Upgrade",
@@ -642,7 +642,7 @@ describe("the handshake", () => {
     expect(response).toContain(sentence);
   });
 
-  test("frames that come with it are not lost", async () => {
+  test("does not lose frames that arrive with it", async () => {
     const frame = encodeClientMessages([{ type: "hello", id: 0, version: 1 }]);
     const masked = Buffer.concat([Buffer.of(0x82, 0x80 | frame.length, 0, 0, 0, 0), frame]);
     const response = await new Promise<Buffer>((resolve, reject) => {
@@ -661,7 +661,7 @@ describe("the handshake", () => {
   });
 });
 
-test("a member that is drained asks its clients to go, and serves them until they do", async () => {
+test("a draining member requests that its clients disconnect, and serves them until they do", async () => {
   const leaving = await startTestServer();
   const client = await SessionTester.connect(leaving.url);
   const watch = await client.watch("k");
@@ -674,7 +674,7 @@ test("a member that is drained asks its clients to go, and serves them until the
   await leaving.close();
 });
 
-test("a wait for a lock ends with its member, and its place stays for the next one", async () => {
+test("a wait for a lock ends when its member stops, and its queue entry is kept for the next member", async () => {
   const leaving = await startTestServer();
   const client = await SessionTester.connect(leaving.url);
   const lock = { type: "lock", name: "l", lease: 0n, ttlSeconds: 60, waitMs: 0, keepPlace: false } as const;
@@ -688,7 +688,7 @@ test("a wait for a lock ends with its member, and its place stays for the next o
   await leaving.close();
 });
 
-test("a server that stops answers what is in flight, refuses the rest and says goodbye", async () => {
+test("a stopping server completes requests in flight, rejects the rest, and closes the session cleanly", async () => {
   const stopping = await startTestServer();
   const client = await SessionTester.connect(stopping.url);
   const id = await client.watch("k");

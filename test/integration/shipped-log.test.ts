@@ -90,7 +90,7 @@ const contentsOf = async (store: Client): Promise<Record<string, string>> =>
   Object.fromEntries((await store.list({ prefix: "" })).map((row) => [row.key, `${row.text()} ${row.lease ?? ""}`]));
 
 describe("a cluster whose log is shipped", () => {
-  test("is restored to any revision and time, although the shipper was killed on the way", async () => {
+  test("can be restored to any revision and time, even if the shipper was killed in between", async () => {
     const cluster = await startCluster();
     await using store = await connect({ endpoints: cluster.urls });
     const history = new Map<number, { readonly contents: Record<string, string>; readonly timeMs: number }>();
@@ -151,7 +151,7 @@ describe("a cluster whose log is shipped", () => {
     expect(await contentsOf(bootstrapped)).toEqual(history.get(middle)!.contents);
   });
 
-  test.runIf(IS_DEEP)("that no member has any more begins anew with a whole backup, and the gap is told", async () => {
+  test.runIf(IS_DEEP)("starts over with a full backup and reports the gap if no member still has the log", async () => {
     const dataDir = join(directory, "a");
     const before = await startMember(dataDir);
     const store = await connect({ endpoints: [before.url] });
@@ -184,7 +184,7 @@ describe("a cluster whose log is shipped", () => {
 });
 
 describe("a bucket", () => {
-  test.runIf(IS_DEEP)("that is away for a while, and two shippers at once, leave no gap", async () => {
+  test.runIf(IS_DEEP)("has no gap after a temporary outage, or with two concurrent shippers", async () => {
     const bucket = await FakeBucket.open();
     ends.push(() => bucket.close());
     const place = "s3://bucket/pre/fix";
@@ -215,7 +215,7 @@ describe("a shipper", () => {
     readonly fault: string;
   }
 
-  test("tells at /status what can be restored, and what keeps it from more", async () => {
+  test("reports at /status what can be restored, and what blocks its progress", async () => {
     const bucket = await FakeBucket.open();
     ends.push(() => bucket.close());
     const place = "s3://bucket/pre/fix";
@@ -250,7 +250,7 @@ describe("a shipper", () => {
   });
 });
 
-describe("what cannot be restored", () => {
+describe("a state that cannot be restored", () => {
   let segments: readonly string[];
   let ranges: Verified["ranges"];
 
@@ -283,7 +283,7 @@ describe("what cannot be restored", () => {
 
   afterAll(() => rmSync(once, { recursive: true, force: true }));
 
-  test("is refused with a sentence that says what can be, or what is wrong", async () => {
+  test("is rejected with an error that gives the available range or the cause", async () => {
     const [{ from, to }] = ranges as [Verified["ranges"][0]];
     const has = `it has revision ${from.revision} (`;
     for (const [flags, status, message] of [
@@ -316,7 +316,7 @@ describe("what cannot be restored", () => {
     expect(readdirSync(directory)).not.toContain("restored");
   });
 
-  test("is found by checksums and names, and what lies before it is restored all the same", async () => {
+  test("is detected by checksums and names, and earlier states can still be restored", async () => {
     const [, second = ""] = segments.toSorted();
     const path = join(prefix, second);
     const whole = readFileSync(path);

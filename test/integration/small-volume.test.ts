@@ -65,7 +65,7 @@ const takesWrites = (kv: RestKv): Promise<void> =>
     )
     .toBe(true);
 
-test("refuses writes before its disk is full, and takes them again by itself when the disk has grown", async () => {
+test("a member rejects writes before its disk is full, and accepts them again once the disk has grown", async () => {
   await using kv = new RestKv(url);
   expect(await fill(kv)).toBeGreaterThan(3);
   expect((await kv.get("fill/1")).valueText?.length).toBe(200_000);
@@ -75,7 +75,7 @@ test("refuses writes before its disk is full, and takes them again by itself whe
   expect(source.configuration.quotaBackendBytes).toBeGreaterThan(11 * MIB);
 });
 
-test("and when keys were deleted and the history compacted", async () => {
+test("a member accepts writes again once keys are deleted and the history is compacted", async () => {
   await using kv = new RestKv(url);
   const filled = await fill(kv);
   for (let at = 0; at < filled; at += 1) await kv.delete(`fill/${at}`);

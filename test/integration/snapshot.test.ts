@@ -48,7 +48,7 @@ async function saveAsEtcdctl(to: string): Promise<void> {
 }
 
 describe("snapshot save", () => {
-  test("is whole, private, and never half there [C101]", async () => {
+  test("writes a complete, private file, and never leaves a partial one [C101]", async () => {
     const { out } = await run("snapshot", "save", file, "-o", "json");
     const content = readFileSync(file);
     const sha256 = createHash("sha256").update(content).digest("hex");
@@ -60,7 +60,7 @@ describe("snapshot save", () => {
 });
 
 describe("snapshot verify", () => {
-  test("says what is in a backup, whoever saved it", async () => {
+  test("describes a backup, whichever tool saved it", async () => {
     await save();
     const info = JSON.parse((await run("snapshot", "verify", file, "-o", "json")).out) as object;
     const common = { clusterId: "c000000000000001", revision: 22, compactRevision: -1, keys: 21, leases: 1 };
@@ -79,7 +79,7 @@ describe("snapshot verify", () => {
     expect(saved).toMatchObject({ ...common, format: { savedBy: "etcdctl" } });
   });
 
-  test("restore-checksum-mismatch-refused: finds every byte that is wrong or missing, and tells what a file is instead [C100]", async () => {
+  test("detects any wrong or missing byte, and identifies files of other types [C100]", async () => {
     await save();
     const whole = readFileSync(file);
     const etcdctls = join(directory, "etcdctl");
@@ -120,7 +120,7 @@ describe("snapshot verify", () => {
     expect((await run("snapshot", "verify", join(directory, "nothing"))).status).toBe(74);
   });
 
-  test("finds a compressed value that cannot be read, in a file that is whole [C66]", async () => {
+  test("detects a value that cannot be decompressed in an otherwise intact file [C66]", async () => {
     const value = Buffer.from("a value that says the same again and again; ".repeat(50));
     const good = compressedValue(value.length, zstdCompressSync(value, COMPRESSION));
     await server.node.propose(put("k", good, { compressed: true }));
@@ -149,7 +149,7 @@ describe("snapshot restore", () => {
     return { status, err, answer: (out === "" ? {} : JSON.parse(out)) as Record<string, unknown> };
   };
 
-  test("the members of one list come to the same cluster by themselves; anything else makes another", async () => {
+  test("members with the same list independently get the same cluster id, and any other input gives another id", async () => {
     await save();
     const first = await restore("a", "1");
     const second = await restore("b", "2");
@@ -164,7 +164,7 @@ describe("snapshot restore", () => {
     expect(bump.answer["clusterId"]).not.toBe(first.answer["clusterId"]);
   });
 
-  test("a directory that holds anything is left alone", async () => {
+  test("leaves a non-empty directory untouched", async () => {
     await save();
     mkdirSync(join(directory, "full"));
     writeFileSync(join(directory, "full", "precious"), "");
@@ -178,7 +178,7 @@ describe("snapshot restore", () => {
     expect(await restore("a", "once")).toMatchObject({ status: 64, err: expect.stringContaining("is not empty") });
   });
 
-  test("wrong flags are refused before anything is made", async () => {
+  test("rejects invalid flags before it creates anything", async () => {
     await save();
     for (const more of [
       ["--name", "z"],
@@ -193,7 +193,7 @@ describe("snapshot restore", () => {
     expect(readdirSync(directory)).toEqual(["snap"]);
   });
 
-  test("while it is unfinished no member starts in the directory, and it can be begun anew", async () => {
+  test("an unfinished restore prevents a member from starting, and can be repeated", async () => {
     await save();
     const target = join(directory, "restored");
     const held = await openRestoredDirectory(target);

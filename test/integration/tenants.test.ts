@@ -74,7 +74,7 @@ afterAll(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-test("a tenant shows the keys that were there before it, and keeps the limits that are not named", async () => {
+test("a tenant counts the keys that existed before it, and keeps limits that are not specified", async () => {
   expect(await concord("tenant limit shop --bytes 2KiB")).toMatch(/shop +shop\/ +1 of 1 +9 \w+ of 2(\.0)? KiB +-/);
   expect(await concord("tenant list")).toMatch(/^NAME.*\nblog.*\nshop.*\n$/);
   expect(await concord("tenant get blog", "blog/bob")).toContain("blog/");
@@ -94,7 +94,7 @@ test.each([
   [`put shop/1 ${"x".repeat(2048)}`, "uses 9 of its 2048 bytes, and the write adds 2045"],
   ["user add ann --no-password --roles blog,none", 'role name not found: "none"'],
   ["user get none", 'user name not found: "none"'],
-])("`concord %s` says what is wrong", async (line, text) => {
+])("`concord %s` reports what is wrong", async (line, text) => {
   expect(await concord(line, "root", false)).toContain(text);
 });
 
@@ -136,7 +136,7 @@ test("an administrator other than root sets a history limit, which lasts until i
   await root.deleteTenant("wiki");
 });
 
-test("every door refuses a write to a full tenant as a whole", async () => {
+test("every API rejects the entire write to a full tenant", async () => {
   const { revision } = server.node.machine;
   const key = Buffer.from("shop/2");
   const items = ["blog/1", "shop/2"].map((keyText) => ({ keyText, valueText: "" }));
@@ -167,7 +167,7 @@ describe("the administrator of a tenant", () => {
     await etcd.call("Auth", "UserDelete", { name: "shop/web" }, bearer("shop/ann"));
   });
 
-  test("sees nothing of others, not even which names are in use", async () => {
+  test("sees nothing of other tenants, not even which names are in use", async () => {
     const ann = accessAs("shop/ann");
     const call = (method: string, request = {}) => etcd.call("Auth", method, request, bearer("shop/ann"));
     expect(await ann.users()).toMatchObject([{ name: "shop/ann" }]);
@@ -188,14 +188,14 @@ describe("the administrator of a tenant", () => {
     await expect(ann.issuers()).rejects.toMatchObject(DENIED);
   });
 
-  test("changes neither its limits nor subjects", async () => {
+  test("can change neither its limits nor subjects", async () => {
     const ann = accessAs("shop/ann");
     await expect(ann.putTenant("shop", { prefix: "shop/" })).rejects.toMatchObject(DENIED);
     await expect(ann.putUser("shop/new", { roles: [], subjects: ["ci:job"] })).rejects.toMatchObject(DENIED);
   });
 });
 
-test("the rate of a tenant limits its users and nobody else", async () => {
+test("a tenant's rate limit applies only to its users", async () => {
   await concord("tenant limit blog --requests-per-second 1");
   // On a clock that stands still, nothing is refilled however slow the requests are.
   const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
@@ -205,7 +205,7 @@ test("the rate of a tenant limits its users and nobody else", async () => {
   expect(responses).toMatchObject([{ status: 200 }, { code: "CONCORD_TOO_MANY_REQUESTS" }, { status: 200 }]);
 });
 
-test("deleting a tenant lists what goes, and prompts on a terminal", async () => {
+test("deleting a tenant lists what will be deleted, and prompts on a terminal", async () => {
   const plan =
     /user shop\/ann\n {2}role shop\n {2}role shop\/admin\n {2}token \w{12} of shop\/ann\n.*keys stay \(1 under/;
   expect(await concord("tenant delete shop --dry-run")).toMatch(plan);
@@ -217,7 +217,7 @@ test("deleting a tenant lists what goes, and prompts on a terminal", async () =>
   expect(await concord("tenant list")).toContain("shop/");
 });
 
-test("deleting a tenant ends its users and its limits, and leaves its keys", async () => {
+test("deleting a tenant removes its users and limits, and keeps its keys", async () => {
   await concord("tenant delete shop");
   expect(await rest("shop/ann", "GET", "/api/v1/me")).toMatchObject({ status: 401 });
   await concord("put shop/2 new");

@@ -62,7 +62,7 @@ const tryWith = async (url: string, { certificate: cert, privateKey: key }: KeyP
   }
 };
 
-it("a client whose certificate is revoked while the member runs is refused, by a list in PEM or DER [C22]", async () => {
+it("a client certificate that is revoked at runtime by a PEM or DER list is rejected [C22]", async () => {
   const [good, bad] = [await leaf("good"), await leaf("bad")];
   const { serialNumber } = parseCertificate(bad.certificate);
   const empty = await revocationList(ca, undefined, []);
@@ -78,7 +78,7 @@ it("a client whose certificate is revoked while the member runs is refused, by a
   }
 });
 
-it("a client certificate has to be for an allowed host", async () => {
+it("a client certificate must be valid for an allowed host", async () => {
   const { doors } = await start({ allowed: { commonNames: [], hostnames: ["app.corp.example"] } });
   expect(await tryWith(doors.url, await leaf("a", ["*.corp.example"]))).toBe("in");
   expect(await tryWith(doors.url, await leaf("b", ["app.elsewhere"]))).toContain(
@@ -86,7 +86,7 @@ it("a client certificate has to be for an allowed host", async () => {
   );
 });
 
-it("versions and suites of TLS are those that were asked for", async () => {
+it("TLS versions and cipher suites follow the flags", async () => {
   const ciphers = "ECDHE-ECDSA-AES128-GCM-SHA256";
   const { doors } = await start({ protocol: { ciphers, maxVersion: "TLSv1.2" } });
   const socket = connectTls({ port: doors.port, host: "127.0.0.1", ca: ca.certificate });
@@ -95,7 +95,7 @@ it("versions and suites of TLS are those that were asked for", async () => {
   socket.destroy();
 });
 
-it("by default the member refuses old versions of TLS, and suites with CBC or no encryption [C21]", async () => {
+it("by default the member rejects old TLS versions, and suites with CBC or no encryption [C21]", async () => {
   const { doors } = await start({});
   for (const [maxVersion, suites, alert] of [
     ["TLSv1", "ALL", "alert protocol version"],
@@ -109,7 +109,7 @@ it("by default the member refuses old versions of TLS, and suites with CBC or no
   }
 });
 
-it("a client cannot have the handshake done again [C27]", async () => {
+it("a client cannot renegotiate [C27]", async () => {
   const { doors } = await start({});
   const { certificate: cert, privateKey: key } = await leaf("app");
   const own = { ca: ca.certificate, cert, key, maxVersion: "TLSv1.2" } as const;
@@ -121,14 +121,14 @@ it("a client cannot have the handshake done again [C27]", async () => {
 });
 
 // It waits for the real time limit of 10 seconds.
-it.runIf(IS_DEEP)("hundreds of handshakes that stall are cut, and others are served meanwhile [C26]", async () => {
+it.runIf(IS_DEEP)("hundreds of stalled handshakes are closed, while other clients are served [C26]", async () => {
   const { doors } = await start({});
   const ends = Array.from({ length: 400 }, () => rawExchange(doors.port, "\x16\x03\x01"));
   expect(await tryWith(doors.url, await leaf("app"))).toBe("in");
   await Promise.all(ends);
 });
 
-it("a member makes its own certificate once, which clients may trust as it is", async () => {
+it("a member generates a self-signed certificate once, which clients can trust directly", async () => {
   const files = {
     certificateFile: join(directory, "fixtures", "client", "cert.pem"),
     privateKeyFile: join(directory, "fixtures", "client", "key.pem"),

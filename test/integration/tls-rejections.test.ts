@@ -54,7 +54,7 @@ afterAll(() => {
 
 const rejectedAs = async (open: () => Promise<unknown>): Promise<string> => {
   const error: unknown = await open().then(
-    () => new Error("It was let in"),
+    () => new Error("The connection was accepted"),
     (reason: unknown) => reason,
   );
   return (error as Error).message;
@@ -72,12 +72,12 @@ it.each<[string, () => Promise<ClientTls>, string]>([
     'the client certificate "CN=app" or one of its issuers is not valid yet; check the clocks',
   ],
   [
-    "is of another authority",
+    "is from another CA",
     async () => format(await leaf(stranger)),
     'the client certificate "CN=app" is not signed by a trusted CA',
   ],
   [
-    "is made for servers",
+    "is only for servers",
     async () => format(await leaf(authority, { usages: ["serverAuth"] })),
     'the client certificate "CN=app" is not valid for this purpose: its extended key usage lacks clientAuth or serverAuth',
   ],
@@ -86,7 +86,7 @@ it.each<[string, () => Promise<ClientTls>, string]>([
     () => Promise.resolve({ ca: authority.certificate }),
     "a client certificate is required, but none was presented",
   ],
-])("a client whose certificate %s hears so over every protocol [C22]", async (_, make, reason) => {
+])("a client whose certificate %s gets the reason over every protocol [C22]", async (_, make, reason) => {
   const material = await make();
   const { url } = apis;
   const sentence = `${url} rejected the connection: ${reason}`;
@@ -107,7 +107,7 @@ it.each<[string, () => Promise<ClientTls>, string]>([
   expect([...new Set(log)]).toEqual([reason]);
 });
 
-it("http to a port with TLS, and https to one without, say what to use [C20]", async () => {
+it("http to a TLS port, and https to a plain port, fail with an error that explains the mismatch [C20]", async () => {
   const plain = await startTestServer();
   const [http, https] = [apis.url.replace("https:", "http:"), plain.url.replace("http:", "https:")];
   expect(await rejectedAs(() => connect({ endpoints: [http] }))).toBe(
@@ -120,7 +120,7 @@ it("http to a port with TLS, and https to one without, say what to use [C20]", a
   await plain.close();
 });
 
-it("a client that cannot verify the member says what is wrong with its certificate", async () => {
+it("a client that cannot verify the member reports what is wrong with the member's certificate", async () => {
   const pair = await leaf(authority);
   const localhost = apis.url.replace("127.0.0.1", "localhost");
   expect(await rejectedAs(() => connect({ endpoints: [localhost], tls: format(pair) }))).toBe(

@@ -62,7 +62,7 @@ function expectOneWrite(found: readonly ReceivedSpan[], api: string): void {
     expect(BigInt(endTimeUnixNano)).toBeGreaterThanOrEqual(BigInt(startTimeUnixNano));
 }
 
-test("one trace from the door through Raft to the apply at every member, whichever door and member it came to", async () => {
+test("one trace spans the request, Raft and the apply on every member, whichever API and member received it", async () => {
   for (const url of cluster.urls) {
     const grpc = newTrace();
     const client = etcdClient(url.slice("http://".length));
@@ -86,7 +86,7 @@ test("one trace from the door through Raft to the apply at every member, whichev
   }
 });
 
-test("what its client does not sample leaves no span, nor does what has no trace of its own", async () => {
+test("a request that is unsampled or has no trace context creates no span", async () => {
   const [url = ""] = cluster.urls;
   const { traceId, traceparent } = newTrace();
   const put = async (headers: Record<string, string>): Promise<void> => {
@@ -102,7 +102,7 @@ test("what its client does not sample leaves no span, nor does what has no trace
   expect(receiver.spans.filter((span) => span.parentSpanId === undefined)).toEqual([]);
 });
 
-test("the log names the trace of a request that took long", async () => {
+test("the log entry for a slow request includes its trace", async () => {
   const [url = ""] = cluster.urls;
   const { traceId, traceparent } = newTrace();
   await expect

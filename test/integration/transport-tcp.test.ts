@@ -132,8 +132,8 @@ it.each([
   await vi.waitFor(() => expect(a.sendAside(idOf(9), Buffer.from("{}"))).toBe(outcome), WAIT);
 });
 
-describe("strangers at the peer port", () => {
-  it("that send random bytes are cut, and members go on [C109]", async () => {
+describe("unknown clients on the peer port", () => {
+  it("that send random bytes are disconnected without affecting the members [C109]", async () => {
     const [a, b] = [await start(1), await start(2)];
     b.transport.setPeers([peerOf(a)]);
     await connected(b, a);
@@ -148,7 +148,7 @@ describe("strangers at the peer port", () => {
     expect(a.recorder.lost).toEqual([]);
   });
 
-  it("that announce a giant frame are cut at its header [C109]", async () => {
+  it("that announce a huge frame are disconnected at its header [C109]", async () => {
     const a = await start(1);
     const { socket, closed } = await client(a);
     const header = frameHeader("hello", 0, [new Uint8Array(8)]);
@@ -160,12 +160,12 @@ describe("strangers at the peer port", () => {
   it.each([
     ["a frame before the hello", frame("message", Buffer.from("x")), "received a message instead of a hello"],
     [
-      "a hello of a later protocol",
+      "a hello with a newer protocol",
       frame("hello", Buffer.from("0900090000000000", "hex")),
       "Peer speaks protocol versions 9 to 9, wanted 1 to 4",
     ],
-    ["a hello that is cut short", frame("hello", Buffer.from("01000100000000", "hex")), "Ends at byte 7"],
-  ])("that send %s are told what is wrong", async (_, bytes, reason) => {
+    ["a truncated hello", frame("hello", Buffer.from("01000100000000", "hex")), "Ends at byte 7"],
+  ])("that send %s get the reason for the rejection", async (_, bytes, reason) => {
     const a = await start(1);
     const { socket, closed, received } = await client(a);
     socket.write(bytes);
@@ -174,13 +174,13 @@ describe("strangers at the peer port", () => {
     expect(a.recorder.frames).toEqual([]);
   });
 
-  it("that say nothing are cut after the time limit", async () => {
+  it("that stay silent are disconnected after the timeout", async () => {
     const a = await start(1, { handshakeTimeoutMs: 50 });
     const { closed } = await client(a);
     await closed;
   });
 
-  it("that say nothing and are too many give way, the oldest first, to those that speak [C107]", async () => {
+  it("that stay silent are evicted, oldest first, when there are too many [C107]", async () => {
     const [a, b] = [await start(1, { pendingHandshakesMax: 3 }), await start(2)];
     const crowd = [];
     for (let count = 0; count < 4; count += 1) crowd.push(await client(a));
@@ -192,13 +192,13 @@ describe("strangers at the peer port", () => {
   });
 });
 
-describe("members that misbehave", () => {
+describe("misbehaving members", () => {
   it.each([
     ["a wrong checksum", () => Buffer.concat([frame("message", Buffer.from("abc")).subarray(0, -1), Buffer.from("x")])],
     ["a frame over the limit", () => frame("message", Buffer.alloc(70_000))],
     ["another group", () => Buffer.concat([frameHeader("message", 7, [])])],
     ["a second hello", () => frame("hello", new Uint8Array())],
-  ])("by %s lose the connection, and nothing of it is delivered [C109]", async (_, bytes) => {
+  ])("that send %s are disconnected, and the frame is not delivered [C109]", async (_, bytes) => {
     const a = await start(1, { frameBytesMax: 65_536 });
     const { socket, closed } = await client(a);
     socket.write(Buffer.concat([frame("hello", helloTo(a)), frame("message", Buffer.from("good"))]));
@@ -209,7 +209,7 @@ describe("members that misbehave", () => {
     expect(a.recorder.frames).toHaveLength(1);
   });
 
-  it("frames that come byte by byte are put together", async () => {
+  it("frames that arrive byte by byte are reassembled", async () => {
     const a = await start(1);
     const { socket } = await client(a);
     socket.setNoDelay(true);
@@ -220,7 +220,7 @@ describe("members that misbehave", () => {
     await vi.waitFor(() => expect(a.recorder.frames).toEqual([`${idOf(9)}:slow`]), WAIT);
   });
 
-  it("a second connection of a member takes the place of the first, without a notice of loss", async () => {
+  it("a member's second connection replaces the first, without reporting a loss", async () => {
     const a = await start(1);
     const first = await client(a);
     first.socket.write(frame("hello", helloTo(a)));
@@ -236,7 +236,7 @@ describe("members that misbehave", () => {
 });
 
 describe("broken connections", () => {
-  it("are noticed on both sides and made anew", async () => {
+  it("are detected on both sides and reestablished", async () => {
     const [a, b] = [await start(1), await start(2)];
     const [toA, toB] = [new Proxy(portOf(a)), new Proxy(portOf(b))];
     a.transport.setPeers([{ ...peerOf(b), urls: await toB.listen() }]);
@@ -254,7 +254,7 @@ describe("broken connections", () => {
     await connected(b, a);
   });
 
-  it("that only fell silent are ended after the idle time, on both sides", async () => {
+  it("that only go silent are closed on both sides after the idle timeout", async () => {
     const limits = { pingIntervalMs: 20, idleTimeoutMs: 100 };
     const [a, b] = [await start(1, limits), await start(2, limits)];
     const proxy = new Proxy(portOf(b));
@@ -267,7 +267,7 @@ describe("broken connections", () => {
     await connected(a, b);
   });
 
-  it("to a member that came back elsewhere are given up when it connects, not after the idle time", async () => {
+  it("to a member that restarted elsewhere are dropped when it connects, without waiting for the idle timeout", async () => {
     const limits = { idleTimeoutMs: 600_000 };
     const [a, before, after] = [await start(1, limits), await start(2), await start(2)];
     const [toA, toB] = [new Proxy(portOf(a)), new Proxy(portOf(before))];
@@ -287,7 +287,7 @@ describe("broken connections", () => {
     expect(a.recorder.lost).toEqual([]);
   });
 
-  it("that are idle but alive stay", async () => {
+  it("are distinguished from idle ones, which stay open", async () => {
     const limits = { pingIntervalMs: 10, idleTimeoutMs: 40 };
     const [a, b] = [await start(1, limits), await start(2, limits)];
     let heard = 0;
@@ -301,7 +301,7 @@ describe("broken connections", () => {
     expect([a.recorder.lost, b.recorder.lost]).toEqual([[], []]);
   });
 
-  it("that take nothing fill a bounded buffer; what is beyond is dropped and told", async () => {
+  it("that accept no data fill a bounded buffer, and the excess is dropped and reported", async () => {
     const [a, b] = [await start(1, { bufferBytesMax: 1 << 20 }), await start(2)];
     const proxy = new Proxy(portOf(b));
     a.transport.setPeers([{ ...peerOf(b), urls: await proxy.listen() }]);
@@ -324,7 +324,7 @@ describe("broken connections", () => {
 });
 
 describe("dialling", () => {
-  it("tries the URLs in turn, and new ones as soon as they are known", async () => {
+  it("tries the URLs in order, and new ones as soon as they are known", async () => {
     const [a, b, gone] = [await start(1), await start(2), await start(3)];
     await close(gone.transport);
     a.transport.setPeers([{ ...peerOf(b), urls: [gone.urls[0]!, "http://nowhere.invalid:1", b.urls[0]!] }]);
@@ -343,7 +343,7 @@ describe("dialling", () => {
     expect(await probe(a.transport, [`http://localhost:${portOf(b)}`])).toMatchObject({ memberId: b.id });
   });
 
-  it("gives up on a peer that accepts and says nothing", async () => {
+  it("gives up on a peer that accepts the connection but stays silent", async () => {
     const a = await start(1, { handshakeTimeoutMs: 50 });
     const server = createServer((socket) => socket.on("error", () => undefined)).listen(0, "127.0.0.1");
     await once(server, "listening");
@@ -353,7 +353,7 @@ describe("dialling", () => {
     );
   });
 
-  it("says once why a peer is not connected, not at every attempt", async () => {
+  it("logs why a peer is not connected once, not on every attempt", async () => {
     const [a, b] = [await start(1, { reconnectMinMs: 1, reconnectMaxMs: 2 }), await start(2)];
     a.transport.setPeers([{ ...peerOf(b), id: idOf(5) }]);
     await vi.waitFor(
@@ -365,7 +365,7 @@ describe("dialling", () => {
   });
 });
 
-it("counts what it sends, receives, drops and how often it connects, by peer", async () => {
+it("counts sent, received and dropped data, and connections, per peer", async () => {
   const [a, b] = [await start(1), await start(2)];
   const absent = { id: idOf(3), name: "m3", urls: ["http://127.0.0.1:1"] };
   a.transport.setPeers([peerOf(b), absent]);

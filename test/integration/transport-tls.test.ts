@@ -88,7 +88,7 @@ async function start(
   return member;
 }
 
-it("members with certificates of one cluster connect", async () => {
+it("members with certificates of the same cluster connect", async () => {
   const a = await start(1, source(await leaf("m1")).tls);
   const b = await start(2, source(await leaf("m2")).tls);
   a.transport.setPeers([peerOf(b)]);
@@ -106,7 +106,7 @@ it("plain etcd-style certificates connect by host name", async () => {
   await connected(a, b);
 });
 
-it("members connect over unixs, where a plain certificate has to be for localhost", async () => {
+it("members connect over unixs, where a plain certificate must be valid for localhost", async () => {
   const atSocket = async (number: number, host: string): Promise<Member> => {
     const { tls } = source(await leaf(`m${number}`, { uris: [], dnsNames: [host] }));
     return start(number, tls, {}, `unixs://${directory}/m${number}.sock`);
@@ -122,16 +122,16 @@ it("members connect over unixs, where a plain certificate has to be for localhos
 
 // Each row: the certificate of m2, which then dials m1 and is dialled by it.
 it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
-  ["of another authority", () => leaf("m2", {}, clients), /certificate/i, /certificate was not accepted/],
+  ["from another CA", () => leaf("m2", {}, clients), /certificate/i, /certificate was not accepted/],
   [
-    "that has ended",
+    "that has expired",
     () => leaf("m2", { now: long, days: 1 }, bygone),
     /peer's certificate or one of its issuers has expired/,
     /CERT_HAS_EXPIRED/,
   ],
   ["that names another member", () => leaf("m3"), /certificate mismatch/, /certificate mismatch/],
   [
-    "of another cluster",
+    "for another cluster",
     () => leaf("m2", { uris: [memberUri("other", "m2")] }),
     /certificate belongs to cluster "other"/,
     /certificate belongs to cluster "other"/,
@@ -143,7 +143,7 @@ it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
     /does not identify a member/,
   ],
   [
-    "of an administrator",
+    "for an administrator",
     () => leaf("m2", { uris: [`concord://${UID}/role/admin`] }),
     /does not identify a member/,
     /does not identify a member/,
@@ -161,7 +161,7 @@ it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
     /INVALID_PURPOSE/,
   ],
 ])(
-  "a member with a certificate %s is refused as server and as client [C22] [C23] [C24] [C108] [C113]",
+  "a member with a certificate %s is rejected as server and as client [C22] [C23] [C24] [C108] [C113]",
   async (_, make, asServer, asClient) => {
     const a = await start(1, source(await leaf("m1"), peers.certificate + bygone.certificate).tls);
     const { tls } = source(await make(), peers.certificate + clients.certificate);
@@ -190,7 +190,7 @@ it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
   },
 );
 
-it("a client without a certificate, and one with a client's certificate, are refused with the reason [C23] [C107]", async () => {
+it("a peer without a certificate or with a client certificate is rejected with the reason [C23] [C107]", async () => {
   const a = await start(1, source(await leaf("m1")).tls);
   const port = Number(new URL(a.urls[0]!).port);
   const client = await leaf("app", { uris: [] }, clients);
@@ -215,7 +215,7 @@ it("a client without a certificate, and one with a client's certificate, are ref
   }
 });
 
-it("a client at the address of the members hears that it is the wrong one, with TLS and without", async () => {
+it("a client that connects to the peer address gets an error that says so, with and without TLS", async () => {
   const { tls } = source(await leaf("m1", { ipAddresses: ["127.0.0.1"] }));
   const create = (given: ReturnType<typeof identity>) =>
     new TcpTransport({ listenUrls: ["http://127.0.0.1:0"], identity: given, logger });
@@ -237,7 +237,7 @@ it("a client at the address of the members hears that it is the wrong one, with 
   expect(String(await once(socket, "data"))).toContain("421 Misdirected Request");
 });
 
-it("plain text at a TLS port, and TLS at a plain port, are turned away without harm [C20]", async () => {
+it("plain text on a TLS port, and TLS on a plain port, are rejected safely [C20]", async () => {
   const { tls } = source(await leaf("m1"));
   const a = await start(1, tls);
   const b = await start(2, source(await leaf("m2")).tls);
@@ -259,7 +259,7 @@ it("plain text at a TLS port, and TLS at a plain port, are turned away without h
   expect(await probe(b.transport, a.urls)).toMatchObject({ state: "member" });
 });
 
-it("a TLS handshake that does not go on is cut [C26]", async () => {
+it("a stalled TLS handshake is closed [C26]", async () => {
   const a = await start(1, source(await leaf("m1")).tls, { handshakeTimeoutMs: 100 });
   const socket = connectPlain(Number(new URL(a.urls[0]!).port), "127.0.0.1");
   socket.on("error", () => undefined);
@@ -267,7 +267,7 @@ it("a TLS handshake that does not go on is cut [C26]", async () => {
   expect(a.recorder.lost).toEqual([]);
 });
 
-it("renewed files are used for new connections, and those that stand are not dropped [C28]", async () => {
+it("renewed files are used for new connections, and existing ones stay open [C28]", async () => {
   const one = source(await leaf("m1"));
   const a = await start(1, one.tls);
   const b = await start(2, source(await leaf("m2")).tls);

@@ -178,7 +178,7 @@ describe("schemas and values", () => {
   });
   afterAll(() => store.close());
 
-  test("both compilers of TypeBox work, and an uncompiled type says what to do", async () => {
+  test("both TypeBox compilers work, and the error for an uncompiled type says what to do", async () => {
     const Service = Type.Object({ port: Type.Integer() });
     const views = [
       store.json("s/", { schema: Compile(Service) }),
@@ -195,7 +195,7 @@ describe("schemas and values", () => {
     expect(() => store.json("s/", { schema: Service })).toThrow("Compile(schema)");
   });
 
-  test("an async validator may report path segments as objects, and a value beside its issues", async () => {
+  test("an async validator can report path segments as objects, and a value along with its issues", async () => {
     const issues = Array(5).fill({ message: "no", path: [{ key: "a/b" }, 0] });
     const schema: StandardSchema<string> = {
       "~standard": { version: 1, validate: (value) => Promise.resolve({ value: String(value), issues }) },
@@ -245,7 +245,7 @@ describe("schemas and values", () => {
     expect(() => cut?.json()).toThrow("truncated");
   });
 
-  test("rows and changes print as text, and binary ones as bytes", async () => {
+  test("entries and changes print as text, and binary ones as bytes", async () => {
     const watch = store.watch({ key: "p" });
     const { revision } = await store.put("p", "on\x1b");
     const print = (value: unknown) => inspect(value, { breakLength: Infinity });

@@ -69,7 +69,7 @@ const keepsItsValue = (): Promise<void> =>
     expect((await store.get("kept"))?.text()).toBe("value");
   });
 
-describe("a member alone does not start, says why, and loses nothing", () => {
+describe("a single member does not start, reports why, and loses no data", () => {
   test("when its checkpoint is damaged", async () => {
     const database = join(data, CHECKPOINT, "db");
     const tables = filesWith(database, /\.(ldb|log)$/);
@@ -109,7 +109,7 @@ describe("a member alone does not start, says why, and loses nothing", () => {
     }
   });
 
-  test("when a newer program wrote its checkpoint: not one byte changes", async () => {
+  test("when a newer version wrote its checkpoint, which stays unchanged", async () => {
     const witness = join(data, CHECKPOINT, "witness");
     const known = readFileSync(witness);
     writeFileSync(witness, asNewer(known));
@@ -127,7 +127,7 @@ describe("a member alone does not start, says why, and loses nothing", () => {
     await keepsItsValue();
   });
 
-  test("when a newer program wrote the state in it", async () => {
+  test("when a newer version wrote the state in its checkpoint", async () => {
     const rewrite = async (change: (machine: Uint8Array) => Uint8Array): Promise<void> => {
       const store = await open(new LevelCheckpoints(data), CHECKPOINT);
       const { result } = await load(store);

@@ -61,7 +61,7 @@ describe("a watch over the network", () => {
 
   test("continues when history is compacted up to the newest change", async () => outlivesCompaction(server, writer));
 
-  test("gets a revision of any size in one message, and holds nobody up", async () => {
+  test("receives a revision of any size in one message, without blocking others", async () => {
     const request = async (): Promise<unknown> => client.status(TIMEOUT_MS);
     const { during, messages } = await getsHugeRevision(server, writer, request);
     expect(during).toBeGreaterThan(DELETES / 10_000);
@@ -69,7 +69,7 @@ describe("a watch over the network", () => {
   });
 });
 
-describe("a watch in process", () => {
+describe("an embedded watch", () => {
   let store: Store;
   let writer: Writer;
   let api: WatchApi;
@@ -95,13 +95,13 @@ describe("a watch in process", () => {
 
   test("continues when history is compacted up to the newest change", async () => outlivesCompaction([api], writer));
 
-  test("gets a revision of any size, and holds nobody up", async () => {
+  test("receives a revision of any size, without blocking others", async () => {
     const { during } = await getsHugeRevision([api], writer, async () => turn());
     expect(during).toBeGreaterThan(DELETES / 10_000);
   });
 });
 
-describe("progress that is asked for with the watch itself is told behind its changes", () => {
+describe("progress requested together with the watch is reported after its changes", () => {
   const ROUNDS = 50;
   let cluster: ProcessCluster;
   let newest: number;
@@ -153,7 +153,7 @@ describe("progress that is asked for with the watch itself is told behind its ch
   });
 });
 
-describe("progress is told behind changes that wait for room", () => {
+describe("progress is reported after changes that are waiting for buffer space", () => {
   const ROUNDS = sized(3, 20);
   /** Together more than a response buffers, so that changes wait while progress is due. */
   const VALUE = "v".repeat(200_000);
@@ -171,13 +171,13 @@ describe("progress is told behind changes that wait for room", () => {
 
   test.each([
     [
-      "the JSON gateway, asked with the watch itself",
+      "the JSON gateway, with progress requested together with the watch",
       (url: string) => new GatewayApi([url], [{ progress_request: {} }]),
     ],
-    ["REST events, which tell it unasked: at the start and when idle", (url: string) => new RestApi([url])],
-    ["a session, which tells it unasked when idle", (url: string) => new SessionApi([url])],
+    ["REST events, which report it at the start and when idle", (url: string) => new RestApi([url])],
+    ["a session, which reports it when idle", (url: string) => new SessionApi([url])],
     ["gRPC with progress_notify", (url: string) => new GrpcApi([url], WATCHED_PREFIX, { progress_notify: true })],
-    ["a watch in process, which durable watches ask", () => requestingInProcess(server.node)],
+    ["an embedded watch, as durable watches use it", () => requestingInProcess(server.node)],
   ])("over %s", async (_, apiAt) => {
     for (let round = 0; round < ROUNDS; round += 1) {
       const reported: number[] = [];

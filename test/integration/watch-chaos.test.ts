@@ -19,7 +19,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-test("every door tells of every change, once, in order, its txn whole, through kills and compactions", async () => {
+test("every API delivers every change once, in order and with its complete txn, despite kills and compactions", async () => {
   const { events, readers } = await watchThroughFaults(cluster, EVENTS, KILLS);
   expect(events).toBeGreaterThanOrEqual(EVENTS);
   expect(readers.map(({ door }) => door)).toEqual(

@@ -33,11 +33,11 @@ const APIS: readonly (readonly [string, Question])[] = [
   ["a write over REST", { head: "PUT /api/v1/kv/k", body: "v" }],
   ["the status over REST", { head: "GET /api/v1/status" }],
   ["a session", { head: "GET /api/v1/session", headers: HANDSHAKE, status: 101 }],
-  ["an administrator's request", { head: "GET /admin/v1/status", withoutRights: 403 }],
+  ["an admin request", { head: "GET /admin/v1/status", withoutRights: 403 }],
 ];
 const GATEWAY: readonly (readonly [string, Question])[] = [
   ["etcd's JSON gateway", { head: "POST /v3/kv/range", body: '{"key":"aw=="}' }],
-  ["its maintenance", { head: "POST /v3/maintenance/hash", body: "{}", withoutRights: 403 }],
+  ["maintenance over the gateway", { head: "POST /v3/maintenance/hash", body: "{}", withoutRights: 403 }],
 ];
 const PUBLIC: readonly (readonly [string, Question])[] = [
   ["metrics", { head: "GET /metrics" }],
@@ -65,14 +65,14 @@ describe.each([...APIS, ...GATEWAY])("%s", (name, question) => {
   const { status = 200, withoutRights = status } = question;
   const isGateway = GATEWAY.some(([each]) => each === name);
 
-  test("is there for programs on this machine, and for those that name it otherwise", async () => {
+  test("is available to local programs, and to programs that use another host name", async () => {
     for (const host of ["localhost", "127.0.0.1", "[::1]"])
       expect(await query(question, `Host: ${host}:${server.port}`)).toMatchObject({ status });
     for (const host of ["laptop", "shop-client.default.svc:2379", "10.0.0.7"])
       expect(await query(question, `Host: ${host}`)).toMatchObject({ status: withoutRights });
   });
 
-  test("gives nobody the rights of this machine for coming through a proxy on it", async () => {
+  test("does not grant local permissions to requests that come through a local proxy", async () => {
     expect(await query(question, "Host: localhost", "X-Forwarded-For: 10.0.0.9")).toMatchObject({
       status: withoutRights,
     });
@@ -81,7 +81,7 @@ describe.each([...APIS, ...GATEWAY])("%s", (name, question) => {
     });
   });
 
-  test("is closed to a page whose name was made to point here [C74]", async () => {
+  test("is closed to a page that uses DNS rebinding [C74]", async () => {
     const host = `pages.example:${server.port}`;
     const reads = await query(question, `Host: ${host}`);
     expect(reads.status).toBe(403);
@@ -89,7 +89,7 @@ describe.each([...APIS, ...GATEWAY])("%s", (name, question) => {
     expect((await query(question, `Host: ${host}`, `Origin: http://${host}`)).status).toBe(403);
   });
 
-  test("is closed to pages of other sites [C74]", async () => {
+  test("is closed to pages from other sites [C74]", async () => {
     for (const origin of ["http://pages.example", "https://pages.example", "http://localhost:1", "null"])
       expect(await query(question, `Host: localhost:${server.port}`, `Origin: ${origin}`)).toMatchObject({
         status: 403,
@@ -103,7 +103,7 @@ describe.each([...APIS, ...GATEWAY])("%s", (name, question) => {
   });
 });
 
-test.each(PUBLIC)("%s: there for everybody, under any name", async (_name, question) => {
+test.each(PUBLIC)("%s is available to anyone, under any host name", async (_name, question) => {
   const host = `pages.example:${server.port}`;
   expect(await query(question, `Host: ${host}`)).toMatchObject({ status: 200 });
   expect(await query(question, `Host: ${host}`, `Origin: http://${host}`)).toMatchObject({ status: 200 });

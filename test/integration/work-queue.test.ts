@@ -183,7 +183,7 @@ test("the completion of a job is retried for as long as its claim lasts", async 
   expect(txn).toHaveBeenLastCalledWith(expect.anything(), { timeoutMs: 60_000 });
 });
 
-test("wrong options are rejected before any job is taken", async () => {
+test("invalid options are rejected before any job is claimed", async () => {
   for (const options of [{ concurrency: 0 }, { concurrency: 1e9 }, { maxAttempts: 0 }, { ttlMs: 5 }, { onError: 1 }])
     await expect(newQueue().work(() => 0, options as object)).rejects.toThrow(Object.keys(options)[0]);
 });
