@@ -1,4 +1,4 @@
-/** One cluster goes from auth off to on, and is then administered by REST and by the command line. */
+/** These tests enable auth on one cluster, and then administer it over REST and with the command line. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -11,7 +11,7 @@ import { IS_DEEP } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 import { STEADY_LEADER } from "../support/server-cluster.ts";
 
-// Members come and go as runbooks and scripts for etcd have it.
+// These tests add and remove members in the way that runbooks and scripts for etcd do.
 
 const WAIT = { timeout: 60_000, interval: 50 };
 
@@ -95,7 +95,7 @@ test("members can be added before they start, and keep the ids that they were as
   expect(await call(a, "cluster/member/add", { peerURLs: [b.peer] })).toMatchObject({
     message: "etcdserver: Peer URLs already exists",
   });
-  // Nobody has to be there for writes, or for others to be added; and an address can be put right.
+  // Writes and further additions do not need the new member to be running, and its address can be corrected.
   expect(await put(a)).toHaveProperty("header");
   const moved = await call(a, "cluster/member/update", { ID: learner.member?.ID, peerURLs: [c.peer] });
   expect(moved.members).toContainEqual(expect.objectContaining({ ID: learner.member?.ID, peerURLs: [c.peer] }));
@@ -129,7 +129,7 @@ test.runIf(IS_DEEP)(
     for (const joins of [c, b]) await start(joins, [a, b, c], ["--initial-cluster-state=existing"]);
     const votes = async (): Promise<boolean> =>
       (await listed(a)).some(({ name, isLearner }) => name === "b" && isLearner !== true);
-    // Without a pause, so that requests arrive between its joining and its promotion.
+    // The loop does not pause, so that requests arrive between the member's joining and its promotion.
     while (!(await votes())) expect((await put(b)).message).not.toBe(rejection);
     await vi.waitFor(async () => expect(await put(c)).toMatchObject({ message: rejection }), WAIT);
   },

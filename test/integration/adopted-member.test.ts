@@ -4,8 +4,8 @@ import { type Assembled, openMember } from "../../node/assembly.ts";
 import { TcpTransport } from "../../node/transport/tcp/transport.ts";
 import { CLUSTER, close, identity, startMember, WAIT } from "../conformance/transport.suite.ts";
 
-// A member between its adoption by a cluster and the first state it gets from it. The cluster is a transport that says
-// nothing, so that this moment lasts.
+// The member under test has been adopted by a cluster, but has not received any state yet. The cluster is a silent
+// transport, so that this phase lasts.
 
 const open: (() => Promise<void>)[] = [];
 afterEach(async () => {

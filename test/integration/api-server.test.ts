@@ -68,7 +68,7 @@ describe("one port with TLS", () => {
   };
   const material = (pair: KeyPair) => ({ ca: ca.certificate, cert: pair.certificate, key: pair.privateKey });
 
-  /** What a handshake ends in: the protocol and the server's serial number, or the error. */
+  /** Returns the negotiated protocol and the server certificate's serial number, or the error. */
   const handshake = (
     options: ConnectionOptions,
   ): Promise<{ protocol?: string | false | null; serial?: string; error?: string }> =>
@@ -82,7 +82,7 @@ describe("one port with TLS", () => {
       });
       socket.on("error", (error: Error & { code?: string }) => resolve({ error: error.code ?? error.message }));
       socket.on("close", () => resolve({ error: "closed" }));
-      // In TLS 1.3 a server refuses a client's certificate after the client's side of the handshake is done.
+      // In TLS 1.3, a server rejects a client certificate only after the client has finished its handshake.
       socket.on("secureConnect", () => socket.write("GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"));
       socket.on("data", (response: Buffer) => {
         if (response.toString().startsWith("HTTP/1.1 401")) resolve({ error: "refused" });
@@ -261,7 +261,7 @@ describe("one port with TLS", () => {
       peer: { certificate: fingerprint(peer), trusted: [fingerprint(stranger)] },
     };
     expect((await api.status()).tls).toEqual(status);
-    // A client of the new authority is let in from now on.
+    // Clients of the new CA are now accepted.
     const newcomer = await leaf(stranger, []);
     expect((await handshake({ cert: newcomer.certificate, key: newcomer.privateKey })).error).toBeUndefined();
     writeServer(peer, [ca], "peer");
@@ -369,7 +369,7 @@ describe("without TLS", () => {
         socket.destroy();
       });
     });
-    // A SETTINGS frame (RFC 9113, section 6.5).
+    // Type 4 is a SETTINGS frame (RFC 9113, section 6.5).
     expect(response[3]).toBe(4);
     await server.close();
   });

@@ -16,7 +16,7 @@ const TIME = "2026-12-20T12:00:00.123456789Z";
 const ORDINARY = '{"level":"info","message":"Listening"}';
 const at = (minute: number): string => new Date(Date.UTC(2026, 11, 20, 12, minute)).toISOString();
 
-/** One line a minute, unless an event has its own time. */
+/** Builds a chain with one line per minute, unless an event has its own time. */
 function chainOf(events: readonly object[], firstMinute = 1): string[] {
   let last: Link = newChain();
   return events.map((event, index) => {
@@ -107,7 +107,7 @@ describe("a file is read completely", () => {
   });
 
   test.each([1, 7, 65_536])("in chunks of %i bytes", async (size) => {
-    // A frame expands to more than the decompressor buffers.
+    // One zstd frame expands to more than the decompressor's buffer.
     const text = "a\r\n".repeat(size === 1 ? 2 : 50_000);
     const bytes = Buffer.concat([zstdCompressSync(text), zstdCompressSync("b\r\nc")]);
     const chunks = (all: Buffer): Readable =>
@@ -182,7 +182,7 @@ describe("unreadable input is reported with exit status 1", () => {
     expect(await audit("export", directory)).toMatchObject({ status: 1, err });
     const verified = await audit("verify", directory);
     expect(verified).toMatchObject({ status: 1, err });
-    // The hashes are random, so they can contain these letters too.
+    // The match is anchored because the random hashes can contain "OK" too.
     expect(verified.out).not.toMatch(/^OK/m);
   });
 

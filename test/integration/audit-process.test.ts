@@ -68,7 +68,7 @@ describe("the audit log of a process", () => {
     await store.get("after");
     const backup = join(directory, "backup");
     expect((await runCommand(["snapshot", "save", backup, "--timeout=60000"], { endpoints: url })).status).toBe(0);
-    // A member that stops waits only a second for its last lines.
+    // A stopping member waits only one second for its last lines to be written.
     await expect
       .poll(async () => (await runCommand(["audit", "query", folder, "--event=admin"])).out)
       .toContain("snapshot");

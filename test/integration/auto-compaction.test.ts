@@ -27,7 +27,7 @@ function started() {
     clock.schedule(durationMs, () => undefined);
     while (clock.now < end) clock.step();
   };
-  /** One write a second. */
+  /** Writes once per simulated second. */
   const write = (seconds: number): void => {
     for (let second = 0; second < seconds; second += 1) {
       member.replica.propose(put("k", String(second)), 5_000, () => undefined);
@@ -45,12 +45,12 @@ test("history is compacted according to the current policy, which can change at 
   expect(history()).toBeGreaterThan(299);
   member.autoCompaction = { mode: "revision", revisions: 50 };
   write(61);
-  // At most what came since the last look, a minute ago.
+  // The history exceeds the limit by at most the writes since the last check, one minute ago.
   expect(history()).toBeGreaterThanOrEqual(50);
   expect(history()).toBeLessThan(50 + 62);
   member.autoCompaction = { mode: "periodic", retentionMs: 2 * MINUTE_MS };
   write(300);
-  // A tenth of the time between two looks.
+  // Checks run at intervals of a tenth of the retention period.
   expect(history()).toBeGreaterThanOrEqual(119);
   expect(history()).toBeLessThan(120 + 15);
   member.autoCompaction = { mode: "off" };
@@ -68,7 +68,7 @@ test.runIf(IS_DEEP)(
       const position = { ...put(`.concord/watch/${name}`, JSON.stringify({ revision, of: "" })), ttlMs };
       member.replica.propose(position, 5_000, () => undefined);
     };
-    // More rows than one slice reads, and none of them a position.
+    // These keys exceed one read slice, and none of them holds a valid position.
     for (let count = 0; count < 50; count += 1) save(String(count), "1", 60 * MINUTE_MS);
     save("brief", 10, 1.5 * MINUTE_MS);
     save("lasting", 20, 60 * MINUTE_MS);

@@ -17,10 +17,10 @@ import { freePort } from "../support/free-port.ts";
 import { NOW } from "../support/operator-observed.ts";
 import { ShipperProcess } from "../support/shipper-process.ts";
 
-/** Two Kubernetes clusters whose people chose the same names, and one bucket for both. */
+/** Two Kubernetes clusters use the same names and share one bucket. */
 const NAMES = { namespace: "default", name: "demo" } as const;
 const DESTINATION = { s3: { bucket: "bucket", prefix: "prod", credentialsSecretRef: { name: "s3" } } };
-/** Where the first version put a backup. */
+/** Location of a backup in the first release. */
 const FORMER_LOCATION = "s3://bucket/prod/default/demo/b1.snap.zst";
 
 interface Cluster {
@@ -43,7 +43,7 @@ async function start(uid: string): Promise<Cluster> {
   await server.start();
   await using store = await connect({ endpoints: [url] });
   await store.put("who", uid);
-  // Without a limit of time of its own: this process may stand still meanwhile.
+  // This request has no timeout, because the process may stall.
   const { clusterId } = (await (await fetch(`${url}/api/v1/status`)).json()) as { readonly clusterId: string };
   return { uid, url, clusterId };
 }
@@ -60,7 +60,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** The ConcordBackup `b1`, as it is after its manifest was applied. */
+/** Returns the ConcordBackup `b1` as it is after its manifest was applied. */
 const applied = (uid: string, status: ConcordBackupStatus = {}): BackupInfo => ({
   ...{ name: "b1", namespace: NAMES.namespace, uid, generation: 1, resourceVersion: "1", createdAt: NOW },
   ...{ deleting: false, labels: {}, finalizers: [], status },
@@ -75,7 +75,7 @@ const planned = ({ uid, clusterId }: Cluster, backup: BackupInfo): BackupPlan =>
   );
 };
 
-/** Does what the Job of a plan does. Only the addresses are others than in Kubernetes. */
+/** Runs the command of a plan's Job. Only the addresses differ from Kubernetes. */
 async function carryOut({ url }: Cluster, { action }: BackupPlan): Promise<CommandResult> {
   if (action?.type !== "createJob") return { status: -1, out: "", err: "no Job" };
   const { template } = action.job["spec"] as {
@@ -96,7 +96,7 @@ async function save(cluster: Cluster, backup: BackupInfo): Promise<BackupInfo> {
 const remove = (cluster: Cluster, backup: BackupInfo): Promise<CommandResult> =>
   carryOut(cluster, planned(cluster, { ...backup, deleting: true, finalizers: [FINALIZER] }));
 
-/** Whose data lies at a place; undefined: none. */
+/** Identifies the cluster whose backup is at a location, or returns undefined if there is none. */
 async function holderOf(location = ""): Promise<string | undefined> {
   const { status, out } = await runCommand(["snapshot", "verify", location, "-o", "json"], { env: bucket.env });
   if (status !== 0) return undefined;
@@ -114,7 +114,7 @@ describe("backups with the same name in one bucket", () => {
     expect(bucket.objects.size).toBe(3);
     const holders = async () => Promise.all([first, again, other].map(({ status }) => holderOf(status.location)));
     expect(await holders()).toEqual(["east", "east", "west"]);
-    // A Job whose first pod ended before it could say that all was saved, with write-only credentials.
+    // This repeats a Job with write-only credentials, whose first pod exited before it could report success.
     bucket.answers = (request) => (/^(GET|HEAD)/.test(request) ? [403] : undefined);
     await save(east!, again);
     bucket.answers = () => undefined;
@@ -179,10 +179,10 @@ test.runIf(IS_DEEP)("each cluster deletes and restores only its own continuous b
     return bucket.requests.filter((each) => /^DELETE .*\/snapshot-/.test(each)).length;
   };
   await expect.poll(removed, long).toBeGreaterThan(0);
-  // Else it may remove what is being read.
+  // A running shipper could delete files while they are being read.
   await removing.end("SIGTERM");
   expect([...bucket.objects.keys()]).toEqual(expect.arrayContaining(before));
-  // Without its name, the newest would be taken: that of the other one.
+  // Without the shipper's name, the newest backup would be used, which belongs to the other cluster.
   expect([await shippedBy("east"), await shippedBy("west")]).toEqual([east!.clusterId, west!.clusterId]);
   expect(await shippedBy("south")).toBeUndefined();
 });

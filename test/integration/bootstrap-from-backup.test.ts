@@ -14,7 +14,7 @@ import { runCommand } from "../support/command.ts";
 import { freePort } from "../support/free-port.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
-// A cluster that begins with the data of a backup: it is founded at a member that waits, and the others join that one.
+// These tests bootstrap a cluster from a backup on one waiting member, which the others then join.
 
 const CLUSTER_ID = "00000000000000ab";
 const BUMP = 1_000_000;
@@ -52,7 +52,7 @@ async function backup(): Promise<string> {
 
 test("a cluster is bootstrapped from a backup only once, and only on the intended member", async () => {
   const file = await backup();
-  // As etcdctl saves it: filled up, with a checksum behind it.
+  // etcdctl pads the snapshot and appends a checksum.
   const filledUp = join(directory, "etcdctl");
   writeFileSync(filledUp, Buffer.concat([zstdDecompressSync(readFileSync(file)), Buffer.alloc(4_000 + 32)]));
   const first = await start("a", "--start-mode=wait");
@@ -78,19 +78,19 @@ test("a cluster is bootstrapped from a backup only once, and only on the intende
   expect(await found(filledUp)).toMatchObject({ status: 0, err: "" });
   expect((await found(file)).err).toContain(`belongs to cluster ${CLUSTER_ID}`);
   await using store = await connect({ endpoints: [first.client], timeoutMs: 500 });
-  // If the time ends while an attempt is in flight, the outcome is unknown instead.
+  // If the timeout expires while an attempt is in flight, the outcome is unknown instead.
   await expect
     .poll(() => store.put("new", "v").catch((error: unknown) => error))
     .toMatchObject({ code: "CONCORD_FOUNDING" });
 
   await admin.addLearner({ name: "b", peerUrls: [second.peer] });
-  // It is promoted once it has caught up, and then the founding is complete.
+  // The learner is promoted once it has caught up, which completes the bootstrap.
   const written = () =>
     store.put("new", "v").then(
       ({ revision }) => revision,
       () => 0,
     );
-  // Later than that when nobody heard the answer to the first one.
+  // The revision is higher if the response to the first successful put was lost.
   await expect.poll(written).toBeGreaterThanOrEqual(BUMP + 502);
   await using other = await connect({ endpoints: [second.client] });
   expect((await other.read("k499"))?.text()).toBe("value 499".repeat(50));
@@ -106,11 +106,11 @@ test("a member of a lost cluster provides all of its data, including the uncommi
     const leader = statuses.findIndex(({ role }) => role === "leader");
     const url = lost.urls[leader] ?? "";
     const others = lost.servers.filter((_, at) => at !== leader);
-    // Connected beforehand, so that the short timeout below does not end before the write is sent.
+    // The client connects first, so that the short timeout below does not expire before the write is sent.
     await using alone = await connect({ endpoints: [url] });
     await alone.read("confirmed");
     await Promise.all(others.map((server) => server.stop()));
-    // It has the write and nobody else does: the client cannot know what became of it.
+    // Only this member has the write, so the client cannot know its outcome.
     await expect(alone.put("unconfirmed", "v", { timeoutMs: 200 })).rejects.toMatchObject({ outcome: "unknown" });
     await expect.poll(async () => (await statusAt(url)).leaderId).toBe("");
 

@@ -13,7 +13,7 @@ import { EtcdClient } from "../chaos/etcd-client.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 
-// What clients meet at a member whose cluster was founded for two, and has one.
+// These tests show how clients see a cluster that was bootstrapped for two members and has only one so far.
 
 const CLUSTER = { clusterId: "00000000000000ab", clusterUid: "", size: 2 };
 const WAIT_MS = 60_000;
@@ -49,7 +49,7 @@ test("a write waits for the bootstrap to complete, on every API", async () => {
     code: "CONCORD_FOUNDING",
     message: "the cluster is bootstrapping: not all initial members are voters yet (1 of 2)",
   };
-  // If the time ends while an attempt is in flight, the outcome is unknown instead.
+  // If the timeout expires while an attempt is in flight, the outcome is unknown instead.
   await vi.waitFor(
     () => expect(session.put("session", "v", { timeoutMs: 2_000 })).rejects.toMatchObject(bootstrap),
     WAIT_MS,
@@ -64,13 +64,13 @@ test("a write waits for the bootstrap to complete, on every API", async () => {
     etcd.put("etcd", "v", WAIT_MS),
     gateway("put", { key: btoa("gateway"), value: btoa("v") }),
   ].map(async (write) => responded.push(await write));
-  // What is asked later is answered: these wait, and nothing else does.
+  // Later reads get their responses, so only the writes are waiting.
   await Promise.all([session.read("k"), rest.read("k"), etcd.list("k", WAIT_MS), gateway("range", { key: btoa("k") })]);
   expect(responded).toEqual([]);
-  // For the members it is as if their machine had stood still.
+  // The members see this clock jump as a stall of their machine.
   const paused = vi.spyOn(systemEnvironment, "now").mockImplementation(() => performance.now() + 10_000);
   onTestFinished(() => paused.mockRestore());
-  // Who completes the list is promoted by the founder.
+  // The bootstrapping member promotes the learner that completes the cluster.
   await admin.addLearner({ name: "b", peerUrls: [second.peer] });
   await Promise.all(writes);
   etcd.close();
@@ -99,7 +99,7 @@ test.runIf(IS_DEEP)(
     const warnings: unknown[] = [];
     const run = async (name: string, flag: string): Promise<NodeServer> => {
       const warn = (_message: string, fields: object = {}): void => {
-        // On a slow machine a and c may also miss each other for a while.
+        // On a slow machine, a and c may also briefly report each other as missing.
         if ("missing" in fields && String(fields.missing) === "b") warnings.push(fields);
       };
       const own = [`--name=${name}`, `--data-dir=${join(directory, name)}`, `--listen-peer-urls=${list[name] ?? ""}`];

@@ -7,7 +7,7 @@ import { EventRecorder } from "../support/event-recorder.ts";
 import { freePort } from "../support/free-port.ts";
 import { channelReferences } from "../../tools/generate/channels.ts";
 
-// What a program that embeds a node is told of it, by real members.
+// These tests check the events that real members publish to a program that embeds them.
 
 const WAIT = { timeout: 30_000, interval: 10 };
 
@@ -18,7 +18,7 @@ beforeEach(() => {
 });
 afterEach(() => recorder.stop());
 
-/** Channels in the order of their first event that `wanted` takes. */
+/** Returns the channels in the order of their first event that `expected` accepts. */
 function order(node: NodeHandle, expected: (event: never, channel: string) => boolean): string[] {
   const names = recorder.events
     .filter(({ event, channel }) => event.node === node && expected(event as never, channel))
@@ -61,7 +61,7 @@ test("a write is published at each step from the request through the log to the 
   expect(recorder.of("answered").at(-1)).toMatchObject({ operation: "put", outcome: "ok", reason: "" });
   expect(recorder.of("finished").at(-1)).toMatchObject({ status: 200 });
 
-  // What fails says why, and what is read is a request too.
+  // A failed request carries its reason, and reads are published as requests too.
   await expect(store.put("", "v")).rejects.toThrow();
   expect(recorder.of("answered").at(-1)).toMatchObject({ outcome: "failed", reason: "keyEmpty" });
   expect(recorder.of("finished").at(-1)).toMatchObject({ status: 400, request: { operation: "put" } });
@@ -73,7 +73,7 @@ test("a write is published at each step from the request through the log to the 
 test("publishes a bootstrap with its snapshots, a write forwarded to the leader, and a leader change", async () => {
   const stores = await openThree();
   try {
-    // The first of the list founds; the others begin with its state, and vote once they have it.
+    // The first member on the list bootstraps the cluster. The others become voters once they have its state.
     const changes = recorder.of("membership", stores[0].handle).map(({ change }) => change);
     expect(changes.toSorted()).toEqual(["addLearner", "addLearner", "promote", "promote"]);
     for (const store of stores.slice(1)) {
@@ -96,7 +96,7 @@ test("publishes a bootstrap with its snapshots, a write forwarded to the leader,
     expect(forwarded).toMatchObject({ leaderId, request: { door: "embed" } });
     const responded = recorder.of("answered", follower.handle).filter(({ request }) => request === forwarded?.request);
     expect(responded).toMatchObject([{ outcome: "ok" }]);
-    // The door of the request is the follower's; at the leader nobody knows it.
+    // The request belongs to the follower, so the leader's event does not have it.
     const [proposed] = recorder.of("proposed", leading.handle).filter(({ operation }) => operation === "put");
     expect(proposed).toMatchObject({ request: undefined });
 
@@ -128,7 +128,7 @@ test("publishes expirations, compactions and checkpoints", async () => {
   await store.compact(3);
   expect(recorder.of("compaction", store.handle)).toMatchObject([{ revision: 3 }]);
 
-  // More log than a checkpoint follows.
+  // These writes make the log long enough to trigger a checkpoint.
   for (let written = 0; written < 33; written += 1) await store.put("large", new Uint8Array(1 << 20));
   await expect
     .poll(() => recorder.of("checkpoint", store.handle).map(({ step }) => step), WAIT)

@@ -4,7 +4,7 @@ import { grpcPut } from "../chaos/request-loop.ts";
 import { blackouts, keyedWrites, killLeaders, terminateLeaders } from "../chaos/rounds.ts";
 import { IS_DEEP, sized } from "../support/depth.ts";
 
-// A small `npm run chaos`: real processes, real disks, real signals.
+// This is a short version of `npm run chaos`, with real processes, disks and signals.
 
 const CLIENTS = 8;
 
@@ -20,7 +20,7 @@ afterAll(async () => {
 });
 
 test("killing the leader loses no acknowledged write", async () => {
-  // How long nobody could write is measured by `npm run chaos`.
+  // The length of the write outage is measured by `npm run chaos`.
   const { verdict } = await killLeaders(cluster, sized(1, 5), CLIENTS);
   expect(verdict).toMatchObject({ lost: [], resurrected: [] });
   expect(verdict.acknowledged).toBeGreaterThan(400);
@@ -36,7 +36,7 @@ test.runIf(IS_DEEP)("retried writes with an idempotency key or a sequence number
   const { writes, retries, wrong, differing } = await keyedWrites(cluster, 1, CLIENTS);
   expect({ wrong, differing }).toEqual({ wrong: [], differing: [] });
   expect(writes).toBeGreaterThan(400);
-  // Those that are sent again on purpose alone are more.
+  // The deliberate retries alone exceed this number.
   expect(retries).toBeGreaterThan(10);
 });
 

@@ -257,7 +257,7 @@ describe("compact and hash", () => {
       });
       await publish("00000000000000b2", "b", other.url);
       await runCommand(["put", "k", "1"], { endpoints: other.url });
-      // One that is behind is compared at the revision that it has, even if it has not compacted yet.
+      // A lagging member is compared at its own revision, even if it has not compacted yet.
       await run(["put", "k", "2"]);
       await run(["compact", "2"]);
       expect(await run(["hash"])).toMatchObject({

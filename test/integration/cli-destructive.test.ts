@@ -33,7 +33,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** @param line - as it is typed in a shell, with single quotes */
+/** @param line - a command line as typed in a shell, with single quotes */
 function run(line: string, options: CommandOptions = {}): Promise<CommandResult> {
   const words = [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
   return runCommand(["--timeout=1m", ...words], { endpoints: cluster.urls[0], ...options });

@@ -9,7 +9,7 @@ import { connect } from "../../node/client/connect.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../support/command.ts";
 import { serverForAll } from "../support/server-fixture.ts";
 
-// What people type, set and pipe into the commands for clients.
+// These tests cover the arguments, environment variables and standard input of the client commands.
 
 const LAUNCHER = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
 const server = serverForAll();
@@ -179,7 +179,7 @@ test("an argument in another code page is rejected before it becomes a key", asy
     execFileSync("sh", ["-c", command, process.execPath, LAUNCHER, server.url], { stdio: "pipe", encoding: "utf8" });
   expect(rejected).toThrow('The argument "stra\ufffde" is not UTF-8');
   expect(await keys()).toBe(before);
-  // Somebody who has such a key must be able to remove it.
+  // A key that already contains this character must remain deletable.
   await run(["put", "stra\ufffde", "v"]);
   expect((await run(["del", "stra\ufffde"])).out).toMatch(/^OK, 1 deleted/);
 });
@@ -189,7 +189,7 @@ test("a command whose output pipe is closed exits silently, as if by SIGPIPE", a
   const errors: Buffer[] = [];
   child.stderr.on("data", (chunk: Buffer) => errors.push(chunk));
   const ended = once(child, "close");
-  // It prints only once it has read everything, and by then nobody listens.
+  // The command prints only after it has read all input, and by then the pipe is closed.
   child.stdout.destroy();
   await once(child.stdout, "close");
   child.stdin.end('{"success":[{"get":{"keyText":"a"}}]}');

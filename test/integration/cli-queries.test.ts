@@ -9,7 +9,7 @@ import { NodeServer } from "../../node/server.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
 import { freePort } from "../support/free-port.ts";
 
-// One member for all tests; each has a prefix of its own.
+// One member serves all tests, and each test has its own prefix.
 
 const directory = mkdtempSync(join(tmpdir(), "concord-cli-queries-"));
 const PROD = `--where '{"/env": "prod"}'`;
@@ -33,7 +33,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** @param line - as it is typed in a shell, with single quotes */
+/** @param line - a command line as typed in a shell, with single quotes */
 function run(line: string, stdin = ""): Promise<CommandResult> {
   const words = [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
   return runCommand(["--timeout=60000", ...words], { endpoints, stdin: Buffer.from(stdin) });
@@ -50,7 +50,7 @@ async function out(line: string, stdin?: string): Promise<string> {
 
 const json = async (line: string, stdin?: string): Promise<unknown> => JSON.parse(await out(`${line} -o json`, stdin));
 
-/** @returns the revision of the rows */
+/** Writes the entries in one txn, and returns its revision. */
 async function putAll(rows: Readonly<Record<string, unknown>>): Promise<number> {
   const success = Object.entries(rows).map(([keyText, value]) => ({
     put: { keyText, valueText: JSON.stringify(value) },

@@ -28,7 +28,7 @@ test("put, get, get --prefix, del", async () => {
   expect(await run(["put", "a/1", "one"])).toEqual({ status: 0, out: "OK, revision 2\n", err: "" });
   await run(["put", "a/2"], { stdin: Uint8Array.of(0x1b, 0x5b) });
   expect((await run(["get", "a/1"])).out).toBe("one\n");
-  // A value that a terminal would obey is not printed as it is.
+  // A value with terminal control characters is printed as base64.
   expect((await run(["get", "a/", "--prefix"])).out).toBe("a/1\none\na/2\nbase64:G1s=\n");
   expect((await run(["get", "a/", "--prefix", "--limit", "1", "--keys-only"])).out).toBe("a/1\n");
   expect(JSON.parse((await run(["get", "a/1", "-o", "json"])).out)).toMatchObject({ valueText: "one", modRevision: 2 });
@@ -71,10 +71,10 @@ test("a write with an idempotency key is applied once, whichever member receives
   expect((await run(["put", "k", "v", ...key])).out).toBe("OK, revision 2\n");
   expect((await run(["put", "k", "v", ...key])).out).toBe("OK, revision 2\n");
   expect(await run(["put", "k", "other", ...key])).toMatchObject({ status: 65 });
-  // Its fate is not known at first; the key makes it safe to ask again.
+  // The first outcome is unknown, and the idempotency key makes the retry safe.
   server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
   expect((await run(["put", "k", "v2", "--idempotency-key", "2"])).out).toBe("OK, revision 3\n");
-  // Without one it gets its own.
+  // The command generates an idempotency key if none is given.
   server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
   expect((await run(["put", "k", "v3"])).out).toBe("OK, revision 4\n");
 });
@@ -102,7 +102,7 @@ test("a watch prints past and new changes, and resumes on another member", async
   const past = await run(["watch", "w/", "--from-revision", "2", "--limit", "2", "--previous"]);
   expect(past).toEqual({ status: 0, out: "PUT\nw/1\none\nDELETE\nw/1\none\n", err: "" });
 
-  // The server ends every stream when the member behind it stops: the watch goes on, without a gap.
+  // The server ends every stream when its member stops, and the watch resumes without a gap.
   let out = "";
   const watching = run(["watch", "w/", "--from-revision", "4", "--limit", "2", "-o", "json"], {
     onOut: (text) => {
@@ -156,7 +156,7 @@ test("a result that spans several pages is complete and read at one revision", a
 });
 
 test("status and members", async () => {
-  // A pause of this machine would be a finding too.
+  // A stall of the test machine would otherwise be reported as a finding.
   const delays = vi.spyOn(Delays.prototype, "longest").mockReturnValue({ slowestSyncMs: 0, longestPauseMs: 0 });
   onTestFinished(() => delays.mockRestore());
   expect(await run(["status"])).toEqual({
@@ -184,7 +184,7 @@ test("status and members", async () => {
       /^No member is responding: http:..127.0.0.1:1 is not responding: [^\n]+\n {2}Next: Start/,
     ),
   });
-  // A command that needs one member goes to the next when the first is not there.
+  // A command that needs one member tries the next endpoint if the first is unreachable.
   expect((await run(["get", "nothing"], { endpoints: `${dead},${server.url}` })).err).toContain(
     "CONCORD_KEY_NOT_FOUND",
   );
@@ -298,7 +298,7 @@ test.each<[string, readonly string[], number, RegExp]>([
 });
 
 test("a write with an unknown outcome has its own exit status and prints the next step", async () => {
-  // Without room for another idempotency key it cannot be tried again.
+  // The write cannot be retried, because there is no space for its idempotency key.
   const full = await startTestServer({ idempotency: { ttlMs: 86_400_000, budgetBytes: 0 } });
   full.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
   const result = await run(["put", "k", "v"], { endpoints: full.url });

@@ -3,7 +3,7 @@ import { type Client, connect, op, when } from "../../node/client/index.ts";
 import { ProcessCluster } from "../chaos/cluster.ts";
 import { sized } from "../support/depth.ts";
 
-// A client of three real processes, whose leader is killed again and again.
+// These tests run a client against three real processes, whose leader is killed repeatedly.
 
 const KILLS = sized(1, 4);
 const WRITERS = 4;
@@ -67,7 +67,7 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
         if (revision === last) break;
       }
       expect(reported).toHaveLength(total);
-      // A write that was done twice would have been a version too many.
+      // A write that was applied twice would show as an extra version.
       const rows = await client.list({ prefix: `${transport}/` });
       expect(rows.map(({ version }) => version)).toEqual(counts);
     },

@@ -13,7 +13,7 @@ import { FaultProxy } from "../support/fault-proxy.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { put, SessionTester, utf8, watchOf } from "../support/session-tester.ts";
 
-// Clients, sessions and commands with credentials, against three members.
+// These tests run clients, sessions and commands with credentials against three members.
 
 const PATIENT = { timeoutMs: 60_000, connectTimeoutMs: 60_000 };
 const SOON = { timeout: 60_000, interval: 5 };
@@ -56,7 +56,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   const open = (credentials?: Credentials, endpoints = cluster.urls): Promise<Client> =>
     connect({ endpoints, transport, credentials, ...PATIENT });
 
-  /** Writes, watches, holds a lock and waits for it, while the changes happen. */
+  /** Checks that writes, a watch, a held lock and a waiting lock keep working while `changes` run. */
   async function expectUndisturbed(client: Client, ...changes: (() => Promise<unknown>)[]): Promise<void> {
     const prefix = `app/${crypto.randomUUID()}/`;
     const watch = client.watch({ prefix: `${prefix}keys/` });
@@ -277,7 +277,7 @@ describe("commands", () => {
     const files = readdirSync(folder).map((name) => join(folder, name));
     expect(files.map((file) => statSync(file).mode & 0o777)).toEqual([0o600]);
     expect(readFileSync(files[0]!, "utf8")).not.toContain(PASSWORD);
-    // 1 is for warnings, as about a machine that has stood still.
+    // Status 1 indicates a warning, for example about a stall of the test machine.
     expect((await run("status")).status).toBeOneOf([0, 1]);
     for (const argv of [
       ["bench", "put", "--total=2", "--clients=2"],

@@ -16,7 +16,7 @@ describe.each(["session", "rest"] as const)("a client that loses its connection:
   let server: Awaited<ReturnType<typeof openServer>>;
   let proxy: FaultProxy;
   let client: Client;
-  /** Not behind the proxy. */
+  /** This client bypasses the proxy. */
   let other: Client;
 
   beforeAll(async () => {
@@ -34,7 +34,7 @@ describe.each(["session", "rest"] as const)("a client that loses its connection:
     proxy.answersToPass = Infinity;
   }
 
-  /** The write is applied, and the client hears nothing of it until it sends it again. */
+  /** Lets the write be applied but drops its response, so that the client has to retry. */
   async function withLostResponse<T>(key: string, write: () => Promise<T>): Promise<T> {
     await client.status();
     const watch = other.watch({ key });
@@ -78,7 +78,7 @@ test("on machine version 1, update keeps the key's attributes, and add requires 
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   execFileSync("tar", ["-xzf", new Release("0.1.0").path("data/stopped.tar.gz"), "-C", dataDir]);
   await using store = await Concord.open({ name: "n1", dataDir });
-  // These writes wait for a real disk.
+  // These writes wait for a real disk, which can be slow.
   const patient = { timeoutMs: LONG_MS };
   await store.put("expiring", "1", { ttlMs: 3_600_000, contentType: "text/plain", ...patient });
   await store.put("lasting", "1", patient);

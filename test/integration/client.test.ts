@@ -26,7 +26,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   beforeEach(async () => {
     server = await startTestServer({ maxSessionRequests: 20 });
     proxy = await FaultProxy.open(() => server.port);
-    // After a pause of the machine it must not give up on a member whose answers a test holds back.
+    // After a stall of the machine, the client must not give up on a member whose responses a test holds back.
     client = await connectTo({ endpoints: [proxy.url], connectTimeoutMs: 60_000 });
   });
 
@@ -36,7 +36,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     await Promise.all([server, ...opened.splice(0)].map(async (each) => each.close()));
   });
 
-  /** What may be shown of an answer: rows in a repeated one have no time of their own any more. */
+  /** A JSON replacer for comparing responses. It drops `ttlMs`, which entries in a replayed response do not have. */
   const replies = (name: string, value: unknown): unknown =>
     typeof value === "bigint" ? String(value) : name === "ttlMs" ? undefined : value;
 
@@ -46,7 +46,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     return connected;
   }
 
-  /** Another member: doors of its own, before the same state. */
+  /** Simulates another member with a second server in front of the same state. */
   async function anotherMember(): Promise<TestServer> {
     const other = await startTestServer({ node: server.node });
     opened.push(other);
@@ -88,7 +88,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     test("sends any number of concurrent requests, even above the session's in-flight limit", async () => {
       const done = await Promise.all(Array.from({ length: 300 }, (_, at) => client.put(`k${at % 7}`, String(at))));
       const revisions = done.map(({ revision }) => revision);
-      // Over a session in the order in which they were asked for, too.
+      // Only a session guarantees that writes are applied in the order in which they were sent.
       if (transport === "rest") revisions.sort((a, b) => a - b);
       expect(revisions).toEqual(Array.from({ length: 300 }, (_, at) => at + 2));
     });
@@ -101,7 +101,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
         const write = async (count: number): Promise<void> => {
           await Promise.all(Array.from({ length: count }, (_, at) => writer.put("k", String(at))));
         };
-        // More than a write session takes: others begin, and are used again.
+        // These writes exceed one write session, so the client starts more sessions and later reuses them.
         await write(3000);
         const { sessions, recordBytes } = many.node.machine.stats();
         expect(sessions).toBe(3);
@@ -139,7 +139,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       const other = await anotherMember();
       const both = await connectTo({ endpoints: [hanging.url, other.url], connectTimeoutMs: 300 });
       hanging.answersToPass = 0;
-      // Whichever it is with now.
+      // This works whichever member the client is connected to.
       const read = (): Promise<unknown> => both.read("a", { timeoutMs: 200 }).then(() => "done", String);
       await expect.poll(read).toBe("done");
       await hanging.close();
@@ -230,7 +230,8 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       const between = await FaultProxy.open(() => full.port);
       const writer = await connectTo({ endpoints: [between.url] });
       expect(await writer.put("a", "1")).toEqual({ revision: 2 });
-      // Without room for keys every first attempt is refused: that answer comes, the one to the second attempt does not.
+      // Without space for idempotency keys, every first attempt is rejected. That response passes the proxy, but the
+      // response to the second attempt does not.
       between.answersToPass = 1;
       const write = writer.put("a", "2");
       const outcome = expect(write).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN", outcome: "unknown" });
@@ -263,7 +264,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       proxy = await FaultProxy.open(() => server.port);
     });
 
-    // Over REST it waits for a connection of HTTP, and its number with it.
+    // Over REST, a write waits for an HTTP connection instead, and so does its sequence number.
     if (transport === "session")
       test("is failed if it timed out while queued, and it is not sent afterwards", async () => {
         proxy.answersToPass = 0;
@@ -271,7 +272,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
           Array.from({ length: 25 }, (_, at) => client.put("a", String(at), { timeoutMs: 200 })),
         );
         const codes = writes.map((write) => (write.status === "rejected" ? (write.reason as ConcordError).code : ""));
-        // 20 at a time is what the member takes.
+        // The member accepts 20 requests at a time.
         expect(codes.slice(0, 20)).toEqual(new Array(20).fill("CONCORD_OUTCOME_UNKNOWN"));
         expect(codes.slice(20)).toEqual(new Array(5).fill("CONCORD_TIMEOUT"));
         proxy.answersToPass = Infinity;
@@ -282,7 +283,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
 
     test("is failed if no leader is elected in time", async () => {
       server.node.situation.leaderless = true;
-      // The time may also end while an attempt is on its way.
+      // The timeout can also expire while an attempt is in flight.
       await expect(client.put("a", "1", { timeoutMs: 300 })).rejects.toMatchObject({
         code: expect.stringMatching(/^CONCORD_(NO_LEADER|OUTCOME_UNKNOWN)$/) as string,
       });
@@ -306,7 +307,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       (store, options) => store.compact(2, options),
     ];
     for (const [at, write] of writes.entries()) {
-      // A key is any bytes, although a header of HTTP is text.
+      // An idempotency key can be any bytes, although HTTP headers are text.
       const options = { idempotencyKey: Uint8Array.of(0, 255, 10, at) };
       const first = await write(client, options);
       const { revision } = server.node.machine;
@@ -434,7 +435,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       process.on("warning", note);
       const stop = new AbortController();
       const [long, short] = [await client.lease(300_000_000), await client.lease(1)];
-      // Time enough for the long one to try: the short one is renewed after a third of a second.
+      // The short lease is renewed after a third of a second, which gives the long one time to try as well.
       await Promise.all([long.keepAlive(stop.signal), short.keepAlive(stop.signal, () => stop.abort())]);
       const lock = await fetch(`${server.url}/api/v1/locks/years`, {
         method: "POST",
@@ -531,7 +532,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
 });
 
 describe("behind a proxy that rejects WebSockets", () => {
-  /** Passes on what is no upgrade, as a proxy does that knows no better. */
+  /** Starts a proxy without WebSocket support, which forwards everything except upgrades. */
   const proxyTo = async (target: string, reject: (response: ServerResponse) => void): Promise<Server> => {
     const server = createServer((incoming, outgoing) => {
       if (incoming.headers.upgrade !== undefined) {

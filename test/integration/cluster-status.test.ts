@@ -6,7 +6,7 @@ import type { LeasePage } from "../../node/contract/rest-inspection.ts";
 import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
-/** A request through a proxy does not have the rights of the local machine. */
+/** A request through a proxy does not get the permissions of a local connection. */
 const STRANGER = { "x-forwarded-for": "192.0.2.1" };
 let cluster: ServerCluster;
 

@@ -23,7 +23,7 @@ afterEach(async () => {
   await cluster.stop();
 });
 
-/** Until a mark is as wanted. */
+/** Reads records until `isExpected` accepts a mark. */
 async function readUntil(stream: Readable, isExpected: (mark: LogMark) => boolean): Promise<readonly LogRecord[]> {
   const decoder = new LogStreamDecoder();
   const records: LogRecord[] = [];
@@ -69,10 +69,10 @@ test.runIf(IS_DEEP)(
       const value = Buffer.alloc(250);
       for (let at = 0; at < 7_000; at += 500) {
         await Promise.all(Array.from({ length: 500 }, (_, more) => store.put(`k${at + more}`, value)));
-        // The reader comes back in time, however slow the machine is.
+        // The reader reconnects after every batch, so that it is in time however slow the machine is.
         (await admin.log(after)).on("error", () => undefined).destroy();
       }
-      // It need not cover the last write: a pause brings the checkpoint forward, and the rest is too little for another.
+      // The checkpoint need not cover the last write: a stall can trigger it early, leaving too little log for another.
       const done = () => ["a", "b"].every((name) => (checkpoints.get(name) ?? 0) >= after + 2_000);
       await expect.poll(done).toBe(true);
     } finally {

@@ -9,7 +9,8 @@ import { EventRecorder } from "../support/event-recorder.ts";
 import { freePort } from "../support/free-port.ts";
 import { put, SessionTester } from "../support/session-tester.ts";
 
-// That doors show values as they were put is the conformance suite's matter: here is where they go between.
+// These tests cover how compressed values are stored and replicated. The conformance suite checks that the APIs return
+// values unchanged.
 
 const LONG = "a value that says the same again and again; ".repeat(200);
 const open: Concord[] = [];
@@ -57,7 +58,7 @@ test("compressed values survive a restart, from the log and from a checkpoint", 
   await first.close();
   const second = await start(options);
   expect(stateOf(second)).toEqual(before);
-  // More log than a checkpoint follows.
+  // These writes make the log long enough to trigger a checkpoint.
   const recorder = new EventRecorder();
   for (let at = 0; at < 33; at += 1) await second.put("large", new Uint8Array(1 << 20), { compress: false });
   await expect.poll(() => recorder.of("checkpoint").map(({ step }) => step)).toContain("written");
@@ -85,7 +86,7 @@ test("a joining member receives them in the snapshot, and all members have the s
   expect((await second.list({ prefix: "k" })).map((row) => row.text()).toSorted()).toEqual(
     Array.from({ length: 20 }, (_, at) => `${LONG}${at}`).toSorted(),
   );
-  // By way of the leader, whose answer has the row before.
+  // These writes are forwarded to the leader, whose response contains the previous entry.
   await second.put("k0", `${LONG}new`, { compress: true });
   const { replies } = await second.txn({ then: [op.put("k0", "short", { previous: true })] });
   const [reply] = replies;

@@ -24,7 +24,7 @@ import { SimClock } from "../support/sim-clock.ts";
 import { SimMember } from "../support/sim-member.ts";
 import { SimNetwork } from "../support/sim-network.ts";
 
-// What happens between the steps of a conditional write, where no client can time it.
+// These tests inject events between the steps of a conditional write, which no client could time.
 
 const OPTIONS = {
   name: "a",
@@ -59,7 +59,7 @@ const mergeOf = (field: string, where = ""): MergeRequest => ({
 
 let node: LocalNode;
 let service: ConditionalService;
-/** Of the service. */
+/** Number of txns that the service has proposed. */
 let txns: number;
 let beforeTxn: (count: number) => unknown;
 
@@ -78,7 +78,7 @@ beforeEach(async () => {
 });
 afterEach(() => vi.useRealTimers());
 
-/** As another writer. @returns the revision afterwards */
+/** Applies commands as a concurrent writer, and returns the resulting revision. */
 async function write(...commands: Command[]): Promise<number> {
   for (const command of commands) expect((await node.propose(command, { actor: MEMBER })).ok).toBe(true);
   return node.machine.revision;

@@ -29,7 +29,7 @@ async function member(options?: Parameters<typeof startTestServer>[0]): Promise<
   return server;
 }
 
-/** Is ready, and does with every other request what no real member would. */
+/** Starts a fake member that reports itself ready, and passes every other request to `handle`. */
 async function oddMember(handle: RequestListener): Promise<string> {
   const server = createServer((request, response) =>
     request.url === "/readyz" ? response.end() : handle(request, response),
@@ -161,7 +161,7 @@ describe("choosing a member", () => {
     const unready = await member();
     unready.leave();
     const endpoints = `http://127.0.0.1:${(silent.address() as AddressInfo).port},${unready.url}`;
-    // Longer than a test may take.
+    // The timeout is longer than any test may run.
     const { base } = await start(endpoints, "--timeout=3600000");
     expect(await statusOf(`${base}/api/v1/status`)).toBe(200);
   });

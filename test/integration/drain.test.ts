@@ -4,7 +4,7 @@ import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
 test("a stopping leader transfers leadership, reports that it is not ready, and keeps serving during the shutdown delay", async () => {
-  // Nobody waits for so long: the stop comes earlier.
+  // The test does not wait out this delay, because it stops the member earlier.
   const cluster = await ServerCluster.start(SILENT_LOGGER, ["--shutdown-delay-duration=1h", "--shutdown-timeout=2h"]);
   try {
     const statuses = async (): Promise<readonly { readonly role: string }[]> =>

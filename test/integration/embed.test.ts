@@ -254,7 +254,7 @@ test("three programs form one store", async () => {
   expect((await third.read("k"))?.text()).toBe("from the second");
   expect(new Set(stores.map((store) => store.status().leaderId)).size).toBe(1);
 
-  // A read says what it is worth, and holds to what it is asked for.
+  // A read reports its consistency, and respects the requested bounds.
   const { leaderId } = first.status();
   const leading = stores.find((store) => store.status().memberId === leaderId) as Concord;
   const following = stores.find((store) => store !== leading) as Concord;
@@ -273,7 +273,7 @@ test("three programs form one store", async () => {
     following.page({ key: "k" }, { consistency: "eventual", minRevision: revision + 1000 }),
   ).rejects.toMatchObject({ code: "CONCORD_FUTURE_REVISION" });
 
-  // Whichever member takes an attempt, and whoever leads: one write, one revision.
+  // The write is applied once, whichever member receives an attempt and whichever member leads.
   const once = { idempotencyKey: Buffer.from("k1") };
   const written = await first.put("once", "1", once);
   expect(await Promise.all(stores.map(async (store) => store.put("once", "1", once)))).toEqual(
@@ -284,7 +284,7 @@ test("three programs form one store", async () => {
   const rest = stores.filter((store) => store !== leader);
   expect(await Promise.all(rest.map(async (store) => store.put("once", "1", once)))).toEqual(rest.map(() => written));
 
-  // Without a quorum what is here can be read, but not when it must be fresh.
+  // Without a quorum, local data is readable unless the read must be fresh.
   const [last, other] = rest as [Concord, Concord];
   await other.close();
   expect(await last.page({ key: "once" }, { consistency: "eventual" })).toMatchObject({ consistency: "eventual" });
@@ -306,7 +306,7 @@ test("three programs discover each other as their SRV records appear", async () 
       const place = at === 2 ? { dataDir: directory } : ({ memory: true } as const);
       return start({ ...place, name, cluster: { members, listenPeerUrls: [`http://127.0.0.1:${ports[at]}`] } });
     });
-    // Two records are not enough, and everybody looks again.
+    // Two records are not enough, so every member repeats the lookup.
     await expect.poll(() => server.asked.length).toBeGreaterThan(3);
     services["_peer._tcp.app.test"] = targets;
     const [first, second, third] = (await Promise.all(opening)) as [Concord, Concord, Concord];
@@ -314,7 +314,7 @@ test("three programs discover each other as their SRV records appear", async () 
     expect((await second.read("k"))?.text()).toBe("v");
     expect(third.status().members.map(({ name }) => name)).toEqual(expect.arrayContaining(["m0", "m1", "m2"]));
 
-    // A member that has its data needs to find itself alone.
+    // A member that already has data only needs to find its own record.
     await third.close();
     services["_peer._tcp.app.test"] = targets.slice(2);
     const cluster = { members, listenPeerUrls: [`http://127.0.0.1:${ports[2]}`] };

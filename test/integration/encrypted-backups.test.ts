@@ -24,7 +24,7 @@ let directory: string;
 let url: string;
 let store: Client;
 let bucket: FakeBucket;
-/** The flags for a file with one of the keys. */
+/** Flags that each select a key file with one of the two keys. */
 let [first, second] = ["", ""];
 const ends: (() => Promise<unknown>)[] = [];
 
@@ -51,7 +51,7 @@ function expectRejection({ status, err }: CommandResult, reason: string): void {
   expect(status).not.toBe(0);
 }
 
-/** What the key "secret" is in a store that is restored from there. */
+/** Restores a store from the given backup, and returns its value of the key "secret". */
 async function restored(...argv: readonly string[]): Promise<string | undefined> {
   const dataDir = mkdtempSync(at("restored-"));
   expect(await snapshot("restore", ...argv, `--data-dir=${dataDir}`)).toMatchObject(FINE);
@@ -166,7 +166,7 @@ test.each(["whole.snap", "whole.snap.zst", "shipped"])(
 );
 
 describe("an encrypted continuous backup", () => {
-  /** @returns what stops it */
+  /** Starts a shipper, and returns a function that stops it. */
   function ship(...argv: readonly string[]): () => Promise<CommandResult> {
     const stop = new AbortController();
     const ended = runCommand(["snapshot", "ship", ...argv], {
@@ -186,7 +186,7 @@ describe("an encrypted continuous backup", () => {
     await expect.poll(() => snapshot("verify", ...argv), GRACE_PERIOD).toMatchObject(FINE);
   }
 
-  /** Writes, and waits until that can be restored. @returns the flag for that state */
+  /** Writes a value, waits until it can be restored, and returns the flag that selects that revision. */
   async function shipped(value: string, ...argv: readonly string[]): Promise<string> {
     const target = `--to-revision=${(await store.put("secret", value)).revision}`;
     await verifies(...argv, target);

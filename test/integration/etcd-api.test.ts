@@ -342,7 +342,8 @@ describe("Watch", () => {
     await put("k", "3");
     await put("k", "4");
     let message = await stream.next();
-    // The request is looked at at its own time: there is nothing to tell up to the revision before the first wanted one.
+    // The progress request is handled asynchronously. If it comes early, it reports the revision before the watch's
+    // start.
     const wasEarly = message.watch_id === "-1";
     if (wasEarly) {
       expect(message).toMatchObject({ header: { revision: "3" }, events: [] });

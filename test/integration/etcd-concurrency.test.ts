@@ -41,7 +41,7 @@ describe("etcd's lock service", () => {
   test("responds once the lock is acquired, and passes it on in order of arrival", async () => {
     const { key } = await lock("m", ANN);
     expect(key.toString()).toBe("m/1234");
-    // Whoever has it gets it again.
+    // The holder can acquire the lock again.
     expect((await lock("m", ANN)).key.toString()).toBe("m/1234");
     const waiting = lock("m", BOB);
     expect(await contender("m/", "m/5678")).toBe(true);

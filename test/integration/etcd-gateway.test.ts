@@ -40,7 +40,7 @@ async function post(path: string, body: object | string, headers: Record<string,
 const put = (key: string, value: string, more: object = {}): Promise<Reply> =>
   post("/v3/kv/put", { key: base64(key), value: base64(value), ...more });
 
-/** A streaming call: lines of the answer, and a body that stays open until `finish`. */
+/** A streaming call that reads the response line by line, and keeps the request body open until `finish`. */
 class Stream {
   readonly #request: ClientRequest;
   readonly #response: Promise<IncomingMessage>;
@@ -77,7 +77,7 @@ class Stream {
     return (await this.#response).statusCode ?? 0;
   }
 
-  /** The next line of the answer; undefined at its end. */
+  /** Returns the next line of the response, or undefined at its end. */
   async next(): Promise<unknown> {
     const { value, done } = await (await this.#lines).next();
     return done === true ? undefined : JSON.parse(value);
@@ -527,7 +527,7 @@ test("a body must arrive in time, unless it is a stream of requests [C71] [C88]"
   const stream = new Stream("/v3/watch", {}, `http://127.0.0.1:${port}`);
   stream.send({ create_request: { key: base64("k") } });
   expect(await stream.next()).toMatchObject({ result: { created: true } });
-  // This one begins later than the stream: when it has been cut off, the stream's time would be over, too.
+  // These requests start after the stream, so once they have timed out, the stream would have timed out too.
   for (const path of ["/v3/kv/put", "/api/v1/kv/k"]) {
     const slow = `PUT ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{`;
     const response = await rawExchange(port, path.startsWith("/v3") ? slow.replace("PUT", "POST") : slow);

@@ -62,7 +62,7 @@ describe("HashKV", () => {
         [before[at * 2], before[2], before[3]].map((each) => ({ ...each, compact_revision: String(revision) })),
       );
     }
-    // Of everything that can be reached.
+    // The full hash covers only what is still readable.
     expect(await whole()).not.toBe(history);
   });
 

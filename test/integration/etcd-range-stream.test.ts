@@ -33,7 +33,7 @@ interface Parts {
   readonly details: string;
 }
 
-/** Every part of the answer, and the status that the call ended with. */
+/** Returns all parts of the response, and the final status of the call. */
 async function partsOf(stream: StreamClient): Promise<Parts> {
   const { code, details } = await stream.ended;
   const parts: Part[] = [];
@@ -88,7 +88,7 @@ describe("RangeStream", () => {
     const { header } = await put(name(29), "new");
     reading.resume();
     const last = (await partsOf(reading)).parts.at(-1);
-    // The write and the read of the first part race; whoever was first, the answer is of one revision.
+    // The write races with the read of the first part. Either way, the response comes from a single revision.
     const isOlder = Number(last?.header?.revision) < Number(header.revision);
     expect(last?.kvs.at(-1)?.value).toHaveLength(isOlder ? 400_000 : 3);
   });

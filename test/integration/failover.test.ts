@@ -23,7 +23,7 @@ describe("a cluster in simulated time", () => {
     const note = (result: Settled<Outcome | undefined>): void => void results.push(result);
     replica.propose({ type: "leaseGrant", id: 1n, ttlSeconds: 60 }, TIMEOUT_MS, note);
     until(() => results.length === 1);
-    // The leader dies while it owes the response to a renewal.
+    // The leader dies before it has responded to a renewal.
     leader.holds = ({ type }) => type === "forwardReply";
     replica.renewals.renew(1n, TIMEOUT_MS, note);
     until(() => leader.held.length > 0);

@@ -10,12 +10,12 @@ import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { runCommand } from "../support/command.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
-// A store reaches its quota. It takes writes again once there is room, however that came about.
+// These tests fill a store to its quota, and check that it accepts writes again however space is freed.
 
 const TIMEOUT_MS = 120_000;
 const WAIT = { timeout: 60_000, interval: 50 };
 const QUOTA = 2_000_000;
-/** Does not compress. */
+/** An incompressible value. */
 const VALUE = Buffer.from(Array.from({ length: 200_000 }, (_, at) => (at * 2_654_435_761) >>> 24));
 
 let directory: string;
@@ -31,7 +31,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 }, TIMEOUT_MS);
 
-/** Writes one key over and over, until it is refused. */
+/** Writes until a put is rejected, and returns the error. */
 async function fill(store: KeyValueStore, key: () => string): Promise<Error> {
   for (;;) {
     try {
@@ -102,10 +102,10 @@ test("a cluster reports which member is full and what to do, and resumes writes 
       status.out,
     ) ?? [];
   expect(status.out).toMatch(/\na +(leader|follower) .* of 1\.9 MiB, \d+ % +NOSPACE /);
-  // It is set again, and the command says why.
+  // The alarm is raised again, and the command explains why.
   expect(await run("alarm", "disarm")).toMatchObject({ status: 1, out: expect.stringContaining("concord compact") });
 
-  // The command as it was printed.
+  // The suggested command is run exactly as it was printed.
   expect(await runCommand(command.split(" "))).toMatchObject({ status: 0, err: "" });
   await vi.waitFor(async () => client.put("again", "1"), WAIT);
   expect(await run("alarm", "list")).toMatchObject({ out: "No alarms are active\n" });
@@ -114,7 +114,7 @@ test("a cluster reports which member is full and what to do, and resumes writes 
 test("a command clears the alarm of a member that is down", { timeout: TIMEOUT_MS }, async () => {
   await using client = await connect({ endpoints: cluster.urls.slice(0, 2) });
   await using admin = new AdminClient(cluster.urls[0]!);
-  // A write may still be refused for what was full before, so that this one is not yet.
+  // A write can still be rejected by an earlier alarm before all members are full, so this is retried.
   await vi.waitFor(async () => {
     await fill(client, () => "same");
     expect((await admin.alarms()).alarms).toHaveLength(3);

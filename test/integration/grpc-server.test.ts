@@ -9,7 +9,7 @@ import { encodeHeaders } from "../../node/api/http2/header-block.ts";
 import { Http2Server } from "../../node/api/http2-server.ts";
 import { Load } from "../../node/service/load/load.ts";
 
-// The gRPC layer alone, with methods made of text, against a client that can send whatever HTTP/2 lets it.
+// These tests run the gRPC layer alone, with text methods, against a client that can send anything that HTTP/2 allows.
 
 const MESSAGE_BYTES_MAX = 100_000;
 const codec = {
@@ -25,11 +25,11 @@ let server: Http2Server;
 let listener: Server;
 let client: ClientHttp2Session;
 let socket: Socket;
-/** Of finished calls: name and status. */
+/** Name and status of each finished call. */
 let observed: string[];
-/** Calls of /test/Hang that wait for their answer. */
+/** Calls of /test/Hang that are waiting for their response. */
 let hanging: { readonly answer: (text: string) => void; readonly facts: CallInfo }[];
-/** What the last call of /test/Stream was told. */
+/** Messages and events that the last call of /test/Stream received. */
 let reported: string[];
 let stream: MessageStream<string>;
 let closed: Promise<void>;
@@ -93,7 +93,7 @@ beforeEach(async () => {
   socket = connectSocket(port, "127.0.0.1");
   client = connect(`http://127.0.0.1:${port}`, { createConnection: () => socket });
   client.on("error", () => undefined);
-  // Limits hold from when the client has confirmed them.
+  // Limits apply only after the client has acknowledged the settings.
   await new Promise((resolve) => client.once("remoteSettings", resolve));
   await new Promise((resolve) => client.ping(resolve));
 });
@@ -105,23 +105,23 @@ afterEach(async () => {
 });
 
 interface Reply {
-  /** HTTP. */
+  /** HTTP status. */
   readonly http: number;
   readonly messages: readonly string[];
   readonly status: number;
   readonly details: string;
-  /** Nothing but one frame of headers. */
+  /** Whether the response consists of a single HEADERS frame. */
   readonly trailersOnly: boolean;
   readonly headers: IncomingHttpHeaders;
-  /** Why the stream ended, when it did not end with its answer. */
+  /** HTTP/2 error code, if the stream was reset. */
   readonly reset: number;
 }
 
 interface CallOptions {
   readonly headers?: Record<string, string>;
-  /** Frames of bytes, each sent when the one before it left. Default: one message, "hello". */
+  /** Chunks to send, each after the previous one was flushed. Default: one message, "hello". */
   readonly chunks?: readonly Buffer[];
-  /** Never says that it sends no more. */
+  /** Keeps the request side of the stream open. */
   readonly open?: boolean;
 }
 
@@ -281,7 +281,7 @@ describe("deadlines", () => {
     const response = await call("/test/Hang", { headers: { "grpc-timeout": "20m" } });
     expect(response).toMatchObject({ http: 200, status: 4, details: "Deadline exceeded", trailersOnly: true });
     expect(observed).toEqual(["Hang 4"]);
-    // Too late, and nobody minds.
+    // A late response is ignored.
     hanging[0]?.answer("late");
     expect((await call("/test/Echo")).status).toBe(0);
     expect(observed).toEqual(["Hang 4", "Echo 0"]);
@@ -345,7 +345,7 @@ describe("a client that disconnects", () => {
     else if (way === "drop") socket.resetAndDestroy();
     else socket.end();
     await closed;
-    // Node.js ends its side before it resets a stream; whether that comes first does not matter.
+    // Node.js ends its side before it resets a stream, and the order in which the two arrive does not matter.
     expect(reported.filter((what) => what !== "ended")).toEqual(["x", "closed"]);
     expect(stream.write("late")).toBe(true);
     stream.end();
@@ -403,7 +403,7 @@ describe("a stream", () => {
     await expect.poll(() => reported).toEqual(["pause"]);
     stream.pause();
     request.write(Buffer.concat([message("a"), message("b")]));
-    // The answer of another call shows that what was sent before it has arrived.
+    // The response to another call proves that everything sent before it has arrived.
     await call("/test/Echo");
     expect(reported).toEqual(["pause"]);
     stream.resume();
@@ -440,7 +440,7 @@ test("after GOAWAY, started calls get a response and the others are rejected as 
   const begun = call("/test/Hang");
   await expect.poll(() => hanging.length).toBe(1);
   server.drain();
-  // The client has not heard of it yet.
+  // The client has not received the GOAWAY yet.
   const late = await Promise.all(Array.from({ length: 5 }, () => call("/test/Echo")));
   expect(late.map(({ reset }) => reset)).toEqual(late.map(() => constants.NGHTTP2_REFUSED_STREAM));
   expect(observed).toEqual([]);

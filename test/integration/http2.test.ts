@@ -8,8 +8,8 @@ import { FLAG, FRAME, FRAME_HEADER_BYTES, PREFACE, REASON } from "../../node/api
 import type { Stream } from "../../node/api/http2/stream.ts";
 import type { HeaderText } from "../../node/api/http2/headers.ts";
 
-// HTTP/2 below gRPC: against the client of Node.js, and against one that breaks the rules. What the standard asks for is in
-// test/compat/http2.test.ts as well.
+// These tests run the HTTP/2 layer against the Node.js client, and against a client that violates the protocol.
+// test/compat/http2.test.ts checks conformance to the standard as well.
 
 const STREAMS_MAX = 100;
 const OK = encodeHeaders({ ":status": "200" });
@@ -51,7 +51,7 @@ afterEach(() => {
   listener.close();
 });
 
-/** `/bytes/N` is answered with as many bytes, `/echo` with what came, `/pause` and anything else not at all. */
+/** Responds to `/bytes/N` with N bytes and to `/echo` with the request body. Other paths get no response. */
 function begin(stream: Stream, headers: HeaderText): void {
   const request = { headers, stream, bytes: 0, ended: false, closed: false };
   received.push(request);
@@ -79,7 +79,7 @@ function begin(stream: Stream, headers: HeaderText): void {
 
 interface Reply {
   readonly bytes: number;
-  /** A trailer. */
+  /** Value of the `end` trailer. */
   readonly end: unknown;
   readonly reset: number;
 }
@@ -164,7 +164,7 @@ describe("the Node.js client", () => {
       for (const change of changes) {
         client.settings(change);
         const response = request(client, "/bytes/300000");
-        // A client without room for data gets them as soon as it has.
+        // A client with an empty window receives the data as soon as the window grows.
         if (change.initialWindowSize === 0) client.settings({ initialWindowSize: 1000 });
         expect(await response, JSON.stringify(change)).toEqual({ bytes: 300_000, end: "yes", reset: 0 });
       }
@@ -186,7 +186,7 @@ describe("the Node.js client", () => {
   test("has streams above the concurrency limit rejected as not started", async () => {
     await withClient({}, async (client) => {
       await once(client, "remoteSettings");
-      // Its own count would keep it from asking.
+      // These streams use up the limit, which the client itself would not exceed.
       const before = Array.from({ length: STREAMS_MAX }, () => client.request({ ":path": "/" }));
       for (const stream of before) stream.on("error", () => undefined);
       await expect.poll(() => received.length).toBe(STREAMS_MAX);
@@ -213,7 +213,7 @@ function frame(type: number, flags: number, stream: number, payload: Buffer = Bu
   return Buffer.concat([header, payload]);
 }
 
-/** Frames that the server sent, but for answers to pings. */
+/** Collects the frames that the server sends, except for ping acknowledgements. */
 function listen(socket: Socket): Frame[] {
   const frames: Frame[] = [];
   let rest = Buffer.alloc(0);
@@ -321,13 +321,13 @@ describe("an abusive client", () => {
     const ping = frame(FRAME.ping, FLAG.none, 0, Buffer.alloc(8));
     await expect.poll(() => frames.length).toBeGreaterThan(0);
     socket.pause();
-    // More than both sides of the network hold.
+    // These pings exceed the socket buffers on both sides.
     socket.write(Buffer.alloc(PINGS * ping.length, ping));
     socket.write(frame(FRAME.headers, BEGIN, 1, headers("/late")));
     let left: number;
     do {
       left = socket.writableLength;
-      // Somebody else is served meanwhile.
+      // Other clients are still served.
       expect((await withClient({}, async (client) => request(client, "/bytes/5"))).bytes).toBe(5);
     } while (socket.writableLength < left);
     expect(left).toBeGreaterThan(0);

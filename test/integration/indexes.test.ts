@@ -56,7 +56,7 @@ test("/readyz waits for the indexes, /health does not, and /metrics shows them",
   const get = async (path: string): Promise<string> => (await fetch(server.url + path)).text();
   await server.node.propose(put("k/1", '{"n":[1,2]}'));
   await server.node.propose(define("by-n", "k/", "/n"));
-  // No real build is certain to outlast a request.
+  // Warm-up is mocked because no real index build is certain to outlast a request.
   const warmingUp = vi.spyOn(server.node, "isWarmingUp").mockReturnValue(true);
   expect(await get("/readyz")).toContain("[-]indexes failed");
   expect(await get("/readyz?exclude=indexes")).toBe("ok");

@@ -79,7 +79,7 @@ test("every member reports who changed a key and when, to users who may read it"
   await cluster.servers[2]!.stop();
   await cluster.restart(2);
   await cluster.servers[2]!.ready();
-  // A checkpoint spares the replay of entries. What is left is right.
+  // Entries covered by a checkpoint are not replayed, so their origin may be missing. Any that remains must be correct.
   const { items: after, oldest } = await lookUp("ann", 2, "shop/price", second);
   expect(after).toEqual([oldest === undefined ? {} : items[2]]);
 });

@@ -3,7 +3,7 @@ import { ProcessCluster } from "../chaos/cluster.ts";
 import { leasesThroughKills } from "../chaos/lease-rounds.ts";
 import { sized } from "../support/depth.ts";
 
-// A small `npm run chaos -- leases`, which measures how late ends come as well.
+// This is a short version of `npm run chaos -- leases`, which also measures how late leases expire.
 
 let cluster: ProcessCluster;
 

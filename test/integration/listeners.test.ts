@@ -19,7 +19,7 @@ import { freePort } from "../support/free-port.ts";
 import { etcdClient } from "../support/test-server.ts";
 
 const UID = "uid-of-listeners";
-/** What only an administrator gets, and what every client gets. */
+/** A path that only administrators may request, and one that every client may. */
 const [ADMINISTER, READ] = ["/admin/v1/snapshot", "/api/v1/kv/none"];
 
 let directory: string;
@@ -30,7 +30,7 @@ let admin: KeyPair;
 let ports: { readonly secure: number; readonly plain: number; readonly both: number; readonly http: number };
 let socketPath: string;
 
-/** The status of an answer, or the reason why there is none. */
+/** Returns the status of the response, or the reason why there was none. */
 function query(
   where: RequestOptions,
   path: string,
@@ -157,7 +157,7 @@ test("a socket file is not taken from a running process, but a stale one is repl
   expect(await start()).toContain(`Cannot listen on ${path}: listen EADDRINUSE`);
   other.close();
   await once(other, "close");
-  // A process that is killed leaves the file behind.
+  // A killed process leaves its socket file behind.
   const killed = spawnSync(process.execPath, [
     "-e",
     `require("node:net").createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, "SIGKILL"))`,

@@ -63,12 +63,12 @@ test("Ctrl-C stops a local cluster that is still starting, and a changed member 
   };
   const { child, ended } = run("3");
   try {
-    // All members run now, and none can be ready yet: its log is not begun.
+    // Once this file exists, all members have been started, but the cluster cannot be ready yet.
     while (!existsSync(join(directory, "n3.log"))) await delay(5);
     const began = performance.now();
     child.kill("SIGINT");
     expect(await ended).toEqual([0, null]);
-    // Their stop has 10 s; what came of waiting for them had 60.
+    // Stopping the members may take 10 s, whereas waiting for them to be ready would take 60 s.
     expect(performance.now() - began).toBeLessThan(45_000);
     const other = run("1");
     let reported = "";

@@ -4,7 +4,8 @@ import { jsonLogger } from "../../node/observability/log.ts";
 import { runCommand } from "../support/command.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
-// Two of three members are gone, and come back: what the one that is left says of it, in its log, to clients and at the prompt.
+// Two of three members stop and later return. These tests check what the remaining member reports in its log, to
+// clients and on the command line.
 
 const TIMEOUT_MS = 120_000;
 const WAIT = { timeout: 60_000, interval: 50 };
@@ -41,7 +42,7 @@ test("a write and a read both fail definitively, and name the missing members", 
   const put = await fetch(`${url}/api/v1/kv/a`, { method: "PUT", body: "1" });
   expect(put.status).toBe(503);
   expect(await put.json()).toMatchObject({ code: "CONCORD_NO_LEADER", detail: MISSING, outcome: "failed" });
-  // For some seconds after a pause of its machine a member refuses nothing, so a short request may get no answer.
+  // For a few seconds after a stall a member rejects nothing, so a request with a short timeout may get no response.
   for (const transport of ["session", "rest"] as const) {
     await using client = await connect({ endpoints: cluster.urls, transport, timeoutMs: 1_500 });
     const expected = { code: "CONCORD_NO_LEADER", message: MISSING, retryable: true, outcome: "failed" };

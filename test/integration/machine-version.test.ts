@@ -18,7 +18,7 @@ import { SimClock } from "../support/sim-clock.ts";
 import { SimMember } from "../support/sim-member.ts";
 import { SimNetwork } from "../support/sim-network.ts";
 
-// With the real older release: test/compat/upgrade.test.ts.
+// test/compat/upgrade.test.ts runs upgrades with the real older release.
 
 const RAISE: AdminRequest = { type: "raiseVersion", version: 2 };
 const FAULTS = { delayMinMs: 0.1, delayMeanMs: 0.2, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
@@ -47,7 +47,7 @@ function runFor(durationMs: number): void {
   while (clock.now < end) clock.step();
 }
 
-/** Returns a function that runs until the answer is there. */
+/** Sends a request, and returns a function that runs the simulation until the response arrives. */
 function query(member: SimMember, request: AdminRequest): () => string {
   let response: string | undefined;
   member.replica.membership.request(request, 10_000, (result) => {
@@ -101,7 +101,7 @@ test("a command that an older release cannot decode is neither forwarded nor log
   for (const member of [a, b])
     for (const command of commands.flatMap((each) => [each, txn([], [], [txn([], [each])])])) {
       propose(member, command);
-      // No time has passed, so the member has not asked anybody.
+      // No time has passed, so the member has rejected the command without contacting another member.
       expect(outcomes.pop()).toMatchObject({ reason: "unknownVersion" });
       expect(member.replica.proposals.unresolved).toBe(0);
     }

@@ -21,7 +21,7 @@ import { ProcessCluster } from "../chaos/cluster.ts";
 import { asNewer, filesWith, flipBytes } from "../support/data-files.ts";
 import { freePort } from "../support/free-port.ts";
 
-// What a member does in the bad moments of its life, as a process: what it says, and with which status it ends.
+// These tests check the output and the exit status of a member process when something goes wrong.
 
 const LAUNCHER = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
 const WAIT_MS = 60_000;
@@ -35,7 +35,7 @@ interface Line {
   readonly segment?: string;
 }
 
-/** Runs the executable until it ends by itself. */
+/** Runs the executable until it exits by itself. */
 async function runToEnd(argv: readonly string[]): Promise<{ status: number | null; output: string; lines: Line[] }> {
   const child = spawn(process.execPath, [LAUNCHER, ...argv], { stdio: ["ignore", "pipe", "pipe"] });
   let output = "";
@@ -222,7 +222,7 @@ describe("a member of a cluster", () => {
   });
 
   test("with a damaged checkpoint requests a snapshot and keeps its id", async () => {
-    // The founder began with a checkpoint; the others may have none yet.
+    // The bootstrapping member started with a checkpoint, while the others may have none yet.
     const founder = cluster.members.find(({ dataDir }) =>
       readdirSync(dataDir).some((name) => name.startsWith("checkpoint-")),
     );
@@ -239,7 +239,7 @@ describe("a member of a cluster", () => {
     );
     expect(reported?.directory).toMatch(/checkpoint-\d+\.damaged$/);
     expect((await cluster.status(founder))?.memberId).toBe(id);
-    // It stays until the member has another state.
+    // The damaged checkpoint is kept until the member has a new state.
     await until(
       "the damaged checkpoint is removed",
       () => !readdirSync(founder.dataDir).some((name) => /damaged$/.test(name)),

@@ -4,7 +4,7 @@ import { LEFT_OUT, MONITORS } from "../support/etcd-monitoring.ts";
 import { etcdClient } from "../support/test-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
-// What a scrape of real members shows, with disks and connections of their own.
+// These tests scrape real members, each with its own disk and connections.
 
 const WAIT = { timeout: 60_000, interval: 50 };
 
@@ -18,7 +18,7 @@ beforeAll(async () => {
 
 afterAll(async () => cluster.stop());
 
-/** Values by series, as they stand in the text. */
+/** Returns the value of each series, keyed by the series as it appears in the text. */
 async function scrape(url: string): Promise<Map<string, number>> {
   const text = await (await fetch(`${url}/metrics`)).text();
   const lines = text.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
@@ -75,7 +75,7 @@ describe("a member exports the series that etcd monitoring uses", () => {
     await client.call("KV", "Range", { key: Buffer.from("k") });
     client.close();
     expect((await fetch(`${urls[0]}/health`)).status).toBe(200);
-    // Pings go round now and then.
+    // The round-trip series appears only after a periodic ping.
     await vi.waitFor(async () => {
       for (const series of (await scrape(urls[0]!)).keys()) known.add(namesOf(series));
       expect([...known].filter((name) => name.startsWith("etcd_network_peer_round_trip_time"))).not.toEqual([]);
@@ -88,7 +88,7 @@ describe("a member exports the series that etcd monitoring uses", () => {
   });
 });
 
-/** A series with its labels' names alone, in order. */
+/** Returns a series with only the names of its labels, in order. */
 function namesOf(series: string): string {
   const [, name = "", labels] = /^(\w+)(?:\{(.*)\})?$/.exec(series) ?? [];
   if (labels === undefined) return name;

@@ -15,7 +15,7 @@ import { runCommand } from "../support/command.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 
-// Concord speaks etcd's API, so it can be migrated as well. test/compat does the same with etcd itself.
+// Concord serves etcd's API, so it can be the source of a migration. test/compat runs the same against etcd.
 
 let directory: string;
 let file: string;
@@ -47,7 +47,7 @@ test("a backup is checked against a cluster, and every difference is listed", as
   for (let at = 0; at < 1_100; at += 1) await store.put(`k${at}`, `value ${at}`);
   const lease = await store.lease(500, { id: 0xaan });
   await store.put("leased", "v", { lease: lease.id });
-  // A value that is kept compressed.
+  // This value is stored compressed.
   await store.put("long", "text ".repeat(50_000));
   expect(await migrate("save", file)).toMatchObject({
     status: 0,
@@ -56,7 +56,7 @@ test("a backup is checked against a cluster, and every difference is listed", as
   });
   const verified = await runCommand(["snapshot", "verify", file, "-o", "json"]);
   expect(JSON.parse(verified.out)).toMatchObject({ revision: 1103, keys: 1102, leases: 1 });
-  // As it was then, whatever comes later.
+  // The check reads at the backup's revision, so later writes do not matter.
   await store.put("k7", "later");
   const same = { status: 0, out: "The same: 1102 keys at revision 1103\n" };
   expect(await migrate("check", file)).toMatchObject(same);
@@ -97,7 +97,7 @@ test.runIf(IS_DEEP)("a cancelled or failed migration leaves no file", async () =
   const nobody = await runCommand(["migrate", "save", file], { endpoints: `http://127.0.0.1:${await freePort()}` });
   expect(nobody).toMatchObject({ status: 69, err: expect.stringContaining("ECONNREFUSED") });
   expect(await migrate("save", file, "--user=root")).toMatchObject({ status: 64 });
-  // Before anything is followed, not after it.
+  // The path is checked before following starts.
   expect(await migrate("save", join(directory, "missing", "file"), "--follow")).toMatchObject({ status: 74 });
   expect(existsSync(file)).toBe(false);
   expect(await migrate("check", file)).toMatchObject({ status: 74 });
@@ -108,7 +108,7 @@ test("any endpoint that responds is used, with or without a scheme", async () =>
   expect(await runCommand(["migrate", "save", file], { endpoints })).toMatchObject({ status: 0 });
 });
 
-/** A source where something happens once, behind the first page of rows. */
+/** A source that injects one event after the first page of keys. */
 class Interrupted extends EtcdSource {
   #happens: (() => AsyncIterable<readonly ImportedRow[]>) | undefined;
 

@@ -1,4 +1,4 @@
-/* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-unsafe-return, @typescript-eslint/no-unsafe-call, @typescript-eslint/no-unsafe-member-access, @typescript-eslint/no-unsafe-argument -- what is given here is of no type that fits */
+/* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-unsafe-return, @typescript-eslint/no-unsafe-call, @typescript-eslint/no-unsafe-member-access, @typescript-eslint/no-unsafe-argument -- these arguments deliberately violate the types */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Client, connect } from "../../node/client/connect.ts";
 import { ConcordError } from "../../node/contract/errors.ts";
@@ -9,8 +9,8 @@ import { sized } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
 import { collectWarnings } from "../support/warnings.ts";
 
-// Programs in JavaScript give a store whatever they have. A member in their process must refuse what one elsewhere refuses, with
-// the same words, and go on.
+// JavaScript programs can pass any value to a store. An embedded member must reject the same arguments as a remote one,
+// with the same message, and keep running.
 
 let embedded: Concord;
 let server: Awaited<ReturnType<typeof openServer>>;
@@ -30,7 +30,7 @@ afterAll(async () => {
   await embedded.close();
 });
 
-/** What no type allows somewhere, by the name that a failure shows. */
+/** Values that violate some parameter's type, keyed by the name that a failure shows. */
 const ODD: Readonly<Record<string, unknown>> = {
   "an empty string": "",
   "a number as a string": "5",
@@ -70,7 +70,7 @@ type Arguments = Readonly<Record<string, unknown>>;
 
 interface Call {
   readonly run: (store: Loose, given: Loose) => unknown;
-  /** Arguments with which it is done. */
+  /** Arguments with which the call succeeds. */
   readonly valid: Arguments;
 }
 
@@ -245,7 +245,7 @@ const CALLS: Readonly<Record<string, Call>> = {
   "revision of a write": { run: (store, { key }) => store.writeRevision(key), valid: { key: "id" } },
 };
 
-/** `done`, or what was said instead. */
+/** Returns `done`, or the error. */
 async function outcome(store: KeyValueStore, { run }: Call, given: Arguments): Promise<string> {
   try {
     const result = (await run(store, given)) as Partial<AsyncDisposable> | undefined;
@@ -256,7 +256,7 @@ async function outcome(store: KeyValueStore, { run }: Call, given: Arguments): P
   }
 }
 
-/** A time that is nearly over is met by one and missed by the other. */
+/** With a short timeout, one store may finish in time while the other does not. */
 const isRace = (name: string, value: unknown): boolean =>
   name === "timeoutMs" && ["number", "bigint", "string"].includes(typeof value) && Number(value) < 60_000;
 
@@ -321,7 +321,7 @@ test("an embedded member also rejects invalid membership changes", async () => {
   };
   for (const [name, call] of Object.entries(calls)) {
     for (const [what, value] of Object.entries(ODD)) {
-      // The leadership of one member stays with it.
+      // A single member keeps its leadership, so valid calls change nothing.
       const reported = await call(value).then(
         () => "done",
         (error: unknown) => (ConcordError.is(error) ? "refused" : String(error)),

@@ -26,7 +26,7 @@ describe("the operator and backups", () => {
     fake.createCluster("demo", { replicas: 1 });
     await fake.until("Ready", () => fake.isReady("demo"));
     const spec = { clusterRef: { name: "demo" }, destination: DESTINATION };
-    // As the first version left it, at a place that follows from names alone.
+    // The first release left this backup at a location that is derived from names only.
     create(BACKUPS, "old", {
       ...{ apiVersion: API_VERSION, kind: "ConcordBackup", spec },
       metadata: { name: "old", namespace: "default" },

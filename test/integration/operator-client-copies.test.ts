@@ -82,7 +82,7 @@ describe("a copy of the client certificate in another namespace", () => {
     fake.server.storage.patch(COPY, SECRET as unknown as JsonObject);
     await fake.until("the copy to be populated", isCurrent);
     await fake.until("the fault to clear", () => message() === "");
-    // As an application is installed anew.
+    // Reinstalling an application deletes and recreates its Secret.
     fake.server.storage.delete(COPY);
     fake.patchCluster("demo", { metadata: { annotations: { looked: "again" } } }, "databases");
     await says("Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found");

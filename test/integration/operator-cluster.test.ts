@@ -23,13 +23,13 @@ describe("the operator managing a cluster", () => {
     await fake.until("Ready", () => fake.isReady("demo"));
   }
 
-  /** Name and UID of each pod. */
+  /** Returns the UID of each pod by name. */
   const pods = () =>
     Object.fromEntries(fake.server.storage.list("/pods").map(({ metadata }) => [metadata.name, metadata.uid]));
   const claims = () => fake.server.storage.list("/persistentvolumeclaims").map(({ metadata }) => metadata.name);
   const events = () => fake.server.storage.list("/events").map((event) => event["reason"]);
 
-  /** Waits until the operator has no work, and nothing but Events was written since it last had none. */
+  /** Waits until the operator is idle, and has written nothing but Events since it was last idle. */
   async function quiet({ operator }: RunningOperator): Promise<void> {
     const work = /^workqueue_(?:depth|unfinished_work_seconds)\S* (?!0$)/m;
     const writes = () => fake.server.storage.writes.filter((write) => !write.includes(" /events ")).length;
@@ -90,7 +90,7 @@ describe("the operator managing a cluster", () => {
     const claim = fake.server.storage
       .list("/persistentvolumeclaims")
       .find((each) => each.metadata.name.endsWith(name.slice("demo".length, -2)));
-    // The node of the old pod is free before the new pod looks for one.
+    // The old pod must release its node before the new pod is scheduled.
     const together: string[] = [];
     fake.server.storage.onEvent(({ type, resource, object }) => {
       if (type === "ADDED" && resource === "apps/statefulsets" && fake.get("/pods", name) !== undefined)
@@ -138,7 +138,7 @@ describe("the operator managing a cluster", () => {
       scaled += 1;
       fake.server.storage.scale(set, 2, "kube-controller-manager");
     };
-    // An autoscaler that answers at once, which real ones do not.
+    // This autoscaler reacts immediately, unlike real ones.
     const unsubscribe = fake.server.storage.onEvent(({ object }) => {
       if (object.metadata.name === set.name) setImmediate(scale);
     });
@@ -173,7 +173,7 @@ describe("the operator managing a cluster", () => {
     const before = fake.server.storage.version;
     const seen = fake.server.requests.length;
     const running = fake.startOperator();
-    // The second operator applies everything once, and nothing of it changes anything.
+    // The second operator applies every object once, without changing any.
     await fake.until("the last object to be applied", () =>
       fake.server.requests
         .slice(seen)

@@ -18,7 +18,7 @@ const directory = mkdtempSync(join(tmpdir(), "concord-console-pods-"));
 const kubeconfig = join(directory, "kubeconfig");
 let fake: FakeCluster;
 
-/** As docs/operate/console.md lists them. */
+/** The RBAC rules that docs/operate/console.md lists. */
 const RULES = [
   { apiGroups: ["concord.io"], resources: ["concordclusters"], verbs: ["get"] },
   { apiGroups: [""], resources: ["pods"], verbs: ["list"] },

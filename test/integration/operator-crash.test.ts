@@ -3,10 +3,10 @@ import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import type { JsonObject } from "../support/fake-apiserver/json.ts";
 import { IS_DEEP, sized } from "../support/depth.ts";
 
-/** Several times what the longest order takes. Counted, because a busy machine needs any time for them. */
+/** Several times as many restarts as the longest operation needs. A time limit would fail on a busy machine. */
 const LIVES_MAX = 1_000;
 
-/** Kills the operator again and again after a number of effects, whose answers it does not live to see. */
+/** Repeatedly kills the operator after a number of side effects, before it sees the last response. */
 class Killer {
   readonly #fake: FakeCluster;
   readonly #effectsPerLife: number;
@@ -25,7 +25,7 @@ class Killer {
     };
   }
 
-  /** Runs one operator after the other until the condition holds. */
+  /** Starts one operator after another until the condition holds. */
   async runUntil(what: string, holds: () => boolean): Promise<void> {
     for (let life = 0; !holds(); life++) {
       if (life > LIVES_MAX) throw new Error(`${LIVES_MAX} operators died without: ${what}`);
@@ -47,7 +47,7 @@ class Killer {
   }
 }
 
-/** All that an operator does besides growing and shrinking, each as an order or an object of its own. */
+/** The operator's tasks other than scaling, each requested by its own object. */
 const ORDERS: readonly (readonly [name: string, task: (clusterID: string) => JsonObject])[] = [
   ["restart", () => ({ rollingRestart: {} })],
   ["replace", () => ({ replaceMember: { name: "demo-m1" } })],
@@ -116,7 +116,7 @@ describe("an operator that crashes after every side effect", () => {
       await killer.runUntil("three members again", () => fake.isReady("demo"));
 
       expect(killer.deaths).toBeGreaterThan(20 / effects);
-      // Founded once, and the same cluster all the time.
+      // The cluster was bootstrapped once and never replaced.
       expect(fake.members.clusters).toHaveLength(1);
       expect(fake.members.changes.filter((change) => change.startsWith("grant"))).toHaveLength(1);
       expect(fake.members.changes.filter((change) => change.startsWith("remove"))).toHaveLength(2);

@@ -63,7 +63,7 @@ describe("the operator with an unreliable API server", () => {
     const deleted: string[] = [];
     fake.server.storage.onEvent(({ type, resource, object }) => {
       if (resource !== "/pods" || type !== "DELETED") return;
-      // From the first one on, the caches show nothing new: the operator must wait instead of deleting the next.
+      // After the first deletion the caches go stale, so the operator must wait instead of deleting the next pod.
       if (deleted.push(object.metadata.name) === 1) fake.server.silenceWatches();
     });
     fake.patchCluster("demo", { metadata: { annotations: { "concord.io/restarted-at": "1" } } });
@@ -92,7 +92,7 @@ describe("the operator with an unreliable API server", () => {
   test("neither loses nor repeats work when the API server restarts, and applies edits made in between", async () => {
     fake.startOperator();
     fake.createCluster("demo");
-    // In the middle of founding.
+    // The API server stops in the middle of the bootstrap.
     await fake.until("the grant", () => fake.members.clusters.length === 1);
     const reopen = await fake.server.stop();
     fake.patchCluster("demo", { spec: { replicas: 5 } });
@@ -105,14 +105,14 @@ describe("the operator with an unreliable API server", () => {
 
   test("catches up after a day of downtime with one backup, not twenty-four", async () => {
     const backups = () => fake.server.storage.list("concord.io/concordbackups");
-    // Yesterday. TLS has the real time, so certificates must not be from tomorrow.
+    // The test starts one day in the past, because TLS uses the real time and would reject future certificates.
     vi.useFakeTimers({ toFake: ["Date"], now: Date.now() - 24 * 3_600_000, shouldAdvanceTime: true });
     try {
       const first = fake.startOperator();
       fake.createCluster("demo");
       const place = { resource: "concord.io/concordbackupschedules", namespace: "default", name: "hourly" };
       const identity = { apiVersion: "concord.io/v1alpha1", kind: "ConcordBackupSchedule" };
-      // Not in the next hour, which may begin while this runs.
+      // The schedule skips the next hour, which may begin while this test runs.
       const next = new Date().getUTCHours() + 1;
       const hours = Array.from({ length: 23 }, (_, at) => (next + 1 + at) % 24).join(",");
       const schedule = `0 ${hours} * * *`;
@@ -140,7 +140,7 @@ describe("the operator with an unreliable API server", () => {
   test("runs on only one of two replicas, which exits without another write when it loses its lease", async () => {
     const running = new Map<string, RunningOperator>();
     let isOver = false;
-    // As Kubernetes does: one that lost its lease, also because this process stood still, ends and comes again.
+    // As in Kubernetes, an operator that loses its lease, for example after a stall, exits and is restarted.
     const keep = async (identity: string): Promise<void> => {
       const operator = fake.startOperator({ leaderElection: { ...ELECTION, identity }, instance: identity });
       running.set(identity, operator);

@@ -5,7 +5,7 @@ import { OperatorProcess } from "../support/operator-process.ts";
 import { type ReceivedSpan, SpanReceiver } from "../support/span-receiver.ts";
 import { IS_DEEP } from "../support/depth.ts";
 
-// What only an operator in a process of its own shows: what its flags do, and its memory.
+// These tests run the operator in its own process, to check its flags and its memory use.
 
 const ADMIN_PORT = 2379;
 const WAIT = { timeout: 60_000, interval: 50 };
@@ -35,7 +35,7 @@ test("each reconcile has one span, with its requests as children", async () => {
     const operator = start([`--otlp-endpoint=${receiver.url}`]);
     fake.createCluster("demo");
     await fake.until("the cluster to be Ready", () => fake.isReady("demo"));
-    // The spans are sent seconds later, so the operator has to survive this.
+    // The spans are sent seconds later, so receiving them proves that the operator survived the signal.
     process.kill(operator.pid, "SIGHUP");
     const bootstrap = (): ReceivedSpan | undefined => receiver.spans.find(({ name }) => name === "grantFounding");
     const pass = (): ReceivedSpan | undefined =>
@@ -67,7 +67,7 @@ test("each reconcile has one span, with its requests as children", async () => {
         }) as unknown,
       }),
     );
-    // Each pass is a trace of its own, and neither watches nor the sending of traces are in any.
+    // Each reconcile is its own trace, and neither watches nor trace exports are traced.
     const roots = receiver.spans.filter(({ parentSpanId }) => parentSpanId === undefined);
     expect(new Set(roots.map(({ traceId }) => traceId)).size).toBe(roots.length);
     expect(roots.filter(({ name }) => !name.startsWith("reconcile "))).toEqual([]);
@@ -81,9 +81,9 @@ test.runIf(IS_DEEP)("memory use does not grow with unrelated objects", async () 
   const COUNT = 10_000;
   const data = { value: "x".repeat(8192) };
   let edits = 0;
-  /** Of a new operator, once it has filled its caches and taken notice of an edit, MiB. */
+  /** Returns the memory of a new operator in MiB, once it has filled its caches and noticed an edit. */
   const memory = async (): Promise<number> => {
-    // A small nursery: garbage that waits for its collection is not what is measured.
+    // A small young generation keeps uncollected garbage out of the measurement.
     const operator = start([], ["--max-semi-space-size=1"]);
     edits += 1;
     fake.patchCluster("demo", { spec: { progressDeadlineSeconds: 600 + edits } });
@@ -103,6 +103,6 @@ test.runIf(IS_DEEP)("memory use does not grow with unrelated objects", async () 
       fake.server.storage.create(address, { apiVersion: "v1", kind, metadata: {}, data }, "test");
     }
   }
-  // Half of what one kind holds: a process of this size breathes by some MiB.
+  // The bound is half the data of one kind, because the memory of such a process varies by several MiB.
   expect((await memory()) - alone).toBeLessThan((0.5 * COUNT * data.value.length) / MIB);
 });

@@ -7,14 +7,14 @@ import { CLUSTER_RULES, LEASE_RULES, OWN_POD_RULES } from "../../tools/generate/
 const HERE = new URL(".", import.meta.url).pathname;
 const USED = process.env["CONCORD_TEST_RBAC"] ?? "";
 
-/** Test files that let an operator work. */
+/** Test files that run an operator. */
 const FILES = readdirSync(HERE).filter(
   (file) => file.endsWith(".test.ts") && /FakeCluster\.open\(/.test(readFileSync(join(HERE, file), "utf8")),
 );
 
-/** Rights that no request shows, and who asks for them. */
+/** Permissions that no request of the operator uses directly. */
 const REQUESTED_BY_OTHERS = [
-  // The admission plugin OwnerReferencesPermissionEnforcement, of whoever sets blockOwnerDeletion.
+  // The OwnerReferencesPermissionEnforcement admission plugin requires this to set blockOwnerDeletion.
   /^concord\.io\/[a-z]+\/finalizers update$/,
 ];
 
@@ -28,7 +28,7 @@ describe("the operator's RBAC permissions", () => {
     expect(new Set(granted).size).toBe(granted.length);
   });
 
-  // Refused requests fail the tests that make them, so what is used was granted. This is the other half.
+  // A denied request fails the test that makes it, so every used permission is granted. This checks the converse.
   test("are all used by the operator's tests [C121]", (context) => {
     const missing = FILES.filter((file) => !existsSync(join(USED, file)));
     context.skip(missing.length > 0, `only in a run with ${missing.join(", ")}`);

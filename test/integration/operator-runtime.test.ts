@@ -291,7 +291,7 @@ describe("EventRecorder", () => {
       await recorder.flush();
     }
     expect(events()).toHaveLength(1);
-    // The second one is written at once, the next only after a minute.
+    // The first repeat is written immediately, and the next only after a minute.
     expect(events()[0]).toMatchObject({ count: 2, lastTimestamp: "1970-01-01T00:16:40Z" });
     nowMs += 61_000;
     recorder.record(regarding, note("no"));

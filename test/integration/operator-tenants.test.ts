@@ -35,7 +35,7 @@ const createUser = (place: Place, spec: JsonObject = { tenant: "shop" }) =>
   create(place, "ConcordUser", { clusterRef: { name: "demo", namespace: "default" }, permissions: ALL, ...spec });
 const change = (place: Place, spec: JsonObject) => fake.server.storage.patch(place, { spec });
 
-/** Undefined until it is about the present spec. */
+/** Returns the status, or undefined until it reflects the current spec. */
 function status(place: Place) {
   const object = fake.server.storage.get(place);
   const found = object?.["status"] as
@@ -43,7 +43,7 @@ function status(place: Place) {
   return found?.observedGeneration === object?.metadata["generation"] ? found : undefined;
 }
 
-/** A change of one ConcordUser makes the operator look at everything, which spares the wait for its next round. */
+/** Changing one ConcordUser makes the operator reconcile everything, which avoids waiting for its next round. */
 const soon = <T>(look: () => T) =>
   expect.poll(
     () => {
@@ -80,7 +80,7 @@ async function restart(options: Partial<OperatorOptions> = {}): Promise<void> {
   operator = fake.startOperator({ issuerAgeMsMax: 0, ...options });
 }
 
-/** Gives the API server a new key in place of its present one. @returns what signs the token of a ServiceAccount with it */
+/** Replaces the API server's signing key, and returns a function that signs ServiceAccount tokens with it. */
 function newSigningKey(kid: string) {
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   fake.server.texts.set(
@@ -212,7 +212,7 @@ test("a ServiceAccount authenticates as its user, with the API server's current 
   await soon(() => whoIs(second("a:one"))).toBe("shop/a/web");
   await expect(whoIs(first("a:one"))).rejects.toMatchObject(INVALID);
 
-  // Pods keep tokens of the former issuer URL until the kubelet renews them.
+  // Pods keep tokens with the previous issuer URL until the kubelet renews them.
   for (const issuer of ["https://oidc.example", ISSUER]) {
     fake.server.texts.set("/.well-known/openid-configuration", JSON.stringify({ issuer }));
     await soon(async () => (await admin.access.issuer("kubernetes")).url).toBe(issuer);

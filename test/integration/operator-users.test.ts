@@ -45,7 +45,7 @@ describe("the users of a cluster with a real member", () => {
       },
       "test",
     );
-  /** A change of one ConcordUser makes the operator look at all, which spares the wait for its next round. */
+  /** Changing one ConcordUser makes the operator reconcile all of them, which avoids waiting for its next round. */
   const soon = <T>(look: () => T) =>
     expect.poll(
       () => {
@@ -157,7 +157,7 @@ describe("the users of a cluster with a real member", () => {
     const web = withToken(token());
     await web.me();
     await setSpec({ access: { mode: "Off" } });
-    // The second code, if the connection has idled out meanwhile.
+    // The second code appears if the connection was closed as idle in the meantime.
     await expect(web.me()).rejects.toHaveProperty("code", expect.stringMatching(/CREDENTIALS_MISSING|UNAUTHENTICATED/));
     await expect(withToken(token()).me()).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
     await soon(() => reason("web")).toBe("AuthNotOn");

@@ -11,7 +11,7 @@ import { issueLeaves } from "../../operator/tls/leaves.ts";
 import { companyAuthorities } from "../support/company-cas.ts";
 import { startTestServer } from "../support/test-server.ts";
 
-/** Certificates of one authority of a company: a server's, a client's, and what each of them trusts. */
+/** Returns the server and client certificates from one of a company's CAs, and the CAs that each trusts. */
 async function certificates(root: KeyPair, ca: KeyPair): Promise<Readonly<Record<string, string>>> {
   const given = { "tls.crt": ca.certificate, "tls.key": ca.privateKey, "ca.crt": root.certificate };
   const request = { commonName: "", durationSeconds: 3600 };
@@ -52,7 +52,7 @@ test("members accept clients of their own CA, but not of the company's other CAs
     return connection.call({ method: "GET", path: "/api/v1/status" }).finally(() => connection.close());
   };
   await status(own, own["ca.crt"]);
-  // Others of the company know its root alone.
+  // Other clients in the company trust only its root CA.
   await status(own, root.certificate);
   await expect(status(other, root.certificate)).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
   await api.close();

@@ -1,4 +1,4 @@
-/* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-unsafe-return, @typescript-eslint/no-unsafe-call, @typescript-eslint/no-unsafe-member-access, @typescript-eslint/no-unsafe-argument -- what programs in JavaScript give is of no type that fits */
+/* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-unsafe-return, @typescript-eslint/no-unsafe-call, @typescript-eslint/no-unsafe-member-access, @typescript-eslint/no-unsafe-argument -- these arguments come from JavaScript programs and do not match the types */
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { Concord, op } from "../../node/index.ts";
 import { openServer } from "../conformance/apis/member.ts";
 import { runCommand } from "../support/command.ts";
 
-// What authors do with the library on their first day, in process and remote.
+// These tests cover common first uses of the library, both embedded and remote.
 
 let embedded: Concord;
 let server: Awaited<ReturnType<typeof openServer>>;
@@ -141,7 +141,7 @@ describe.each(STORES)("%s", (_, store) => {
         if ((count += 1) === taken) break;
       }
       expect(position).toBe(revision + (taken < 3 ? 0 : taken - 2));
-      // The program ended, and comes back.
+      // This simulates a restart of the program.
       if (taken < 4)
         for await (const { key } of at.watch({ prefix: "w/" }, { fromRevision: position })) {
           seen.add(key);
@@ -153,7 +153,7 @@ describe.each(STORES)("%s", (_, store) => {
 
   test("the last change of a revision is marked, however many changes the revision has", async () => {
     const at = store();
-    // More than a watch gets at once, of which the rest concerns another one.
+    // The revision exceeds one batch, and its last changes are outside the watched prefix.
     const keys = Array.from(
       { length: 1500 },
       (_, count) => `${count < 1000 ? "m" : "n"}/${String(count).padStart(4, "0")}`,
@@ -184,7 +184,7 @@ describe.each(STORES)("%s", (_, store) => {
       others === embedded
         ? Promise.resolve(embedded)
         : connect({ endpoints: [server.url], transport: others === rest ? "rest" : "session" });
-    if (others === embedded) return; // Its places end with its member: see below.
+    if (others === embedded) return; // The next test covers the embedded store.
     const [first, second] = [await open(), await open()];
     const leadership = await first.campaign("jobs", "first", { ttlSeconds: 3600 });
     const waiting = reported(() => second.campaign("jobs", "second", { ttlSeconds: 3600 }));
@@ -279,7 +279,7 @@ describe("a backup of a store that is in use", () => {
       expect(again.get("a")?.text()).toBe("before");
     }
     await Promise.all(writing);
-    // An older one of the same store gives way, and nothing is left beside it.
+    // An older backup of the same store is replaced, and no partial file remains.
     await store.backup(join(directory, "backup"));
     expect(readdirSync(directory).filter((name) => name.includes("partial"))).toEqual([]);
   });
@@ -314,7 +314,7 @@ test("metrics are added to the program's registry, and removed when the store cl
   ])
     expect(text.split("\n")).toContain(line);
   expect(await store.metrics()).toMatch(/^concord_store_keys 1$/m);
-  // Names of the process are the program's.
+  // Process metrics are left to the program.
   expect(await store.metrics()).not.toMatch(/^(?!#|concord_|$)/m);
   expect(await reported(() => store.addMetricsTo({} as never))).toMatch(
     /^CONCORD_INVALID_ARGUMENT: registry is an object/,

@@ -22,7 +22,7 @@ test("a pause while the leader confirms a read does not use up the time of a cou
   for (let n = 0; n < 200; n += 1) member.replica.propose(put(`k/${n}`, "1"), 5_000, () => undefined);
   pass(3_000);
 
-  // After a pause, a member gives its confirmations more time than their requests had.
+  // After a pause, a member gives its confirmations more time than the requests originally had.
   vi.spyOn(node, "barrier").mockImplementation(() => {
     pass(10_000);
     return Promise.resolve();

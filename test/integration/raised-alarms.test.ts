@@ -9,7 +9,8 @@ test.each(["leader", "follower"])("an alarm that a client raises for a %s stays 
   replica.propose({ type: "alarm", action: "set", alarm: "noSpace", member: alarmed.id }, 5_000, () => undefined);
   runFor(5_000);
   expect(replica.machine.alarms).toEqual([{ member: alarmed.id, alarm: "noSpace" }]);
-  // After a start the member cannot tell this alarm from one that it raised itself, for example with a smaller quota.
+  // After a restart, the member cannot distinguish this alarm from one that it raised itself, for example with a
+  // smaller quota.
   alarmed.restart();
   until(() => replica.machine.alarms.length === 0);
 });

@@ -18,7 +18,7 @@ const FAULTS = sized(1, 24);
 const directory = mkdtempSync(join(tmpdir(), "concord-recipes-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** The cron is the manual's own text, with the shortest TTL. */
+/** The cron recipe is taken from the manual, with the shortest TTL. */
 const RECIPE = join(directory, "cron.mts");
 const urlOf = (path: string): string => JSON.stringify(pathToFileURL(join(ROOT, path)).href);
 writeFileSync(

@@ -8,13 +8,13 @@ import { responseOfCommand, type CommandLine } from "../compat/released/sessions
 import { TodaysMember } from "../compat/released/todays-member.ts";
 import { runCommand } from "../support/command.ts";
 
-// What programs of a release say to a member, and what they are told, is as it was. One member for all doors, in the order in
-// which they were recorded: revisions are compared too.
+// These tests replay the recorded requests of each release and compare the responses. Revisions are compared too, so
+// one member serves all APIs in the recorded order.
 
 /** Responses that were wrong, by release. */
 const CORRECTED: Readonly<Partial<Record<string, readonly RegExp[]>>> = {
   "0.1.0+fb79ad9": [
-    // A hash named the hashed revision instead of the compacted one.
+    // The hash response had the hashed revision instead of the compaction revision.
     /^.*(\/admin\/v1\/hash|"HashKV"|"hash").*: answer\.\S*(compactRevision|compact_revision) is \S+, was \S+$/,
   ],
 };

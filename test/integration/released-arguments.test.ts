@@ -8,7 +8,7 @@ import { startTestServer } from "../support/test-server.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { collectWarnings } from "../support/warnings.ts";
 
-// Arguments that the first release accepted keep working, also where the types do not allow them.
+// Arguments that the first release accepted keep working, even where the types do not allow them.
 
 type Loose = any;
 const PATIENT = { timeoutMs: 60_000 };
@@ -27,7 +27,7 @@ beforeEach(() => {
 const texts = (rows: readonly Row[]): string => rows.map((row) => row.text()).join("");
 const AB = [65, 66];
 
-/** Each call finds `k/a` = 2 and `k/b` = 1. */
+/** Each call starts with `k/a` = 2 and `k/b` = 1. */
 const CALLS: readonly (readonly [form: string, call: (store: Loose) => unknown, result: unknown])[] = [
   [
     "an index in place of options",

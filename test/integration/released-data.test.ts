@@ -11,9 +11,9 @@ import { TodaysMember } from "../compat/released/todays-member.ts";
 import { runCommand } from "../support/command.ts";
 import { sized } from "../support/depth.ts";
 
-// What a released program has stored opens whole, and says the same.
+// Data that a release has stored must open completely and produce the same responses.
 
-/** The data directory of a member, as it was left. */
+/** Returns a function that unpacks a recorded data directory. */
 const unpack = (release: Release, name: string) => (directory: string) => {
   mkdirSync(directory);
   execFileSync("tar", ["-xzf", release.path(`data/${name}.tar.gz`), "-C", directory]);
@@ -42,10 +42,10 @@ test.each(releases.flatMap((release) => statesOf(release).map((state) => ({ rele
   async ({ release, state }) => {
     await using member = await TodaysMember.start(unpack(release, state));
     expect(await changes(release, member.url, state)).toEqual([]);
-    // Writes that were done are known, and not done again.
+    // Retries of recorded writes are recognized and not applied again.
     expect(await changes(release, member.url, `${state}-attempts`)).toEqual([]);
     expect(await changes(release, member.url, state)).toEqual([]);
-    // A row that is not as it was is noticed.
+    // This proves that the comparison detects a changed entry.
     expect((await sendHttp(member.url, put("json", "{}"))).status).toBe(200);
     expect(await changes(release, member.url, state)).toContainEqual(expect.stringContaining('valueText is "{}"'));
   },

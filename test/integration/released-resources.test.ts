@@ -16,7 +16,7 @@ import { CLUSTER, World } from "../model/operator-world.ts";
 import { runCommand } from "../support/command.ts";
 import { Prng } from "../support/prng.ts";
 
-// What people wrote for a release, objects of Kubernetes, settings and commands, is taken by that of today as it is.
+// Kubernetes objects, settings and commands written for a release must be accepted unchanged.
 
 interface Resource {
   readonly kind: string;
@@ -26,17 +26,17 @@ interface Resource {
 
 const DEFINITIONS = buildCrds() as unknown as readonly ResourceDefinition[];
 
-/** As the API server has it, with the defaults of today. */
+/** Returns the resource as the API server stores it, with the current defaults. */
 function admitted(resource: Resource): Resource {
   const definition = DEFINITIONS.find(({ spec }) => spec.names.kind === resource.kind);
   expect(admit(resource, definition?.spec.versions[0]?.schema.openAPIV3Schema ?? {})).toEqual([]);
   return resource;
 }
 
-/** What an operator of today does to a cluster that one of the release had made: nothing, if all is well. */
+/** Returns the changes that the current operator makes to a cluster created by a release. There should be none. */
 function changesTo(made: readonly KubernetesObject[], spec: ConcordClusterSpec): readonly string[] {
   const world = new World(new Prng("released"));
-  // There are no pods beside the members in that world.
+  // The simulated world has no pods other than the members.
   world.spec = Object.fromEntries(Object.entries(spec).filter(([name]) => name !== "continuousBackup"));
   const operator = new OperatorProcess(world);
   const settle = (): void => {
@@ -62,7 +62,7 @@ function changesTo(made: readonly KubernetesObject[], spec: ConcordClusterSpec):
   return [...operator.trace, ...others.map(({ metadata }) => `another template for ${metadata.name}`)];
 }
 
-/** The cluster of that world has a name of its own. */
+/** Renames an object to match the simulated world's cluster. */
 const renamed = (object: KubernetesObject, name: string): KubernetesObject =>
   JSON.parse(JSON.stringify(object).replaceAll(`"${name}`, `"${CLUSTER.name}`)) as KubernetesObject;
 

@@ -12,7 +12,7 @@ import { etcdClient, type EtcdTestClient } from "../support/test-server.ts";
 import { RestKv } from "../support/rest-kv.ts";
 import { SessionTester } from "../support/session-tester.ts";
 
-// A member that runs, and whose configuration file changes.
+// These tests change the configuration file of a running member.
 
 const FIRST = "max-request-bytes: 1024\nmax-txn-ops: 1\nmax-sessions: 1\nquota-backend-bytes: 100000000\n";
 let directory: string;

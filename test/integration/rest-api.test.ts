@@ -28,7 +28,7 @@ async function rejection(call: Call): Promise<ConcordError> {
   throw new Error(`${call.method} ${call.path} was answered`);
 }
 
-/** One request as bytes, the connection closed behind it. */
+/** Sends one raw request with `Connection: close`. */
 const raw = (head: string, body = ""): Promise<string> =>
   rawExchange(server.port, `${head}\r\nHost: x\r\nConnection: close\r\n\r\n${body}`);
 const statusOf = (response: string): number => Number(/^HTTP\/1\.1 (\d{3})/.exec(response)?.[1]);
@@ -376,7 +376,7 @@ describe("probes and metrics", () => {
     expect(text).toBe(
       "[+]running ok\n[+]staying ok\n[-]leader failed: no leader is known\n[-]linearizable-read failed: no leader\n",
     );
-    // As probes that were written for etcd ask.
+    // Probes written for etcd use this form.
     expect(await status(server.url, "/readyz?exclude=linearizable_read&verbose")).toEqual([
       200,
       "[+]running ok\n[+]staying ok\n",

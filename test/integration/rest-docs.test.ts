@@ -13,7 +13,7 @@ test("the page and all its assets are served locally, and may not contact other 
   const html = await page.text();
   const names = [...html.matchAll(/(?:href|src)="([^"]+)"/g)].map(([, path = ""]) => path);
   expect(names).toEqual(["/api/docs/swagger-ui.css", "/api/docs/swagger-ui-bundle.js", "/api/docs/start.js"]);
-  // What is in the page itself would not be run.
+  // The content security policy would block inline scripts and styles.
   expect(html).not.toMatch(/<script[^>]*>[^<]|<style|onload=/);
   for (const path of names) {
     const file = await fetch(server.url + path);
@@ -36,7 +36,7 @@ const hasRecentCurl = spawnSync("curl", ["--url-query", "a=b", "--version"]).sta
 test.runIf(hasRecentCurl)("the commands in docs/develop/rest-queries.md succeed in order", async () => {
   await server.node.raiseVersion();
   const blocks = textOf("docs/develop/rest-queries.md").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
-  // Without the address of `npm start`, and without the watch, which never ends.
+  // This drops the address of `npm start`, and the watch, which never ends.
   const commands = blocks.join("").replace(/^(API=|curl -N ).*/gm, "");
   const script = `curl() { command curl -q --silent --show-error --fail "$@"; }\n${commands}`;
   const env = { PATH: process.env["PATH"], API: `${server.url}/api/v1` };

@@ -19,11 +19,11 @@ afterEach(async () => {
 const LIVE = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
 const CLOSE = "GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
 
-/** Statuses of the answers on a connection, in order. */
+/** Returns the statuses of the responses on a connection, in order. */
 const statuses = (response: string): readonly number[] =>
   [...response.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status));
 
-/** A request as bytes, with one behind it on the same connection that is to be answered as ever. */
+/** Sends a raw request, followed on the same connection by a valid one. */
 const thenLive = (head: string, body: string | Buffer = ""): Promise<string> =>
   rawExchange(
     server.port,
@@ -157,7 +157,7 @@ describe("JSON [C59] [C60] [C62] [C63] [C64]", () => {
     ["JSON with a prefix", "x-application/json"],
   ])("a body declared as %s is rejected", async (_what, type) => {
     const response = await post("/api/v1/txn", txn('"compare":[]'), type === "" ? "A: b" : `Content-Type: ${type}`);
-    // A body that nobody read ends the connection behind its refusal.
+    // The unread body closes the connection after the rejection.
     expect(statuses(response)[0]).toBe(415);
     expect(server.node.info().revision).toBe(1);
   });

@@ -65,7 +65,7 @@ describe("locks over REST", () => {
   test("a waiter that gives up in the middle of the queue does not let others overtake the holder", async () => {
     const first = await lock({ ttlSeconds: 60 });
     const second = rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 100 });
-    // Its key exists only for a moment, but the revision that created it stays.
+    // The waiter's key exists only briefly, but the revision that created it remains.
     await expect.poll(() => server.node.info().revision, { interval: 1 }).toBeGreaterThan(first.fencingToken);
     const third = lock({ ttlSeconds: 60, waitMs: 10_000 });
     expect((await second).code).toBe("CONCORD_LOCK_HELD");
@@ -129,7 +129,7 @@ describe("locks over REST", () => {
   test("an etcd client's mutex and a lock are mutually exclusive", async () => {
     const client = etcdClient(`127.0.0.1:${server.port}`, credentials.createInsecure());
     try {
-      // What clientv3/concurrency does: a key below the name, of the session's lease.
+      // Like clientv3/concurrency, this puts a key under the lock's name with the session's lease.
       await client.call("Lease", "LeaseGrant", { ID: "255", TTL: "60" });
       await client.call("KV", "Put", { key: Buffer.from("l/ff"), lease: "255" });
       expect((await rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");

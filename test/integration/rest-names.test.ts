@@ -94,7 +94,7 @@ describe("behind a proxy that rewrites paths", () => {
 });
 
 describe("with a member that accepts names only in the path", () => {
-  /** A quotation mark makes the parameter unknown, and the error then begins like that of a release. */
+  /** A quotation mark makes the parameter unknown, so the error starts like that of a released member. */
   const olderMember = (rewrite: (path: string) => string) =>
     rewritingProxy(server.port, (path, query) => {
       const isPlaceholder = /\/-(\/|$)/.test(path);

@@ -10,7 +10,7 @@ import { serverForEach } from "../support/server-fixture.ts";
 
 const server = serverForEach();
 let rest: RestTester;
-/** The revision that every test begins with. */
+/** The revision at the start of each test. */
 let start: number;
 
 const where = (filter: object): string => `where=${encodeURIComponent(JSON.stringify(filter))}`;
@@ -20,7 +20,7 @@ const get = (path: string): Promise<RowRead> => rest.get(`/api/v1/kv/${path}`);
 const list = (query = ""): Promise<QueryPage> => rest.get(`/api/v1/kv?${query}`);
 const keysOf = ({ items }: QueryPage): string => items.map(({ keyText }) => keyText).join(" ");
 
-/** @param line - the method, and the address below /api/v1 */
+/** @param line - the method, and the URL below /api/v1 */
 async function expectInvalid(line: string, message: RegExp, more: Partial<Call> = {}): Promise<void> {
   const [method, path] = line.split(" ") as [Call["method"], string];
   const before = server.node.machine.revision;

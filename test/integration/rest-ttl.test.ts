@@ -47,7 +47,7 @@ describe("the TTL of a key, over REST", () => {
     server.node.pass(20);
     expect(server.node.info().revision).toBe(revision + 1);
     expect((await rest.refusal("GET", "/api/v1/kv/k")).code).toBe("CONCORD_KEY_NOT_FOUND");
-    // History keeps it, without an end.
+    // The history keeps the entry, without a TTL.
     expect(await rest.get(`/api/v1/kv/k?revision=${revision}`)).not.toHaveProperty("ttlSeconds");
     expect((await rest.refusal("PATCH", "/api/v1/kv/k?ttlSeconds=5")).code).toBe("CONCORD_KEY_NOT_FOUND");
   });
@@ -82,7 +82,7 @@ describe("the TTL of a key, over REST", () => {
     };
     const response = await rest.post<TxnAnswer>("/api/v1/txn", txn);
     expect(response.results[0]).toEqual({ touch: { touched: true } });
-    // A txn reads what it wrote.
+    // A txn reads its own writes.
     expect(response.results[1]?.get?.items[0]?.ttlSeconds).toBeGreaterThan(900);
     expect((await get("c")).ttlSeconds).toBeGreaterThan(5);
   });

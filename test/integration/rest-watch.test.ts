@@ -41,7 +41,7 @@ class EventReader {
     return new EventReader(response.body as AsyncIterable<Uint8Array>, abort);
   }
 
-  /** Undefined: the stream ended. */
+  /** Returns undefined when the stream has ended. */
   async next(): Promise<Message | undefined> {
     for (;;) {
       const end = this.#text.indexOf("\n\n");
@@ -61,7 +61,7 @@ class EventReader {
     }
   }
 
-  /** The next message that is no progress. */
+  /** Returns the next message that is not a progress notification. */
   async change(): Promise<Message | undefined> {
     for (;;) {
       const message = await this.next();

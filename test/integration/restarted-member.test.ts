@@ -10,8 +10,8 @@ import { SimClock } from "../support/sim-clock.ts";
 import { SimMember } from "../support/sim-member.ts";
 import { SimNetwork } from "../support/sim-network.ts";
 
-// A member numbers what it asks the leader. Answers to a process that is gone may still be on their way when its
-// successor asks: they must not pass for answers to the successor.
+// A member numbers its requests to the leader. Responses to a dead process can still be in flight when its successor
+// sends requests, and must not be mistaken for responses to those.
 
 const TIMEOUT_MS = 5_000;
 const NO_FAULTS = {
@@ -38,7 +38,7 @@ beforeEach(() => {
   follower = members.find((member) => member !== leader)!;
 });
 
-/** Runs simulated time. */
+/** Advances simulated time until the condition holds. */
 function runUntil(what: string, holds: () => boolean): void {
   for (const end = clock.now + 60_000; !holds();)
     if (!clock.step() || clock.now > end) throw new Error(`It did not happen that ${what}`);
@@ -50,12 +50,12 @@ function runFor(durationMs: number): void {
   runUntil("time passes", () => clock.now >= end);
 }
 
-/** Asks so often at the old process that whatever number the new one begins with, if it begins as the old one, it meets. */
+/** The old process sends enough requests that the new one would reuse a number if it started counting the same way. */
 const REQUESTED = 5;
 
 /**
- * The follower asks the leader; the answers are held while the follower is replaced by a new process, which asks
- * something else. The old answers reach it first.
+ * Holds the leader's responses to the follower while the follower restarts and sends a different request. The old
+ * responses arrive first.
  */
 function crossed<T>(
   kind: { readonly request: string; readonly answer: string },
@@ -119,7 +119,7 @@ describe("a restarted member does not mistake a response to its previous process
   });
 });
 
-// Its disk is full, for one. A member that waits for somebody to take over from it never ends, and so never starts again.
+// Such an error can be a full disk. A member that waited for a successor would never exit, and so never restart.
 test("a leader that stops on a fatal error does not attempt a leadership transfer", async () => {
   leader.replica.stop();
   await new ConcordNode(leader.member, new ValueCompression({ compressValuesOver: 0 })).resign(TIMEOUT_MS);

@@ -25,7 +25,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Starts a cluster of one, whose data directory has this name. */
+/** Starts a single-member cluster in the data directory with this name. */
 async function start(name: string, port: number, ...flags: string[]) {
   const url = `http://127.0.0.1:${port}`;
   const peer = `http://127.0.0.1:${await freePort()}`;

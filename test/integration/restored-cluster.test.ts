@@ -43,7 +43,7 @@ async function statusOf({ clientUrl }: LocalMember): Promise<MemberStatus> {
   return await admin.status();
 }
 
-/** Restores one member; all of them from the same file. */
+/** Restores one member. All members are restored from the same file. */
 async function restore(member: LocalMember, all: readonly LocalMember[]): Promise<void> {
   const list = all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
   const own = ["--name", member.name, "--initial-cluster", list, "--initial-advertise-peer-urls", member.peerUrl];
@@ -51,7 +51,7 @@ async function restore(member: LocalMember, all: readonly LocalMember[]): Promis
   expect(result).toMatchObject({ status: 0, err: "" });
 }
 
-/** Writes some keys to a cluster of one, saves it, writes more, and kills it: what a backup is for. */
+/** Simulates a loss: writes keys to a single-member cluster, backs it up, writes more, and kills it. */
 async function lose(): Promise<MemberStatus & { readonly k7: number; readonly k0Deleted: number }> {
   const cluster = await start(1);
   const [member] = cluster.members;
@@ -93,7 +93,7 @@ test("three members restored from one file have the lost cluster's data under a 
   expect(k7?.text()).toBe("v7");
   expect(await kv.read("after")).toBeUndefined();
   expect((await kv.read("ends"))?.ttlMs).toBeGreaterThan(3_000_000);
-  // The old cluster's idempotency keys are gone: this one counts as new.
+  // The old cluster's idempotency keys are gone, so this write counts as new.
   expect((await kv.put("k1", "again", { idempotencyKey: Buffer.from("key 1") })).revision).toBeGreaterThan(
     lost.revision + BUMP,
   );
@@ -102,7 +102,7 @@ test("three members restored from one file have the lost cluster's data under a 
   const run = (...argv: readonly string[]) => runCommand(argv, { endpoints: cluster.endpoints.join(",") });
   const watched = await run("watch", "--from-revision", String(lost.revision + 1));
   expect(watched).toMatchObject({ status: 65, err: expect.stringContaining("CONCORD_COMPACTED") });
-  // It is a cluster like others: the loss of one member stops nobody, and a restart finds it as it was.
+  // Like any cluster, it tolerates the loss of one member, which then restarts with its data.
   await cluster.end(cluster.members[2]!, "SIGKILL");
   expect(await run("put", "more", "v")).toMatchObject({ status: 0 });
   cluster.run(cluster.members[2]!);
@@ -137,7 +137,7 @@ test.runIf(IS_DEEP)("a killed restore leaves a directory that cannot start, and 
   while (!existsSync(marker) && child.exitCode === null) await delay(1);
   child.kill("SIGKILL");
   await ended;
-  // On a machine that is fast enough the restore may have been over: then there is nothing to be seen here.
+  // On a fast machine the restore may already have finished, and then there is nothing to check.
   if (existsSync(marker)) {
     const node = spawn(process.execPath, [EXECUTABLE, "node", `--data-dir=${target}`], { stdio: "pipe" });
     let reported = "";

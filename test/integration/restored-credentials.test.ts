@@ -56,7 +56,7 @@ const logIn = (url: string): Promise<Response> =>
     body: JSON.stringify(ANN),
   });
 
-/** Asks until it is so, because a member without a leader answers neither yes nor no. */
+/** Polls for the status, because a member without a leader can neither accept nor reject a token. */
 async function expectStatus(url: string, token: string, status: number): Promise<void> {
   const headers = { authorization: `Bearer ${token}` };
   await expect.poll(async () => (await fetch(`${url}/api/v1/me`, { headers })).status).toBe(status);

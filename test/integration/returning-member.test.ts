@@ -8,7 +8,7 @@ import { type Logger, SILENT_LOGGER } from "../../node/observability/log.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";
 
-// A member whose data directory does not fit to how it is started.
+// These tests start a member with flags that do not match its data directory.
 
 interface Place {
   readonly name: string;

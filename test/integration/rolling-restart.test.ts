@@ -4,7 +4,7 @@ import { ProcessCluster } from "../chaos/cluster.ts";
 import { etcd3Client, grpcClient, keepAliveClient, sessionClient, SteadyWriter } from "../chaos/steady-writers.ts";
 import { sized } from "../support/depth.ts";
 
-// Real processes that are told to stop as Kubernetes does it, while clients of every kind write through all of them.
+// Real processes are stopped as Kubernetes stops them, while clients of every kind write through all of them.
 
 const LANES = 4;
 const WRITES_BETWEEN = 50;

@@ -25,7 +25,7 @@ async function kill(): Promise<void> {
   if (child?.kill("SIGKILL") === true) await once(child, "exit");
 }
 
-/** Kills the member before it. @returns The log until it is ready, or has ended. */
+/** Kills the previous member, starts a new one, and returns its log up to when it is ready or has exited. */
 async function start(dataDir: string, listenUrl = url, ...more: string[]): Promise<string> {
   await kill();
   const flags = [`--data-dir=${dataDir}`, `--listen-client-urls=${listenUrl}`, `--listen-peer-urls=${peerUrl}`];
@@ -47,7 +47,7 @@ async function concord(...argv: string[]): Promise<string> {
   return out;
 }
 
-/** Asks for a key that does not exist. */
+/** Checks access by reading a key that does not exist. */
 async function expectAccess(token: string | undefined, isAllowed: boolean, at = url): Promise<void> {
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
   const status = async (): Promise<number> => (await fetch(`${at}/api/v1/kv/none`, { headers })).status;
@@ -57,7 +57,7 @@ async function expectAccess(token: string | undefined, isAllowed: boolean, at = 
 const tokenIn = (file: string): string => readFileSync(file, "utf8").trim();
 const metrics = async (): Promise<string> => (await fetch(`${url}/metrics`)).text();
 
-/** As a crash leaves it between writing the file and founding the cluster. */
+/** Creates the directory that a crash leaves between writing the token file and bootstrapping the cluster. */
 function withUnusedToken(name: string): { readonly dataDir: string; readonly file: string } {
   const dataDir = join(directory, name);
   const file = join(dataDir, "root-token");

@@ -109,7 +109,7 @@ test("a member leaves its notifications to the launcher, and stops when the laun
   expect(received).toEqual([]);
 });
 
-// It finds the child of the launcher in /proc.
+// The test finds the launcher's child process in /proc.
 test.runIf(process.platform === "linux")(
   "the shipper reports to systemd and survives SIGHUP, and the launcher dies of the signal that ends it",
   async () => {

@@ -136,7 +136,7 @@ describe("requests", () => {
     await other.answer(put("a", "2"), sessionWrite(2, 2));
     const late = await session.refusal(put("a", "1"), sessionWrite(1, 1));
     expect(late).toMatchObject({ code: "CONCORD_WRITE_ACKNOWLEDGED" });
-    // A client that has never heard of the code must not take it for a write that was not done either.
+    // Even a client that does not know this code must not assume that the write was not applied.
     expect(ERROR_TABLE[late.code].outcome).toBe("unknown");
     expect((await session.answer(get("a"))).reply).toMatchObject({ rows: [{ value: utf8("2"), version: 2 }] });
     expect(await metric("concord_idempotency_sessions")).toBe(1);
@@ -268,7 +268,7 @@ describe("watches", () => {
     expect(await session.take(id, "progress")).toMatchObject({ revision: 2 });
     await session.answer({ type: "delete", key: utf8("k"), rangeEnd: NO_BYTES, previous: false });
     expect(await session.take(id, "changes")).toMatchObject({ revision: 3, changes: [{ type: "delete" }] });
-    // Without being asked, from time to time.
+    // Progress is also sent periodically, without a request.
     expect(await session.take(id, "progress")).toMatchObject({ revision: 3 });
   });
 
@@ -359,7 +359,7 @@ describe("a queue entry", () => {
     const { revision } = await session.answer(get("x"));
     second.send({ type: "request", id: 6, request: lockOn(mine, 60_000), settings: {} });
     await expect.poll(async () => (await session.answer(get("x"))).revision).toBe(revision + 1);
-    // The member hears only now that the first connection is gone, long after the client went on at the second.
+    // The member learns that the first connection is gone only after the client has continued on the second.
     first.send({ type: "cancel", id: 5 });
     await first.take(5, "error");
     await session.answer({ type: "unlock", name: "l", lease: holder });
@@ -475,7 +475,7 @@ describe("limits", () => {
     const value = new Uint8Array(500_000);
     let last = 0;
     const numbers = async (): Promise<string> => (await fetch(`${slow.metricsUrl}/metrics`)).text();
-    // As many as it takes to fill what the kernel holds, and the buffer behind it.
+    // The loop writes until the kernel's buffer and then the session's buffer are full.
     for (let ended = false; !ended; ended = (await numbers()).includes('limit_hits_total{limit="buffer"} 1'))
       last = (await writer.answer(put("k", value))).revision;
     const buffered = /concord_session_buffered_bytes (\d+)/.exec(await numbers());
@@ -512,7 +512,7 @@ describe("limits", () => {
     const alive = await SessionTester.connect(pinging.url);
     const pinged = async (): Promise<unknown> => new Promise((resolve) => alive.socket.once("ping", resolve));
     await pinged();
-    // The next look is due before the answer can have been read.
+    // This busy wait makes the next liveness check due before the pong can be read.
     for (const until = performance.now() + 500; performance.now() < until;);
     await pinged();
     await pinged();
@@ -590,7 +590,7 @@ describe("invalid frames", () => {
   });
 });
 
-/** The connection below a WebSocket, for frames that no library writes. */
+/** Returns the underlying connection, to send frames that no WebSocket library would write. */
 function socketOf(socket: WebSocket): { write(bytes: Buffer): boolean } {
   return (socket as unknown as { readonly _socket: { write(bytes: Buffer): boolean } })._socket;
 }

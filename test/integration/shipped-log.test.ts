@@ -20,7 +20,7 @@ import { ServerCluster } from "../support/server-cluster.ts";
 import { ShipperProcess } from "../support/shipper-process.ts";
 
 let directory: string;
-/** What is shipped to. */
+/** Destination of the shipper. */
 let prefix: string;
 const ends: (() => Promise<unknown>)[] = [];
 
@@ -40,7 +40,7 @@ async function startCluster(): Promise<ServerCluster> {
   return cluster;
 }
 
-/** A member alone. */
+/** Starts a single-member cluster. */
 async function startMember(
   dataDir: string,
   ...flags: string[]
@@ -136,7 +136,7 @@ describe("a cluster whose log is shipped", () => {
         history.get(revision)!.contents,
       );
     const middle = known[Math.floor(known.length / 2)]!;
-    // The state right behind a write stands until the next one.
+    // The state after a write remains current until the next write.
     const time = new Date(history.get(middle)!.timeMs).toISOString();
     expect(await restored("time", "--to-time", time)).toEqual(history.get(middle)!.contents);
     expect(await restored("newest")).toEqual(contents);
@@ -243,7 +243,7 @@ describe("a shipper", () => {
     const rejected = await start({ ...bucket.env, AWS_SECRET_ACCESS_KEY: "wrong" });
     await expect.poll(async () => (await rejected.state())?.fault, long).toContain("SignatureDoesNotMatch");
     await rejected.shipper.end("SIGTERM");
-    // Before anything is shipped anew, it knows from the bucket how far that goes.
+    // The new shipper reads the restorable range from the bucket before it ships anything.
     const second = await start(bucket.env);
     await expect.poll(async () => (await second.state())?.from, long).toEqual(from);
     expect((await second.state())?.to?.revision).toBe(revision);
@@ -260,7 +260,7 @@ describe("a state that cannot be restored", () => {
   let once: string;
   const original = (): string => join(once, "backup");
 
-  /** Three segments that are full, and one that is not. Shipping them takes seconds, so each test gets a copy. */
+  /** Ships three full segments and a partial one. That takes seconds, so each test gets a copy. */
   beforeAll(async () => {
     once = mkdtempSync(join(tmpdir(), "concord-shipped-"));
     const { url, server } = await startMember(join(once, "a"));
@@ -344,7 +344,7 @@ describe("a state that cannot be restored", () => {
   });
 });
 
-/** Resolves when a member has written one. */
+/** Resolves when a member has written a checkpoint. */
 function nextCheckpoint(): Promise<void> {
   return new Promise((resolve) => {
     const hear = (event: unknown): void => {

@@ -9,7 +9,7 @@ import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";
 import { RestKv } from "../support/rest-kv.ts";
 
-// A member that nobody gave a quota, on a disk that is small.
+// These tests run a member without a configured quota on a small disk.
 
 const MIB = 1 << 20;
 const WAIT_MS = 60_000;

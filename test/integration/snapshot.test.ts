@@ -33,7 +33,7 @@ async function save(): Promise<void> {
   expect(await run("snapshot", "save", file)).toMatchObject({ status: 0 });
 }
 
-/** What `etcdctl snapshot save` writes: the pieces of the stream one behind the other. */
+/** Concatenates the chunks of the snapshot stream, as `etcdctl snapshot save` does. */
 async function saveAsEtcdctl(to: string): Promise<void> {
   const etcd = etcdClient(`127.0.0.1:${server.port}`);
   const stream = etcd.serverStream("Maintenance", "Snapshot", {});

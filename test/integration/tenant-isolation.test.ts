@@ -1,4 +1,4 @@
-/** Real members with a small quota, shared by the tenants shop and blog. */
+/** These tests run real members with a small quota, which the tenants shop and blog share. */
 import { randomBytes } from "node:crypto";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { AdminClient } from "../../node/client/admin-client.ts";
@@ -42,7 +42,7 @@ async function started(names: string[], quotaBytes: number) {
   return { cluster, tokens, admin, admins, storeOf, historyAt, compact };
 }
 
-/** Overwrites one key, many times at once, until a put is rejected. */
+/** Overwrites one key with concurrent puts until one is rejected. */
 async function flood(store: Awaited<ReturnType<typeof connect>>, valueBytes: number): Promise<ConcordError> {
   for (;;) {
     const results = await Promise.allSettled(

@@ -1,4 +1,4 @@
-/** The real doors and the command line in front of one member that two tenants share. */
+/** These tests use the real APIs and the command line against one member that two tenants share. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ let etcd: EtcdTestClient;
 
 const bearer = (who: Who) => ({ authorization: `Bearer ${tokens[who]}` });
 
-/** @returns its output, or its complaint */
+/** Runs a command, and returns its output or its error. */
 async function concord(line: string, who: Who = "root", succeeds = true): Promise<string> {
   const file = join(directory, crypto.randomUUID());
   writeFileSync(file, tokens[who]);

@@ -14,7 +14,7 @@ import { TlsSource, type TlsSourceOptions } from "../../node/security/tls.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { startTestServer, rawExchange } from "../support/test-server.ts";
 
-/** What etcd's flags for TLS do at a door with real connections. */
+/** These tests check the effect of etcd's TLS flags on real connections. */
 const ca = await createCa({ commonName: "ca", days: 10 });
 const leaf = (commonName: string, dnsNames: readonly string[] = []): Promise<KeyPair> =>
   issueCertificate(ca, {
@@ -102,7 +102,7 @@ it("by default the member rejects old TLS versions, and suites with CBC or no en
     ["TLSv1.1", "ALL", "alert protocol version"],
     ["TLSv1.2", "ALL:eNULL:!AESGCM:!CHACHA20", "alert handshake failure"],
   ] as const) {
-    // At a higher level it is the client that refuses.
+    // At a higher security level, the client itself would reject these settings.
     const offer = { minVersion: "TLSv1", maxVersion, ciphers: `${suites}:@SECLEVEL=0` } as const;
     const socket = connectTls({ port: doors.port, host: "127.0.0.1", ca: ca.certificate, ...offer });
     await expect(once(socket, "secureConnect")).rejects.toThrow(alert);
@@ -120,7 +120,7 @@ it("a client cannot renegotiate [C27]", async () => {
   expect(outcome).toMatchObject({ code: "ERR_SSL_NO_RENEGOTIATION" });
 });
 
-// It waits for the real time limit of 10 seconds.
+// This test waits for the real timeout of 10 seconds.
 it.runIf(IS_DEEP)("hundreds of stalled handshakes are closed, while other clients are served [C26]", async () => {
   const { doors } = await start({});
   const ends = Array.from({ length: 400 }, () => rawExchange(doors.port, "\x16\x03\x01"));

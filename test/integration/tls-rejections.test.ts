@@ -11,7 +11,7 @@ import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { TlsSource } from "../../node/security/tls.ts";
 import { etcdClient, startTestServer, type TestServer } from "../support/test-server.ts";
 
-/** Who is turned away hears why, and so does who reads the log of the member. */
+/** These tests check that both a rejected client and the member's log get the reason. */
 const DAY_MS = 86_400_000;
 const authority = await createCa({ commonName: "clients", days: 100, now: new Date(Date.now() - 50 * DAY_MS) });
 const stranger = await createCa({ commonName: "another", days: 1 });

@@ -4,7 +4,7 @@ import { etcdClient } from "../support/test-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { type ReceivedSpan, SpanReceiver } from "../support/span-receiver.ts";
 
-// Traces of real members, as a receiver of OTLP over HTTP gets them.
+// These tests check the traces that real members send to an OTLP/HTTP receiver.
 
 const WAIT = { timeout: 60_000, interval: 50 };
 const tracestate = "ot=th:8,vendor=a";
@@ -32,7 +32,7 @@ afterAll(async () => {
   vi.unstubAllEnvs();
 });
 
-/** A trace of a client that samples it. */
+/** Returns a new trace context that is marked as sampled. */
 function newTrace(): { readonly traceId: string; readonly traceparent: string } {
   traces += 1;
   const traceId = traces.toString(16).padStart(32, "0");

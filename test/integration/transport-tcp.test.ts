@@ -55,7 +55,7 @@ async function start(
 
 const portOf = (member: Member): number => Number(new URL(member.urls[0]!).port);
 
-/** Stands between two members, and can stop to pass anything on, or cut. */
+/** A proxy between two members that can stop forwarding or close its connections. */
 class Proxy {
   target: number;
   readonly #pairs: [Socket, Socket][] = [];
@@ -75,7 +75,7 @@ class Proxy {
         from.on("data", (bytes: Buffer) => {
           if (!this.silent) to.write(bytes);
         });
-        // Silence hides the end too: each side has to find out for itself.
+        // A silent proxy also hides the close, so each side has to detect it by itself.
         from.on("close", () => {
           if (!this.silent) to.destroy();
         });
@@ -93,7 +93,7 @@ class Proxy {
     return [`http://127.0.0.1:${(this.server.address() as AddressInfo).port}`];
   }
 
-  /** Stops to read at both ends: what is sent piles up. */
+  /** Stops reading on both sides, so that sent data accumulates. */
   block(): void {
     for (const sockets of this.#pairs) for (const socket of sockets) socket.pause();
   }
@@ -103,7 +103,7 @@ class Proxy {
   }
 }
 
-/** A hand-made client. */
+/** Opens a raw TCP connection to the member's peer port. */
 async function client(member: Member): Promise<{ socket: Socket; closed: Promise<unknown>; received: () => string }> {
   const socket = connect(portOf(member), "127.0.0.1");
   const pieces: Buffer[] = [];
@@ -243,7 +243,7 @@ describe("broken connections", () => {
     b.transport.setPeers([{ ...peerOf(a), urls: await toA.listen() }]);
     await connected(a, b);
     await connected(b, a);
-    // One of the two connections is no loss: the other side is still there.
+    // Losing one of the two connections is not reported, because the peer is still connected.
     toA.cut();
     await connected(b, a);
     expect([a.recorder.lost, b.recorder.lost]).toEqual([[], []]);
@@ -275,7 +275,7 @@ describe("broken connections", () => {
     before.transport.setPeers([{ ...peerOf(a), urls: await toA.listen() }]);
     await connected(a, before);
     await connected(before, a);
-    // The machine of m2 is gone without a word, and m2 starts on another one.
+    // The machine of m2 disappears silently, and m2 starts on another one.
     toA.block();
     toB.block();
     toB.target = portOf(after);
@@ -310,7 +310,7 @@ describe("broken connections", () => {
     proxy.block();
     const piece = [Buffer.alloc(256 << 10, "x")];
     let taken = 0;
-    // The buffers of the operating system come before ours: some megabytes.
+    // The operating system's buffers, a few megabytes, fill before the transport's own.
     await vi.waitFor(() => {
       while (a.transport.send(b.id, piece)) taken += 1;
       expect(a.recorder.unreachable).toContain(b.id);
@@ -318,7 +318,7 @@ describe("broken connections", () => {
     expect(taken).toBeGreaterThanOrEqual(3);
     expect(taken).toBeLessThan(400);
     expect(a.recorder.lost).toEqual([]);
-    // Nor does it hold up the end.
+    // The blocked connection does not delay closing.
     await close(a.transport);
   });
 });
@@ -372,7 +372,7 @@ it("counts sent, received and dropped data, and connections, per peer", async ()
   b.transport.setPeers([peerOf(a)]);
   await connected(a, b);
   await connected(b, a);
-  // Each dials the other.
+  // Each member dials the other.
   await vi.waitFor(() => expect(a.statistics()[0]?.connections).toBe(2), WAIT);
   const [before] = a.statistics();
   expect(a.transport.send(b.id, [Buffer.alloc(70), Buffer.alloc(30)])).toBe(true);

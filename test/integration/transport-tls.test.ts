@@ -41,7 +41,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
 
-/** A peer certificate as the operator makes them, with what a test wants to be different. */
+/** Issues a peer certificate like the operator's, with the given fields overridden. */
 function leaf(name: string, fields: Partial<CertificateOptions> = {}, ca: KeyPair = peers): Promise<KeyPair> {
   return issueCertificate(ca, {
     commonName: name,
@@ -120,7 +120,7 @@ it("members connect over unixs, where a plain certificate must be valid for loca
   });
 });
 
-// Each row: the certificate of m2, which then dials m1 and is dialled by it.
+// Each case creates the certificate of m2, which then dials m1 and is dialled by it.
 it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
   ["from another CA", () => leaf("m2", {}, clients), /certificate/i, /certificate was not accepted/],
   [
@@ -165,7 +165,7 @@ it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
   async (_, make, asServer, asClient) => {
     const a = await start(1, source(await leaf("m1"), peers.certificate + bygone.certificate).tls);
     const { tls } = source(await make(), peers.certificate + clients.certificate);
-    // The intruder accepts everybody, so that it is the other side that has to refuse.
+    // The intruder accepts every peer, so the rejection has to come from the other side.
     const b = await start(2, {
       material: () => tls.material(),
       clientMaterial: () => tls.clientMaterial(),
@@ -183,7 +183,7 @@ it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
       reason: expect.stringMatching(asClient),
     });
     expect(a.transport.send(b.id, text("secret"))).toBe(false);
-    // The intruder may take a connection for open while the other side refuses it: nothing that it sends is heard.
+    // The intruder may consider a connection open while the other side rejects it, but nothing it sends is delivered.
     b.transport.send(a.id, text("secret"));
     await probe(b.transport, a.urls);
     expect([a.recorder.frames, b.recorder.frames]).toEqual([[], []]);
@@ -206,7 +206,7 @@ it("a peer without a certificate or with a client certificate is rejected with t
       ...own,
     });
     await once(socket, "secureConnect");
-    // A ping is no hello, and is not answered; anything else is.
+    // A ping before the hello gets no response, but any other frame does.
     socket.write(Buffer.from("00000000" + "01030000" + "00000000" + "00000000", "hex"));
     socket.write(Buffer.from("00000000" + "01010000" + "00000000" + "00000000", "hex"));
     const [bytes] = (await once(socket, "data")) as [Buffer];
@@ -227,7 +227,7 @@ it("a client that connects to the peer address gets an error that says so, with 
     await expect(client.call({ method: "GET", path: "/health" })).rejects.toThrow(/is for members only; clients use/);
     await client.close();
   }
-  // As curl and browsers come.
+  // curl and browsers connect with these ALPN protocols.
   const socket = connectTls({
     ...{ host: "127.0.0.1", port: Number(new URL(secure.urls[0]!).port), ca: peers.certificate },
     ALPNProtocols: ["h2", "http/1.1"],

@@ -14,10 +14,10 @@ import { close, commit, load, open } from "../conformance/checkpoint-calls.ts";
 import { asNewer, filesWith, flipBytes } from "../support/data-files.ts";
 import { freePort } from "../support/free-port.ts";
 
-// Nobody has the data of a member alone but its own disk. Whatever it cannot read is still there afterwards.
+// A single member's disk holds the only copy of its data, so anything that it cannot read must be preserved.
 
 const CHECKPOINT = "checkpoint-1";
-/** Of a state, and far from today's. */
+/** A state format version far above the current one. */
 const NEWER_FORMAT = 99;
 let data: string;
 let urls: { readonly client: string; readonly peer: string };
@@ -58,7 +58,7 @@ const rejection = (): Promise<unknown> =>
       (error: unknown) => error,
     );
 
-/** Everything but the lock and who held it last. */
+/** Returns the hash of every file except the lock files. */
 function contents(directory = data): Record<string, string> {
   const files = filesWith(directory, /^(?!lock)/);
   return Object.fromEntries(files.map((path) => [path, createHash("sha256").update(readFileSync(path)).digest("hex")]));
@@ -86,7 +86,7 @@ describe("a single member does not start, reports why, and loses no data", () =>
       expect(readdirSync(data)).not.toContain(CHECKPOINT);
       expect(filesWith(found, /./).map((path) => [basename(path), readFileSync(path)])).toEqual(before);
     }
-    // What an expert repaired is the state again.
+    // A checkpoint that was repaired by hand is used again.
     for (const [at, path] of tables.entries()) writeFileSync(join(found, basename(path)), whole[at] ?? "");
     rmSync(join(place, "db"), { recursive: true });
     renameSync(found, join(place, "db"));

@@ -13,17 +13,17 @@ import { sized } from "../support/depth.ts";
 import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { SessionTester, watchOf } from "../support/session-tester.ts";
 
-// What every door promises of its watches, at members that are well.
+// These tests check the watch guarantees of every API on healthy members.
 
 /** Longer than any test may run, so that no request times out however busy the machine is. */
 const TIMEOUT_MS = 3_600_000;
 const DELETES = sized(20_000, 1_000_000);
 const PUTS_PER_TXN = 128;
-/** Under way at once. */
+/** Number of txns in flight at once. */
 const TXNS = 16;
 const KEY_DIGITS = 7;
 
-/** Whoever writes what is watched. */
+/** Writes the watched keys. */
 interface Writer {
   put(key: string): Promise<number>;
   putAll(keys: readonly string[]): Promise<unknown>;
@@ -155,7 +155,7 @@ describe("progress requested together with the watch is reported after its chang
 
 describe("progress is reported after changes that are waiting for buffer space", () => {
   const ROUNDS = sized(3, 20);
-  /** Together more than a response buffers, so that changes wait while progress is due. */
+  /** These values together exceed the response buffer, so changes are still waiting when progress is due. */
   const VALUE = "v".repeat(200_000);
   const revisions: number[] = [];
   let server: TestServer;
@@ -194,7 +194,7 @@ describe("progress is reported after changes that are waiting for buffer space",
   });
 });
 
-/** Asks for progress before each batch that it takes. */
+/** Requests progress before it reads each batch. */
 function requestingInProcess(node: TestServer["node"]): WatchApi {
   return {
     name: "in process",
@@ -223,7 +223,7 @@ interface WatchResponse {
   readonly events: readonly { readonly kv: { readonly mod_revision: string } }[];
 }
 
-/** What is compacted in the moment of the writes was never seen by anybody when it goes. */
+/** Checks that watches survive compactions that race with the writes, before any watch has seen the changes. */
 async function outlivesCompaction(server: readonly WatchApi[], writer: Writer): Promise<void> {
   const ROUNDS = 50;
   const first = await writer.put(`${WATCHED_PREFIX}first`);
@@ -232,7 +232,7 @@ async function outlivesCompaction(server: readonly WatchApi[], writer: Writer): 
   let compactions = 0;
   for (let round = 0; round < ROUNDS; round += 1) {
     const puts = [1, 2, 3, 4].map(async (key) => writer.put(`${WATCHED_PREFIX}${key}`));
-    // It may overtake the puts, and is refused then.
+    // The compaction may overtake the puts, and is then rejected.
     const compacted = writer.compact(first + 4 * (round + 1)).then(
       () => (compactions += 1),
       () => undefined,
@@ -246,7 +246,7 @@ async function outlivesCompaction(server: readonly WatchApi[], writer: Writer): 
   }
 }
 
-/** @returns how many others had their turn while the revision was on its way, and in how many messages it came */
+/** Returns how many other requests completed while the revision was delivered, and how many messages it took. */
 async function getsHugeRevision(
   server: readonly WatchApi[],
   writer: Writer,
@@ -262,7 +262,7 @@ async function getsHugeRevision(
   const watches = server.map((api) => watchChanges(api, from, DELETES).seen);
   let isOver = false as boolean;
   const all = Promise.all(watches).finally(() => (isOver = true));
-  // To apply it may take longer than a request has. What the watches are told says that it was done.
+  // Applying the delete may outlast the request's timeout. The watches confirm that it was applied.
   const deleted = writer.deleteAll().catch(() => undefined);
   let during = 0;
   while (!isOver) {
@@ -281,7 +281,7 @@ interface Seen {
   readonly messages: number;
 }
 
-/** Takes so many changes from a revision on. `begun`: the first one is here. */
+/** Collects a number of changes from a revision. `begun` resolves when the first one arrives. */
 function watchChanges(
   api: WatchApi,
   from: number,

@@ -3,7 +3,7 @@ import { ProcessCluster } from "../chaos/cluster.ts";
 import { watchThroughFaults } from "../chaos/watch-rounds.ts";
 import { sized } from "../support/depth.ts";
 
-// A small `npm run chaos -- watches`.
+// This is a short version of `npm run chaos -- watches`.
 
 const EVENTS = sized(2_000, 30_000);
 const KILLS = sized(1, 4);
@@ -26,6 +26,6 @@ test("every API delivers every change once, in order and with its complete txn, 
     ["etcd gRPC", "JSON gateway", "REST events", "WebSocket session", "in process"].flatMap((api) => [api, api]),
   );
   for (const reader of readers) expect(reader).toMatchObject({ door: reader.door, verdict: NO_FAULTS });
-  // Somebody was cut off, and went on.
+  // At least one reader was disconnected and resumed.
   expect(readers.some(({ verdict }) => verdict.resumed > 0)).toBe(true);
 });

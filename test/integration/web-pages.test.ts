@@ -15,9 +15,9 @@ interface Question {
   readonly head: string;
   readonly headers?: readonly string[];
   readonly body?: string;
-  /** What a program gets, and who has the rights of this machine. @default 200 */
+  /** Status for a program that has the permissions of a local connection. @default 200 */
   readonly status?: number;
-  /** What a program gets without these rights. @default the same */
+  /** Status for a program without those permissions. @default the same */
   readonly withoutRights?: number;
 }
 
@@ -46,7 +46,7 @@ const PUBLIC: readonly (readonly [string, Question])[] = [
   ["the documentation", { head: "GET /api/docs" }],
 ];
 
-/** @returns The status and everything else that came with the first bytes. */
+/** Returns the status, and the text of the first chunk of the response. */
 async function query(question: Question, ...headers: string[]): Promise<{ status: number; text: string }> {
   const { head, headers: own = [], body = "" } = question;
   const length = body === "" ? [] : [`Content-Length: ${body.length}`];

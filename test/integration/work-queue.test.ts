@@ -29,7 +29,7 @@ function start(queue: Queue<number>, handler: JobHandler<number>, options: WorkO
   return { errors, stop, done };
 }
 
-/** Does what the expiry of the worker's lease would do. */
+/** Simulates the expiry of the worker's lease. */
 async function expireClaim({ prefix }: Queue<number>, id: string): Promise<void> {
   const claim = await store.read(`${prefix}state/claims/${id}`);
   await store.leaseOf(claim!.lease!, 60).revoke();
