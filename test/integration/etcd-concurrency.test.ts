@@ -146,7 +146,7 @@ describe("etcd's election service", () => {
     ["the leader key is missing", "Proclaim", { value: bytes("v") }, '"leader" field must be provided'],
     ["the leader key is missing", "Resign", {}, '"leader" field must be provided'],
     ["the leader key is empty", "Proclaim", { leader: {} }, "etcdserver: key is not provided"],
-    ["the lease is invalid", "Campaign", { name: bytes("e"), lease: 9 }, "etcdserver: requested lease not found"],
+    ["the lease does not exist", "Campaign", { name: bytes("e"), lease: 9 }, "etcdserver: requested lease not found"],
   ])("rejects the request when %s: %s", async (_name, method, request, details) => {
     await expect(election(method, request)).rejects.toMatchObject({ details });
   });

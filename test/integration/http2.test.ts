@@ -183,10 +183,10 @@ describe("the Node.js client", () => {
     expect(received[0]?.headers).toMatchObject(headers);
   });
 
-  test("has streams above the concurrency limit rejected as not started", async () => {
+  test("can open the advertised number of concurrent streams, and another after it cancels one", async () => {
     await withClient({}, async (client) => {
       await once(client, "remoteSettings");
-      // These streams use up the limit, which the client itself would not exceed.
+      // The client enforces the advertised limit itself, so it cannot exceed it.
       const before = Array.from({ length: STREAMS_MAX }, () => client.request({ ":path": "/" }));
       for (const stream of before) stream.on("error", () => undefined);
       await expect.poll(() => received.length).toBe(STREAMS_MAX);
@@ -336,7 +336,7 @@ describe("an abusive client", () => {
     await expect.poll(() => received.at(-1)?.headers[":path"]).toBe("/late");
   });
 
-  test("is disconnected if it stays silent between two pings", async () => {
+  test("is disconnected if it sends nothing between two pings", async () => {
     const requested = async (): Promise<void> => {
       const { bytesRead } = socket;
       connections[0]?.ask();

@@ -321,7 +321,7 @@ test("an embedded member also rejects invalid membership changes", async () => {
   };
   for (const [name, call] of Object.entries(calls)) {
     for (const [what, value] of Object.entries(ODD)) {
-      // A single member keeps its leadership, so valid calls change nothing.
+      // An empty transfer target is valid, and a single member then keeps its leadership.
       const reported = await call(value).then(
         () => "done",
         (error: unknown) => (ConcordError.is(error) ? "refused" : String(error)),

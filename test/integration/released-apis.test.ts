@@ -54,7 +54,7 @@ describe.each(Release.all())("a program written for $version", (release) => {
     return found.filter((change) => !expected.some((each) => each.test(change)));
   }
 
-  test.each(["rest", "admin", "gateway"])("gets the same responses from the API %s", async (api) => {
+  test.each(["rest", "admin", "gateway"])("gets the same responses from the %s API", async (api) => {
     expect(await changes(api, (request: HttpRequest) => sendHttp(member.url, request))).toEqual([]);
   });
 

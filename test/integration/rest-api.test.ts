@@ -35,7 +35,7 @@ const statusOf = (response: string): number => Number(/^HTTP\/1\.1 (\d{3})/.exec
 
 describe("keys and values", () => {
   test.each(["strong", "leader", "eventual"] as const)(
-    "a %s read reports its consistency",
+    "a read with consistency %s reports that level",
     async (consistency) => {
       await kv.put("k", "v");
       expect(await kv.get("k", { consistency, minRevision: 2, maxStalenessMs: 60_000 })).toMatchObject({

@@ -66,7 +66,7 @@ describe("leases over REST", () => {
     ["an id of zero", "POST", "/api/v1/leases", { ttlSeconds: 60, id: "0".repeat(16) }, "CONCORD_INVALID_ARGUMENT"],
     ["an id in decimal", "GET", "/api/v1/leases/255", undefined, "CONCORD_INVALID_ARGUMENT"],
     ["an id in uppercase", "GET", "/api/v1/leases/00000000000000FF", undefined, "CONCORD_INVALID_ARGUMENT"],
-    ["an invalid id", "GET", "/api/v1/leases/", undefined, "CONCORD_INVALID_ARGUMENT"],
+    ["a missing id", "GET", "/api/v1/leases/", undefined, "CONCORD_INVALID_ARGUMENT"],
     ["an unknown action", "POST", "/api/v1/leases/00000000000000ff/renew", undefined, "CONCORD_NOT_FOUND"],
     ["a put to the list", "PUT", "/api/v1/leases", {}, "CONCORD_METHOD_NOT_ALLOWED"],
     ["a keys parameter that is not a boolean", "GET", "/api/v1/leases/00000000000000ff?keys=1", undefined, "CONCORD_INVALID_ARGUMENT"],

@@ -41,7 +41,7 @@ beforeEach(() => {
 /** Advances simulated time until the condition holds. */
 function runUntil(what: string, holds: () => boolean): void {
   for (const end = clock.now + 60_000; !holds();)
-    if (!clock.step() || clock.now > end) throw new Error(`It did not happen that ${what}`);
+    if (!clock.step() || clock.now > end) throw new Error(`Timed out waiting until ${what}`);
 }
 
 function runFor(durationMs: number): void {

@@ -531,7 +531,7 @@ describe("invalid frames", () => {
     ["with id 0", bad("08 00 00"), "A request has id 0, which is reserved; use a unique id"],
     ["with a duplicate id", bad("08 09 00"), "The id 9 is already in use"],
     ["with a second hello", bad("40 00 03 010101"), "A session may send only one hello"],
-    ["empty", new Uint8Array(0), "The frame is empty"],
+    ["that is empty", new Uint8Array(0), "The frame is empty"],
     ["of random bytes", Uint8Array.of(0xde, 0xad, 0xbe, 0xef), "The frame ends within field 0 or its length"],
   ])("a frame %s ends the session with 1002 and a reason, and has no effect", async (_what, frame, sentence) => {
     session.sendFrame(frame);
