@@ -146,7 +146,7 @@ describe("backups with the same name in one bucket", () => {
     const { status: ended, err } = await remove(west!, ofWest);
     expect([ended, err]).toEqual([0, expect.stringContaining("of another cluster")]);
     expect(await holderOf(FORMER_LOCATION)).toBe("east");
-    expect(await saveThere(west!)).toMatchObject({ status: 74, err: expect.stringContaining("stays") as string });
+    expect(await saveThere(west!)).toMatchObject({ status: 74, err: expect.stringContaining("Cannot overwrite") as string });
     expect(await holderOf(FORMER_LOCATION)).toBe("east");
 
     expect(await remove(east!, ofEast)).toMatchObject({ status: 0, err: "" });

@@ -97,7 +97,7 @@ test("all pages are printed, and a truncated sort prints a warning", async () =>
   expect(await printed("--descending")).toEqual(keys.toReversed());
   expect(await printed(`${PROD} --descending`)).toEqual(keys.toReversed());
   expect(await json(`list p/ ${PROD} --explain`)).toMatchObject({ explanation: { matched: 1100 } });
-  expect((await run("list p/ --sort /env")).err).toBe("Warning: --sort prints only the first 1000 of 1100 rows\n");
+  expect((await run("list p/ --sort /env")).err).toBe("Warning: --sort prints only the first 1000 of 1100 keys\n");
 });
 
 test("every command warns about skipped keys, and leaves them unchanged", async () => {
@@ -190,7 +190,7 @@ test("diff shows what revert would undo, and revert reports what it skips", asyn
   const bad = good + 3;
   expect(await out(`diff d/ ${good}`)).toBe(
     "CHANGED d/a\n- 1\n+ x\n+ y\nDELETED d/b\n- 2\nADDED d/c\n+ base64:G1s=\n" +
-      `3 keys differ between revisions ${good} and ${bad}\n`,
+      `3 different between revisions ${good} and ${bad}\n`,
   );
   expect(await json(`diff d/ ${good} --to-revision ${good + 1}`)).toMatchObject({
     items: [{ before: { valueText: "1" }, after: { valueText: "x\ny" } }],

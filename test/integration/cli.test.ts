@@ -196,7 +196,7 @@ test("members are added, promoted and removed, and leadership is transferred, by
   );
   expect((await run(["members", "list"])).out).toMatch(/00000000000000b2 +b +learner +http:..127.0.0.1:1,http/);
   expect((await run(["members", "promote", "b"])).out).toBe("OK, b is now a voter; 2 members\n");
-  expect((await run(["members", "remove", "00000000000000b2"])).out).toMatch(/is removed; 1 members\n$/);
+  expect((await run(["members", "remove", "00000000000000b2"])).out).toMatch(/was removed; 1 members\n$/);
   expect((await run(["members", "transfer-leadership", "a"])).out).toBe("OK, leader is 00000000000000a1\n");
   for (const verb of ["promote", "remove", "transfer-leadership"])
     expect(await run(["members", verb, "z"])).toMatchObject({

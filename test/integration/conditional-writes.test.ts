@@ -143,7 +143,7 @@ describe("merge", () => {
     await service.merge(ANN, mergeOf("a"));
     expect(valueOf(0)).toBe('{"state":"done","a":1}');
     writeBeforeTxn(3, put(keyOf(0), READY));
-    await expect(service.merge(ANN, mergeOf("b", DELETE.where))).rejects.toThrow("does not fit");
+    await expect(service.merge(ANN, mergeOf("b", DELETE.where))).rejects.toThrow("does not match");
     expect(valueOf(0)).toBe(READY);
   });
 

@@ -218,7 +218,7 @@ describe("with auth on", () => {
     await run(url, "auth", "disable", root);
     expect(await statusOf(`${base}/api/v1/kv/a`, PUT)).toBe(403);
     await expect(SessionTester.connect(base)).rejects.toThrow("403");
-    await expect(start(url, "--no-path-secret")).rejects.toThrow("Auth is not on");
+    await expect(start(url, "--no-path-secret")).rejects.toThrow("Auth is not enabled");
   });
 });
 

@@ -66,7 +66,7 @@ test("waiting for a leader is not logged as a slow request", () => {
 test("the log reports when there is a leader again", { timeout: TIMEOUT_MS }, async () => {
   await cluster.restart(1);
   await vi.waitFor(() => expect(reported("leader")).toHaveLength(1), WAIT);
-  expect(reported("leader")).toMatchObject([{ level: "info", message: "There is a leader again" }]);
+  expect(reported("leader")).toMatchObject([{ level: "info", message: "The cluster has a leader again" }]);
   await using client = await connect({ endpoints: cluster.urls });
   await client.put("a", "2");
 });

@@ -58,7 +58,7 @@ test("a backup is checked against a cluster, and every difference is listed", as
   expect(JSON.parse(verified.out)).toMatchObject({ revision: 1103, keys: 1102, leases: 1 });
   // The check reads at the backup's revision, so later writes do not matter.
   await store.put("k7", "later");
-  const same = { status: 0, out: "The same: 1102 keys at revision 1103\n" };
+  const same = { status: 0, out: "No differences: 1102 keys at revision 1103\n" };
   expect(await migrate("check", file)).toMatchObject(same);
   expect(await migrate("check", file, "--user=nobody:knows")).toMatchObject(same);
 

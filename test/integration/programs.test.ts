@@ -101,7 +101,7 @@ const MISTAKES: readonly (readonly [call: string, run: (store: Loose) => unknown
     (s) => s.put("a", "1", { lease: "694d7f3c00000001" }),
     'lease is "694d7f3c00000001", expected a lease id',
   ],
-  ["lock({})", (s) => s.lock({}), "name is an object, expected text"],
+  ["lock({})", (s) => s.lock({}), "name is an object, expected a string"],
 ];
 
 describe.each(STORES)("%s", (_, store) => {
@@ -234,7 +234,7 @@ test.each<[string, Loose, string]>([
   ["a path", "./data", 'The argument of Concord.open is "./data", expected { dataDir: "./data" } or { memory: true }'],
   ["an unknown option name", { path: "./data" }, "Expected either dataDir or memory: true"],
   ["a quota as a string", { memory: true, quotaBytes: "1GiB" }, 'quotaBytes is "1GiB", expected a positive integer'],
-  ["a number as the directory", { dataDir: 5 }, "dataDir is 5, expected text"],
+  ["a number as the directory", { dataDir: 5 }, "dataDir is 5, expected a string"],
   ["an invalid logger", { memory: true, logger: {} }, "logger.debug is undefined, expected a function"],
   ["a cluster as a string", { memory: true, cluster: "a,b" }, 'cluster is "a,b", expected { members: ['],
   [
@@ -288,7 +288,7 @@ describe("a backup of a store that is in use", () => {
     const file = join(directory, "of-another");
     await using other = await Concord.open({ memory: true });
     await other.backup(file);
-    expect(await reported(() => embedded.backup(file))).toMatch(/^CONCORD_FILE_FAILED: .* stays/);
+    expect(await reported(() => embedded.backup(file))).toMatch(/^CONCORD_FILE_FAILED: Cannot overwrite /);
     expect(await reported(() => embedded.backup(join(directory, "no", "folder")))).toMatch(
       /^CONCORD_FILE_FAILED: Cannot write/,
     );

@@ -160,7 +160,7 @@ describe("keys and values", () => {
     expect(second.items[0]).not.toHaveProperty("value");
     expect(second.cursor).toBeUndefined();
     await expect(kv.list("q", { cursor: first.cursor })).rejects.toMatchObject({
-      message: "The cursor belongs to another prefix",
+      message: "The cursor belongs to another prefix; send it with the original prefix",
     });
   });
 

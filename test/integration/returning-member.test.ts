@@ -81,7 +81,7 @@ test("an initial cluster list that does not match the data is reported, with the
   await running.get("b")?.stop();
   await start(b, [b, await placeOf("x")]);
   const members = places.map(({ name, peer }) => `${name}=${peer}`);
-  expect(warnings).toContainEqual(expect.stringMatching(/^The data directory belongs to cluster [0-9a-f]{16} of /));
+  expect(warnings).toContainEqual(expect.stringMatching(/^The data directory belongs to cluster [0-9a-f]{16} \(/));
   for (const member of members) expect(warnings.join()).toContain(member);
   await running.get("b")?.ready();
 });

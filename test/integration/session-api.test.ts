@@ -177,7 +177,7 @@ describe("requests", () => {
     ...(
       [
         ["a short write session id", { session: new Uint8Array(15) }, "has 15 bytes, expected 16"],
-        ["a write without a sequence number", { sequence: 0 }, "number of the write is 0"],
+        ["a write without a sequence number", { sequence: 0 }, "sequence number is 0"],
         ["a write that acknowledges itself", { acknowledgedBelow: 3 }, "acknowledges those below 3"],
         [
           "a sequence number too far ahead",
@@ -197,7 +197,7 @@ describe("requests", () => {
         sessionWrite: { session: new Uint8Array(16), sequence: 2, acknowledgedBelow: 1 },
       },
       "CONCORD_INVALID_ARGUMENT",
-      "expected one",
+      "use only one",
     ],
     ["an endless wait", get("k"), { timeoutMs: 60_001 }, "CONCORD_INVALID_ARGUMENT", "expected 1 to 60000"],
     ["a timeout of zero", get("k"), { timeoutMs: 0 }, "CONCORD_INVALID_ARGUMENT", "timeoutMs is 0"],
@@ -213,7 +213,7 @@ describe("requests", () => {
       { type: "lock", name: "", lease: 1n, ttlSeconds: 0, waitMs: 0, keepPlace: false },
       {},
       "CONCORD_KEY_EMPTY",
-      "name of the lock",
+      "lock name is empty",
     ],
   ])("%s is rejected", async (_what, request, settings, code, sentence) => {
     const rejection = await session.refusal(request, settings);
@@ -542,8 +542,8 @@ describe("invalid frames", () => {
 
   test.each<[string, string, string, string]>([
     ["an unknown field", "02 05 02 3000", "CONCORD_UNIMPLEMENTED", "Field 48 is not known here"],
-    ["an unknown kind", "3f 05 00", "CONCORD_UNIMPLEMENTED", "Request of kind 63 is not known here"],
-    ["a duplicate field", "03 05 06 010161 010162", "CONCORD_INVALID_ARGUMENT", "Field 1 is given twice"],
+    ["an unknown kind", "3f 05 00", "CONCORD_UNIMPLEMENTED", "Request of kind 63 is not supported"],
+    ["a duplicate field", "03 05 06 010161 010162", "CONCORD_INVALID_ARGUMENT", "Field 1 occurs twice"],
     ["a number beyond 2^53", "06 05 09 010720000000000000", "CONCORD_INVALID_ARGUMENT", "exceeds 2^53"],
   ])("%s in a request fails only that request", async (_what, hex, code, sentence) => {
     session.sendFrame(bad(hex));

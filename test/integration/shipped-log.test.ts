@@ -285,7 +285,7 @@ describe("a state that cannot be restored", () => {
 
   test("is rejected with an error that gives the available range or the cause", async () => {
     const [{ from, to }] = ranges as [Verified["ranges"][0]];
-    const has = `it has revision ${from.revision} (`;
+    const has = `it covers revision ${from.revision} (`;
     for (const [flags, status, message] of [
       [["--to-revision", String(to.revision + 1)], 74, has],
       [["--to-time", "2001-01-01T00:00:00Z"], 74, has],

@@ -71,7 +71,7 @@ describe("snapshot verify", () => {
       members: [{ name: "a" }],
     });
     expect((await run("snapshot", "verify", file)).out).toMatch(
-      /^Revision +22, compacted never\nKeys +21\nLeases +1\n/m,
+      /^Revision +22, never compacted\nKeys +21\nLeases +1\n/m,
     );
     const other = join(directory, "etcdctl");
     await saveAsEtcdctl(other);
@@ -96,8 +96,8 @@ describe("snapshot verify", () => {
       [Buffer.alloc(0), /not a complete Concord backup: Snapshot is truncated/],
       [Buffer.from("something else"), /Not a Concord snapshot/],
       [bolt, /is an etcd database, not a Concord backup/],
-      [whole.subarray(0, -1), /ends early/],
-      [whole.subarray(0, whole.length / 2), /ends early/],
+      [whole.subarray(0, -1), /is truncated/],
+      [whole.subarray(0, whole.length / 2), /is truncated/],
       [zstdCompressSync(whole).subarray(0, -5), /is compressed and damaged/],
       [Buffer.concat([whole, Buffer.alloc(1)]), /after the end/],
       [padded.subarray(0, -32), /after the end/],

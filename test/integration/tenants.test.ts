@@ -207,7 +207,7 @@ test("a tenant's rate limit applies only to its users", async () => {
 
 test("deleting a tenant lists what will be deleted, and prompts on a terminal", async () => {
   const plan =
-    /user shop\/ann\n {2}role shop\n {2}role shop\/admin\n {2}token \w{12} of shop\/ann\n.*keys stay \(1 under/;
+    /user shop\/ann\n {2}role shop\n {2}role shop\/admin\n {2}token \w{12} of shop\/ann\n.*keys are kept \(1 under/;
   expect(await concord("tenant delete shop --dry-run")).toMatch(plan);
   const options = { endpoints: server.url, env: { CONCORD_TOKEN: tokens.root }, typed: "n\n" };
   expect(await runCommand(["tenant", "delete", "shop"], options)).toMatchObject({

@@ -162,7 +162,7 @@ describe("unknown clients on the peer port", () => {
     [
       "a hello with a newer protocol",
       frame("hello", Buffer.from("0900090000000000", "hex")),
-      "Peer speaks protocol versions 9 to 9, wanted 1 to 4",
+      "Peer speaks protocol versions 9 to 9, expected 1 to 4",
     ],
     ["a truncated hello", frame("hello", Buffer.from("01000100000000", "hex")), "Ends at byte 7"],
   ])("that send %s get the reason for the rejection", async (_, bytes, reason) => {
@@ -361,7 +361,7 @@ describe("dialling", () => {
       WAIT,
     );
     expect(a.log.filter((line) => line.startsWith("Peer is not connected"))).toHaveLength(1);
-    expect(a.log[0]).toContain(`member ID mismatch: found ${b.id}, wanted ${idOf(5)}`);
+    expect(a.log[0]).toContain(`member ID mismatch: found ${b.id}, expected ${idOf(5)}`);
   });
 });
 
