@@ -15,7 +15,7 @@ import { STEADY_LEADER } from "../support/server-cluster.ts";
 
 const WAIT = { timeout: 60_000, interval: 50 };
 
-interface Place {
+interface MemberAddress {
   readonly name: string;
   readonly client: string;
   readonly peer: string;
@@ -47,13 +47,13 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-async function place(name: string): Promise<Place> {
+async function allocate(name: string): Promise<MemberAddress> {
   return { name, client: `http://127.0.0.1:${await freePort()}`, peer: `http://127.0.0.1:${await freePort()}` };
 }
 
 async function start(
-  { name, client, peer }: Place,
-  list: readonly Place[],
+  { name, client, peer }: MemberAddress,
+  list: readonly MemberAddress[],
   flags: readonly string[],
 ): Promise<NodeServer> {
   const all = [
@@ -70,17 +70,17 @@ async function start(
   return server;
 }
 
-async function call({ client }: Place, method: string, request: object): Promise<Reply> {
+async function call({ client }: MemberAddress, method: string, request: object): Promise<Reply> {
   const response = await fetch(`${client}/v3/${method}`, { method: "POST", body: JSON.stringify(request) });
   return (await response.json()) as Reply;
 }
 
-const listed = async (at: Place): Promise<readonly MemberMessage[]> =>
+const listed = async (at: MemberAddress): Promise<readonly MemberMessage[]> =>
   (await call(at, "cluster/member/list", {})).members ?? [];
-const put = (at: Place): Promise<Reply> => call(at, "kv/put", { key: btoa("k"), value: btoa("v") });
+const put = (at: MemberAddress): Promise<Reply> => call(at, "kv/put", { key: btoa("k"), value: btoa("v") });
 
 test("members can be added before they start, and keep the ids that they were assigned", async () => {
-  const [a, b, c, never] = [await place("a"), await place("b"), await place("c"), await place("never")];
+  const [a, b, c, never] = [await allocate("a"), await allocate("b"), await allocate("c"), await allocate("never")];
   await start(a, [a], ["--initial-cluster-token=of-the-founding"]);
   await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
   const gone = await call(a, "cluster/member/add", { peerURLs: [never.peer] });
@@ -120,7 +120,7 @@ test("members can be added before they start, and keep the ids that they were as
 test.runIf(IS_DEEP)(
   "a member added as a voter never responds as a learner, unlike one added as a learner",
   async () => {
-    const [a, b, c] = [await place("a"), await place("b"), await place("c")];
+    const [a, b, c] = [await allocate("a"), await allocate("b"), await allocate("c")];
     const rejection = "etcdserver: rpc not supported for learner";
     await start(a, [a], []);
     await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
@@ -136,7 +136,7 @@ test.runIf(IS_DEEP)(
 );
 
 test("a learner is in the member list once it is ready, and the first promotion request succeeds", async () => {
-  const [a, b] = [await place("a"), await place("b")];
+  const [a, b] = [await allocate("a"), await allocate("b")];
   await (await start(a, [a], [STEADY_LEADER])).ready();
   const { member } = await call(a, "cluster/member/add", { peerURLs: [b.peer], isLearner: true });
   expect(await call(a, "cluster/member/promote", { ID: member?.ID })).toMatchObject({
@@ -149,8 +149,8 @@ test("a learner is in the member list once it is ready, and the first promotion 
 });
 
 test("members bootstrap a cluster and join it over Unix sockets", async () => {
-  const atSocket = async (name: string): Promise<Place> => ({
-    ...(await place(name)),
+  const atSocket = async (name: string): Promise<MemberAddress> => ({
+    ...(await allocate(name)),
     peer: `unix://${directory}/${name}.sock`,
   });
   const [a, b, c] = [await atSocket("a"), await atSocket("b"), await atSocket("c")];
@@ -162,7 +162,7 @@ test("members bootstrap a cluster and join it over Unix sockets", async () => {
 });
 
 test("a waiting member joins a cluster that has a custom cluster token", async () => {
-  const [a, b] = [await place("a"), await place("b")];
+  const [a, b] = [await allocate("a"), await allocate("b")];
   await start(a, [a], ["--initial-cluster-token=of-the-founding"]);
   await start(b, [], ["--start-mode=wait"]);
   await using admin = new AdminClient(a.client);
@@ -172,7 +172,7 @@ test("a waiting member joins a cluster that has a custom cluster token", async (
 });
 
 test("the leader can be removed through itself or another member, and the response has the new member list", async () => {
-  const places = [await place("a"), await place("b"), await place("c")];
+  const places = [await allocate("a"), await allocate("b"), await allocate("c")];
   await Promise.all(
     places.map(async (each) => {
       await (await start(each, places, [])).ready();

@@ -22,7 +22,7 @@ const UID = "test-uid";
 
 let directory: string;
 let ca: KeyPair;
-let stranger: KeyPair;
+let otherCa: KeyPair;
 const leaf = (issuer: KeyPair, uris: readonly string[], days = 1): Promise<KeyPair> =>
   issueCertificate(issuer, {
     commonName: "test",
@@ -36,7 +36,7 @@ const leaf = (issuer: KeyPair, uris: readonly string[], days = 1): Promise<KeyPa
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "concord-doors-"));
   ca = await createCa({ commonName: "clients", days: 1 });
-  stranger = await createCa({ commonName: "another", days: 1 });
+  otherCa = await createCa({ commonName: "another", days: 1 });
 });
 
 afterAll(() => {
@@ -140,7 +140,7 @@ describe("one port with TLS", () => {
   });
 
   test("rejects a missing certificate, one from another CA, an old TLS version, and plain HTTP [C20] [C22]", async () => {
-    const other = await leaf(stranger, [roleUri(UID, "admin")]);
+    const other = await leaf(otherCa, [roleUri(UID, "admin")]);
     expect((await handshake({})).error).toBe("refused");
     expect((await handshake({ cert: other.certificate, key: other.privateKey })).error).toBe("refused");
     expect(
@@ -152,7 +152,7 @@ describe("one port with TLS", () => {
 
   test("if certificates are optional, clients can connect without one but cannot use the admin API", async () => {
     const open = await startTestServer({ tls, clientCertOptional: true });
-    const other = await leaf(stranger, [roleUri(UID, "admin")]);
+    const other = await leaf(otherCa, [roleUri(UID, "admin")]);
     for (const displayed of [{}, { cert: other.certificate, key: other.privateKey }]) {
       const connection = new HttpConnection(open.url, { tls: { ca: ca.certificate, ...displayed } });
       await connection.call({ method: "PUT", path: "/api/v1/kv/k", body: "v" });
@@ -247,22 +247,22 @@ describe("one port with TLS", () => {
   });
 
   test("the status reports the certificate and the CAs for clients and peers, and follows changes to their files", async () => {
-    const peer = await leaf(stranger, []);
-    writeServer(peer, [stranger], "peer");
+    const peer = await leaf(otherCa, []);
+    writeServer(peer, [otherCa], "peer");
     const peerTls = openSource("peer");
     const member = await startTestServer({ tls, peerTls });
     await using api = new AdminClient(member.url, { tls: material(admin) });
     const fingerprint = (pair: KeyPair): string => parseCertificate(pair.certificate).fingerprint;
     const server = await leaf(ca, []);
-    writeServer(server, [ca, stranger]);
+    writeServer(server, [ca, otherCa]);
     await tls.check();
     const status = {
-      client: { certificate: fingerprint(server), trusted: [ca, stranger].map(fingerprint) },
-      peer: { certificate: fingerprint(peer), trusted: [fingerprint(stranger)] },
+      client: { certificate: fingerprint(server), trusted: [ca, otherCa].map(fingerprint) },
+      peer: { certificate: fingerprint(peer), trusted: [fingerprint(otherCa)] },
     };
     expect((await api.status()).tls).toEqual(status);
     // Clients of the new CA are now accepted.
-    const newcomer = await leaf(stranger, []);
+    const newcomer = await leaf(otherCa, []);
     expect((await handshake({ cert: newcomer.certificate, key: newcomer.privateKey })).error).toBeUndefined();
     writeServer(peer, [ca], "peer");
     await peerTls.check();

@@ -19,8 +19,8 @@ describe("the audit log of a process", () => {
   let store: Client;
 
   async function start(...flags: string[]): Promise<void> {
-    const places = [`--data-dir=${dataDir}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${peerUrl}`];
-    child = spawn(process.execPath, [packagePath("node/cli/concord.js"), "node", ...places, ...flags]);
+    const locationFlags = [`--data-dir=${dataDir}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${peerUrl}`];
+    child = spawn(process.execPath, [packagePath("node/cli/concord.js"), "node", ...locationFlags, ...flags]);
     child.stderr.resume();
     await expect.poll(async () => (await fetch(`${url}/readyz`)).ok).toBe(true);
     store = await connect({ endpoints: [url], timeoutMs: 60_000 });

@@ -76,7 +76,7 @@ const planned = ({ uid, clusterId }: Cluster, backup: BackupInfo): BackupPlan =>
 };
 
 /** Runs the command of a plan's Job. Only the addresses differ from Kubernetes. */
-async function carryOut({ url }: Cluster, { action }: BackupPlan): Promise<CommandResult> {
+async function runJob({ url }: Cluster, { action }: BackupPlan): Promise<CommandResult> {
   if (action?.type !== "createJob") return { status: -1, out: "", err: "no Job" };
   const { template } = action.job["spec"] as {
     template: { spec: { containers: { command: string[]; env: { name: string; value?: string }[] }[] } };
@@ -89,15 +89,15 @@ async function carryOut({ url }: Cluster, { action }: BackupPlan): Promise<Comma
 
 async function save(cluster: Cluster, backup: BackupInfo): Promise<BackupInfo> {
   const plan = planned(cluster, backup);
-  expect(await carryOut(cluster, plan)).toMatchObject({ status: 0, err: "" });
+  expect(await runJob(cluster, plan)).toMatchObject({ status: 0, err: "" });
   return { ...backup, status: { ...plan.status, clusterID: cluster.clusterId } };
 }
 
 const remove = (cluster: Cluster, backup: BackupInfo): Promise<CommandResult> =>
-  carryOut(cluster, planned(cluster, { ...backup, deleting: true, finalizers: [FINALIZER] }));
+  runJob(cluster, planned(cluster, { ...backup, deleting: true, finalizers: [FINALIZER] }));
 
 /** Identifies the cluster whose backup is at a location, or returns undefined if there is none. */
-async function holderOf(location = ""): Promise<string | undefined> {
+async function ownerOf(location = ""): Promise<string | undefined> {
   const { status, out } = await runCommand(["snapshot", "verify", location, "-o", "json"], { env: bucket.env });
   if (status !== 0) return undefined;
   const { clusterId } = JSON.parse(out) as { readonly clusterId: string };
@@ -112,7 +112,7 @@ describe("backups with the same name in one bucket", () => {
       await save(west!, applied("uid-3")),
     ];
     expect(bucket.objects.size).toBe(3);
-    const holders = async () => Promise.all([first, again, other].map(({ status }) => holderOf(status.location)));
+    const holders = async () => Promise.all([first, again, other].map(({ status }) => ownerOf(status.location)));
     expect(await holders()).toEqual(["east", "east", "west"]);
     // This repeats a Job with write-only credentials, whose first pod exited before it could report success.
     bucket.answers = (request) => (/^(GET|HEAD)/.test(request) ? [403] : undefined);
@@ -145,9 +145,9 @@ describe("backups with the same name in one bucket", () => {
 
     const { status: ended, err } = await remove(west!, ofWest);
     expect([ended, err]).toEqual([0, expect.stringContaining("of another cluster")]);
-    expect(await holderOf(FORMER_LOCATION)).toBe("east");
+    expect(await ownerOf(FORMER_LOCATION)).toBe("east");
     expect(await saveThere(west!)).toMatchObject({ status: 74, err: expect.stringContaining("Cannot overwrite") as string });
-    expect(await holderOf(FORMER_LOCATION)).toBe("east");
+    expect(await ownerOf(FORMER_LOCATION)).toBe("east");
 
     expect(await remove(east!, ofEast)).toMatchObject({ status: 0, err: "" });
     expect(bucket.objects.size).toBe(0);

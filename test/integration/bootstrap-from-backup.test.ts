@@ -53,14 +53,14 @@ async function backup(): Promise<string> {
 test("a cluster is bootstrapped from a backup only once, and only on the intended member", async () => {
   const file = await backup();
   // etcdctl pads the snapshot and appends a checksum.
-  const filledUp = join(directory, "etcdctl");
-  writeFileSync(filledUp, Buffer.concat([zstdDecompressSync(readFileSync(file)), Buffer.alloc(4_000 + 32)]));
+  const padded = join(directory, "etcdctl");
+  writeFileSync(padded, Buffer.concat([zstdDecompressSync(readFileSync(file)), Buffer.alloc(4_000 + 32)]));
   const first = await start("a", "--start-mode=wait");
   const second = await start("b", "--start-mode=wait");
   await using admin = new AdminClient(first.client);
   const { id, state } = await admin.status();
   expect(state).toBe("waiting");
-  const found = (from: string, memberId = id) =>
+  const bootstrap = (from: string, memberId = id) =>
     runCommand(
       [
         ...["snapshot", "found", from, "--member-id", memberId, "--member-name", "a", "--cluster-id", CLUSTER_ID],
@@ -69,14 +69,14 @@ test("a cluster is bootstrapped from a backup only once, and only on the intende
       { endpoints: first.client },
     );
 
-  expect((await found(file, "00000000000000ff")).err).toContain(`but this member is "a" with id ${id}`);
+  expect((await bootstrap(file, "00000000000000ff")).err).toContain(`but this member is "a" with id ${id}`);
   const part = join(directory, "part");
   writeFileSync(part, zstdCompressSync(zstdDecompressSync(readFileSync(file)).subarray(0, -10)));
-  expect((await found(part)).err).toContain("not a complete Concord backup");
+  expect((await bootstrap(part)).err).toContain("not a complete Concord backup");
   expect(await admin.status()).toMatchObject({ state: "waiting", clusterId: "" });
 
-  expect(await found(filledUp)).toMatchObject({ status: 0, err: "" });
-  expect((await found(file)).err).toContain(`belongs to cluster ${CLUSTER_ID}`);
+  expect(await bootstrap(padded)).toMatchObject({ status: 0, err: "" });
+  expect((await bootstrap(file)).err).toContain(`belongs to cluster ${CLUSTER_ID}`);
   await using store = await connect({ endpoints: [first.client], timeoutMs: 500 });
   // If the timeout expires while an attempt is in flight, the outcome is unknown instead.
   await expect

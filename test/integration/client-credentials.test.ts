@@ -15,7 +15,7 @@ import { put, SessionTester, utf8, watchOf } from "../support/session-tester.ts"
 
 // These tests run clients, sessions and commands with credentials against three members.
 
-const PATIENT = { timeoutMs: 60_000, connectTimeoutMs: 60_000 };
+const LONG_TIMEOUT = { timeoutMs: 60_000, connectTimeoutMs: 60_000 };
 const SOON = { timeout: 60_000, interval: 5 };
 const PASSWORD = "sésame: ouvre-toi";
 const WEB = { user: "web", password: PASSWORD };
@@ -38,7 +38,7 @@ function fileWith(content: string | Uint8Array): string {
 beforeAll(async () => {
   cluster = await ServerCluster.start(jsonLogger({ level: "error", stream: process.stderr }));
   url = cluster.urls[0]!;
-  root = new AdminClient(url, { credentials: { user: "root", password: PASSWORD }, timeoutMs: PATIENT.timeoutMs });
+  root = new AdminClient(url, { credentials: { user: "root", password: PASSWORD }, timeoutMs: LONG_TIMEOUT.timeoutMs });
   await root.access.putUser("root", { roles: ["root"], password: PASSWORD });
   await root.access.setAuth({ mode: "on" });
   await Promise.all([allow("app"), allow("guest")]);
@@ -54,7 +54,7 @@ afterAll(async () => {
 
 describe.each(["session", "rest"] as const)("over %s", (transport) => {
   const open = (credentials?: Credentials, endpoints = cluster.urls): Promise<Client> =>
-    connect({ endpoints, transport, credentials, ...PATIENT });
+    connect({ endpoints, transport, credentials, ...LONG_TIMEOUT });
 
   /** Checks that writes, a watch, a held lock and a waiting lock keep working while `changes` run. */
   async function expectUndisturbed(client: Client, ...changes: (() => Promise<unknown>)[]): Promise<void> {
@@ -65,7 +65,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     const queue = async (): Promise<number[]> =>
       (await client.list({ prefix: `${prefix}lock/` })).map((row) => row.createRevision);
     await expect.poll(queue, SOON).toHaveLength(2);
-    const places = await queue();
+    const entries = await queue();
     const written: number[] = [];
     for (const change of changes) {
       let expected = Infinity;
@@ -77,7 +77,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     const seen: number[] = [];
     for await (const { revision } of watch) if (seen.push(revision) === written.length) break;
     expect(seen).toEqual(written.sort((a, b) => a - b));
-    expect(await queue()).toEqual(places);
+    expect(await queue()).toEqual(entries);
     await lock.release();
     await (await next).release();
   }

@@ -79,14 +79,14 @@ test("on machine version 1, update keeps the key's attributes, and add requires 
   execFileSync("tar", ["-xzf", new Release("0.1.0").path("data/stopped.tar.gz"), "-C", dataDir]);
   await using store = await Concord.open({ name: "n1", dataDir });
   // These writes wait for a real disk, which can be slow.
-  const patient = { timeoutMs: LONG_MS };
-  await store.put("expiring", "1", { ttlMs: 3_600_000, contentType: "text/plain", ...patient });
-  await store.put("lasting", "1", patient);
-  for (const key of ["expiring", "lasting"]) await store.update(key, () => "2", patient);
+  const longTimeout = { timeoutMs: LONG_MS };
+  await store.put("expiring", "1", { ttlMs: 3_600_000, contentType: "text/plain", ...longTimeout });
+  await store.put("lasting", "1", longTimeout);
+  for (const key of ["expiring", "lasting"]) await store.update(key, () => "2", longTimeout);
   expect(store.get("expiring")).toMatchObject({ version: 2, contentType: "text/plain" });
   expect(store.get("expiring")?.ttlMs).toBeGreaterThan(3_000_000);
   expect(store.get("lasting")).toMatchObject({ version: 2, ttlMs: undefined });
-  await expect(store.add("lasting", 1, patient)).rejects.toMatchObject({ code: "CONCORD_UNIMPLEMENTED" });
-  await store.admin.raiseVersion(patient);
-  expect((await store.add("lasting", 1, patient)).sum).toBe(3n);
+  await expect(store.add("lasting", 1, longTimeout)).rejects.toMatchObject({ code: "CONCORD_UNIMPLEMENTED" });
+  await store.admin.raiseVersion(longTimeout);
+  expect((await store.add("lasting", 1, longTimeout)).sum).toBe(3n);
 });

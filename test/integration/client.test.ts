@@ -188,16 +188,16 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     });
 
     test("never switches to another cluster", async () => {
-      const stranger = await startTestServer({ node: new LocalNode({ clusterId: "c000000000000002" }) });
-      opened.push(stranger);
+      const otherCluster = await startTestServer({ node: new LocalNode({ clusterId: "c000000000000002" }) });
+      opened.push(otherCluster);
       const target = { port: server.port };
-      const turncoat = await FaultProxy.open(() => target.port);
-      const loyal = await connectTo({ endpoints: [turncoat.url] });
-      await loyal.put("a", "1");
-      target.port = stranger.port;
-      turncoat.cut();
-      await expect(loyal.read("a")).rejects.toMatchObject({ code: "CONCORD_CLUSTER_MISMATCH" });
-      await turncoat.close();
+      const switchingProxy = await FaultProxy.open(() => target.port);
+      const pinned = await connectTo({ endpoints: [switchingProxy.url] });
+      await pinned.put("a", "1");
+      target.port = otherCluster.port;
+      switchingProxy.cut();
+      await expect(pinned.read("a")).rejects.toMatchObject({ code: "CONCORD_CLUSTER_MISMATCH" });
+      await switchingProxy.close();
     });
 
     test("fails over from a stopping member without losing a request", async () => {
@@ -510,7 +510,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       const lease = await client.lease(60);
       const leading = await client.campaign("e", "ann", { lease });
       const stop = new AbortController();
-      const [patient, impatient] = [client.campaign("e", "bob"), client.campaign("e", "eve", { signal: stop.signal })];
+      const [longTimeout, impatient] = [client.campaign("e", "bob"), client.campaign("e", "eve", { signal: stop.signal })];
       await expect.poll(() => contenders("e")).toBe(3);
       stop.abort();
       await expect(impatient).rejects.toMatchObject({ code: "CONCORD_CANCELLED" });
@@ -518,8 +518,8 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       const [waiting] = (await client.leases()).filter((id) => id !== lease.id);
       await client.leaseOf(waiting!, 60).revoke();
       await leading.resign();
-      expect((await patient).lease.id).not.toBe(waiting);
-      await (await patient).resign();
+      expect((await longTimeout).lease.id).not.toBe(waiting);
+      await (await longTimeout).resign();
       expect(await lease.timeToLive({ keys: true })).toMatchObject({ keys: [] });
     });
 

@@ -7,7 +7,7 @@ import { SILENT_LOGGER } from "../../node/observability/log.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
 /** A request through a proxy does not get the permissions of a local connection. */
-const STRANGER = { "x-forwarded-for": "192.0.2.1" };
+const PROXIED = { "x-forwarded-for": "192.0.2.1" };
 let cluster: ServerCluster;
 
 beforeAll(async () => {
@@ -47,10 +47,10 @@ test("one member reports on all members, and sends only new data after the first
 });
 
 test("details, history and settings require the monitor capability, and secrets are never shown", async () => {
-  const seen = await status("", STRANGER);
+  const seen = await status("", PROXIED);
   expect(seen.members.map(({ name }) => name)).toEqual(["a", "b", "c"]);
   expect(JSON.stringify(seen)).not.toMatch(/"(details|history|roundTripMs)"/);
-  expect((await request("/api/v1/cluster/settings", { headers: STRANGER })).status).toBe(403);
+  expect((await request("/api/v1/cluster/settings", { headers: PROXIED })).status).toBe(403);
   await eventually(async () => {
     const body: unknown = await (await request("/api/v1/cluster/settings")).json();
     Value.Assert(ClusterSettings, body);
@@ -71,7 +71,7 @@ test("the address of a client that renews a lease requires the monitor capabilit
     await (await request("/api/v1/leases/00000000000000a7/keepalive", { method: "POST" })).text();
     expect(await renewer()).toMatchObject({ member: "a", address: "127.0.0.1" });
   });
-  expect(await renewer(STRANGER)).toEqual({ member: "a", timeMs: expect.any(Number) as number });
+  expect(await renewer(PROXIED)).toEqual({ member: "a", timeMs: expect.any(Number) as number });
 });
 
 test("stopped members keep their last details, and the last member reports when it lost the majority", async () => {

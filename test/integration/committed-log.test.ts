@@ -60,11 +60,11 @@ test.runIf(IS_DEEP)(
     const { revision: lost } = await store.put("sent", "and lost");
     await readUntil(await admin.log(after), (mark) => mark.revision >= lost);
     const checkpoints = new Map<string, number>();
-    const hear = (event: unknown): void => {
+    const listener = (event: unknown): void => {
       const { node, index, step } = event as Checkpointed;
       if (step === "written") checkpoints.set(node.name, index);
     };
-    CHANNELS.checkpoint.subscribe(hear);
+    CHANNELS.checkpoint.subscribe(listener);
     try {
       const value = Buffer.alloc(250);
       for (let at = 0; at < 7_000; at += 500) {
@@ -76,7 +76,7 @@ test.runIf(IS_DEEP)(
       const done = () => ["a", "b"].every((name) => (checkpoints.get(name) ?? 0) >= after + 2_000);
       await expect.poll(done).toBe(true);
     } finally {
-      CHANNELS.checkpoint.unsubscribe(hear);
+      CHANNELS.checkpoint.unsubscribe(listener);
     }
     await expect(other.log(after)).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
     const { revision } = await admin.status();

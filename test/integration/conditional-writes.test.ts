@@ -117,10 +117,10 @@ describe("merge", () => {
       replayProbability: 0,
       corruptProbability: 0,
     };
-    const founding = ["a", "b", "c"].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
-    const world = { clock, prng, network: new SimNetwork(clock, prng, faults), founding };
+    const initialMembers = ["a", "b", "c"].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
+    const world = { clock, prng, network: new SimNetwork(clock, prng, faults), founding: initialMembers };
     const compression = new ValueCompression({ compressValuesOver: 0 });
-    const members = founding.map((peer) => new ConcordNode(new SimMember(world, peer).member, compression));
+    const members = initialMembers.map((peer) => new ConcordNode(new SimMember(world, peer).member, compression));
     while (clock.now < 5_000) clock.step();
 
     const merges = members.flatMap((member, at) => {

@@ -303,8 +303,8 @@ test("three programs discover each other as their SRV records appear", async () 
     const directory = temporaryDirectory();
     const opening = targets.map(({ host }, at) => {
       const name = host.split(".", 1)[0] ?? "";
-      const place = at === 2 ? { dataDir: directory } : ({ memory: true } as const);
-      return start({ ...place, name, cluster: { members, listenPeerUrls: [`http://127.0.0.1:${ports[at]}`] } });
+      const storage = at === 2 ? { dataDir: directory } : ({ memory: true } as const);
+      return start({ ...storage, name, cluster: { members, listenPeerUrls: [`http://127.0.0.1:${ports[at]}`] } });
     });
     // Two records are not enough, so every member repeats the lookup.
     await expect.poll(() => server.asked.length).toBeGreaterThan(3);
@@ -360,9 +360,9 @@ test.each<[string, object, RegExp]>([
     { memory: true, cluster: { members: [{ name: "default", peerUrls: ["https://localhost:1"] }] } },
     /https, which requires cluster\.tls/,
   ],
-])("options with %s are rejected with a clear error", async (_, options, sentence) => {
+])("options with %s are rejected with a clear error", async (_, options, expectedMessage) => {
   await expect(Concord.open(options as OpenOptions)).rejects.toMatchObject({
     code: "CONCORD_CONFIGURATION_INVALID",
-    message: expect.stringMatching(sentence) as string,
+    message: expect.stringMatching(expectedMessage) as string,
   });
 });

@@ -17,7 +17,7 @@ import { FakeBucket } from "../support/fake-bucket.ts";
 import { freePort } from "../support/free-port.ts";
 
 const [FIRST, SECOND] = [randomBytes(32).toString("base64"), randomBytes(32).toString("hex")];
-const FINE = { status: 0, err: "" };
+const SUCCESS = { status: 0, err: "" };
 const GRACE_PERIOD = { timeout: 60_000, interval: 200 };
 
 let directory: string;
@@ -54,7 +54,7 @@ function expectRejection({ status, err }: CommandResult, reason: string): void {
 /** Restores a store from the given backup, and returns its value of the key "secret". */
 async function restored(...argv: readonly string[]): Promise<string | undefined> {
   const dataDir = mkdtempSync(at("restored-"));
-  expect(await snapshot("restore", ...argv, `--data-dir=${dataDir}`)).toMatchObject(FINE);
+  expect(await snapshot("restore", ...argv, `--data-dir=${dataDir}`)).toMatchObject(SUCCESS);
   await using copy = await Concord.open({ dataDir });
   return copy.get("secret")?.text();
 }
@@ -114,18 +114,18 @@ describe("an encrypted backup", () => {
         expectRejection(await snapshot(...command, at("changed"), ...flags), reason);
       expect(existsSync(at("new"))).toBe(false);
     }
-    expect(await snapshot("found", at(name), first, `--endpoints=${waiting}`)).toMatchObject(FINE);
+    expect(await snapshot("found", at(name), first, `--endpoints=${waiting}`)).toMatchObject(SUCCESS);
   });
 
   test("can replace an unencrypted backup, but not the reverse", async () => {
     const name = "s3://bucket/b.zst";
     await snapshot("save", name);
-    expect(await snapshot("save", name, first)).toMatchObject(FINE);
+    expect(await snapshot("save", name, first)).toMatchObject(SUCCESS);
     for (const flags of [[], [second]]) expectRejection(await snapshot("save", name, ...flags), "Nothing was saved");
-    expect(await snapshot("save", name, keyFlag("both", SECOND, FIRST))).toMatchObject(FINE);
+    expect(await snapshot("save", name, keyFlag("both", SECOND, FIRST))).toMatchObject(SUCCESS);
     expect(await restored(name, second)).toBe("in the clear");
     expect((await snapshot("delete", name, second, "--cluster-id=0000000000000001")).err).toContain("another cluster");
-    expect(await snapshot("delete", name)).toMatchObject(FINE);
+    expect(await snapshot("delete", name)).toMatchObject(SUCCESS);
     expect(bucket.objects.size).toBe(0);
   });
 
@@ -138,8 +138,8 @@ describe("an encrypted backup", () => {
   });
 
   test("is saved and checked by a migration", async () => {
-    expect(await run("migrate", "save", at("b.zst"), first)).toMatchObject(FINE);
-    expect(await run("migrate", "check", at("b.zst"), first)).toMatchObject(FINE);
+    expect(await run("migrate", "save", at("b.zst"), first)).toMatchObject(SUCCESS);
+    expect(await run("migrate", "check", at("b.zst"), first)).toMatchObject(SUCCESS);
     expectRejection(await run("migrate", "check", at("b.zst")), "is encrypted with the key");
   });
 
@@ -159,9 +159,9 @@ test.each(["whole.snap", "whole.snap.zst", "shipped"])(
   "%s from 0.1.0 is read with a key only if explicitly allowed",
   async (name) => {
     const path = fileURLToPath(new URL(`../compat/released/0.1.0/backups/${name}`, import.meta.url));
-    expect(await snapshot("verify", path)).toMatchObject(FINE);
+    expect(await snapshot("verify", path)).toMatchObject(SUCCESS);
     expectRejection(await snapshot("verify", path, first), "is not encrypted");
-    expect(await snapshot("verify", path, first, "--allow-unsealed")).toMatchObject(FINE);
+    expect(await snapshot("verify", path, first, "--allow-unsealed")).toMatchObject(SUCCESS);
   },
 );
 
@@ -183,7 +183,7 @@ describe("an encrypted continuous backup", () => {
   }
 
   async function verifies(...argv: readonly string[]): Promise<void> {
-    await expect.poll(() => snapshot("verify", ...argv), GRACE_PERIOD).toMatchObject(FINE);
+    await expect.poll(() => snapshot("verify", ...argv), GRACE_PERIOD).toMatchObject(SUCCESS);
   }
 
   /** Writes a value, waits until it can be restored, and returns the flag that selects that revision. */
@@ -220,7 +220,7 @@ describe("an encrypted continuous backup", () => {
     expectRejection(await snapshot("verify", folder, changing, plain), "is not encrypted");
     expect(await restored(folder, changing, plain, "--allow-unsealed")).toBe("plain");
     expect((await snapshot("verify", folder, changing)).err.match(/is not encrypted/g)).toHaveLength(1);
-    expect(await snapshot("verify", folder, changing, "--allow-unsealed")).toMatchObject(FINE);
+    expect(await snapshot("verify", folder, changing, "--allow-unsealed")).toMatchObject(SUCCESS);
   });
 
   test("is not extended by a shipper without a key, which reports why", async () => {

@@ -52,9 +52,9 @@ describe("HashKV", () => {
     await etcd.call("KV", "DeleteRange", { key: Buffer.from("deleted") });
     await put("later", "1");
     const before = [await hashKv(4), await hashKv(5), await hashKv(6), await hashKv(7)];
-    const whole = async (): Promise<number> =>
+    const fullHash = async (): Promise<number> =>
       ((await etcd.call("Maintenance", "Hash", {})) as unknown as HashMessage).hash;
-    const history = await whole();
+    const history = await fullHash();
     for (const [at, revision] of [4, 6].entries()) {
       await etcd.call("KV", "Compact", { revision, physical: true });
       while (!server.node.machine.sweep(1000));
@@ -63,7 +63,7 @@ describe("HashKV", () => {
       );
     }
     // The full hash covers only what is still readable.
-    expect(await whole()).not.toBe(history);
+    expect(await fullHash()).not.toBe(history);
   });
 
   test("compact_revision is the compaction revision, including in the admin API", async () => {

@@ -47,16 +47,16 @@ const parts = (request: Request): Promise<Parts> => partsOf(stream(request));
 describe("RangeStream", () => {
   test("the parts together equal the response of Range", async () => {
     for (let at = 0; at < 45; at += 1) await put(name(at), "v");
-    const whole = await etcd.call("KV", "Range", rows);
+    const unstreamed = await etcd.call("KV", "Range", rows);
     const response = await parts(rows);
     expect(response.code).toBe(0);
     expect(response.parts.map(({ kvs }) => kvs.length)).toEqual([10, 20, 15]);
-    expect(response.parts.flatMap(({ kvs }) => kvs)).toEqual(whole.kvs);
+    expect(response.parts.flatMap(({ kvs }) => kvs)).toEqual(unstreamed.kvs);
     expect(response.parts.slice(0, -1)).toMatchObject([
       { header: null, more: false, count: "0" },
       { header: null, more: false, count: "0" },
     ]);
-    expect(response.parts.at(-1)).toMatchObject({ header: whole.header, more: false, count: "45" });
+    expect(response.parts.at(-1)).toMatchObject({ header: unstreamed.header, more: false, count: "45" });
   });
 
   test("large entries are sent in small parts", async () => {

@@ -28,7 +28,7 @@ let socket: Socket;
 /** Name and status of each finished call. */
 let observed: string[];
 /** Calls of /test/Hang that are waiting for their response. */
-let hanging: { readonly answer: (text: string) => void; readonly facts: CallInfo }[];
+let hanging: { readonly respond: (text: string) => void; readonly info: CallInfo }[];
 /** Messages and events that the last call of /test/Stream received. */
 let reported: string[];
 let stream: MessageStream<string>;
@@ -73,7 +73,7 @@ beforeEach(async () => {
   const methods = new Map<string, Method>([
     unary("Echo", (request) => Promise.resolve(request)),
     unary("Fail", () => Promise.reject(new Error("it is 100 % broken: näin"))),
-    unary("Hang", (_request, facts) => new Promise((answer) => hanging.push({ answer, facts }))),
+    unary("Hang", (_request, info) => new Promise((respond) => hanging.push({ respond, info }))),
     ["/test/Stream", streaming as unknown as Method],
   ]);
   const grpc = new GrpcServer(methods, {
@@ -282,7 +282,7 @@ describe("deadlines", () => {
     expect(response).toMatchObject({ http: 200, status: 4, details: "Deadline exceeded", trailersOnly: true });
     expect(observed).toEqual(["Hang 4"]);
     // A late response is ignored.
-    hanging[0]?.answer("late");
+    hanging[0]?.respond("late");
     expect((await call("/test/Echo")).status).toBe(0);
     expect(observed).toEqual(["Hang 4", "Echo 0"]);
   });
@@ -299,10 +299,10 @@ describe("deadlines", () => {
     const before = Date.now();
     const response = call("/test/Hang", { headers: { "grpc-timeout": "1M" } });
     await expect.poll(() => hanging.length).toBe(1);
-    const { deadlineAt } = hanging[0]!.facts;
+    const { deadlineAt } = hanging[0]!.info;
     expect(deadlineAt).toBeGreaterThanOrEqual(before + 60_000);
     expect(deadlineAt).toBeLessThanOrEqual(Date.now() + 60_000);
-    hanging[0]!.answer("done");
+    hanging[0]!.respond("done");
     expect((await response).messages).toEqual(["done"]);
   });
 
@@ -332,7 +332,7 @@ describe("a client that disconnects", () => {
     await expect.poll(() => hanging.length).toBe(1);
     request.close(constants.NGHTTP2_CANCEL);
     await expect.poll(() => observed).toEqual(["Hang 1"]);
-    hanging[0]!.answer("late");
+    hanging[0]!.respond("late");
     expect((await call("/test/Echo")).status).toBe(0);
   });
 
@@ -421,7 +421,7 @@ describe("closing", () => {
     await expect.poll(() => hanging.length).toBe(1);
     const done = server.close(10_000);
     expect(await away).toBe(constants.NGHTTP2_NO_ERROR);
-    hanging[0]!.answer("still here");
+    hanging[0]!.respond("still here");
     expect(await response).toMatchObject({ messages: ["still here"], status: 0 });
     await done;
     expect(client.closed || client.destroyed).toBe(true);
@@ -445,7 +445,7 @@ test("after GOAWAY, started calls get a response and the others are rejected as 
   expect(late.map(({ reset }) => reset)).toEqual(late.map(() => constants.NGHTTP2_REFUSED_STREAM));
   expect(observed).toEqual([]);
   const gone = new Promise((resolve) => client.once("close", resolve));
-  hanging[0]?.answer("done");
+  hanging[0]?.respond("done");
   expect(await begun).toMatchObject({ messages: ["done"], status: 0 });
   await gone;
   await expect.poll(() => server.streamCount).toBe(0);

@@ -19,10 +19,10 @@ const WATCH_K = JSON.stringify({ create_request: { key: "aw==" } });
 
 async function open(
   options: Parameters<typeof startTestServer>[0] = {},
-): Promise<{ doors: TestServer; client: Http2Client }> {
+): Promise<{ member: TestServer; client: Http2Client }> {
   const server = await startTestServer({ clusterUid: "", ...options });
   onTestFinished(() => server.close());
-  return { doors: server, client: new Http2Client(server.url) };
+  return { member: server, client: new Http2Client(server.url) };
 }
 
 function fakeTimers(...toFake: ("setInterval" | "clearInterval" | "setTimeout" | "clearTimeout")[]): void {
@@ -32,7 +32,7 @@ function fakeTimers(...toFake: ("setInterval" | "clearInterval" | "setTimeout" |
 
 describe("routes", () => {
   test("every route responds as it does over HTTP/1.1", async () => {
-    const [{ doors }, { client }] = [await open(), await open()];
+    const [{ member }, { client }] = [await open(), await open()];
     const endless = ["/api/v1/watch", "/admin/v1/log", "/v3/election/observe", "/v3/election/campaign"];
     const lines = [
       ...ENDPOINT_GROUPS.flatMap(({ endpoints }) => endpoints)
@@ -47,7 +47,7 @@ describe("routes", () => {
     expect(lines.length).toBeGreaterThan(100);
     for (const line of lines) {
       const [method = "", path] = line.split(" ");
-      const expected = await fetch(`${doors.url}${path}`, { method, redirect: "manual" });
+      const expected = await fetch(`${member.url}${path}`, { method, redirect: "manual" });
       await expected.arrayBuffer();
       const { status, headers } = await client.send(line, undefined, { "accept-encoding": "gzip, deflate" });
       expect([line, status, headers["content-type"] ?? null, names(Object.keys(headers))]).toEqual([
@@ -60,7 +60,7 @@ describe("routes", () => {
   });
 
   test("bodies larger than the flow-control windows work in both directions, on a connection shared with gRPC", async () => {
-    const { doors, client } = await open();
+    const { member, client } = await open();
     const value = randomBytes(600_000).toString("hex");
     const puts = ["a", "b", "c"].map(async (key) => client.send(`PUT /api/v1/kv/${key}`, value));
     expect((await Promise.all(puts)).map(({ status }) => status)).toEqual([200, 200, 200]);
@@ -70,24 +70,24 @@ describe("routes", () => {
     ]);
     expect(listed.text.split(value)).toHaveLength(4);
     expect(call.headers).toMatchObject(GRPC);
-    expect((await new Http2Client(doors.metricsUrl).send("GET /metrics")).text).toContain(
+    expect((await new Http2Client(member.metricsUrl).send("GET /metrics")).text).toContain(
       'concord_requests_total{door="http",operation="kv",status="200"}',
     );
   });
 
   test("addresses without gRPC serve their routes, and no others", async () => {
-    const { doors, client } = await open({ listenClientUrls: [], listenClientHttpUrls: ["http://127.0.0.1:0"] });
+    const { member, client } = await open({ listenClientUrls: [], listenClientHttpUrls: ["http://127.0.0.1:0"] });
     expect((await client.send("PUT /api/v1/kv/k", "v")).status).toBe(200);
     expect((await client.send(HEALTH_CHECK, EMPTY_MESSAGE, GRPC)).status).toBe(404);
-    expect((await new Http2Client(doors.metricsUrl).send("GET /api/v1/kv/k")).status).toBe(404);
+    expect((await new Http2Client(member.metricsUrl).send("GET /api/v1/kv/k")).status).toBe(404);
   });
 
   test("watches stream, and cancelling one does not affect the others on the connection", async () => {
-    const { doors, client } = await open();
+    const { member, client } = await open();
     const [events, gateway] = [client.open("GET /api/v1/watch?prefix=k"), client.open("POST /v3/watch")];
     gateway.write(WATCH_K);
     await Promise.all([readUntil(events, "event: progress"), readUntil(gateway, '"created":true')]);
-    await doors.node.propose(put("k", "v"));
+    await member.node.propose(put("k", "v"));
     await Promise.all([readUntil(events, "event: change"), readUntil(gateway, '"events"')]);
     const watches = async (): Promise<string | undefined> =>
       /^concord_watches_open (\d+)/m.exec((await client.send("GET /metrics")).text)?.[1];
@@ -156,8 +156,8 @@ describe("bad requests", () => {
   });
 
   test("a filter in a body without a length is not ignored", async () => {
-    const { doors, client } = await open();
-    await doors.node.propose(put("k", "{}"));
+    const { member, client } = await open();
+    await member.node.propose(put("k", "{}"));
     const stream = client.session.request(
       { ":method": "DELETE", ":path": "/api/v1/kv?prefix=k" },
       { endStream: false },
@@ -167,11 +167,11 @@ describe("bad requests", () => {
   });
 
   test("each request on a connection is authenticated by its own token", async () => {
-    const { doors, client } = await open();
+    const { member, client } = await open();
     const root = newToken("root");
-    await doors.node.raiseVersion();
+    await member.node.raiseVersion();
     const change = putting(newUser("root", ["root"]), root.token, authSetting("on"));
-    await doors.node.propose({ type: "access", epoch: 0, ...change });
+    await member.node.propose({ type: "access", epoch: 0, ...change });
     expect((await client.send("PUT /api/v1/kv/k", "v", { authorization: `Bearer ${root.text}` })).status).toBe(200);
     expect((await client.send("GET /api/v1/kv/k")).status).toBe(401);
   });
@@ -197,12 +197,12 @@ test("with TLS, a client that offers both protocols gets h2, and needs the same 
 
 describe("connections", () => {
   test("draining completes the requests in flight, ends watches, and keeps the metrics port open", async () => {
-    const { doors, client } = await open();
-    const probe = new Http2Client(doors.metricsUrl);
+    const { member, client } = await open();
+    const probe = new Http2Client(member.metricsUrl);
     const [upload, watch] = [client.open("PUT /api/v1/kv/k"), client.open("GET /api/v1/watch?prefix=k")];
     await Promise.all([readUntil(watch, "progress"), probe.send("GET /livez")]);
     const [goAway, watchEnded] = [once(client.session, "goaway"), once(watch.resume(), "end")];
-    const drained = doors.drain(30_000);
+    const drained = member.drain(30_000);
     expect((await goAway).slice(0, 2)).toEqual([constants.NGHTTP2_NO_ERROR, 2 ** 31 - 1]);
     expect((await resultOf(upload.end("v"))).status).toBe(200);
     await Promise.all([watchEnded, drained]);

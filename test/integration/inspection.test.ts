@@ -10,7 +10,7 @@ import { runCommand } from "../support/command.ts";
 import { ServerCluster, STEADY_LEADER } from "../support/server-cluster.ts";
 
 const DENIED = { code: "CONCORD_PERMISSION_DENIED" };
-const PATIENT = { timeout: 60_000 };
+const LONG_TIMEOUT = { timeout: 60_000 };
 const tokens = new Map<string, string>();
 let rootTokenFile = "";
 let cluster: ServerCluster;
@@ -93,7 +93,7 @@ test("a key that was deleted automatically has a cause", async () => {
   ]);
   const expired = 1 + (await write("ann", "PUT /api/v1/kv/shop/brief?ttlSeconds=0.001"));
   await expect
-    .poll(() => lookUp("ann", 1, "shop/brief", expired).then(({ items }) => items, String), PATIENT)
+    .poll(() => lookUp("ann", 1, "shop/brief", expired).then(({ items }) => items, String), LONG_TIMEOUT)
     .toEqual([{ timeMs: expect.any(Number) as number, cause: "ttlExpired" }]);
 });
 
@@ -108,7 +108,7 @@ test("queues and leases show holders and renewers according to the caller's perm
   const leaseAt = async (at: number, id: string): Promise<LeasePage["items"]> =>
     (await request<LeasePage>("ann", at, `GET /api/v1/lease-details?id=${id}`)).items;
   await expect
-    .poll(() => leaseAt(1, held.leaseId), PATIENT)
+    .poll(() => leaseAt(1, held.leaseId), LONG_TIMEOUT)
     .toMatchObject([{ keyCount: 1, renewer: { user: "bob", member: "a" } }]);
   expect((await leaseAt(1, held.leaseId))[0]?.renewer?.address).toBeUndefined();
   expect(await leaseAt(0, "00000000000000ff")).toEqual([]);

@@ -24,7 +24,7 @@ const [ADMINISTER, READ] = ["/admin/v1/snapshot", "/api/v1/kv/none"];
 
 let directory: string;
 let server: NodeServer;
-let authority: KeyPair;
+let clientCa: KeyPair;
 let client: KeyPair;
 let admin: KeyPair;
 let ports: { readonly secure: number; readonly plain: number; readonly both: number; readonly http: number };
@@ -36,7 +36,7 @@ function query(
   path: string,
   { pair, host = "localhost", secure = false }: { pair?: KeyPair; host?: string; secure?: boolean } = {},
 ): Promise<number | string> {
-  const tls = { ca: authority.certificate, cert: pair?.certificate, key: pair?.privateKey, servername: "localhost" };
+  const tls = { ca: clientCa.certificate, cert: pair?.certificate, key: pair?.privateKey, servername: "localhost" };
   return new Promise((resolve) => {
     const options = { agent: false, path, headers: { host }, ...where };
     const request = secure ? requestSecure({ ...options, ...tls }) : requestPlain(options);
@@ -51,9 +51,9 @@ function query(
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "concord-listeners-"));
-  authority = await createCa({ commonName: "clients", days: 1 });
+  clientCa = await createCa({ commonName: "clients", days: 1 });
   const leaf = (uris: readonly string[]): Promise<KeyPair> =>
-    issueCertificate(authority, {
+    issueCertificate(clientCa, {
       commonName: "test",
       days: 1,
       dnsNames: ["localhost"],
@@ -62,7 +62,7 @@ beforeAll(async () => {
       usages: ["serverAuth", "clientAuth"],
     });
   [client, admin] = [await leaf([]), await leaf([roleUri(UID, "admin")])];
-  const files = { cert: client.certificate, key: client.privateKey, ca: authority.certificate };
+  const files = { cert: client.certificate, key: client.privateKey, ca: clientCa.certificate };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text, { mode: 0o600 });
   socketPath = join(directory, "clients.sock");
   ports = { secure: await freePort(), plain: await freePort(), both: await freePort(), http: await freePort() };
@@ -126,7 +126,7 @@ describe("each listener enforces its own rules, whatever the others allow", () =
   });
 
   test("a shared port serves gRPC with and without TLS", async () => {
-    const [ca, key, cert] = [authority.certificate, client.privateKey, client.certificate].map((each) =>
+    const [ca, key, cert] = [clientCa.certificate, client.privateKey, client.certificate].map((each) =>
       Buffer.from(each),
     );
     for (const channel of [credentials.createInsecure(), credentials.createSsl(ca, key, cert)]) {

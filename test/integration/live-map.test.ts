@@ -34,7 +34,7 @@ async function remote(transport: "session" | "rest") {
     proxy.answersToPass = Infinity;
     proxy.cut();
   };
-  return { doors: server, store, writer, disconnect, reconnect };
+  return { member: server, store, writer, disconnect, reconnect };
 }
 
 describe.each(["embedded", "session", "rest"] as const)("a live map (%s)", (kind) => {
@@ -179,12 +179,12 @@ describe.each(["session", "rest"] as const)("a live map that loses its member (%
 });
 
 test("a live map notices that its member is cut off from the cluster", async () => {
-  const { doors, store } = await remote("session");
+  const { member, store } = await remote("session");
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"], shouldAdvanceTime: true });
   using map = await store.live("f/", { timeoutMs: 100 });
-  doors.node.situation.leaderless = true;
+  member.node.situation.leaderless = true;
   vi.advanceTimersByTime(5000);
   await expect.poll(() => map.status).toBe("reconnecting");
-  doors.node.situation.leaderless = false;
+  member.node.situation.leaderless = false;
   await expect.poll(() => map.status).toBe("connected");
 });

@@ -140,9 +140,9 @@ describe("a single member", () => {
   test.each<[string, readonly string[], number, RegExp]>([
     ["an unknown flag", ["--frobnicate=1"], 64, /unknown option '--frobnicate/],
     ["an invalid value", ["--heartbeat-interval=soon"], 64, /heartbeat-interval.*soon/],
-  ])("%s causes a one-line error", async (_what, flags, expected, sentence) => {
+  ])("%s causes a one-line error", async (_what, flags, expected, expectedMessage) => {
     const { status, output } = await runToEnd([...memberArguments(member, [member]), ...flags]);
-    expect({ status, output }).toMatchObject({ status: expected, output: expect.stringMatching(sentence) as string });
+    expect({ status, output }).toMatchObject({ status: expected, output: expect.stringMatching(expectedMessage) as string });
     expect(output).not.toMatch(/\n\s+at /);
   });
 });
@@ -223,26 +223,26 @@ describe("a member of a cluster", () => {
 
   test("with a damaged checkpoint requests a snapshot and keeps its id", async () => {
     // The bootstrapping member started with a checkpoint, while the others may have none yet.
-    const founder = cluster.members.find(({ dataDir }) =>
+    const bootstrapper = cluster.members.find(({ dataDir }) =>
       readdirSync(dataDir).some((name) => name.startsWith("checkpoint-")),
     );
-    if (founder === undefined) throw new Error("No member has a checkpoint");
-    const id = (await cluster.status(founder))?.memberId;
-    await cluster.end(founder, "SIGKILL");
-    for (const name of readdirSync(founder.dataDir).filter((each) => each.startsWith("checkpoint-")))
-      for (const path of filesWith(join(founder.dataDir, name), /\.(ldb|log)$/)) flipBytes(path);
-    const from = logLength(founder);
-    cluster.run(founder);
+    if (bootstrapper === undefined) throw new Error("No member has a checkpoint");
+    const id = (await cluster.status(bootstrapper))?.memberId;
+    await cluster.end(bootstrapper, "SIGKILL");
+    for (const name of readdirSync(bootstrapper.dataDir).filter((each) => each.startsWith("checkpoint-")))
+      for (const path of filesWith(join(bootstrapper.dataDir, name), /\.(ldb|log)$/)) flipBytes(path);
+    const from = logLength(bootstrapper);
+    cluster.run(bootstrapper);
     await cluster.healthy();
-    const reported = logOf(founder, from).find(
+    const reported = logOf(bootstrapper, from).find(
       ({ message }) => message === "The checkpoint is damaged; requesting a snapshot from the leader",
     );
     expect(reported?.directory).toMatch(/checkpoint-\d+\.damaged$/);
-    expect((await cluster.status(founder))?.memberId).toBe(id);
+    expect((await cluster.status(bootstrapper))?.memberId).toBe(id);
     // The damaged checkpoint is kept until the member has a new state.
     await until(
       "the damaged checkpoint is removed",
-      () => !readdirSync(founder.dataDir).some((name) => /damaged$/.test(name)),
+      () => !readdirSync(bootstrapper.dataDir).some((name) => /damaged$/.test(name)),
     );
   });
 

@@ -24,7 +24,7 @@ describe("a copy of the client certificate in another namespace", () => {
     await fake.close();
   });
 
-  const found = () => fake.createCluster("demo", { replicas: 1, ...CLUSTER?.spec }, "databases");
+  const createCluster = () => fake.createCluster("demo", { replicas: 1, ...CLUSTER?.spec }, "databases");
   const consent = (metadata: JsonObject = {}, rest: JsonObject = {}) =>
     fake.server.storage.create(COPY, { ...SECRET, metadata: { ...SECRET?.metadata, ...metadata }, ...rest }, "kubectl");
   const copy = () => fake.server.storage.get(COPY)?.["data"] as Data;
@@ -37,30 +37,30 @@ describe("a copy of the client certificate in another namespace", () => {
     const { status, message: text } = conditions?.find(({ type }) => type === "CertificatesReady") ?? {};
     return status === "False" ? (text ?? "") : "";
   };
-  const says = (text: string) => fake.until(`the status to say: ${text}`, () => message().includes(text));
+  const statusContains = (text: string) => fake.until(`the status to say: ${text}`, () => message().includes(text));
 
   test("is populated, and follows a renewal, a new CA and a new cluster", async () => {
     consent({ labels: { theirs: "1" } }, { data: { theirs: "MQ==" } });
-    found();
+    createCluster();
     await fake.until("the copy to be populated", isCurrent);
     expect(fake.server.storage.get(COPY)?.metadata).toMatchObject({ labels: { theirs: "1" } });
     expect(copy()?.["theirs"]).toBe("MQ==");
     expect(message()).toBe("");
 
-    const [first, authority] = [copy()?.["tls.crt"], copy()?.["ca.crt"]];
+    const [first, ca] = [copy()?.["tls.crt"], copy()?.["ca.crt"]];
     fake.server.storage.delete({ ...COPY, namespace: "databases" });
     await fake.until("the renewed certificate", () => isCurrent() && copy()?.["tls.crt"] !== first);
-    expect(copy()?.["ca.crt"]).toBe(authority);
+    expect(copy()?.["ca.crt"]).toBe(ca);
 
     fake.createOperation("rotate", { rotateCA: { overlapSeconds: 0 } }, "demo", "databases");
     await fake.until("the new CA", () => fake.outcomeOf("rotate", "databases") === "True Done" && isCurrent());
-    expect(copy()?.["ca.crt"]).not.toBe(authority);
+    expect(copy()?.["ca.crt"]).not.toBe(ca);
 
     const former = copy()?.["ca.crt"];
     fake.server.storage.delete({ resource: "concord.io/concordclusters", namespace: "databases", name: "demo" });
     await fake.until("the cluster to be gone", () => source() === undefined);
     expect(copy()?.["ca.crt"]).toBe(former);
-    found();
+    createCluster();
     await fake.until("the new cluster's certificate", () => isCurrent() && copy()?.["ca.crt"] !== former);
     const [certificate, issuer] = ["tls.crt", "ca.crt"].map(
       (key) => new X509Certificate(Buffer.from(copy()?.[key] ?? "", "base64")),
@@ -69,13 +69,13 @@ describe("a copy of the client certificate in another namespace", () => {
   });
 
   test("is written only to a Secret that names the cluster, and nothing is created or deleted there [C120]", async () => {
-    found();
-    await says(
+    createCluster();
+    await statusContains(
       "Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found. Create it without data",
     );
     consent({ annotations: { "concord.io/client-of": "databases/other" } });
     await fake.until("a ready cluster", () => fake.isReady("demo", "databases"));
-    await says("with the annotation concord.io/client-of: databases/demo");
+    await statusContains("with the annotation concord.io/client-of: databases/demo");
     expect(fake.server.storage.writes.filter((write) => write.includes(" shop/"))).toEqual([
       "ADDED /secrets shop/demo-client-tls",
     ]);
@@ -85,7 +85,7 @@ describe("a copy of the client certificate in another namespace", () => {
     // Reinstalling an application deletes and recreates its Secret.
     fake.server.storage.delete(COPY);
     fake.patchCluster("demo", { metadata: { annotations: { looked: "again" } } }, "databases");
-    await says("Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found");
+    await statusContains("Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found");
     consent();
     await fake.until("the new copy to be populated", isCurrent);
   });
@@ -94,12 +94,12 @@ describe("a copy of the client certificate in another namespace", () => {
     fake.server.faults = ({ path }) =>
       path.startsWith("/api/v1/namespaces/shop/") ? { type: "answer", status: 403 } : undefined;
     consent({}, { immutable: true });
-    found();
-    await says(
+    createCluster();
+    await statusContains(
       "Cannot read Secret shop/demo-client-tls: fault of the test. Create a Role in shop that allows the operator",
     );
     fake.server.faults = () => undefined;
-    await says("Cannot update Secret shop/demo-client-tls: ");
+    await statusContains("Cannot update Secret shop/demo-client-tls: ");
     expect(message()).toContain("field is immutable when `immutable` is set");
     await fake.until("a ready cluster", () => fake.isReady("demo", "databases"));
     fake.server.storage.delete(COPY);

@@ -222,13 +222,13 @@ describe("the operator managing a cluster", () => {
     fake.startOperator();
     await ready();
     const before = pods();
-    const sentence = ".spec.template.spec.nodeSelectr: field not declared in schema";
-    const message = `failed to create typed patch object (default/demo-m1; apps/v1, Kind=StatefulSet): ${sentence}`;
+    const expectedMessage = ".spec.template.spec.nodeSelectr: field not declared in schema";
+    const message = `failed to create typed patch object (default/demo-m1; apps/v1, Kind=StatefulSet): ${expectedMessage}`;
     fake.server.faults = ({ method, path }) =>
       method === "PATCH" && path.includes("/statefulsets/") ? { type: "answer", status: 500, message } : undefined;
     fake.patchCluster("demo", { spec: { podTemplate: { spec: { nodeSelectr: { disk: "fast" } } } } });
     await fake.until("the rejection to be reported", () => fake.condition("demo", "Stalled") === "True");
-    expect(JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"])).toContain(sentence);
+    expect(JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"])).toContain(expectedMessage);
     expect(pods()).toEqual(before);
   });
 

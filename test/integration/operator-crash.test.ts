@@ -48,7 +48,7 @@ class Killer {
 }
 
 /** The operator's tasks other than scaling, each requested by its own object. */
-const ORDERS: readonly (readonly [name: string, task: (clusterID: string) => JsonObject])[] = [
+const TASKS: readonly (readonly [name: string, task: (clusterID: string) => JsonObject])[] = [
   ["restart", () => ({ rollingRestart: {} })],
   ["replace", () => ({ replaceMember: { name: "demo-m1" } })],
   ["transfer", () => ({ transferLeader: {} })],
@@ -77,7 +77,7 @@ describe("an operator that crashes after every side effect", () => {
     const clusterID = () =>
       (fake.get("concord.io/concordclusters", "demo")?.["status"] as { clusterID: string }).clusterID;
     const bootstrapped = clusterID();
-    for (const [name, task] of ORDERS) {
+    for (const [name, task] of TASKS) {
       fake.createOperation(name, task(clusterID()));
       await killer.runUntil(name, () => fake.outcomeOf(name) === "True Done" && fake.isReady("demo"));
     }

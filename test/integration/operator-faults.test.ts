@@ -49,10 +49,10 @@ describe("the operator with an unreliable API server", () => {
     fake.createCluster("demo", { replicas: 1 });
     await fake.until("Ready", () => fake.isReady("demo"));
     fake.server.faults = () => undefined;
-    const place = { resource: "concord.io/concordbackups", namespace: "default", name: "b" };
+    const address = { resource: "concord.io/concordbackups", namespace: "default", name: "b" };
     const spec = { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } } };
     const identity = { apiVersion: "concord.io/v1alpha1", kind: "ConcordBackup" };
-    fake.server.storage.create(place, { ...identity, metadata: { name: "b", namespace: "default" }, spec }, "test");
+    fake.server.storage.create(address, { ...identity, metadata: { name: "b", namespace: "default" }, spec }, "test");
     await fake.until("its Job", () => fake.get("batch/jobs", "b") !== undefined);
   });
 
@@ -68,11 +68,11 @@ describe("the operator with an unreliable API server", () => {
     });
     fake.patchCluster("demo", { metadata: { annotations: { "concord.io/restarted-at": "1" } } });
     await fake.until("the first pod to be deleted", () => deleted.length >= 1);
-    let looks = 0;
+    let polls = 0;
     fake.members.hook = (when, call) => {
-      if (when === "after" && call === "GET /admin/v1/status") looks += 1;
+      if (when === "after" && call === "GET /admin/v1/status") polls += 1;
     };
-    await fake.until("the operator to poll its members a few times", () => looks >= 9);
+    await fake.until("the operator to poll its members a few times", () => polls >= 9);
     expect(deleted).toHaveLength(1);
     fake.server.endWatches();
     await fake.until("all pods to be new", () => deleted.length === 3 && fake.isReady("demo"));
@@ -110,15 +110,15 @@ describe("the operator with an unreliable API server", () => {
     try {
       const first = fake.startOperator();
       fake.createCluster("demo");
-      const place = { resource: "concord.io/concordbackupschedules", namespace: "default", name: "hourly" };
+      const address = { resource: "concord.io/concordbackupschedules", namespace: "default", name: "hourly" };
       const identity = { apiVersion: "concord.io/v1alpha1", kind: "ConcordBackupSchedule" };
       // The schedule skips the next hour, which may begin while this test runs.
       const next = new Date().getUTCHours() + 1;
       const hours = Array.from({ length: 23 }, (_, at) => (next + 1 + at) % 24).join(",");
       const schedule = `0 ${hours} * * *`;
       const spec = { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } }, schedule };
-      const { name, namespace } = place;
-      fake.server.storage.create(place, { ...identity, metadata: { name, namespace }, spec }, "test");
+      const { name, namespace } = address;
+      fake.server.storage.create(address, { ...identity, metadata: { name, namespace }, spec }, "test");
       await fake.until("Ready", () => fake.isReady("demo"));
       await first.stop();
     } finally {

@@ -73,7 +73,7 @@ describe("operations on a cluster", () => {
 
   test("an external CA can take over, and so can its successor", async () => {
     const before = pods();
-    const place = { resource: "/secrets", namespace: "default", name: "corporate" };
+    const address = { resource: "/secrets", namespace: "default", name: "corporate" };
     const issue = async () => {
       const pair = await createCa({ commonName: "corporate", days: 10 });
       const encode = (text: string) => Buffer.from(text).toString("base64");
@@ -83,7 +83,7 @@ describe("operations on a cluster", () => {
     fake.patchCluster("demo", { spec: { tls: { client: { caSecretRef: { name: "corporate" } } } } });
     await fake.until("the missing Secret to be reported", () => fake.condition("demo", "CertificatesReady") === "False");
     fake.server.storage.create(
-      place,
+      address,
       { apiVersion: "v1", kind: "Secret", metadata: { name: "corporate" }, data: given },
       "test",
     );

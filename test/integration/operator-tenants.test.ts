@@ -15,29 +15,29 @@ const ALL = [{ prefix: "shop/", access: ["Read", "Write"] }];
 
 const user = (namespace: string, name = "web") => ({ resource: "concord.io/concordusers", namespace, name });
 const tenant = (name: string, namespace = "default") => ({ resource: "concord.io/concordtenants", namespace, name });
-type Place = ReturnType<typeof user>;
+type Address = ReturnType<typeof user>;
 
 let fake: FakeCluster;
 let operator: RunningOperator | undefined;
 let admin: AdminClient;
 let nudges = 0;
 
-function create(place: Place, kind: string, spec: JsonObject): void {
+function create(address: Address, kind: string, spec: JsonObject): void {
   fake.server.storage.create(
-    place,
-    { apiVersion: "concord.io/v1alpha1", kind, metadata: { name: place.name }, spec },
+    address,
+    { apiVersion: "concord.io/v1alpha1", kind, metadata: { name: address.name }, spec },
     "test",
   );
 }
-const createTenant = (place: Place, spec: JsonObject) =>
-  create(place, "ConcordTenant", { clusterRef: { name: "demo" }, ...spec });
-const createUser = (place: Place, spec: JsonObject = { tenant: "shop" }) =>
-  create(place, "ConcordUser", { clusterRef: { name: "demo", namespace: "default" }, permissions: ALL, ...spec });
-const change = (place: Place, spec: JsonObject) => fake.server.storage.patch(place, { spec });
+const createTenant = (address: Address, spec: JsonObject) =>
+  create(address, "ConcordTenant", { clusterRef: { name: "demo" }, ...spec });
+const createUser = (address: Address, spec: JsonObject = { tenant: "shop" }) =>
+  create(address, "ConcordUser", { clusterRef: { name: "demo", namespace: "default" }, permissions: ALL, ...spec });
+const change = (address: Address, spec: JsonObject) => fake.server.storage.patch(address, { spec });
 
 /** Returns the status, or undefined until it reflects the current spec. */
-function status(place: Place) {
-  const object = fake.server.storage.get(place);
+function status(address: Address) {
+  const object = fake.server.storage.get(address);
   const found = object?.["status"] as
     { observedGeneration: number; conditions: { reason: string }[]; usage?: object } | undefined;
   return found?.observedGeneration === object?.metadata["generation"] ? found : undefined;
@@ -54,7 +54,7 @@ const soon = <T>(look: () => T) =>
     },
     { timeout: 120_000, interval: 50 },
   );
-const reaches = (place: Place, reason: string) => soon(() => status(place)?.conditions[0]?.reason).toBe(reason);
+const reaches = (address: Address, reason: string) => soon(() => status(address)?.conditions[0]?.reason).toBe(reason);
 
 function value(secret: string, key: string, namespace = "default"): string {
   const data = fake.get("/secrets", secret, namespace)?.["data"] as Record<string, string> | undefined;
@@ -153,7 +153,7 @@ test("a namespace cannot grant itself access", async () => {
   createTenant(tenant("shop", "stranger"), { prefix: "shop/", namespaces: ["stranger"] });
   createUser(user("stranger"));
   createUser(user("a", "plain"), {});
-  for (const place of [user("stranger"), user("a", "plain")]) await reaches(place, "NotAdmitted");
+  for (const address of [user("stranger"), user("a", "plain")]) await reaches(address, "NotAdmitted");
   expect(await usernames()).toEqual(["demo-client", "root", "shop/a/web", "shop/b/web", "shop/c/web"]);
 });
 

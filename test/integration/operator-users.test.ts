@@ -164,13 +164,13 @@ describe("the users of a cluster with a real member", () => {
   });
 
   test("the token stays valid in a cluster that has other data and another CA, and enables auth later", async () => {
-    const [old, authority] = [token(), value("web-concord", "ca.crt")];
+    const [old, oldCa] = [token(), value("web-concord", "ca.crt")];
     await Promise.all(clients.splice(0).map((each) => each.close()));
     fake.server.storage.delete(at(CLUSTERS, "demo"));
     await fake.until("the pod to be deleted", () => fake.get("/pods", "demo-m1-0") === undefined);
     fake.createCluster("demo", { replicas: 1, access: { mode: "Off" } });
     await fake.until("it to be ready", () => fake.isReady("demo"));
-    await soon(() => value("web-concord", "ca.crt")).not.toBe(authority);
+    await soon(() => value("web-concord", "ca.crt")).not.toBe(oldCa);
     const pod = fake.get("/pods", "demo-m1-0")?.metadata.uid;
     for (const mode of ["Observe", "On"]) await setSpec({ access: { mode } });
     expect(await withToken(old).me()).toMatchObject({ auth: "on", user: "web" });

@@ -11,7 +11,7 @@ import { collectWarnings } from "../support/warnings.ts";
 // Arguments that the first release accepted keep working, even where the types do not allow them.
 
 type Loose = any;
-const PATIENT = { timeoutMs: 60_000 };
+const LONG_TIMEOUT = { timeoutMs: 60_000 };
 let server: Awaited<ReturnType<typeof openServer>>;
 let warnings: ReturnType<typeof collectWarnings>;
 
@@ -40,7 +40,7 @@ const CALLS: readonly (readonly [form: string, call: (store: Loose) => unknown, 
   ["a selection with key and prefix", async (s) => (await s.delete({ key: "k/a", prefix: "k/" })).deleted, 1],
   ["a selection with from and prefix", async (s) => texts(await s.list({ from: "k/b", to: "l", prefix: "" })), "1"],
   ["a txn with another field", async (s) => (await s.txn({ then: [op.get({ key: "k" })], id: 1 })).replies.length, 1],
-  ["unknown options of op", () => (op as Loose).put("k", "v", PATIENT), op.put("k", "v")],
+  ["unknown options of op", () => (op as Loose).put("k", "v", LONG_TIMEOUT), op.put("k", "v")],
   ["a timeout as a string", async (s) => (await s.read("k/a", { timeoutMs: "60000" })).text(), "2"],
   ["a timeout of NaN", async (s) => (await s.read("k/a", { timeoutMs: NaN })).text(), "2"],
   ["an unknown consistency", async (s) => (await s.page({ key: "k" }, { consistency: "x" })).consistency, "leader"],
@@ -62,7 +62,7 @@ describe.each(["embedded", "session", "rest"] as const)("%s", (transport) => {
     const endpoints = [server.url];
     store = await (transport === "embedded"
       ? Concord.open({ memory: true })
-      : connect({ endpoints, transport, ...PATIENT }));
+      : connect({ endpoints, transport, ...LONG_TIMEOUT }));
   });
   afterAll(() => store.close());
 
@@ -73,7 +73,7 @@ describe.each(["embedded", "session", "rest"] as const)("%s", (transport) => {
 
   test("one options object works for all calls, and each uses the options that it knows", async () => {
     const controller = new AbortController();
-    const options = { signal: controller.signal, ...PATIENT, consistency: "strong", only: "all" } as Loose;
+    const options = { signal: controller.signal, ...LONG_TIMEOUT, consistency: "strong", only: "all" } as Loose;
     const watch = store.watch({ key: "o" }, options);
     await watch.started;
     const { revision } = await store.put("o", "1", options);
@@ -195,7 +195,7 @@ test("TLS settings accept the formats of node:tls", async () => {
   const { tls, ca, client } = await serverTls();
   const server = await startTestServer({ tls });
   const status = async (settings: Loose): Promise<unknown> => {
-    await using admin = new AdminClient(`https://localhost:${server.port}`, { tls: settings, ...PATIENT });
+    await using admin = new AdminClient(`https://localhost:${server.port}`, { tls: settings, ...LONG_TIMEOUT });
     return await admin.storeStatus().then(() => "accepted", String);
   };
   try {

@@ -30,9 +30,9 @@ beforeEach(() => {
   clock = new SimClock();
   const prng = new Prng(1);
   const network = new SimNetwork(clock, prng.fork("network"), NO_FAULTS);
-  const founding = ["a", "b", "c"].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
-  const world = { clock, network, prng, founding };
-  const members = founding.map((peer) => new SimMember(world, peer));
+  const initialMembers = ["a", "b", "c"].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
+  const world = { clock, network, prng, founding: initialMembers };
+  const members = initialMembers.map((peer) => new SimMember(world, peer));
   runUntil("a leader is elected", () => members.every(({ isRunning }) => isRunning) && members.some((m) => m.leads));
   leader = members.find(({ leads }) => leads)!;
   follower = members.find((member) => member !== leader)!;
@@ -57,7 +57,7 @@ const REQUESTED = 5;
  * Holds the leader's responses to the follower while the follower restarts and sends a different request. The old
  * responses arrive first.
  */
-function crossed<T>(
+function withStaleResponses<T>(
   kind: { readonly request: string; readonly answer: string },
   request: () => void,
   retry: (done: (result: Settled<T>) => void) => void,
@@ -88,7 +88,7 @@ function crossed<T>(
 
 describe("a restarted member does not mistake a response to its previous process", () => {
   test("for the outcome of its write", () => {
-    const { early, result } = crossed<Outcome>(
+    const { early, result } = withStaleResponses<Outcome>(
       { request: "forward", answer: "forwardReply" },
       () => follower.replica.propose(put("k", "old"), TIMEOUT_MS, () => undefined),
       (done) => follower.replica.propose(remove("k"), TIMEOUT_MS, done),
@@ -98,7 +98,7 @@ describe("a restarted member does not mistake a response to its previous process
   });
 
   test("for the confirmation of its read", () => {
-    const { early, result } = crossed<undefined>(
+    const { early, result } = withStaleResponses<undefined>(
       { request: "readIndexRequest", answer: "readIndexResponse" },
       () => follower.replica.barrier(TIMEOUT_MS, () => undefined),
       (done) => follower.replica.barrier(TIMEOUT_MS, done),
@@ -109,7 +109,7 @@ describe("a restarted member does not mistake a response to its previous process
 
   test("for the response to its membership change", () => {
     const unknown = "00000000000000ff";
-    const { early, result } = crossed<MembershipResponse>(
+    const { early, result } = withStaleResponses<MembershipResponse>(
       { request: "forwardAdmin", answer: "forwardAdminReply" },
       () => follower.replica.membership.request({ type: "transfer", to: leader.id }, TIMEOUT_MS, () => undefined),
       (done) => follower.replica.membership.request({ type: "promote", id: unknown }, TIMEOUT_MS, done),

@@ -85,15 +85,15 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 test("passwords and API tokens are restored but logins are not, and every command reports that", async () => {
   expect(await concord("snapshot", "verify", backup)).toContain(ALL_BACK);
-  const [restored, founded] = [await member("a"), await member("b")];
-  await founded.start("--start-mode=wait");
-  const found = ["snapshot", "found", backup, `--endpoints=${founded.url}`, TIMEOUT];
-  for (const out of [await restored.restore(), await concord(...found)]) {
+  const [restored, bootstrapped] = [await member("a"), await member("b")];
+  await bootstrapped.start("--start-mode=wait");
+  const bootstrapArgs = ["snapshot", "found", backup, `--endpoints=${bootstrapped.url}`, TIMEOUT];
+  for (const out of [await restored.restore(), await concord(...bootstrapArgs)]) {
     expect(out).toContain(ALL_BACK);
     expect(out).toContain("--new-credentials");
   }
   await restored.start();
-  for (const { url } of [restored, founded]) await expectOldCredentials(url, 200);
+  for (const { url } of [restored, bootstrapped]) await expectOldCredentials(url, 200);
 });
 
 test("members with new credentials share one new root token, and reject a member with the old credentials", async () => {
@@ -119,9 +119,9 @@ test("members with new credentials share one new root token, and reject a member
 test("root can access a cluster bootstrapped with new credentials by following the output", async () => {
   const a = await member("a");
   const server = await a.start("--start-mode=wait");
-  const found = ["snapshot", "found", backup, "--new-credentials", `--endpoints=${a.url}`, TIMEOUT];
-  expect((await runCommand([...found, "--size=3"])).err).toContain("Restore with size 1");
-  const out = await concord(...found);
+  const bootstrapArgs = ["snapshot", "found", backup, "--new-credentials", `--endpoints=${a.url}`, TIMEOUT];
+  expect((await runCommand([...bootstrapArgs, "--size=3"])).err).toContain("Restore with size 1");
+  const out = await concord(...bootstrapArgs);
   expect(out).toContain(NONE_BACK);
   expect(out).toContain("concord auth recover");
 

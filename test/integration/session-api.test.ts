@@ -185,9 +185,9 @@ describe("requests", () => {
           "has sequence number 1025 and acknowledges those below 1; the difference must be 0 to 1023",
         ],
       ] as const
-    ).map(([what, wrong, sentence]): [string, SessionRequest, object, string, string] => {
+    ).map(([what, wrong, expectedMessage]): [string, SessionRequest, object, string, string] => {
       const sessionWrite = { session: new Uint8Array(16), sequence: 2, acknowledgedBelow: 1, ...wrong };
-      return [what, put("k", "v"), { sessionWrite }, "CONCORD_INVALID_ARGUMENT", sentence];
+      return [what, put("k", "v"), { sessionWrite }, "CONCORD_INVALID_ARGUMENT", expectedMessage];
     }),
     [
       "a write with both an idempotency key and a sequence number",
@@ -215,9 +215,9 @@ describe("requests", () => {
       "CONCORD_KEY_EMPTY",
       "lock name is empty",
     ],
-  ])("%s is rejected", async (_what, request, settings, code, sentence) => {
+  ])("%s is rejected", async (_what, request, settings, code, expectedMessage) => {
     const rejection = await session.refusal(request, settings);
-    expect(rejection).toMatchObject({ code, message: expect.stringContaining(sentence) as string });
+    expect(rejection).toMatchObject({ code, message: expect.stringContaining(expectedMessage) as string });
     expect(server.node.machine.revision).toBe(1);
   });
 
@@ -294,11 +294,11 @@ describe("watches", () => {
 
   test("send a large revision in fragments if allowed, and otherwise in one message", async () => {
     const value = new Uint8Array(400_000);
-    const whole = await session.watch("k", { rangeEnd: utf8("l") });
+    const unfragmented = await session.watch("k", { rangeEnd: utf8("l") });
     const parts = await session.watch("k", { rangeEnd: utf8("l"), fragment: true });
     const success = ["k1", "k2", "k3"].map((key) => put(key, value));
     await session.answer({ type: "txn", compares: [], success, failure: [] });
-    expect((await session.take(whole, "changes")).changes).toHaveLength(3);
+    expect((await session.take(unfragmented, "changes")).changes).toHaveLength(3);
     const fragments = [];
     for (let more = true; more; more = fragments.at(-1)?.fragment === true)
       fragments.push(await session.take(parts, "changes"));
@@ -498,10 +498,10 @@ describe("limits", () => {
 
   test("a client that does not respond to pings is disconnected [C90]", async () => {
     const pinging = await startTestServer({ sessionPingMs: 30 });
-    const deaf = await SessionTester.connect(pinging.url, { autoPong: false, hello: false });
+    const withoutPong = await SessionTester.connect(pinging.url, { autoPong: false, hello: false });
     // On a busy machine, the session can be closed before its welcome arrives.
-    deaf.send({ type: "hello", id: 0, version: 1 });
-    expect((await deaf.closed).code).toBe(1006);
+    withoutPong.send({ type: "hello", id: 0, version: 1 });
+    expect((await withoutPong.closed).code).toBe(1006);
     const mute = await SessionTester.connect(pinging.url, { hello: false });
     expect((await mute.closed).code).toBe(1006);
     await pinging.close();
@@ -533,10 +533,10 @@ describe("invalid frames", () => {
     ["with a second hello", bad("40 00 03 010101"), "A session may send only one hello"],
     ["that is empty", new Uint8Array(0), "The frame is empty"],
     ["of random bytes", Uint8Array.of(0xde, 0xad, 0xbe, 0xef), "The frame ends within field 0 or its length"],
-  ])("a frame %s ends the session with 1002 and a reason, and has no effect", async (_what, frame, sentence) => {
+  ])("a frame %s ends the session with 1002 and a reason, and has no effect", async (_what, frame, expectedMessage) => {
     session.sendFrame(frame);
-    expect(await session.take(0, "error")).toMatchObject({ code: "CONCORD_INVALID_ARGUMENT", message: sentence });
-    expect(await session.closed).toEqual({ code: 1002, reason: sentence });
+    expect(await session.take(0, "error")).toMatchObject({ code: "CONCORD_INVALID_ARGUMENT", message: expectedMessage });
+    expect(await session.closed).toEqual({ code: 1002, reason: expectedMessage });
     expect(server.node.machine.revision).toBe(1);
   });
 
@@ -545,11 +545,11 @@ describe("invalid frames", () => {
     ["an unknown kind", "3f 05 00", "CONCORD_UNIMPLEMENTED", "Request of kind 63 is not supported"],
     ["a duplicate field", "03 05 06 010161 010162", "CONCORD_INVALID_ARGUMENT", "Field 1 occurs twice"],
     ["a number beyond 2^53", "06 05 09 010720000000000000", "CONCORD_INVALID_ARGUMENT", "exceeds 2^53"],
-  ])("%s in a request fails only that request", async (_what, hex, code, sentence) => {
+  ])("%s in a request fails only that request", async (_what, hex, code, expectedMessage) => {
     session.sendFrame(bad(hex));
     expect(await session.take(5, "error")).toMatchObject({
       code,
-      message: expect.stringContaining(sentence) as string,
+      message: expect.stringContaining(expectedMessage) as string,
     });
     expect(await session.take(9, "answer")).toMatchObject({ revision: 2 });
   });
@@ -557,9 +557,9 @@ describe("invalid frames", () => {
   test("text is rejected with 1003, a session without a hello with 1002, and an old version with 1008", async () => {
     session.socket.send("hello");
     expect(await session.closed).toEqual({ code: 1003, reason: "The frame is text, expected binary" });
-    const rude = await another({ hello: false });
-    rude.sendFrame(good);
-    expect((await rude.closed).reason).toBe("The first record of a session must be a hello");
+    const withoutHello = await another({ hello: false });
+    withoutHello.sendFrame(good);
+    expect((await withoutHello.closed).reason).toBe("The first record of a session must be a hello");
     const old = await another({ hello: false });
     old.send({ type: "hello", id: 0, version: 0 });
     expect(await old.closed).toEqual({ code: 1008, reason: "The hello has version 0, expected at least 1" });
@@ -631,7 +631,7 @@ describe("the handshake", () => {
     ["with a query", handshake({}, "/api/v1/session?a=1"), 400, "Unknown query parameter"],
     ["with another method", handshake({}, "/api/v1/session", "POST"), 405, "expected GET"],
     ["without a WebSocket upgrade", handshake({ Upgrade: "h2c" }), 426, "a session requires a WebSocket upgrade"],
-  ])("%s is rejected [C90]", async (_what, request, status, sentence) => {
+  ])("%s is rejected [C90]", async (_what, request, status, expectedMessage) => {
     const closing = request.replace(
       "Connection: Upgrade",
       request.includes("h2c") ? "Connection: close" : "Connection: Upgrade",
@@ -639,7 +639,7 @@ describe("the handshake", () => {
     const response = await rawExchange(server.port, closing);
     expect(response).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
     expect(response).toContain("application/problem+json");
-    expect(response).toContain(sentence);
+    expect(response).toContain(expectedMessage);
   });
 
   test("does not lose frames that arrive with it", async () => {

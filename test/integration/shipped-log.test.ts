@@ -54,8 +54,8 @@ async function startMember(
   return { url: client, server };
 }
 
-function ship(endpoints: readonly string[], place = prefix, env: Record<string, string> = {}): ShipperProcess {
-  const shipper = new ShipperProcess(place, endpoints, [], env);
+function ship(endpoints: readonly string[], location = prefix, env: Record<string, string> = {}): ShipperProcess {
+  const shipper = new ShipperProcess(location, endpoints, [], env);
   ends.push(() => shipper.end("SIGKILL"));
   return shipper;
 }
@@ -73,13 +73,13 @@ interface Point {
   readonly timeMs: number;
 }
 
-async function verified(place = prefix, env: Record<string, string> = {}): Promise<Verified | undefined> {
-  const { status, out } = await runCommand(["snapshot", "verify", `${place}/`, "-o", "json"], { env });
+async function verified(location = prefix, env: Record<string, string> = {}): Promise<Verified | undefined> {
+  const { status, out } = await runCommand(["snapshot", "verify", `${location}/`, "-o", "json"], { env });
   return status === 0 ? (JSON.parse(out) as Verified) : undefined;
 }
 
-const shippedUpTo = async (revision: number, place = prefix, env: Record<string, string> = {}): Promise<void> => {
-  const last = async (): Promise<number> => (await verified(place, env))?.ranges.at(-1)?.to.revision ?? 0;
+const shippedUpTo = async (revision: number, location = prefix, env: Record<string, string> = {}): Promise<void> => {
+  const last = async (): Promise<number> => (await verified(location, env))?.ranges.at(-1)?.to.revision ?? 0;
   await vi.waitFor(async () => expect(await last()).toBeGreaterThanOrEqual(revision), {
     timeout: 60_000,
     interval: 300,
@@ -187,24 +187,24 @@ describe("a bucket", () => {
   test.runIf(IS_DEEP)("has no gap after a temporary outage, or with two concurrent shippers", async () => {
     const bucket = await FakeBucket.open();
     ends.push(() => bucket.close());
-    const place = "s3://bucket/pre/fix";
+    const location = "s3://bucket/pre/fix";
     const { url } = await startMember(join(directory, "a"));
     await using store = await connect({ endpoints: [url] });
-    const shippers = [ship([url], place, bucket.env), ship([url], place, bucket.env)];
+    const shippers = [ship([url], location, bucket.env), ship([url], location, bucket.env)];
     const write = async (count: number): Promise<number> => {
       let revision = 0;
       for (let at = 0; at < count; at += 1) ({ revision } = await store.put(`k${at % 10}`, Buffer.alloc(20_000, at)));
       return revision;
     };
-    await shippedUpTo(await write(50), place, bucket.env);
+    await shippedUpTo(await write(50), location, bucket.env);
     let rejected = 0;
     bucket.breaks = () => (rejected += 1) > 0;
     await write(100);
     await expect.poll(() => rejected).toBeGreaterThan(4);
     bucket.breaks = () => false;
     await shippers[0]!.end("SIGKILL");
-    await shippedUpTo(await write(50), place, bucket.env);
-    expect(await verified(place, bucket.env)).toMatchObject({ keys: 10, gaps: [], ranges: [{}] });
+    await shippedUpTo(await write(50), location, bucket.env);
+    expect(await verified(location, bucket.env)).toMatchObject({ keys: 10, gaps: [], ranges: [{}] });
   });
 });
 
@@ -218,12 +218,12 @@ describe("a shipper", () => {
   test("reports at /status what can be restored, and what blocks its progress", async () => {
     const bucket = await FakeBucket.open();
     ends.push(() => bucket.close());
-    const place = "s3://bucket/pre/fix";
+    const location = "s3://bucket/pre/fix";
     const { url } = await startMember(join(directory, "a"));
     await using store = await connect({ endpoints: [url] });
     const start = async (env: Record<string, string>) => {
       const address = `127.0.0.1:${await freePort()}`;
-      const shipper = new ShipperProcess(place, [url], [`--metrics-address=${address}`], env);
+      const shipper = new ShipperProcess(location, [url], [`--metrics-address=${address}`], env);
       ends.push(() => shipper.end("SIGKILL"));
       const state = async (): Promise<State | undefined> => {
         const response = await fetch(`http://${address}/status`).catch(() => undefined);
@@ -235,7 +235,7 @@ describe("a shipper", () => {
     const first = await start(bucket.env);
     const { revision } = await store.put("k", "v");
     await expect.poll(async () => (await first.state())?.to?.revision, long).toBe(revision);
-    const [range] = (await verified(place, bucket.env))!.ranges;
+    const [range] = (await verified(location, bucket.env))!.ranges;
     const from = { revision: range!.from.revision, timeMs: range!.from.timeMs };
     expect(await first.state()).toMatchObject({ from, fault: "" });
     await first.shipper.end("SIGTERM");
@@ -319,11 +319,11 @@ describe("a state that cannot be restored", () => {
   test("is detected by checksums and names, and earlier states can still be restored", async () => {
     const [, second = ""] = segments.toSorted();
     const path = join(prefix, second);
-    const whole = readFileSync(path);
-    const damaged = Buffer.from(whole);
+    const intact = readFileSync(path);
+    const damaged = Buffer.from(intact);
     damaged[damaged.length >> 1] = (damaged[damaged.length >> 1] ?? 0) ^ 1;
     const before = String(Number(/-r(\d+)-/.exec(second)?.[1]) - 2);
-    for (const content of [damaged, whole.subarray(0, -20), readFileSync(join(prefix, segments.toSorted()[0] ?? ""))]) {
+    for (const content of [damaged, intact.subarray(0, -20), readFileSync(join(prefix, segments.toSorted()[0] ?? ""))]) {
       writeFileSync(path, content);
       for (const command of [
         ["verify", prefix],
@@ -347,11 +347,11 @@ describe("a state that cannot be restored", () => {
 /** Resolves when a member has written a checkpoint. */
 function nextCheckpoint(): Promise<void> {
   return new Promise((resolve) => {
-    const hear = (event: unknown): void => {
+    const listener = (event: unknown): void => {
       if ((event as Checkpointed).step !== "written") return;
-      CHANNELS.checkpoint.unsubscribe(hear);
+      CHANNELS.checkpoint.unsubscribe(listener);
       resolve();
     };
-    CHANNELS.checkpoint.subscribe(hear);
+    CHANNELS.checkpoint.subscribe(listener);
   });
 }

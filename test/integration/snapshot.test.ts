@@ -81,7 +81,7 @@ describe("snapshot verify", () => {
 
   test("detects any wrong or missing byte, and identifies files of other types [C100]", async () => {
     await save();
-    const whole = readFileSync(file);
+    const intact = readFileSync(file);
     const etcdctls = join(directory, "etcdctl");
     await saveAsEtcdctl(etcdctls);
     const padded = readFileSync(etcdctls);
@@ -96,15 +96,15 @@ describe("snapshot verify", () => {
       [Buffer.alloc(0), /not a complete Concord backup: Snapshot is truncated/],
       [Buffer.from("something else"), /Not a Concord snapshot/],
       [bolt, /is an etcd database, not a Concord backup/],
-      [whole.subarray(0, -1), /is truncated/],
-      [whole.subarray(0, whole.length / 2), /is truncated/],
-      [zstdCompressSync(whole).subarray(0, -5), /is compressed and damaged/],
-      [Buffer.concat([whole, Buffer.alloc(1)]), /after the end/],
+      [intact.subarray(0, -1), /is truncated/],
+      [intact.subarray(0, intact.length / 2), /is truncated/],
+      [zstdCompressSync(intact).subarray(0, -5), /is compressed and damaged/],
+      [Buffer.concat([intact, Buffer.alloc(1)]), /after the end/],
       [padded.subarray(0, -32), /after the end/],
       [flipped(padded, padded.length - 1), /after the end/],
       [flipped(padded, padded.length - 40), /damaged|after the end/],
-      ...[8, 20, 500, whole.length - 9].map((at): [Buffer, RegExp] => [
-        flipped(whole, at),
+      ...[8, 20, 500, intact.length - 9].map((at): [Buffer, RegExp] => [
+        flipped(intact, at),
         /not a complete Concord backup/,
       ]),
     ];
@@ -146,22 +146,22 @@ describe("snapshot restore", () => {
     const own = ["--name", name, "--initial-cluster", list, "--initial-advertise-peer-urls", urls[name]];
     const argv = ["snapshot", "restore", file, "--data-dir", join(directory, target), ...own, "-o", "json", ...more];
     const { status, out, err } = await run(...argv);
-    return { status, err, answer: (out === "" ? {} : JSON.parse(out)) as Record<string, unknown> };
+    return { status, err, output: (out === "" ? {} : JSON.parse(out)) as Record<string, unknown> };
   };
 
   test("members with the same list independently get the same cluster id, and any other input gives another id", async () => {
     await save();
     const first = await restore("a", "1");
     const second = await restore("b", "2");
-    expect(first.answer).toMatchObject({ revision: 1_000_000_022, keys: 21, leases: 1 });
-    expect(second.answer["clusterId"]).toBe(first.answer["clusterId"]);
-    expect(second.answer["members"]).toEqual(first.answer["members"]);
-    expect(second.answer["memberId"]).not.toBe(first.answer["memberId"]);
+    expect(first.output).toMatchObject({ revision: 1_000_000_022, keys: 21, leases: 1 });
+    expect(second.output["clusterId"]).toBe(first.output["clusterId"]);
+    expect(second.output["members"]).toEqual(first.output["members"]);
+    expect(second.output["memberId"]).not.toBe(first.output["memberId"]);
     const token = await restore("a", "3", "--initial-cluster-token", "again");
-    expect(token.answer["clusterId"]).not.toBe(first.answer["clusterId"]);
+    expect(token.output["clusterId"]).not.toBe(first.output["clusterId"]);
     const bump = await restore("a", "4", "--revision-bump", "0");
-    expect(bump.answer).toMatchObject({ revision: 22 });
-    expect(bump.answer["clusterId"]).not.toBe(first.answer["clusterId"]);
+    expect(bump.output).toMatchObject({ revision: 22 });
+    expect(bump.output["clusterId"]).not.toBe(first.output["clusterId"]);
   });
 
   test("leaves a non-empty directory untouched", async () => {

@@ -10,14 +10,14 @@ import { IS_DEEP } from "../support/depth.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
 const [KIB, MIB] = [1 << 10, 1 << 20];
-const PATIENT = { timeoutMs: 60_000 };
+const LONG_TIMEOUT = { timeoutMs: 60_000 };
 const DENIED = { code: "CONCORD_PERMISSION_DENIED" };
 const FULL = { code: "CONCORD_TENANT_FULL" };
 
 async function started(names: string[], quotaBytes: number) {
   const cluster = await ServerCluster.start(SILENT_LOGGER, [`--quota-backend-bytes=${quotaBytes}`], names);
   onTestFinished(() => cluster.stop());
-  await using setup = new AdminClient(cluster.urls[0]!, PATIENT);
+  await using setup = new AdminClient(cluster.urls[0]!, LONG_TIMEOUT);
   const tokens: Record<string, string> = {};
   for (const name of ["shop", "blog", "root"]) {
     const user = name === "root" ? name : `${name}/web`;
@@ -25,7 +25,7 @@ async function started(names: string[], quotaBytes: number) {
     await setup.access.putUser(user, { roles: [name] });
     tokens[name] = (await setup.access.tokens.create({ user })).token;
   }
-  const credentials = (name: string) => ({ credentials: { token: tokens[name]! }, ...PATIENT });
+  const credentials = (name: string) => ({ credentials: { token: tokens[name]! }, ...LONG_TIMEOUT });
   const admins = cluster.urls.map((url) => new AdminClient(url, credentials("root")));
   onTestFinished(async () => {
     await Promise.all(admins.map((each) => each.close()));

@@ -49,7 +49,7 @@ async function start(options: Partial<TlsSourceOptions>, more: Readonly<Record<s
     () => tls.close(),
     () => apis.close(),
   );
-  return { tls, doors: apis, path };
+  return { tls, running: apis, path };
 }
 
 const tryWith = async (url: string, { certificate: cert, privateKey: key }: KeyPair): Promise<string> => {
@@ -67,36 +67,36 @@ it("a client certificate that is revoked at runtime by a PEM or DER list is reje
   const { serialNumber } = parseCertificate(bad.certificate);
   const empty = await revocationList(ca, undefined, []);
   const full = await revocationList(ca, { content: empty.pem, name: "list" }, [serialNumber]);
-  const { tls, doors, path } = await start({}, { "ca.crl": empty.pem });
-  expect(await tryWith(doors.url, bad)).toBe("in");
+  const { tls, running, path } = await start({}, { "ca.crl": empty.pem });
+  expect(await tryWith(running.url, bad)).toBe("in");
   const der = Buffer.from(full.pem.replace(/-----.*-----|\s/g, ""), "base64");
   for (const list of [full.pem, der]) {
     writeFileSync(path("ca.crl"), list);
     await tls.check();
-    expect(await tryWith(doors.url, bad)).toContain("has been revoked");
-    expect(await tryWith(doors.url, good)).toBe("in");
+    expect(await tryWith(running.url, bad)).toContain("has been revoked");
+    expect(await tryWith(running.url, good)).toBe("in");
   }
 });
 
 it("a client certificate must be valid for an allowed host", async () => {
-  const { doors } = await start({ allowed: { commonNames: [], hostnames: ["app.corp.example"] } });
-  expect(await tryWith(doors.url, await leaf("a", ["*.corp.example"]))).toBe("in");
-  expect(await tryWith(doors.url, await leaf("b", ["app.elsewhere"]))).toContain(
+  const { running } = await start({ allowed: { commonNames: [], hostnames: ["app.corp.example"] } });
+  expect(await tryWith(running.url, await leaf("a", ["*.corp.example"]))).toBe("in");
+  expect(await tryWith(running.url, await leaf("b", ["app.elsewhere"]))).toContain(
     "is not valid for any of the allowed hosts",
   );
 });
 
 it("TLS versions and cipher suites follow the flags", async () => {
   const ciphers = "ECDHE-ECDSA-AES128-GCM-SHA256";
-  const { doors } = await start({ protocol: { ciphers, maxVersion: "TLSv1.2" } });
-  const socket = connectTls({ port: doors.port, host: "127.0.0.1", ca: ca.certificate });
+  const { running } = await start({ protocol: { ciphers, maxVersion: "TLSv1.2" } });
+  const socket = connectTls({ port: running.port, host: "127.0.0.1", ca: ca.certificate });
   await new Promise((resolve) => socket.once("secureConnect", resolve));
   expect([socket.getProtocol(), socket.getCipher().name]).toEqual(["TLSv1.2", ciphers]);
   socket.destroy();
 });
 
 it("by default the member rejects old TLS versions, and suites with CBC or no encryption [C21]", async () => {
-  const { doors } = await start({});
+  const { running } = await start({});
   for (const [maxVersion, suites, alert] of [
     ["TLSv1", "ALL", "alert protocol version"],
     ["TLSv1.1", "ALL", "alert protocol version"],
@@ -104,16 +104,16 @@ it("by default the member rejects old TLS versions, and suites with CBC or no en
   ] as const) {
     // At a higher security level, the client itself would reject these settings.
     const offer = { minVersion: "TLSv1", maxVersion, ciphers: `${suites}:@SECLEVEL=0` } as const;
-    const socket = connectTls({ port: doors.port, host: "127.0.0.1", ca: ca.certificate, ...offer });
+    const socket = connectTls({ port: running.port, host: "127.0.0.1", ca: ca.certificate, ...offer });
     await expect(once(socket, "secureConnect")).rejects.toThrow(alert);
   }
 });
 
 it("a client cannot renegotiate [C27]", async () => {
-  const { doors } = await start({});
+  const { running } = await start({});
   const { certificate: cert, privateKey: key } = await leaf("app");
   const own = { ca: ca.certificate, cert, key, maxVersion: "TLSv1.2" } as const;
-  const socket = connectTls({ port: doors.port, host: "127.0.0.1", ...own }).resume();
+  const socket = connectTls({ port: running.port, host: "127.0.0.1", ...own }).resume();
   open.push(() => socket.destroy());
   await once(socket, "secureConnect");
   const outcome = await new Promise((resolve) => socket.on("error", resolve).renegotiate({}, resolve));
@@ -122,9 +122,9 @@ it("a client cannot renegotiate [C27]", async () => {
 
 // This test waits for the real timeout of 10 seconds.
 it.runIf(IS_DEEP)("hundreds of stalled handshakes are closed, while other clients are served [C26]", async () => {
-  const { doors } = await start({});
-  const ends = Array.from({ length: 400 }, () => rawExchange(doors.port, "\x16\x03\x01"));
-  expect(await tryWith(doors.url, await leaf("app"))).toBe("in");
+  const { running } = await start({});
+  const ends = Array.from({ length: 400 }, () => rawExchange(running.port, "\x16\x03\x01"));
+  expect(await tryWith(running.url, await leaf("app"))).toBe("in");
   await Promise.all(ends);
 });
 

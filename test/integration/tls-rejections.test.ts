@@ -13,11 +13,11 @@ import { etcdClient, startTestServer, type TestServer } from "../support/test-se
 
 /** These tests check that both a rejected client and the member's log get the reason. */
 const DAY_MS = 86_400_000;
-const authority = await createCa({ commonName: "clients", days: 100, now: new Date(Date.now() - 50 * DAY_MS) });
-const stranger = await createCa({ commonName: "another", days: 1 });
+const clientCa = await createCa({ commonName: "clients", days: 100, now: new Date(Date.now() - 50 * DAY_MS) });
+const otherCa = await createCa({ commonName: "another", days: 1 });
 const leaf = (issuer: KeyPair, options: Partial<Parameters<typeof issueCertificate>[1]> = {}): Promise<KeyPair> =>
   issueCertificate(issuer, { commonName: "app", days: 1, usages: ["clientAuth"], ...options });
-const format = ({ certificate, privateKey }: KeyPair, ca = authority): ClientTls => ({
+const clientTls = ({ certificate, privateKey }: KeyPair, ca = clientCa): ClientTls => ({
   ...{ ca: ca.certificate, cert: certificate, key: privateKey },
 });
 
@@ -28,12 +28,12 @@ let log: string[];
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "concord-refusals-"));
-  const server = await leaf(authority, { ipAddresses: ["127.0.0.1"], usages: ["serverAuth"] });
+  const server = await leaf(clientCa, { ipAddresses: ["127.0.0.1"], usages: ["serverAuth"] });
   const files = { certificateFile: "tls.crt", privateKeyFile: "tls.key", trustedCaFile: "ca.crt" };
   const path = (name: string): string => join(directory, name);
   writeFileSync(path("tls.crt"), server.certificate);
   writeFileSync(path("tls.key"), server.privateKey, { mode: 0o600 });
-  writeFileSync(path("ca.crt"), authority.certificate);
+  writeFileSync(path("ca.crt"), clientCa.certificate);
   tls = new TlsSource(
     Object.fromEntries(Object.entries(files).map(([name, file]) => [name, path(file)])) as unknown as typeof files,
     { logger: SILENT_LOGGER },
@@ -63,37 +63,37 @@ const rejectedAs = async (open: () => Promise<unknown>): Promise<string> => {
 it.each<[string, () => Promise<ClientTls>, string]>([
   [
     "has expired",
-    async () => format(await leaf(authority, { now: new Date(Date.now() - 10 * DAY_MS) })),
+    async () => clientTls(await leaf(clientCa, { now: new Date(Date.now() - 10 * DAY_MS) })),
     'the client certificate "CN=app" or one of its issuers has expired',
   ],
   [
     "is not valid yet",
-    async () => format(await leaf(authority, { now: new Date(Date.now() + DAY_MS) })),
+    async () => clientTls(await leaf(clientCa, { now: new Date(Date.now() + DAY_MS) })),
     'the client certificate "CN=app" or one of its issuers is not valid yet; check the clocks',
   ],
   [
     "is from another CA",
-    async () => format(await leaf(stranger)),
+    async () => clientTls(await leaf(otherCa)),
     'the client certificate "CN=app" is not signed by a trusted CA',
   ],
   [
     "is only for servers",
-    async () => format(await leaf(authority, { usages: ["serverAuth"] })),
+    async () => clientTls(await leaf(clientCa, { usages: ["serverAuth"] })),
     'the client certificate "CN=app" is not valid for this purpose: its extended key usage lacks clientAuth or serverAuth',
   ],
   [
     "is missing",
-    () => Promise.resolve({ ca: authority.certificate }),
+    () => Promise.resolve({ ca: clientCa.certificate }),
     "a client certificate is required, but none was presented",
   ],
 ])("a client whose certificate %s gets the reason over every protocol [C22]", async (_, make, reason) => {
   const material = await make();
   const { url } = apis;
-  const sentence = `${url} rejected the connection: ${reason}`;
+  const expectedMessage = `${url} rejected the connection: ${reason}`;
   for (const transport of ["session", "rest"] as const)
-    expect(await rejectedAs(() => connect({ endpoints: [url], tls: material, transport }))).toBe(sentence);
+    expect(await rejectedAs(() => connect({ endpoints: [url], tls: material, transport }))).toBe(expectedMessage);
   const http = new HttpConnection(url, { tls: material });
-  expect(await rejectedAs(() => http.call({ method: "PUT", path: "/api/v1/kv/a", body: "1" }))).toBe(sentence);
+  expect(await rejectedAs(() => http.call({ method: "PUT", path: "/api/v1/kv/a", body: "1" }))).toBe(expectedMessage);
   await http.close();
   const [ca, key, cert] = [material.ca, material.key, material.cert].map((each) =>
     each === undefined ? null : Buffer.from(each),
@@ -121,12 +121,12 @@ it("http to a TLS port, and https to a plain port, fail with an error that expla
 });
 
 it("a client that cannot verify the member reports what is wrong with the member's certificate", async () => {
-  const pair = await leaf(authority);
+  const pair = await leaf(clientCa);
   const localhost = apis.url.replace("127.0.0.1", "localhost");
-  expect(await rejectedAs(() => connect({ endpoints: [localhost], tls: format(pair) }))).toBe(
+  expect(await rejectedAs(() => connect({ endpoints: [localhost], tls: clientTls(pair) }))).toBe(
     `${localhost} is not responding: its certificate is not valid for "localhost"; it covers IP Address:127.0.0.1`,
   );
-  expect(await rejectedAs(() => connect({ endpoints: [apis.url], tls: format(pair, stranger) }))).toBe(
+  expect(await rejectedAs(() => connect({ endpoints: [apis.url], tls: clientTls(pair, otherCa) }))).toBe(
     `${apis.url} is not responding: its certificate is not signed by a trusted CA`,
   );
   expect(await rejectedAs(() => connect({ endpoints: [apis.url], tls: { ca: "/etc/concord/ca.crt" } }))).toBe(

@@ -46,12 +46,12 @@ async function traceOf(traceId: string, count: number): Promise<ReceivedSpan[]> 
 }
 
 function expectOneWrite(found: readonly ReceivedSpan[], api: string): void {
-  const [atDoor, ...moreDoors] = found.filter((span) => span.parentSpanId === CLIENT_SPAN);
-  expect(atDoor).toMatchObject({ name: api, service: "store" });
-  const local = found.filter(({ instance }) => instance === atDoor?.instance);
+  const [requestSpan, ...extraRequestSpans] = found.filter((span) => span.parentSpanId === CLIENT_SPAN);
+  expect(requestSpan).toMatchObject({ name: api, service: "store" });
+  const local = found.filter(({ instance }) => instance === requestSpan?.instance);
   expect(local.map(({ traceState }) => traceState)).toEqual(local.map(() => tracestate));
-  expect(moreDoors).toEqual([]);
-  const below = found.filter((span) => span.parentSpanId === atDoor?.spanId);
+  expect(extraRequestSpans).toEqual([]);
+  const below = found.filter((span) => span.parentSpanId === requestSpan?.spanId);
   expect(below.map(({ name }) => name).toSorted()).toEqual(["apply", "apply", "apply", "raft"]);
   const applies = below.filter(({ name }) => name === "apply");
   expect(applies.map(({ instance }) => instance).toSorted()).toEqual(["a", "b", "c"]);

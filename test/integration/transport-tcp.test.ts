@@ -290,14 +290,14 @@ describe("broken connections", () => {
   it("are distinguished from idle ones, which stay open", async () => {
     const limits = { pingIntervalMs: 10, idleTimeoutMs: 40 };
     const [a, b] = [await start(1, limits), await start(2, limits)];
-    let heard = 0;
+    let connections = 0;
     const proxy = new Proxy(portOf(b));
     a.transport.setPeers([{ ...peerOf(b), urls: await proxy.listen() }]);
     await connected(a, b);
-    proxy.server.on("connection", () => (heard += 1));
+    proxy.server.on("connection", () => (connections += 1));
     const until = performance.now() + 10 * limits.idleTimeoutMs;
     await vi.waitFor(() => expect(performance.now()).toBeGreaterThan(until), WAIT);
-    expect(heard).toBe(0);
+    expect(connections).toBe(0);
     expect([a.recorder.lost, b.recorder.lost]).toEqual([[], []]);
   });
 

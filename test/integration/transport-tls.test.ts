@@ -31,7 +31,7 @@ const directory = mkdtempSync(join(tmpdir(), "concord-tls-"));
 const peers = await createCa({ commonName: "peers", days: 10 });
 const clients = await createCa({ commonName: "clients", days: 10 });
 const long = new Date(Date.now() - 20 * 86_400_000);
-const bygone = await createCa({ commonName: "peers", days: 30, now: long });
+const expiredCa = await createCa({ commonName: "peers", days: 30, now: long });
 
 const open: (() => unknown)[] = [];
 afterEach(async () => {
@@ -125,7 +125,7 @@ it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
   ["from another CA", () => leaf("m2", {}, clients), /certificate/i, /certificate was not accepted/],
   [
     "that has expired",
-    () => leaf("m2", { now: long, days: 1 }, bygone),
+    () => leaf("m2", { now: long, days: 1 }, expiredCa),
     /peer's certificate or one of its issuers has expired/,
     /CERT_HAS_EXPIRED/,
   ],
@@ -163,7 +163,7 @@ it.each<[string, () => Promise<KeyPair>, RegExp, RegExp]>([
 ])(
   "a member with a certificate %s is rejected as server and as client [C22] [C23] [C24] [C108] [C113]",
   async (_, make, asServer, asClient) => {
-    const a = await start(1, source(await leaf("m1"), peers.certificate + bygone.certificate).tls);
+    const a = await start(1, source(await leaf("m1"), peers.certificate + expiredCa.certificate).tls);
     const { tls } = source(await make(), peers.certificate + clients.certificate);
     // The intruder accepts every peer, so the rejection has to come from the other side.
     const b = await start(2, {

@@ -73,23 +73,23 @@ describe("a single member does not start, reports why, and loses no data", () =>
   test("when its checkpoint is damaged", async () => {
     const database = join(data, CHECKPOINT, "db");
     const tables = filesWith(database, /\.(ldb|log)$/);
-    const whole = tables.map((path) => readFileSync(path));
+    const intact = tables.map((path) => readFileSync(path));
     for (const path of tables) flipBytes(path);
     const before = filesWith(database, /./).map((path) => [basename(path), readFileSync(path)]);
-    const place = join(data, `${CHECKPOINT}.damaged`);
-    const found = join(place, "as-found");
+    const quarantine = join(data, `${CHECKPOINT}.damaged`);
+    const found = join(quarantine, "as-found");
     for (let start = 1; start <= 2; start += 1) {
       expect(await rejection()).toMatchObject({
         code: "CONCORD_STORAGE_DAMAGED",
-        message: expect.stringContaining(`It was moved to "${place}"`) as string,
+        message: expect.stringContaining(`It was moved to "${quarantine}"`) as string,
       });
       expect(readdirSync(data)).not.toContain(CHECKPOINT);
       expect(filesWith(found, /./).map((path) => [basename(path), readFileSync(path)])).toEqual(before);
     }
     // A checkpoint that was repaired by hand is used again.
-    for (const [at, path] of tables.entries()) writeFileSync(join(found, basename(path)), whole[at] ?? "");
-    rmSync(join(place, "db"), { recursive: true });
-    renameSync(found, join(place, "db"));
+    for (const [at, path] of tables.entries()) writeFileSync(join(found, basename(path)), intact[at] ?? "");
+    rmSync(join(quarantine, "db"), { recursive: true });
+    renameSync(found, join(quarantine, "db"));
     await keepsItsValue();
     expect(readdirSync(data)).toContain(CHECKPOINT);
     expect(readdirSync(join(data, CHECKPOINT)).sort()).toEqual(["db", "witness"]);

@@ -10,7 +10,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-interface Question {
+interface RawRequest {
   /** Method and path. */
   readonly head: string;
   readonly headers?: readonly string[];
@@ -18,7 +18,7 @@ interface Question {
   /** Status for a program that has the permissions of a local connection. @default 200 */
   readonly status?: number;
   /** Status for a program without those permissions. @default the same */
-  readonly withoutRights?: number;
+  readonly remoteStatus?: number;
 }
 
 const HANDSHAKE = [
@@ -28,18 +28,18 @@ const HANDSHAKE = [
   "Sec-WebSocket-Version: 13",
   "Sec-WebSocket-Protocol: concord.v1",
 ];
-const APIS: readonly (readonly [string, Question])[] = [
+const APIS: readonly (readonly [string, RawRequest])[] = [
   ["a read over REST", { head: "GET /api/v1/kv?limit=1" }],
   ["a write over REST", { head: "PUT /api/v1/kv/k", body: "v" }],
   ["the status over REST", { head: "GET /api/v1/status" }],
   ["a session", { head: "GET /api/v1/session", headers: HANDSHAKE, status: 101 }],
-  ["an admin request", { head: "GET /admin/v1/status", withoutRights: 403 }],
+  ["an admin request", { head: "GET /admin/v1/status", remoteStatus: 403 }],
 ];
-const GATEWAY: readonly (readonly [string, Question])[] = [
+const GATEWAY: readonly (readonly [string, RawRequest])[] = [
   ["etcd's JSON gateway", { head: "POST /v3/kv/range", body: '{"key":"aw=="}' }],
-  ["maintenance over the gateway", { head: "POST /v3/maintenance/hash", body: "{}", withoutRights: 403 }],
+  ["maintenance over the gateway", { head: "POST /v3/maintenance/hash", body: "{}", remoteStatus: 403 }],
 ];
-const PUBLIC: readonly (readonly [string, Question])[] = [
+const PUBLIC: readonly (readonly [string, RawRequest])[] = [
   ["metrics", { head: "GET /metrics" }],
   ["a probe", { head: "GET /readyz" }],
   ["etcd's version", { head: "GET /version" }],
@@ -47,7 +47,7 @@ const PUBLIC: readonly (readonly [string, Question])[] = [
 ];
 
 /** Returns the status, and the text of the first chunk of the response. */
-async function query(question: Question, ...headers: string[]): Promise<{ status: number; text: string }> {
+async function query(question: RawRequest, ...headers: string[]): Promise<{ status: number; text: string }> {
   const { head, headers: own = [], body = "" } = question;
   const length = body === "" ? [] : [`Content-Length: ${body.length}`];
   const request = [`${head} HTTP/1.1`, ...headers, ...own, ...length, "", body].join("\r\n");
@@ -62,22 +62,22 @@ async function query(question: Question, ...headers: string[]): Promise<{ status
 }
 
 describe.each([...APIS, ...GATEWAY])("%s", (name, question) => {
-  const { status = 200, withoutRights = status } = question;
+  const { status = 200, remoteStatus = status } = question;
   const isGateway = GATEWAY.some(([each]) => each === name);
 
   test("is available to local programs, and to programs that use another host name", async () => {
     for (const host of ["localhost", "127.0.0.1", "[::1]"])
       expect(await query(question, `Host: ${host}:${server.port}`)).toMatchObject({ status });
     for (const host of ["laptop", "shop-client.default.svc:2379", "10.0.0.7"])
-      expect(await query(question, `Host: ${host}`)).toMatchObject({ status: withoutRights });
+      expect(await query(question, `Host: ${host}`)).toMatchObject({ status: remoteStatus });
   });
 
   test("does not grant local permissions to requests that come through a local proxy", async () => {
     expect(await query(question, "Host: localhost", "X-Forwarded-For: 10.0.0.9")).toMatchObject({
-      status: withoutRights,
+      status: remoteStatus,
     });
     expect(await query(question, "Host: localhost", "Forwarded: for=10.0.0.9")).toMatchObject({
-      status: withoutRights,
+      status: remoteStatus,
     });
   });
 
