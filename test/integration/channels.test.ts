@@ -130,9 +130,9 @@ test("publishes expirations, compactions and checkpoints", async () => {
 
   // These writes make the log long enough to trigger a checkpoint.
   for (let written = 0; written < 33; written += 1) await store.put("large", new Uint8Array(1 << 20));
-  await expect
-    .poll(() => recorder.of("checkpoint", store.handle).map(({ step }) => step), WAIT)
-    .toEqual(["started", "written"]);
+  // A stall between the writes counts as idle time and can trigger an extra checkpoint, so only the first is checked.
+  const steps = () => recorder.of("checkpoint", store.handle).map(({ step }) => step);
+  await expect.poll(() => steps().slice(0, 2), WAIT).toEqual(["started", "written"]);
   const [started, written] = recorder.of("checkpoint", store.handle);
   expect(written?.index).toBe(started?.index);
   expect(written?.durationMs).toBeGreaterThanOrEqual(written?.commitMs ?? Infinity);
