@@ -146,7 +146,10 @@ describe("backups with the same name in one bucket", () => {
     const { status: ended, err } = await remove(west!, ofWest);
     expect([ended, err]).toEqual([0, expect.stringContaining("of another cluster")]);
     expect(await ownerOf(FORMER_LOCATION)).toBe("east");
-    expect(await saveThere(west!)).toMatchObject({ status: 74, err: expect.stringContaining("Cannot overwrite") as string });
+    expect(await saveThere(west!)).toMatchObject({
+      status: 74,
+      err: expect.stringContaining("Cannot overwrite") as string,
+    });
     expect(await ownerOf(FORMER_LOCATION)).toBe("east");
 
     expect(await remove(east!, ofEast)).toMatchObject({ status: 0, err: "" });
@@ -154,35 +157,38 @@ describe("backups with the same name in one bucket", () => {
   });
 });
 
-test.runIf(IS_DEEP)("each cluster deletes and restores only its own continuous backup when the names are the same", async () => {
-  const location = continuousLocation(DESTINATION, NAMES);
-  const shippedBy = async (uid: string): Promise<string | undefined> => {
-    const env = { ...bucket.env, CONCORD_SHIPPED_BY: uid };
-    const { status, out } = await runCommand(["snapshot", "verify", location, "-o", "json"], { env });
-    return status === 0 ? (JSON.parse(out) as { readonly clusterId: string }).clusterId : undefined;
-  };
-  const ship = (cluster: Cluster, ...flags: string[]): ShipperProcess => {
-    const shipper = new ShipperProcess(location, [cluster.url], flags, bucket.env);
-    ends.push(() => shipper.end("SIGKILL"));
-    return shipper;
-  };
-  const long = { timeout: 60_000, interval: 300 };
-  const shipper = ship(east!);
-  await expect.poll(() => shippedBy("east"), long).toBe(east!.clusterId);
-  await shipper.end("SIGTERM");
-  const before = [...bucket.objects.keys()];
+test.runIf(IS_DEEP)(
+  "each cluster deletes and restores only its own continuous backup when the names are the same",
+  async () => {
+    const location = continuousLocation(DESTINATION, NAMES);
+    const shippedBy = async (uid: string): Promise<string | undefined> => {
+      const env = { ...bucket.env, CONCORD_SHIPPED_BY: uid };
+      const { status, out } = await runCommand(["snapshot", "verify", location, "-o", "json"], { env });
+      return status === 0 ? (JSON.parse(out) as { readonly clusterId: string }).clusterId : undefined;
+    };
+    const ship = (cluster: Cluster, ...flags: string[]): ShipperProcess => {
+      const shipper = new ShipperProcess(location, [cluster.url], flags, bucket.env);
+      ends.push(() => shipper.end("SIGKILL"));
+      return shipper;
+    };
+    const long = { timeout: 60_000, interval: 300 };
+    const shipper = ship(east!);
+    await expect.poll(() => shippedBy("east"), long).toBe(east!.clusterId);
+    await shipper.end("SIGTERM");
+    const before = [...bucket.objects.keys()];
 
-  const removing = ship(west!, "--whole-every=1s", "--keep=1s");
-  await using store = await connect({ endpoints: [west!.url] });
-  const removed = async (): Promise<number> => {
-    await store.put("k", "something new for another whole backup");
-    return bucket.requests.filter((each) => /^DELETE .*\/snapshot-/.test(each)).length;
-  };
-  await expect.poll(removed, long).toBeGreaterThan(0);
-  // A running shipper could delete files while they are being read.
-  await removing.end("SIGTERM");
-  expect([...bucket.objects.keys()]).toEqual(expect.arrayContaining(before));
-  // Without the shipper's name, the newest backup would be used, which belongs to the other cluster.
-  expect([await shippedBy("east"), await shippedBy("west")]).toEqual([east!.clusterId, west!.clusterId]);
-  expect(await shippedBy("south")).toBeUndefined();
-});
+    const removing = ship(west!, "--whole-every=1s", "--keep=1s");
+    await using store = await connect({ endpoints: [west!.url] });
+    const removed = async (): Promise<number> => {
+      await store.put("k", "something new for another whole backup");
+      return bucket.requests.filter((each) => /^DELETE .*\/snapshot-/.test(each)).length;
+    };
+    await expect.poll(removed, long).toBeGreaterThan(0);
+    // A running shipper could delete files while they are being read.
+    await removing.end("SIGTERM");
+    expect([...bucket.objects.keys()]).toEqual(expect.arrayContaining(before));
+    // Without the shipper's name, the newest backup would be used, which belongs to the other cluster.
+    expect([await shippedBy("east"), await shippedBy("west")]).toEqual([east!.clusterId, west!.clusterId]);
+    expect(await shippedBy("south")).toBeUndefined();
+  },
+);

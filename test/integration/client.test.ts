@@ -510,7 +510,10 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       const lease = await client.lease(60);
       const leading = await client.campaign("e", "ann", { lease });
       const stop = new AbortController();
-      const [longTimeout, impatient] = [client.campaign("e", "bob"), client.campaign("e", "eve", { signal: stop.signal })];
+      const [longTimeout, impatient] = [
+        client.campaign("e", "bob"),
+        client.campaign("e", "eve", { signal: stop.signal }),
+      ];
       await expect.poll(() => contenders("e")).toBe(3);
       stop.abort();
       await expect(impatient).rejects.toMatchObject({ code: "CONCORD_CANCELLED" });

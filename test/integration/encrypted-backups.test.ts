@@ -89,33 +89,36 @@ describe("an encrypted backup", () => {
     expect(await restored(at("b"), keyFlag("both", SECOND, FIRST))).toBe("in the clear");
   });
 
-  test.each(["b.snap", "b.snap.zst"])("%s restores and bootstraps nothing if the key is missing or the file was modified", async (name) => {
-    await store.put("long", randomBytes(4 * CHUNK_BYTES));
-    await snapshot("save", at(name), first);
-    await snapshot("save", at("plain"));
-    const bytes = readFileSync(at(name));
-    const end = (chunks: number): number => HEADER_BYTES + chunks * (CHUNK_BYTES + TAG_BYTES);
-    const reordered = [[0, end(1)], [end(2), end(3)], [end(1), end(2)], [end(3)]];
-    const waiting = await startMember("waiting", "--start-mode=wait");
-    for (const [changed, flags, reason] of [
-      [bytes, [], "pass it with --seal-key-file"],
-      [bytes, [second], "add it to the encryption key file"],
-      [bytes.with(-1, bytes.at(-1)! ^ 1), [first], "is encrypted and damaged"],
-      [bytes.subarray(0, end(2)), [first], "the file is truncated"],
-      [
-        Buffer.concat(reordered.map(([from, to]) => bytes.subarray(from, to))),
-        [first],
-        "chunk 1 was modified or reordered",
-      ],
-      [readFileSync(at("plain")), [first], "is not encrypted"],
-    ] as const) {
-      writeFileSync(at("changed"), changed);
-      for (const command of [["verify"], ["restore", `--data-dir=${at("new")}`], ["found", `--endpoints=${waiting}`]])
-        expectRejection(await snapshot(...command, at("changed"), ...flags), reason);
-      expect(existsSync(at("new"))).toBe(false);
-    }
-    expect(await snapshot("found", at(name), first, `--endpoints=${waiting}`)).toMatchObject(SUCCESS);
-  });
+  test.each(["b.snap", "b.snap.zst"])(
+    "%s restores and bootstraps nothing if the key is missing or the file was modified",
+    async (name) => {
+      await store.put("long", randomBytes(4 * CHUNK_BYTES));
+      await snapshot("save", at(name), first);
+      await snapshot("save", at("plain"));
+      const bytes = readFileSync(at(name));
+      const end = (chunks: number): number => HEADER_BYTES + chunks * (CHUNK_BYTES + TAG_BYTES);
+      const reordered = [[0, end(1)], [end(2), end(3)], [end(1), end(2)], [end(3)]];
+      const waiting = await startMember("waiting", "--start-mode=wait");
+      for (const [changed, flags, reason] of [
+        [bytes, [], "pass it with --seal-key-file"],
+        [bytes, [second], "add it to the encryption key file"],
+        [bytes.with(-1, bytes.at(-1)! ^ 1), [first], "is encrypted and damaged"],
+        [bytes.subarray(0, end(2)), [first], "the file is truncated"],
+        [
+          Buffer.concat(reordered.map(([from, to]) => bytes.subarray(from, to))),
+          [first],
+          "chunk 1 was modified or reordered",
+        ],
+        [readFileSync(at("plain")), [first], "is not encrypted"],
+      ] as const) {
+        writeFileSync(at("changed"), changed);
+        for (const command of [["verify"], ["restore", `--data-dir=${at("new")}`], ["found", `--endpoints=${waiting}`]])
+          expectRejection(await snapshot(...command, at("changed"), ...flags), reason);
+        expect(existsSync(at("new"))).toBe(false);
+      }
+      expect(await snapshot("found", at(name), first, `--endpoints=${waiting}`)).toMatchObject(SUCCESS);
+    },
+  );
 
   test("can replace an unencrypted backup, but not the reverse", async () => {
     const name = "s3://bucket/b.zst";

@@ -85,31 +85,35 @@ test("however fast a client writes, the first write after the one that exceeded 
   expect((attempts - 1) * VALUE.length).toBeLessThanOrEqual(QUOTA + VALUE.length);
 });
 
-test("a cluster reports which member is full and what to do, and resumes writes automatically", { timeout: TIMEOUT_MS }, async () => {
-  const run = (...argv: readonly string[]) => runCommand(argv, { endpoints: cluster.urls[0] });
-  expect(await run("alarm", "list")).toEqual({ status: 0, out: "No alarms are active\n", err: "" });
-  await using client = await connect({ endpoints: cluster.urls });
-  expect((await fill(client, () => "same")).message).toContain("NOSPACE");
-  await vi.waitFor(
-    async () => expect((await run("alarm")).out).toBe("NOSPACE at a\nNOSPACE at b\nNOSPACE at c\n"),
-    WAIT,
-  );
+test(
+  "a cluster reports which member is full and what to do, and resumes writes automatically",
+  { timeout: TIMEOUT_MS },
+  async () => {
+    const run = (...argv: readonly string[]) => runCommand(argv, { endpoints: cluster.urls[0] });
+    expect(await run("alarm", "list")).toEqual({ status: 0, out: "No alarms are active\n", err: "" });
+    await using client = await connect({ endpoints: cluster.urls });
+    expect((await fill(client, () => "same")).message).toContain("NOSPACE");
+    await vi.waitFor(
+      async () => expect((await run("alarm")).out).toBe("NOSPACE at a\nNOSPACE at b\nNOSPACE at c\n"),
+      WAIT,
+    );
 
-  const status = await run("status");
-  expect(status).toMatchObject({ status: 1, err: "" });
-  const [, command = ""] =
-    /^Writes are rejected \(NOSPACE\): a uses .*\n {2}Next: .*\n {8}concord (compact \d+ --endpoints=\S+)\n/.exec(
-      status.out,
-    ) ?? [];
-  expect(status.out).toMatch(/\na +(leader|follower) .* of 1\.9 MiB, \d+ % +NOSPACE /);
-  // The alarm is raised again, and the command explains why.
-  expect(await run("alarm", "disarm")).toMatchObject({ status: 1, out: expect.stringContaining("concord compact") });
+    const status = await run("status");
+    expect(status).toMatchObject({ status: 1, err: "" });
+    const [, command = ""] =
+      /^Writes are rejected \(NOSPACE\): a uses .*\n {2}Next: .*\n {8}concord (compact \d+ --endpoints=\S+)\n/.exec(
+        status.out,
+      ) ?? [];
+    expect(status.out).toMatch(/\na +(leader|follower) .* of 1\.9 MiB, \d+ % +NOSPACE /);
+    // The alarm is raised again, and the command explains why.
+    expect(await run("alarm", "disarm")).toMatchObject({ status: 1, out: expect.stringContaining("concord compact") });
 
-  // The suggested command is run exactly as it was printed.
-  expect(await runCommand(command.split(" "))).toMatchObject({ status: 0, err: "" });
-  await vi.waitFor(async () => client.put("again", "1"), WAIT);
-  expect(await run("alarm", "list")).toMatchObject({ out: "No alarms are active\n" });
-});
+    // The suggested command is run exactly as it was printed.
+    expect(await runCommand(command.split(" "))).toMatchObject({ status: 0, err: "" });
+    await vi.waitFor(async () => client.put("again", "1"), WAIT);
+    expect(await run("alarm", "list")).toMatchObject({ out: "No alarms are active\n" });
+  },
+);
 
 test("a command clears the alarm of a member that is down", { timeout: TIMEOUT_MS }, async () => {
   await using client = await connect({ endpoints: cluster.urls.slice(0, 2) });

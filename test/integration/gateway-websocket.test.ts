@@ -40,17 +40,20 @@ async function metric({ metricsUrl }: TestServer, name: string): Promise<number>
 }
 
 describe("methods", () => {
-  test.each(["/v3", "/v3beta"])("a watch at %s accepts requests and sends changes until it is closed", async (prefix) => {
-    const server = await open();
-    const watch = await call(`${server.url}${prefix}/watch`, WATCH_K);
-    expect(await watch.next()).toMatchObject(CREATED);
-    await fetch(`${server.url}${prefix}/kv/put`, { method: "POST", body: JSON.stringify({ key: K, value: "dg==" }) });
-    expect(await watch.next()).toMatchObject({ result: { events: [{ kv: { key: K, value: "dg==" } }] } });
-    watch.send(WATCH_K);
-    expect(await watch.next()).toMatchObject({ result: { created: true, watch_id: "1" } });
-    watch.socket.close();
-    await expect.poll(() => metric(server, "concord_watches_open")).toBe(0);
-  });
+  test.each(["/v3", "/v3beta"])(
+    "a watch at %s accepts requests and sends changes until it is closed",
+    async (prefix) => {
+      const server = await open();
+      const watch = await call(`${server.url}${prefix}/watch`, WATCH_K);
+      expect(await watch.next()).toMatchObject(CREATED);
+      await fetch(`${server.url}${prefix}/kv/put`, { method: "POST", body: JSON.stringify({ key: K, value: "dg==" }) });
+      expect(await watch.next()).toMatchObject({ result: { events: [{ kv: { key: K, value: "dg==" } }] } });
+      watch.send(WATCH_K);
+      expect(await watch.next()).toMatchObject({ result: { created: true, watch_id: "1" } });
+      watch.socket.close();
+      await expect.poll(() => metric(server, "concord_watches_open")).toBe(0);
+    },
+  );
 
   test("leases, elections and snapshots stream too, and a unary method responds once", async () => {
     const { url } = await open();

@@ -142,7 +142,10 @@ describe("a single member", () => {
     ["an invalid value", ["--heartbeat-interval=soon"], 64, /heartbeat-interval.*soon/],
   ])("%s causes a one-line error", async (_what, flags, expected, expectedMessage) => {
     const { status, output } = await runToEnd([...memberArguments(member, [member]), ...flags]);
-    expect({ status, output }).toMatchObject({ status: expected, output: expect.stringMatching(expectedMessage) as string });
+    expect({ status, output }).toMatchObject({
+      status: expected,
+      output: expect.stringMatching(expectedMessage) as string,
+    });
     expect(output).not.toMatch(/\n\s+at /);
   });
 });

@@ -85,7 +85,9 @@ describe("a copy of the client certificate in another namespace", () => {
     // Reinstalling an application deletes and recreates its Secret.
     fake.server.storage.delete(COPY);
     fake.patchCluster("demo", { metadata: { annotations: { looked: "again" } } }, "databases");
-    await statusContains("Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found");
+    await statusContains(
+      "Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found",
+    );
     consent();
     await fake.until("the new copy to be populated", isCurrent);
   });

@@ -81,7 +81,10 @@ describe("operations on a cluster", () => {
     };
     const given = await issue();
     fake.patchCluster("demo", { spec: { tls: { client: { caSecretRef: { name: "corporate" } } } } });
-    await fake.until("the missing Secret to be reported", () => fake.condition("demo", "CertificatesReady") === "False");
+    await fake.until(
+      "the missing Secret to be reported",
+      () => fake.condition("demo", "CertificatesReady") === "False",
+    );
     fake.server.storage.create(
       address,
       { apiVersion: "v1", kind: "Secret", metadata: { name: "corporate" }, data: given },
@@ -135,7 +138,10 @@ describe("operations on a cluster", () => {
 
   test("are deleted automatically if configured", async () => {
     fake.createOperation("short", { compact: {}, ttlSecondsAfterFinished: 0 });
-    await fake.until("the operation to be deleted", () => fake.get("concord.io/concordoperations", "short") === undefined);
+    await fake.until(
+      "the operation to be deleted",
+      () => fake.get("concord.io/concordoperations", "short") === undefined,
+    );
     expect(fake.members.changes).toContain("compact 7");
   });
 

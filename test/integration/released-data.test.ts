@@ -77,21 +77,24 @@ test.each(
         { release, name: "an encrypted continuous backup", fill: restore(release, "sealed-shipped", key) },
       ];
     }),
-)("reads users, tenants, counters, indexes and durable watches in $name from $release.version", async ({ release, fill }) => {
-  await using member = await TodaysMember.start(fill);
-  const { root } = release.json("data/secrets.json") as Secrets;
-  expect(await changes(release, member.url, "access", bearer(root))).toEqual([]);
+)(
+  "reads users, tenants, counters, indexes and durable watches in $name from $release.version",
+  async ({ release, fill }) => {
+    await using member = await TodaysMember.start(fill);
+    const { root } = release.json("data/secrets.json") as Secrets;
+    expect(await changes(release, member.url, "access", bearer(root))).toEqual([]);
 
-  const options = { endpoints: [member.url], timeoutMs: 60_000 };
-  await using web = await connect({ ...options, credentials: { user: "web", password: PASSWORD } });
-  expect(await web.count({ prefix: "services/" }, { where: CONSUMED.where })).toBe(2);
+    const options = { endpoints: [member.url], timeoutMs: 60_000 };
+    await using web = await connect({ ...options, credentials: { user: "web", password: PASSWORD } });
+    expect(await web.count({ prefix: "services/" }, { where: CONSUMED.where })).toBe(2);
 
-  await using store = await connect({ ...options, credentials: { token: root } });
-  expect((await store.add("counter", 2)).sum).toBe(9_007_199_254_740_993n);
-  const resumed: string[] = [];
-  for await (const batch of store.consume("deploy", { prefix: "services/" }, CONSUMED)) {
-    expect(batch.resync).toBe(false);
-    if (resumed.push(...batch.changes.map(({ key }) => key)) >= 2) break;
-  }
-  expect(resumed).toEqual(["services/api", "services/cache"]);
-});
+    await using store = await connect({ ...options, credentials: { token: root } });
+    expect((await store.add("counter", 2)).sum).toBe(9_007_199_254_740_993n);
+    const resumed: string[] = [];
+    for await (const batch of store.consume("deploy", { prefix: "services/" }, CONSUMED)) {
+      expect(batch.resync).toBe(false);
+      if (resumed.push(...batch.changes.map(({ key }) => key)) >= 2) break;
+    }
+    expect(resumed).toEqual(["services/api", "services/cache"]);
+  },
+);

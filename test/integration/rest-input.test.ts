@@ -172,14 +172,17 @@ describe("bodies [C61] [C65] [C67] [C71]", () => {
     expect(server.node.info().revision).toBe(2);
   });
 
-  test.each(["gzip", "deflate", "br", "identity, gzip"])("a compressed body is not decompressed: %s", async (encoding) => {
-    const response = await rawExchange(
-      server.port,
-      `PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Encoding: ${encoding}\r\nContent-Length: 4\r\nConnection: close\r\n\r\nbomb`,
-    );
-    expect(statuses(response)).toEqual([415]);
-    expect(server.node.info().revision).toBe(1);
-  });
+  test.each(["gzip", "deflate", "br", "identity, gzip"])(
+    "a compressed body is not decompressed: %s",
+    async (encoding) => {
+      const response = await rawExchange(
+        server.port,
+        `PUT /api/v1/kv/k HTTP/1.1\r\nHost: x\r\nContent-Encoding: ${encoding}\r\nContent-Length: 4\r\nConnection: close\r\n\r\nbomb`,
+      );
+      expect(statuses(response)).toEqual([415]);
+      expect(server.node.info().revision).toBe(1);
+    },
+  );
 
   test.each([
     ["an invalid chunk size", "Transfer-Encoding: chunked\r\n\r\nzz\r\nv\r\n0\r\n\r\n"],

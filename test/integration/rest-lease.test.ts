@@ -69,7 +69,13 @@ describe("leases over REST", () => {
     ["a missing id", "GET", "/api/v1/leases/", undefined, "CONCORD_INVALID_ARGUMENT"],
     ["an unknown action", "POST", "/api/v1/leases/00000000000000ff/renew", undefined, "CONCORD_NOT_FOUND"],
     ["a put to the list", "PUT", "/api/v1/leases", {}, "CONCORD_METHOD_NOT_ALLOWED"],
-    ["a keys parameter that is not a boolean", "GET", "/api/v1/leases/00000000000000ff?keys=1", undefined, "CONCORD_INVALID_ARGUMENT"],
+    [
+      "a keys parameter that is not a boolean",
+      "GET",
+      "/api/v1/leases/00000000000000ff?keys=1",
+      undefined,
+      "CONCORD_INVALID_ARGUMENT",
+    ],
     ["a key with an invalid lease id", "PUT", "/api/v1/kv/k?lease=x", undefined, "CONCORD_INVALID_ARGUMENT"],
   ])("%s is rejected", async (_what, method, path, body, code) => {
     const error = await rest.refusal(method, path, body);

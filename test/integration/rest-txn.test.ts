@@ -132,11 +132,7 @@ describe("txns over REST", () => {
       { compare: [{ keyText: "k", target: "exists", result: "less", exists: true }], success: [put] },
       "CONCORD_INVALID_ARGUMENT",
     ],
-    [
-      "an unknown lease",
-      { success: [{ put: { ...put.put, lease: "00000000000000ff" } }] },
-      "CONCORD_LEASE_NOT_FOUND",
-    ],
+    ["an unknown lease", { success: [{ put: { ...put.put, lease: "00000000000000ff" } }] }, "CONCORD_LEASE_NOT_FOUND"],
     [
       "a version out of range",
       { compare: [{ keyText: "k", target: "version", version: 1e300 }], success: [put] },

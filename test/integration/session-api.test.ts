@@ -166,14 +166,14 @@ describe("requests", () => {
     ],
     ["an unknown lease", put("k", "v", { lease: 77n }), {}, "CONCORD_LEASE_NOT_FOUND", "lease not found"],
     ["a future revision", get("k", { revision: 2 ** 40 }), {}, "CONCORD_FUTURE_REVISION", "future revision"],
-    ["a future minimum revision", get("k"), { level: "eventual", minRevision: 99 }, "CONCORD_FUTURE_REVISION", "future"],
     [
-      "an empty idempotency key",
-      put("k", "v"),
-      { idempotencyKey: NO_BYTES },
-      "CONCORD_INVALID_ARGUMENT",
-      "0 bytes",
+      "a future minimum revision",
+      get("k"),
+      { level: "eventual", minRevision: 99 },
+      "CONCORD_FUTURE_REVISION",
+      "future",
     ],
+    ["an empty idempotency key", put("k", "v"), { idempotencyKey: NO_BYTES }, "CONCORD_INVALID_ARGUMENT", "0 bytes"],
     ...(
       [
         ["a short write session id", { session: new Uint8Array(15) }, "has 15 bytes, expected 16"],
@@ -535,7 +535,10 @@ describe("invalid frames", () => {
     ["of random bytes", Uint8Array.of(0xde, 0xad, 0xbe, 0xef), "The frame ends within field 0 or its length"],
   ])("a frame %s ends the session with 1002 and a reason, and has no effect", async (_what, frame, expectedMessage) => {
     session.sendFrame(frame);
-    expect(await session.take(0, "error")).toMatchObject({ code: "CONCORD_INVALID_ARGUMENT", message: expectedMessage });
+    expect(await session.take(0, "error")).toMatchObject({
+      code: "CONCORD_INVALID_ARGUMENT",
+      message: expectedMessage,
+    });
     expect(await session.closed).toEqual({ code: 1002, reason: expectedMessage });
     expect(server.node.machine.revision).toBe(1);
   });

@@ -323,7 +323,11 @@ describe("a state that cannot be restored", () => {
     const damaged = Buffer.from(intact);
     damaged[damaged.length >> 1] = (damaged[damaged.length >> 1] ?? 0) ^ 1;
     const before = String(Number(/-r(\d+)-/.exec(second)?.[1]) - 2);
-    for (const content of [damaged, intact.subarray(0, -20), readFileSync(join(prefix, segments.toSorted()[0] ?? ""))]) {
+    for (const content of [
+      damaged,
+      intact.subarray(0, -20),
+      readFileSync(join(prefix, segments.toSorted()[0] ?? "")),
+    ]) {
       writeFileSync(path, content);
       for (const command of [
         ["verify", prefix],
