@@ -10,8 +10,8 @@ import { sized } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
 import { fencedExamples, ROOT } from "../repository/documents.ts";
 
-// The queue and the cron of docs/develop/recipes.md run in real processes, which are killed and paused in the middle of their
-// work.
+// The queue and the cron of docs/develop/recipes.md run in real processes, which are killed and paused in the middle of
+// their work.
 
 const ITEMS = sized(6, 150);
 const FAULTS = sized(1, 24);

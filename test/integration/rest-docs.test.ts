@@ -1,7 +1,7 @@
 import { execFile, spawnSync } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { textOf } from "../repository/documents.ts";
+import { fencedBlocks } from "../repository/documents.ts";
 import { serverForAll } from "../support/server-fixture.ts";
 
 const server = serverForAll();
@@ -33,11 +33,13 @@ test("other files are not served", async () => {
 
 const hasRecentCurl = spawnSync("curl", ["--url-query", "a=b", "--version"]).status === 0;
 
-test.runIf(hasRecentCurl)("the commands in docs/develop/rest-queries.md succeed in order", async () => {
+test.runIf(hasRecentCurl)("the manual's REST examples for queries and writes succeed in order", async () => {
   await server.node.raiseVersion();
-  const blocks = textOf("docs/develop/rest-queries.md").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
-  // This drops the address of `npm start`, and the watch, which never ends.
-  const commands = blocks.join("").replace(/^(API=|curl -N ).*/gm, "");
+  const blocks = ["queries", "conditional-writes", "diff-and-revert"]
+    .flatMap((page) => fencedBlocks(`docs/develop/${page}.md`, "sh").map(({ code }) => code))
+    .filter((code) => code.includes("$API"));
+  // The test's server replaces the address of `npm start`.
+  const commands = blocks.join("").replace(/^API=.*/m, "");
   const script = `curl() { command curl -q --silent --show-error --fail "$@"; }\n${commands}`;
   const env = { PATH: process.env["PATH"], API: `${server.url}/api/v1` };
   const { stdout } = await promisify(execFile)("sh", ["-exc", script], { env });
