@@ -237,7 +237,7 @@ function holder({ lease }: { readonly lease: bigint }): bigint {
 function tokenOf({ fencingToken }: { readonly fencingToken: number }): number {
   // A create revision of 0 would match a key that does not exist.
   if (fencingToken > 0) return fencingToken;
-  throw invalidArgument("The leader's fencing token is required");
+  throw invalidArgument("Expected the fencing token of the leader");
 }
 
 /** Returns this member's status for clients. */

@@ -158,7 +158,7 @@ test("no write fails or is lost while upgrading from 088451d and enabling auth",
   await upgradeWithRollback(old, all, writers);
   await upgradeAndRaise(all, writers);
 
-  // These are the steps in docs/secure/enabling-auth.md.
+  // These are the steps in docs/secure/users.md.
   const { token } = await createUsers(a);
   await writers.endPhase("users created");
   await a.succeeds("auth observe");

@@ -139,17 +139,12 @@ test("the examples in the README and the entry point state their output", () => 
   expect(RUNNABLE.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "node/index.ts"]));
 });
 
-test.each([
-  "queries",
-  "indexes",
-  "filtered-watches",
-  "durable-watches",
-  "conditional-writes",
-  "diff-and-revert",
-  "counters",
-])("docs/develop/%s.md has an example that is run", (page) => {
-  expect(RUNNABLE.map(({ path }) => path)).toContain(`docs/develop/${page}.md`);
-});
+test.each(["queries", "watches", "conditional-writes", "diff-and-revert"])(
+  "docs/develop/%s.md has an example that is run",
+  (page) => {
+    expect(RUNNABLE.map(({ path }) => path)).toContain(`docs/develop/${page}.md`);
+  },
+);
 
 test.each(RUNNABLE.map((example, at) => [titleOf(example), example, at] as const))(
   "%s exits cleanly and prints the stated output",

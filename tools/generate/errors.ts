@@ -24,7 +24,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
     {
       CONCORD_OUTCOME_UNKNOWN:
         "The write may have been applied, or may still be: " +
-        "[repeat it safely](../develop/writes.md#repeat-a-write-safely).",
+        "[repeat it safely](../develop/writes.md#retry-a-write-safely).",
       CONCORD_WRITE_ACKNOWLEDGED: "This is a late retry of a write that the client has already finished or abandoned.",
     },
   ],
@@ -97,11 +97,11 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
         "Auth is on, and the request has neither a token nor a certificate. REST reports this code in `type`, and `CONCORD_UNAUTHENTICATED` in `code`.",
       CONCORD_TOKEN_INVALID: "The token is unknown, expired or revoked, or its user is disabled.",
       CONCORD_LOGIN_FAILED: "",
-      CONCORD_TOO_MANY_LOGINS: "See [Wrong passwords](../secure/users.md#wrong-passwords).",
+      CONCORD_TOO_MANY_LOGINS: "See [Wrong passwords](../secure/users.md#failed-logins).",
       CONCORD_PERMISSION_DENIED:
-        "The user lacks [a permission](../secure/users.md#rights), the request needs " +
-        "[an administrator](../secure/security.md#what-needs-an-administrator), or it comes from " +
-        "[a web page](../secure/security.md#web-pages) that is not allowed.",
+        "The user lacks [a permission](../secure/users.md#permissions-and-capabilities), the request needs " +
+        "[an administrator](../secure/security.md#administrators), or it comes from " +
+        "[a web page](../secure/security.md#cross-origin-requests) that is not allowed.",
       CONCORD_AUTH_NOT_ENABLED: "",
     },
   ],
@@ -121,7 +121,7 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_TENANT_CONFLICT: "See [Tenants](../secure/tenants.md#add-a-tenant).",
       CONCORD_TENANT_FULL: "See [Tenants](../secure/tenants.md#limits).",
       CONCORD_ISSUER_NOT_FOUND: "",
-      CONCORD_ISSUER_UNREACHABLE: "See [JWTs](../secure/jwt.md#keep-its-keys-fresh).",
+      CONCORD_ISSUER_UNREACHABLE: "See [JWTs](../secure/jwt.md#refresh-signing-keys).",
       CONCORD_SUBJECT_TAKEN: "A JWT subject can belong to only one user.",
       CONCORD_TOKEN_NOT_FOUND: "",
       CONCORD_ROOT_USER_MISSING: "",

@@ -255,7 +255,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "JSON that is filtered, sorted or merged into",
         bound: `${JSON_BYTES_MAX / MIB} MiB, and ${TOKENS_MAX} names and values`,
         beyond:
-          "The key is [skipped](../develop/queries.md#unread-rows). A merge is rejected with `CONCORD_CONDITION_FAILED`.",
+          "The key is [skipped](../develop/queries.md#skipped-keys). A merge is rejected with `CONCORD_CONDITION_FAILED`.",
         metrics: [UNREAD],
       },
       {
@@ -298,7 +298,7 @@ export const LIMIT_GROUPS: readonly { readonly title: string; readonly limits: r
         what: "Indexes",
         bound: `${INDEXES_MAX}, with a tenth of the quota as additional memory. In addition, ${TENANT_INDEXES_MAX} for each tenant and ${ALL_TENANTS_INDEXES_MAX} for all tenants, with 5 % of the quota`,
         beyond:
-          "An [index](../develop/indexes.md) over the limit has the state `invalid` or `noSpace`, and its queries fall back to a scan.",
+          "An [index](../develop/queries.md#indexes) over the limit has the state `invalid` or `noSpace`, and its queries fall back to a scan.",
         metrics: ["concord_index_bytes", "concord_query_rows_looked_total"],
       },
     ],

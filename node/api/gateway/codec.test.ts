@@ -83,7 +83,7 @@ describe("decoding", () => {
   });
 
   test.each(["Zg=", "Z", "Zm9v!", "_+8=", "====", "Zg==Zg==", "Zm 9v", "é"])("rejects %j as base64", (text) => {
-    expect(rejection("PutRequest", `{"key":"${text}"}`)).toContain("expected a base64 string");
+    expect(rejection("PutRequest", `{"key":"${text}"}`)).toContain("expected bytes in base64");
   });
 
   test("accepts enums by name or number, and ignores unknown names as etcd does", () => {
@@ -144,7 +144,7 @@ describe("decoding", () => {
       '{"success":[{"request_put":{"prev_kv":"true"}}]}',
       'success[0].request_put.prev_kv is "true", expected true or false',
     ],
-    ['{"compare":[{"key":1}]}', "compare[0].key is 1, expected a base64 string"],
+    ['{"compare":[{"key":1}]}', "compare[0].key is 1, expected bytes in base64"],
   ])("names the invalid field in the error for %s", (json, sentence) => {
     expect(rejection("TxnRequest", json)).toBe(sentence);
   });
