@@ -125,14 +125,14 @@ const URL_SAFE = /^[A-Za-z0-9_-]*={0,2}$/;
 
 /** Padding is optional. Line breaks are ignored, because some encoders insert them. */
 function readBytes(value: JsonValue, path: string): Buffer {
-  if (typeof value !== "string") throw rejected(path, "a base64 string", value);
+  if (typeof value !== "string") throw rejected(path, "bytes in base64", value);
   const bytes = Buffer.from(value, "base64");
   // Node.js skips invalid characters. Encoding again proves the usual form valid, faster than the patterns do.
   if (bytes.toString("base64") === value) return bytes;
   const text = /[\r\n]/.test(value) ? value.replace(/[\r\n]/g, "") : value;
   const padded = text.endsWith("=");
   const rightLength = padded ? text.length % 4 === 0 : text.length % 4 !== 1;
-  if (!rightLength || !(STANDARD.test(text) || URL_SAFE.test(text))) throw rejected(path, "a base64 string", value);
+  if (!rightLength || !(STANDARD.test(text) || URL_SAFE.test(text))) throw rejected(path, "bytes in base64", value);
   return Buffer.from(text, "base64");
 }
 
