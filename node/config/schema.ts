@@ -1,47 +1,8 @@
+// The single definition of a member's settings. It generates the types, the flags (`--data-dir`), the environment
+// variables (`CONCORD_DATA_DIR`), the file keys (`data-dir`), defaults, validation, `--help` and the reference page.
+// Flags keep etcd's names where etcd has them. Precedence: flag > environment > file > default.
 import { Type, type Static } from "typebox";
-
-/**
- * The single definition of a node's settings. It generates the types, the flags (`--data-dir`), the environment
- * variables (`CONCORD_DATA_DIR`), the file keys (`data-dir`), defaults, validation, `--help` and the reference page.
- * Flags keep etcd's names where etcd has them.
- *
- * Precedence: flag > environment > file > default.
- */
-const urls = (description: string, fallback: readonly string[]) =>
-  Type.Array(Type.String({ format: "client-url" }), {
-    description,
-    default: [...fallback],
-    maxItems: 8,
-    placeholder: "url,...",
-  });
-const file = (description: string) => Type.String({ description, default: "", placeholder: "path" });
-const choice = <const T extends readonly [string, ...string[]]>(description: string, values: T, fallback: T[number]) =>
-  Type.Unsafe<T[number]>({
-    type: "string",
-    enum: [...values],
-    description,
-    default: fallback,
-    placeholder: values.join("|"),
-  });
-const integerSetting = (
-  description: string,
-  options: { minimum: number; maximum: number; default: number; placeholder: string },
-) => Type.Integer({ description, ...options });
-const yesNo = (description: string, fallback = false) =>
-  Type.Boolean({ description, default: fallback, placeholder: "true|false" });
-const text = (description: string, fallback: string, placeholder: string, pattern?: string) =>
-  Type.String({
-    description,
-    default: fallback,
-    placeholder,
-    maxLength: 4096,
-    ...(pattern === undefined ? {} : { pattern }),
-  });
-
-const names = (description: string, maxItems: number, placeholder: string) =>
-  Type.Array(Type.String({ format: "name" }), { description, default: [], maxItems, placeholder });
-const tlsVersion = (description: string, fallback: string) =>
-  text(description, fallback, "TLS1.2|TLS1.3", "^(TLS1\\.[23])?$");
+import { choice, file, integerSetting, names, text, tlsVersion, urls, yesNo } from "./setting-types.ts";
 
 /** Hard limit on key length, regardless of the settings. */
 export const KEY_BYTES_MAX = 16 * 1024 * 1024;
@@ -252,7 +213,7 @@ const LIMITS = {
     },
   ),
   maxTxnOps: integerSetting(
-    "Maximum operations per transaction branch for etcd clients; other clients are limited to 500",
+    "Maximum operations per transaction branch for etcd clients; the limit is 500 for other clients",
     {
       minimum: 1,
       maximum: 4096,

@@ -7,7 +7,7 @@ import { CORE_DEFAULTS, type CoreOptions } from "../../raft/config.ts";
 import { RaftCore } from "../../raft/core.ts";
 import { type MemberId, NONE, type SnapshotMeta } from "../../raft/types.ts";
 import type { LogIdentity, LogStore, OpenedLog } from "../../storage/log-store.ts";
-import type { ProbeResponse, Transport, TransportHandler, TransportIdentity } from "../../transport/transport.ts";
+import type { Transport, TransportHandler, TransportIdentity } from "../../transport/transport.ts";
 import { PendingMembers } from "./pending-members.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
 import { type CheckpointSlot, CheckpointSlots } from "../replica/checkpoint-slots.ts";
@@ -18,7 +18,7 @@ import { BootstrapDriver, BootstrapWait } from "./bootstrap.ts";
 import { bootstrapList, type MemberOptions } from "./member-options.ts";
 import { Publisher } from "./publisher.ts";
 import { QuotaGuard } from "./quota-guard.ts";
-import { findTwin, ignoredList } from "./return.ts";
+import { findTwin, ignoredList, probedMembers } from "./return.ts";
 import { isAlone, type RecoveredState, recoverState, RESTORE_ADVICE } from "./recovery.ts";
 import { Rejoin, Repair } from "./repair.ts";
 import { GROUP_ID } from "../constants.ts";
@@ -396,7 +396,7 @@ export class Member {
       onUnreachable: (member) => this.#replica?.unreachable(member),
       onAdopt: (clusterId, _from, memberId) => this.#adopt(clusterId, memberId),
       onRemoved: () => this.#removed(),
-      members: () => this.#probeMembers(),
+      members: () => probedMembers(this.#replica?.machine),
       isRemoved: (id) => this.#replica?.machine.isRemoved(id) ?? false,
     };
     this.transport.start(handler, (error) => {
@@ -406,15 +406,6 @@ export class Member {
       }
       done(error);
     });
-  }
-
-  #probeMembers(): ProbeResponse["members"] {
-    const machine = this.#replica?.machine;
-    if (machine === undefined) return [];
-    const awaited = machine.founding.awaited.map(({ name }) => ({ id: NONE, name, joined: false }));
-    // The process that owns the data directory knows the member by the ID that it generated itself.
-    const members = machine.members().map(({ id, name, joined, drawnId = id }) => ({ id: drawnId, name, joined }));
-    return [...members, ...awaited];
   }
 
   #transportIdentity(): TransportIdentity {

@@ -1,7 +1,7 @@
 import { ConcordError } from "../../contract/errors.ts";
 import type { Machine } from "../../machine/machine.ts";
-import type { MemberId } from "../../raft/types.ts";
-import type { Transport } from "../../transport/transport.ts";
+import { type MemberId, NONE } from "../../raft/types.ts";
+import type { ProbeResponse, Transport } from "../../transport/transport.ts";
 import type { BootstrapPeer, MemberOptions } from "./member-options.ts";
 
 /**
@@ -52,4 +52,13 @@ export function findTwin(
     const message = `This data directory is a copy: "${response.memberName}" at ${elsewhere.join(", ")} has the same member id. Start "${name}" with an empty directory, and add it to the cluster`;
     done(new ConcordError("CONCORD_DATA_DIR_LOCKED", message, { details: { memberId, peerUrls: elsewhere } }));
   });
+}
+
+/** Returns the members that a probe reports, including the initial members that are still to be added. */
+export function probedMembers(machine: Machine | undefined): ProbeResponse["members"] {
+  if (machine === undefined) return [];
+  const awaited = machine.founding.awaited.map(({ name }) => ({ id: NONE, name, joined: false }));
+  // The process that owns the data directory knows the member by the ID that it generated itself.
+  const members = machine.members().map(({ id, name, joined, drawnId = id }) => ({ id: drawnId, name, joined }));
+  return [...members, ...awaited];
 }

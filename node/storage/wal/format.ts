@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter, NewerFormatError } from "../../codec/bytes.ts";
 import { crc32 } from "../../codec/crc.ts";
+import { invariant } from "../../raft/assert.ts";
 import type { LogIdentity } from "../log-store.ts";
 
 /**
@@ -147,4 +148,13 @@ function closeSector(writer: ByteWriter): Uint8Array {
 
 function hasChecksum(sector: Uint8Array): boolean {
   return new ByteReader(sector.subarray(CHECKSUM_AT)).u32() === crc32(sector.subarray(0, CHECKSUM_AT));
+}
+
+/** Checks that the member's name fits into a segment header. */
+export function checkName(identity: LogIdentity): void {
+  const bytes = new TextEncoder().encode(identity.memberName).length;
+  invariant(
+    bytes <= MEMBER_NAME_BYTES_MAX,
+    () => `Member name has ${bytes} bytes; the limit is ${MEMBER_NAME_BYTES_MAX}`,
+  );
 }

@@ -2,13 +2,13 @@ import { ConcordError } from "../../contract/errors.ts";
 import type { Disk } from "../disk.ts";
 import { LogState } from "../log-state.ts";
 import type { LogIdentity, LogStore, OpenedLog, RecoveredLog } from "../log-store.ts";
-import { GROUPS_OFFSET, roundToSector, SECTOR_BYTES, segmentGeneration } from "./format.ts";
+import { checkName, GROUPS_OFFSET, roundToSector, SECTOR_BYTES, segmentGeneration } from "./format.ts";
 import { encodeStartedSeal, GroupEncoder, recordsBytesMax } from "./group.ts";
 import { copiedBytesMax, type WalOptions, walSettings, type WalSettings } from "./options.ts";
 import { infoOf, followRecord, type LogRecord, type Position } from "./record.ts";
 import { type LiveSegment, noteIndexes, recoverLog, type RecoveredFiles } from "./recover.ts";
 import { createSegment, PREPARING_NAME } from "./segment-pool.ts";
-import { checkName, storageFailed, WriteAheadLog } from "./write-ahead-log.ts";
+import { storageFailed, WriteAheadLog } from "./write-ahead-log.ts";
 
 /**
  * Creates an empty log: the directory, and its first segment, both durable when this returns.

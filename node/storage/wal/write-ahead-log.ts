@@ -4,12 +4,12 @@ import { invariant } from "../../raft/assert.ts";
 import type { Entry, Index } from "../../raft/types.ts";
 import type { Disk } from "../disk.ts";
 import type { LogState } from "../log-state.ts";
-import type { LogGroup, LogIdentity, LogStats, LogStore } from "../log-store.ts";
+import type { LogGroup, LogStats, LogStore } from "../log-store.ts";
 import {
+  checkName,
   encodeSegmentHeader,
   encodeWatermark,
   GROUPS_OFFSET,
-  MEMBER_NAME_BYTES_MAX,
   SECTOR_BYTES,
   SEGMENT_FORMAT_MAX,
 } from "./format.ts";
@@ -429,15 +429,6 @@ export class WriteAheadLog implements LogStore {
 
 function makeUnit(records: readonly LogRecord[], done: Done | undefined): Unit {
   return { records, bytes: recordsBytesMax(records), done };
-}
-
-/** @throws InvariantError when the name does not fit into a segment header */
-export function checkName(identity: LogIdentity): void {
-  const bytes = new TextEncoder().encode(identity.memberName).length;
-  invariant(
-    bytes <= MEMBER_NAME_BYTES_MAX,
-    () => `Member name has ${bytes} bytes; the limit is ${MEMBER_NAME_BYTES_MAX}`,
-  );
 }
 
 /** Creates the error reported for any disk failure of the log. */
