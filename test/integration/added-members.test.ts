@@ -81,7 +81,7 @@ const put = (at: MemberAddress): Promise<Reply> => call(at, "kv/put", { key: bto
 
 test("members can be added before they start, and keep the ids that they were assigned", async () => {
   const [a, b, c, never] = [await allocate("a"), await allocate("b"), await allocate("c"), await allocate("never")];
-  await start(a, [a], ["--initial-cluster-token=of-the-founding"]);
+  await start(a, [a], ["--initial-cluster-token=custom-token"]);
   await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
   const gone = await call(a, "cluster/member/add", { peerURLs: [never.peer] });
   const voter = await call(a, "cluster/member/add", { peerURLs: [b.peer] });
@@ -163,7 +163,7 @@ test("members bootstrap a cluster and join it over Unix sockets", async () => {
 
 test("a waiting member joins a cluster that has a custom cluster token", async () => {
   const [a, b] = [await allocate("a"), await allocate("b")];
-  await start(a, [a], ["--initial-cluster-token=of-the-founding"]);
+  await start(a, [a], ["--initial-cluster-token=custom-token"]);
   await start(b, [], ["--start-mode=wait"]);
   await using admin = new AdminClient(a.client);
   const { members } = await vi.waitFor(() => admin.addLearner({ name: "b", peerUrls: [b.peer] }), WAIT);

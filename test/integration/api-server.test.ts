@@ -34,7 +34,7 @@ const leaf = (issuer: KeyPair, uris: readonly string[], days = 1): Promise<KeyPa
   });
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-doors-"));
+  directory = mkdtempSync(join(tmpdir(), "concord-api-server-"));
   ca = await createCa({ commonName: "clients", days: 1 });
   otherCa = await createCa({ commonName: "another", days: 1 });
 });

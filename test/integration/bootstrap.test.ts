@@ -21,7 +21,7 @@ let directory: string;
 const open: NodeServer[] = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-founding-"));
+  directory = mkdtempSync(join(tmpdir(), "concord-bootstrap-"));
 });
 
 afterEach(async () => {

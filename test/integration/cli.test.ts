@@ -201,7 +201,7 @@ test("members are added, promoted and removed, and leadership is transferred, by
   for (const verb of ["promote", "remove", "transfer-leadership"])
     expect(await run(["members", verb, "z"])).toMatchObject({
       status: 1,
-      err: expect.stringContaining('"z" is neither'),
+      err: expect.stringContaining('No member has the id or name "z"'),
     });
 });
 

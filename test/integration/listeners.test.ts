@@ -44,7 +44,7 @@ function query(
       response.resume();
       resolve(response.statusCode ?? 0);
     });
-    request.on("error", () => resolve("no answer"));
+    request.on("error", () => resolve("no response"));
     request.end();
   });
 }

@@ -59,7 +59,7 @@ async function until(what: string, holds: () => boolean | Promise<boolean>): Pro
     if (await holds()) return;
     await delay(20);
   }
-  throw new Error(`Within ${WAIT_MS} ms it did not happen that ${what}`);
+  throw new Error(`Timed out after ${WAIT_MS} ms waiting until ${what}`);
 }
 
 describe("a single member", () => {

@@ -28,7 +28,7 @@ class Killer {
   /** Starts one operator after another until the condition holds. */
   async runUntil(what: string, holds: () => boolean): Promise<void> {
     for (let life = 0; !holds(); life++) {
-      if (life > LIVES_MAX) throw new Error(`${LIVES_MAX} operators died without: ${what}`);
+      if (life > LIVES_MAX) throw new Error(`Gave up after ${LIVES_MAX} operator restarts while waiting for ${what}`);
       this.#effects = 0;
       this.#dead = false;
       const operator = this.#fake.startOperator();

@@ -293,7 +293,7 @@ describe("a backup of a store that is in use", () => {
       /^CONCORD_FILE_FAILED: Cannot write/,
     );
     expect(await reported(() => (embedded as Loose).backup())).toBe(
-      "CONCORD_INVALID_ARGUMENT: path is undefined, expected text",
+      "CONCORD_INVALID_ARGUMENT: path is undefined, expected a string",
     );
   });
 });

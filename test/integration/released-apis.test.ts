@@ -15,11 +15,11 @@ import { runCommand } from "../support/command.ts";
 const CORRECTED: Readonly<Partial<Record<string, readonly RegExp[]>>> = {
   "0.1.0+fb79ad9": [
     // The hash response had the hashed revision instead of the compaction revision.
-    /^.*(\/admin\/v1\/hash|"HashKV"|"hash").*: answer\.\S*(compactRevision|compact_revision) is \S+, was \S+$/,
+    /^.*(\/admin\/v1\/hash|"HashKV"|"hash").*: response\.\S*(compactRevision|compact_revision) is \S+, was \S+$/,
   ],
 };
 /** `concord status` also exits with 1 for a slow disk, which a busy test machine may have. */
-const DEGRADED = /^\{"argv":\["status","-o","json"\]\}: answer\.status is 1, was 0$/;
+const DEGRADED = /^\{"argv":\["status","-o","json"\]\}: response\.status is 1, was 0$/;
 /** Parts of a request that now take any JSON, so the OpenAPI document no longer lists their fields. */
 const FREE_FORM = "PUT /admin/v1/issuers/{name} takes.keys[].";
 

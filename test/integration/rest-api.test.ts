@@ -25,7 +25,7 @@ afterEach(async () => {
 async function rejection(call: Call): Promise<ConcordError> {
   const outcome = await http.call(call).catch((error: unknown) => error);
   if (ConcordError.is(outcome)) return outcome;
-  throw new Error(`${call.method} ${call.path} was answered`);
+  throw new Error(`${call.method} ${call.path} succeeded unexpectedly`);
 }
 
 /** Sends one raw request with `Connection: close`. */
