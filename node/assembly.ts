@@ -180,7 +180,7 @@ async function diskStorage(
     setAside: () => setAside(disk, directory.path, systemEnvironment),
     formerId: formerIdFile(disk, join(directory.path, "former-id")),
     checkpoints,
-    replica: { checkpointLogBytes, room: () => capacityAt(directory.path) },
+    replica: { checkpointLogBytes, capacity: () => capacityAt(directory.path) },
     close: () => directory.close(),
   };
 }

@@ -14,7 +14,7 @@ const CHECK_INTERVAL_MS = 500;
 /** Anyone who can write to the data directory effectively has all permissions. */
 const OWNER: Principal = { kind: "admin", name: "data directory" };
 
-type Cluster = Pick<Services, "access" | "authority">;
+type Cluster = Pick<Services, "access" | "authorizer">;
 
 /** Writes the token file at bootstrap and after `concord auth recover`, and deletes it when the token is revoked. */
 export class RootToken {
@@ -51,11 +51,11 @@ export class RootToken {
    * @param endpoint - the URL at which a local user reaches the member
    */
   async open(cluster: Cluster, endpoint: string): Promise<void> {
-    let { isWanted } = this.#file;
+    let { isRequested } = this.#file;
     let isAnnounced = false;
     const check = async (): Promise<boolean> => {
-      if (isWanted) await this.#recover(cluster);
-      isWanted = false;
+      if (isRequested) await this.#recover(cluster);
+      isRequested = false;
       const isKept = await this.#review(cluster);
       if (!isAnnounced) this.#announce(cluster, isKept, endpoint);
       isAnnounced = true;
@@ -87,9 +87,9 @@ export class RootToken {
   }
 
   /** The request is cleared last. After a crash it is handled again, and the new token revokes the undelivered one. */
-  async #recover({ access, authority }: Cluster): Promise<void> {
+  async #recover({ access, authorizer }: Cluster): Promise<void> {
     // Without auth nobody is locked out, and a change could raise the machine version, which cannot be undone.
-    if (authority.mode === "on") {
+    if (authorizer.mode === "on") {
       const { text, token } = newToken(ROOT, { initial: true, description: "Made by concord auth recover" });
       await access.change(OWNER, () => putting(token));
       this.#requireOpen();
@@ -102,11 +102,11 @@ export class RootToken {
   }
 
   /** Deletes the file if its token was revoked. Returns whether the file still holds a token. */
-  async #review({ access, authority }: Cluster): Promise<boolean> {
+  async #review({ access, authorizer }: Cluster): Promise<boolean> {
     const text = this.#file.read();
     const id = digestOf(text)?.id;
     if (id === undefined) return false;
-    if (authority.access.get("token", id) !== undefined) return true;
+    if (authorizer.access.get("token", id) !== undefined) return true;
     // This member may be lagging, and another token may be written to the file during the read.
     const isGone = await access.read(OWNER, (current) => current.get("token", id) === undefined);
     this.#requireOpen();
@@ -116,13 +116,13 @@ export class RootToken {
     return false;
   }
 
-  #announce({ authority }: Cluster, hasFile: boolean, endpoint: string): void {
-    if (authority.mode !== "on") return;
+  #announce({ authorizer }: Cluster, hasFile: boolean, endpoint: string): void {
+    if (authorizer.mode !== "on") return;
     const file = this.#file.path;
     if (hasFile) {
       const next = `concord login --token-file ${shellWord(file)} --endpoints ${shellWord(endpoint)}`;
       this.#logger.info("Auth is on. The root token is in a file", { file, next });
-    } else if (authority.access.tokensOf(ROOT).some(({ initial }) => initial)) {
+    } else if (authorizer.access.tokensOf(ROOT).some(({ initial }) => initial)) {
       const next = `Look for the file root-token on the member that bootstrapped the cluster. If it is lost, run "concord auth recover"`;
       this.#logger.info("Auth is on. The root token is not on this member", { next });
     }

@@ -104,7 +104,7 @@ export class NodeServer {
           peers,
           source: this.#source,
           lastError: () => this.#logger.last,
-          absentFounders: () => member.absentFounders,
+          absentInitialMembers: () => member.absentInitialMembers,
         },
       });
       this.#source.on("changed", () => this.#server?.reconfigure(configuration));
@@ -181,7 +181,7 @@ export class NodeServer {
     if (this.#server === undefined) return;
     const { configuration } = this.#source;
     const { services } = this.#server;
-    for (const reason of authWarnings(configuration, services.authority.mode))
+    for (const reason of authWarnings(configuration, services.authorizer.mode))
       this.#logger.warn("Configuration warning", { reason });
     await this.#rootToken.open(services, localEndpoint(configuration));
   }

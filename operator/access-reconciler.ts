@@ -43,7 +43,7 @@ import type { Logger } from "./runtime/logger.ts";
 
 export interface AccessReconcilerParts extends Pick<
   ExecutorParts,
-  "client" | "caches" | "secrets" | "doors" | "failpoint"
+  "client" | "caches" | "secrets" | "memberClients" | "failpoint"
 > {
   readonly events: EventRecorder;
   readonly log: Logger;
@@ -122,7 +122,7 @@ export class AccessReconciler {
   }
 
   async #open(cluster: ClusterInfo, signal: AbortSignal): Promise<OpenCluster | Outcome> {
-    const { caches, doors, secrets } = this.#parts;
+    const { caches, memberClients, secrets } = this.#parts;
     const { name, namespace, status } = cluster;
     if (isPaused(cluster))
       return outcome("unseen", "Paused", `The operator makes no changes while ConcordCluster ${name} is paused`);
@@ -132,7 +132,7 @@ export class AccessReconciler {
       `ConcordCluster ${name} is not available: see its conditions`,
     );
     const pod = caches.in(namespace).pods.get(objectKey(namespace, podName(status.leader ?? "")));
-    const admin = pod && (await doors.open(cluster, pod, signal));
+    const admin = pod && (await memberClients.open(cluster, pod, signal));
     const trust = admin && (await secrets.get(namespace, clientSecretName(cluster), signal));
     const authorities = trust && secretData(trust).get("ca.crt");
     if (admin === undefined || authorities === undefined) return unavailable;

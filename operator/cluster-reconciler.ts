@@ -151,7 +151,7 @@ export class ClusterReconciler {
     if (uid === undefined) this.#known.delete(key);
     else this.#known.set(key, uid);
     if (before === undefined) return;
-    const { expectations, lastApplied, doors, observer, secrets, metrics } = this.#parts;
+    const { expectations, lastApplied, memberClients, observer, secrets, metrics } = this.#parts;
     const { namespace, name } = splitKey(key);
     expectations.forget(key);
     lastApplied.forget(key);
@@ -162,7 +162,7 @@ export class ClusterReconciler {
       return ours;
     });
     for (const condition of CONDITION_TYPES) metrics.clusterCondition.remove({ namespace, name, condition });
-    await doors.forget(before);
+    await memberClients.forget(before);
   }
 }
 

@@ -38,7 +38,7 @@ export interface OperatorOptions {
   readonly processMetrics?: boolean;
   /** Maximum retry delay for a failing cluster, in milliseconds. @default 300000 */
   readonly retryMsMax?: number;
-  readonly doors?: MemberClientsOptions;
+  readonly memberClients?: MemberClientsOptions;
   readonly reflector?: CachesOptions["reflector"];
   readonly failpoint?: Failpoint;
   /** Cache lifetime of Secrets, in milliseconds. @default 300000 */
@@ -80,10 +80,10 @@ export class Operator {
     const secrets = new NamedCache<SecretObject>(client, RESOURCES.secrets, {
       ageMsMax: options.secretAgeMsMax ?? SECRET_AGE_MS_MAX,
     });
-    this.#memberClients = new MemberClients(secrets, log, options.doors);
+    this.#memberClients = new MemberClients(secrets, log, options.memberClients);
     this.#events = new EventRecorder(client, log, { controller: REPORTING_CONTROLLER, instance: options.instance });
     const memory = { expectations: new Expectations(), lastApplied: new LastAppliedMemory(options.conflictWindowMs) };
-    const shared = { client, caches, secrets, doors: this.#memberClients, ...memory };
+    const shared = { client, caches, secrets, memberClients: this.#memberClients, ...memory };
     const failpoint = options.failpoint ?? (() => undefined);
     const reconciler = new ClusterReconciler({
       ...shared,

@@ -31,7 +31,7 @@ function redirect({ exchange }: { exchange: Exchange }): void {
 }
 
 async function sendFile({ request, response }: Exchange, name: string): Promise<void> {
-  const { status, headers, body } = await files.answer(name, request.headers);
+  const { status, headers, body } = await files.respond(name, request.headers);
   response.writeHead(status, { ...headers, "content-length": body.length }).end(body);
 }
 

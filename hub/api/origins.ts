@@ -30,7 +30,7 @@ export class Origins {
     const { origin, host = "" } = request.headers;
     // A page that embeds a URL sends no Origin. Neither does one whose DNS name was changed to point at this hub.
     if (this.#isOpen) response.setHeader("Cross-Origin-Resource-Policy", "same-origin");
-    if (this.#pages.refusal({ host, origin, local: this.#isOpen }) !== undefined) {
+    if (this.#pages.rejection({ host, origin, local: this.#isOpen }) !== undefined) {
       const who = origin === undefined ? `The host name "${printable(host)}"` : `The origin "${printable(origin)}"`;
       throw new ConcordError("CONCORD_PERMISSION_DENIED", `${who} is not allowed. Add it to --allow-origins`);
     }

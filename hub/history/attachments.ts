@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
-import { opened } from "../../node/backup/packing.ts";
+import { decrypted } from "../../node/backup/packing.ts";
 import { type Folder, isMissing } from "../../node/backup/location.ts";
 import type { EncryptionKey } from "../../node/backup/encryption-keys.ts";
-import { Opener, Encryptor } from "../../node/backup/encryption.ts";
+import { Decryptor, Encryptor } from "../../node/backup/encryption.ts";
 import { ConcordError, invalidArgument } from "../../node/contract/errors.ts";
 import type { UploadOptions } from "./backend.ts";
 import { decrypt, encrypt } from "./cipher.ts";
@@ -52,7 +52,7 @@ export class Attachments {
       }
       yield encryptor.finish();
     }
-    await this.#folder.place(pathOf(key, id)).write(encrypted());
+    await this.#folder.location(pathOf(key, id)).write(encrypted());
     await this.#describe(key, { info });
     return info;
   }
@@ -71,9 +71,9 @@ export class Attachments {
 
   /** The content is opened when it is first read. */
   async *read(key: PersonKey, id: string): AsyncGenerator<Uint8Array> {
-    const location = this.#folder.place(pathOf(key, id));
+    const location = this.#folder.location(pathOf(key, id));
     try {
-      yield* opened(await location.read(), new Opener(location.name, { file: { keys: [encryptionKeyOf(key)] } }));
+      yield* decrypted(await location.read(), new Decryptor(location.name, { file: { keys: [encryptionKeyOf(key)] } }));
     } catch (error) {
       throw isMissing(error) ? unknownFile(id) : error;
     }
@@ -91,8 +91,8 @@ export class Attachments {
 
   /** The description goes last, so that an interrupted removal can be repeated. */
   async remove(key: PersonKey, id: string): Promise<void> {
-    await this.#folder.place(pathOf(key, id)).remove();
-    await this.#folder.place(pathOf(key, id) + INFO).remove();
+    await this.#folder.location(pathOf(key, id)).remove();
+    await this.#folder.location(pathOf(key, id) + INFO).remove();
   }
 
   async ids(key: PersonKey): Promise<string[]> {

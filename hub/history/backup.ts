@@ -35,12 +35,12 @@ export async function backUp(people: People, given: string): Promise<BackupRepor
   const report = { people: 0, files: 0, bytes: (await store.backup(`${target.name}store.zst`)).bytes };
   const copy = async (path: string): Promise<void> => {
     async function* counted(): AsyncGenerator<Uint8Array> {
-      for await (const chunk of await folder.place(path).read()) {
+      for await (const chunk of await folder.location(path).read()) {
         report.bytes += chunk.length;
         yield chunk;
       }
     }
-    await target.place(`history/${path}`).write(counted());
+    await target.location(`history/${path}`).write(counted());
     report.files += 1;
   };
   await keys.forEachPseudonym(async (pseudonym) => {

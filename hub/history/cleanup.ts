@@ -78,6 +78,6 @@ export class Cleanup {
 
   async #remove(folder: string, matches: (name: string) => boolean): Promise<void> {
     const names = (await this.#folder.list(folder)).filter(matches);
-    await mapInParallel(names, (name) => this.#folder.place(folder + name).remove());
+    await mapInParallel(names, (name) => this.#folder.location(folder + name).remove());
   }
 }

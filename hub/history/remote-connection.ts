@@ -188,7 +188,7 @@ export class RemoteConnection {
     if (status < 300 && "x-request-id" in response.headers) return response;
     const body = (await this.bytes(response)).toString();
     if (!request.writableEnded) request.destroy();
-    if (status === 401) this.#tokens?.refused(token);
+    if (status === 401) this.#tokens?.rejected(token);
     progress.hasNewToken = status === 401 && token !== (await this.#token());
     progress.retryAfterMs = 1000 * (Number(response.headers["retry-after"]) || 0);
     const error = problemError(status, body, this.#url.origin) ?? this.#foreignResponse(status);

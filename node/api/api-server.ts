@@ -178,9 +178,9 @@ export class ApiServer {
         plainToo: configuration.listenClientUrls.includes(url.replace("s://", "://")),
         tls,
         certificates,
-        waivesCertificates: () => services.authority.waivesCertificates,
+        waivesCertificates: () => services.authorizer.waivesCertificates,
         maxConnections: configuration.maxConnections,
-        isAuthOn: () => services.authority.mode === "on",
+        isAuthOn: () => services.authorizer.mode === "on",
         logger,
         http1: (socket) => api.accept(socket),
         http2: (socket) => http2.accept(socket),
@@ -198,7 +198,7 @@ export class ApiServer {
     this.#metricsPorts = configuration.listenMetricsUrls.map((url) =>
       port(url, healthOnly, "none", this.#http2.metrics),
     );
-    services.authority.keyRefresh.start(logger, process.env);
+    services.authorizer.keyRefresh.start(logger, process.env);
   }
 
   /**
@@ -261,7 +261,7 @@ export class ApiServer {
     this.#tls?.off("changed", this.#onCertificate);
     this.#metrics.close();
     this.#monitor.close();
-    this.services.authority.keyRefresh.stop();
+    this.services.authorizer.keyRefresh.stop();
   }
 
   #isBusy(): boolean {
@@ -277,7 +277,7 @@ export class ApiServer {
   #snapshot(node: NodeApi, configuration: ApiServerConfiguration, options: ApiServerOptions): NodeSnapshot {
     const sessions = this.#sessions.numbers();
     const info = node.info();
-    const { mode, observations, keyRefresh } = this.services.authority;
+    const { mode, observations, keyRefresh } = this.services.authorizer;
     const hasState = info.state === "running" || info.state === "founding";
     return {
       ...memberNumbers(info),

@@ -54,7 +54,7 @@ const TRUNCATABLE_READS: readonly SessionRequest["type"][] = ["range", "history"
  *
  * @throws ConcordError
  */
-export async function carryOut(request: SessionRequest, options: CallSettings, context: CallContext): Promise<Done> {
+export async function dispatch(request: SessionRequest, options: CallSettings, context: CallContext): Promise<Done> {
   const { level = "strong" } = options;
   const { services, principal } = context;
   if (options.valueBytesMax !== undefined && !TRUNCATABLE_READS.includes(request.type))

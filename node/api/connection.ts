@@ -13,7 +13,7 @@ const remembered = new WeakMap<PeerCertificate, CertificateInfo>();
 /** The result of checking a client certificate. */
 export interface Inspection {
   /** Why the connection must be closed. */
-  readonly refused?: string;
+  readonly rejectionReason?: string;
   /** Why the certificate is ignored, if certificates are optional. */
   readonly ignored?: string;
 }
@@ -35,19 +35,19 @@ export function inspectConnection(
   // A resumed session without a certificate counts as authorized, so this check must come first.
   if (certificate === undefined)
     return certificates === "required" && !isWaived
-      ? { refused: "a client certificate is required, but none was presented" }
+      ? { rejectionReason: "a client certificate is required, but none was presented" }
       : {};
   if (!socket.authorized) {
     const description = `the client certificate "${certificate.subject.replaceAll("\n", ", ")}"`;
     // The declared type is Error, but the value is the error code as a string.
     const code = String(socket.authorizationError);
     const fault = certificateFault(code, description) ?? `${description} was not accepted (${code})`;
-    return certificates === "required" ? { refused: fault } : { ignored: fault };
+    return certificates === "required" ? { rejectionReason: fault } : { ignored: fault };
   }
   const found = certificateIdentity(certificate);
-  if (!found.ok) return { refused: found.reason };
+  if (!found.ok) return { rejectionReason: found.reason };
   const reason = check(certificate);
-  if (reason !== undefined) return { refused: reason };
+  if (reason !== undefined) return { rejectionReason: reason };
   const plain = socket.getPeerCertificate();
   const thumbprint = hash("sha256", certificate.raw, "base64url");
   remembered.set(plain, { subject: commonName(certificate), identity: found.identity, thumbprint });
@@ -76,7 +76,7 @@ export function connectionInfo(socket: Socket): ConnectionInfo {
     local: !secure && (throughFile.has(socket) || isLoopback(socket.remoteAddress)),
     secure,
     certificate: secure && socket.authorized ? rememberedCertificate(socket.getPeerCertificate()) : undefined,
-    place: connectionStateOf(socket),
+    state: connectionStateOf(socket),
   };
 }
 

@@ -119,7 +119,7 @@ export class Http2Server {
  */
 function check(connection: Connection, usage: Usage): void {
   if (usage.hasGrpc || !usage.hasHttp) {
-    connection.ask();
+    connection.ping();
     return;
   }
   usage.idleChecks = connection.streamCount > 0 ? 0 : usage.idleChecks + 1;

@@ -47,12 +47,12 @@ export class OpenConnections {
   }
 
   /** Frees the slot immediately, because the next connection may be accepted before the socket emits `close`. */
-  cut(socket: Socket): void {
+  destroy(socket: Socket): void {
     this.#open.delete(socket);
     socket.destroy();
   }
 
   closeAll(): void {
-    for (const socket of this.#open.keys()) this.cut(socket);
+    for (const socket of this.#open.keys()) this.destroy(socket);
   }
 }

@@ -80,7 +80,7 @@ export class Port {
         // Clients that do not trust this member simply disconnect, as do load balancer probes.
         const reason = tlsFailure(error, "the client certificate") ?? error.message;
         if (error.code === "ECONNRESET") logger.debug("TLS handshake failed", { reason });
-        else this.#rejections.refused(socket, reason);
+        else this.#rejections.record(socket, reason);
         socket.destroy();
       });
     }
@@ -150,7 +150,7 @@ export class Port {
     // The connection's next owner adds its own handlers; a reset must not crash the process before or after that.
     socket.on("error", () => undefined);
     if (this.#connections.size >= this.#maxConnections && !this.#makeSpace()) {
-      this.#rejections.refused(socket, "too many connections");
+      this.#rejections.record(socket, "too many connections");
       socket.destroy();
       return;
     }
@@ -163,11 +163,11 @@ export class Port {
   #makeSpace(): boolean {
     const unauthenticated = this.#connections.oldestUnauthenticated(this.#options.isAuthOn());
     if (unauthenticated === undefined) return false;
-    this.#rejections.refused(
+    this.#rejections.record(
       unauthenticated,
       "too many connections: this unauthenticated connection was closed to admit a new one",
     );
-    this.#connections.cut(unauthenticated);
+    this.#connections.destroy(unauthenticated);
     return true;
   }
 
@@ -175,16 +175,17 @@ export class Port {
     socket.on("error", () => undefined);
     socket.setNoDelay(true);
     const { certificates, waivesCertificates } = this.#options;
-    const { refused, ignored } = inspectConnection(
+    const { rejectionReason, ignored } = inspectConnection(
       socket,
       certificates,
       (each) => tls.checkClient(each),
       waivesCertificates?.(),
     );
-    const reason = refused ?? ignored;
-    if (reason !== undefined) this.#rejections.refused(socket, reason);
+    const reason = rejectionReason ?? ignored;
+    if (reason !== undefined) this.#rejections.record(socket, reason);
     connectionStateOf(socket).isVerified = connectionInfo(socket).certificate !== undefined;
-    if (refused !== undefined) rejectConnection(socket, new ConcordError("CONCORD_UNAUTHENTICATED", refused));
+    if (rejectionReason !== undefined)
+      rejectConnection(socket, new ConcordError("CONCORD_UNAUTHENTICATED", rejectionReason));
     else if (socket.alpnProtocol === "h2") this.#options.http2(socket);
     else this.#options.http1(socket);
   }
@@ -236,11 +237,11 @@ export class Port {
         return;
       }
       const reason = "the client sent plain text to a TLS address: use https";
-      this.#rejections.refused(socket, reason);
+      this.#rejections.record(socket, reason);
       rejectConnection(socket, new ConcordError("CONCORD_INVALID_ARGUMENT", reason));
       return;
     }
-    if (speaksTls) this.#rejections.refused(socket, "the client started TLS on a plain-text address: use http");
+    if (speaksTls) this.#rejections.record(socket, "the client started TLS on a plain-text address: use http");
     (isPreface ? http2 : http1)(socket);
   }
 }

@@ -59,7 +59,7 @@ export class RejectionLog {
     this.#url = url;
   }
 
-  refused({ remoteAddress = "" }: Partial<Pick<Socket, "remoteAddress">>, reason: string): void {
+  record({ remoteAddress = "" }: Partial<Pick<Socket, "remoteAddress">>, reason: string): void {
     const now = performance.now();
     if (now - this.#since > REPEAT_MS) this.#forget(now);
     const key = `${remoteAddress} ${reason}`;

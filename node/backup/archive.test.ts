@@ -37,7 +37,7 @@ describe("the restorable range", () => {
     const warningOf = async (stored: readonly Stored[], target = {}): Promise<string | undefined> => {
       const list = (): Promise<string[]> => Promise.resolve(stored.map(({ name }) => name));
       const unused = (): never => expect.unreachable();
-      return (await pointInTime({ name: "copy/", list, place: unused, readEnd: unused }, target)).warning;
+      return (await pointInTime({ name: "copy/", list, location: unused, readEnd: unused }, target)).warning;
     };
     const all = [...whole.snapshots, ...whole.segments];
     expect(await warningOf(all)).toContain("up to revision 50, but files are missing, so only revision 30 can be");

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { sized } from "../../test/support/depth.ts";
 import { Prng } from "../../test/support/prng.ts";
 import { parseKeys, type Encryption } from "./encryption-keys.ts";
-import { CHUNK_BYTES, HEADER_BYTES, Opener, Encryptor, TAG_BYTES } from "./encryption.ts";
+import { CHUNK_BYTES, HEADER_BYTES, Decryptor, Encryptor, TAG_BYTES } from "./encryption.ts";
 
 const [SECRET, OTHER] = ["a1".repeat(32), "b2".repeat(32)];
 const encryptWith = (...secrets: readonly string[]): Encryption => ({
@@ -20,10 +20,14 @@ function encrypted(pieces: readonly Uint8Array[], random?: Prng): Uint8Array[] {
   return [encryptor.header, ...pieces.flatMap((piece) => [...encryptor.push(piece)]), encryptor.finish()];
 }
 
-function opened(pieces: readonly Uint8Array[], encryption: Encryption | undefined, given: Uint8Array[] = []): Buffer {
-  const opener = new Opener("it", encryption);
-  for (const piece of pieces) for (const chunk of opener.push(piece)) given.push(chunk);
-  return Buffer.concat([...given, ...opener.finish()]);
+function decrypted(
+  pieces: readonly Uint8Array[],
+  encryption: Encryption | undefined,
+  given: Uint8Array[] = [],
+): Buffer {
+  const decryptor = new Decryptor("it", encryption);
+  for (const piece of pieces) for (const chunk of decryptor.push(piece)) given.push(chunk);
+  return Buffer.concat([...given, ...decryptor.finish()]);
 }
 
 function piecesOf(bytes: Uint8Array, random: Prng): Uint8Array[] {
@@ -46,8 +50,8 @@ test.each(Array.from({ length: sized(30, 1_000) }, (_, seed) => seed))(
     const [parts, twin] = [encrypted(piecesOf(plain, random), random), encrypted([plain], random)];
     const whole = Buffer.concat(parts);
     expect(whole.length).toBe(HEADER_BYTES + length + TAG_BYTES * Math.max(1, Math.ceil(length / CHUNK_BYTES)));
-    expect(opened(piecesOf(whole, random), ENCRYPTION).equals(plain)).toBe(true);
-    expect(opened(piecesOf(plain, random), undefined).equals(plain)).toBe(true);
+    expect(decrypted(piecesOf(whole, random), ENCRYPTION).equals(plain)).toBe(true);
+    expect(decrypted(piecesOf(plain, random), undefined).equals(plain)).toBe(true);
     const changes = parts.flatMap((part, at) => [
       parts.slice(0, at),
       parts.toSpliced(at, 1),
@@ -58,7 +62,7 @@ test.each(Array.from({ length: sized(30, 1_000) }, (_, seed) => seed))(
     ]);
     for (const changed of [...changes, [whole.subarray(0, random.below(whole.length))], [whole, Buffer.of(0)]]) {
       const given: Uint8Array[] = [];
-      expect(() => opened(piecesOf(Buffer.concat(changed), random), ENCRYPTION, given)).toThrow(REJECTION);
+      expect(() => decrypted(piecesOf(Buffer.concat(changed), random), ENCRYPTION, given)).toThrow(REJECTION);
       // The output before the error is authentic but incomplete, so it cannot be mistaken for a full backup.
       const part = Buffer.concat(given);
       expect(part.equals(plain.subarray(0, part.length))).toBe(true);
@@ -70,16 +74,16 @@ test.each(Array.from({ length: sized(30, 1_000) }, (_, seed) => seed))(
 test("detects a change to any byte, including the header", () => {
   const whole = Buffer.concat(encrypted([TEXT]));
   for (let at = 0; at < whole.length; at += 1) {
-    expect(() => opened([flipped(whole, at)], ENCRYPTION)).toThrow(REJECTION);
-    expect(() => opened([whole.subarray(0, at)], ENCRYPTION)).toThrow(REJECTION);
+    expect(() => decrypted([flipped(whole, at)], ENCRYPTION)).toThrow(REJECTION);
+    expect(() => decrypted([whole.subarray(0, at)], ENCRYPTION)).toThrow(REJECTION);
   }
 });
 
 test("decrypts with any key in the file, and names a missing key", () => {
   const parts = encrypted([TEXT]);
-  expect(opened(parts, encryptWith(OTHER, SECRET))).toEqual(TEXT);
-  expect(() => opened(parts, encryptWith(OTHER))).toThrow(`encrypted with the key ${KEY.id}: add it`);
-  expect(() => opened(parts, undefined)).toThrow(`encrypted with the key ${KEY.id}: pass it with --seal-key-file`);
+  expect(decrypted(parts, encryptWith(OTHER, SECRET))).toEqual(TEXT);
+  expect(() => decrypted(parts, encryptWith(OTHER))).toThrow(`encrypted with the key ${KEY.id}: add it`);
+  expect(() => decrypted(parts, undefined)).toThrow(`encrypted with the key ${KEY.id}: pass it with --seal-key-file`);
 });
 
 test("each object has its own data key", () => {
@@ -87,10 +91,10 @@ test("each object has its own data key", () => {
 });
 
 test("buffers at most one chunk when encrypting or decrypting", () => {
-  const [sealer, opener] = [new Encryptor(KEY), new Opener("it", ENCRYPTION)];
-  let count = [...opener.push(sealer.header)].length;
+  const [sealer, decryptor] = [new Encryptor(KEY), new Decryptor("it", ENCRYPTION)];
+  let count = [...decryptor.push(sealer.header)].length;
   for (let pushed = 1; pushed < 20; pushed += 1) {
-    for (const chunk of sealer.push(new Uint8Array(CHUNK_BYTES))) count += [...opener.push(chunk)].length;
+    for (const chunk of sealer.push(new Uint8Array(CHUNK_BYTES))) count += [...decryptor.push(chunk)].length;
     expect(pushed - count).toBeLessThanOrEqual(2);
   }
 });

@@ -53,7 +53,7 @@ export class Encryptor {
  * Decrypts one object, and yields a chunk only after verifying its tag. Unencrypted data passes through if that is
  * allowed. All methods throw ConcordError `CONCORD_FILE_FAILED`.
  */
-export class Opener {
+export class Decryptor {
   readonly #name: string;
   readonly #encryption: Encryption | undefined;
   readonly #chunks = new Chunks(CHUNK_BYTES + TAG_BYTES);

@@ -100,7 +100,7 @@ export function fileFolder(path: string): Folder {
     name: path,
     list: (below = "") => listFiles(`${path}${below}`),
     readEnd: (name, bytes) => readEnd(`${path}${name}`, bytes),
-    place: (name) => {
+    location: (name) => {
       // Names in a folder are never reused, so retention removes their partial files.
       const location = plainFile(`${path}${name}`);
       const write: BackupLocation["write"] = async (bytes, guard) => {

@@ -9,7 +9,7 @@ export interface BackupLocation {
   /** The path or URL as the user wrote it. */
   readonly name: string;
   /** Used by `packed` and `unpacked`. `read` and `write` handle the stored bytes unchanged. */
-  readonly seal?: Encryption | undefined;
+  readonly encryption?: Encryption | undefined;
   read(): Promise<AsyncIterable<Uint8Array>>;
   /** Writes atomically: a failure keeps the previous contents. Without a guard, it overwrites anything. */
   write(bytes: AsyncIterable<Uint8Array>, guard?: Guard): Promise<void>;
@@ -26,7 +26,7 @@ export interface Guard {
 }
 
 /** Anything that can be read like a backup. */
-export type Source = Pick<BackupLocation, "name" | "seal" | "read">;
+export type Source = Pick<BackupLocation, "name" | "encryption" | "read">;
 
 /** A group of locations: a directory, or a prefix in a bucket. */
 export interface Folder {
@@ -41,7 +41,7 @@ export interface Folder {
   /** Reads the last bytes of a file, or all of it if it is shorter. */
   readEnd(name: string, bytes: number): Promise<Uint8Array>;
   /** @param name - a relative name, as returned by `list` */
-  place(name: string): BackupLocation;
+  location(name: string): BackupLocation;
 }
 
 /** Whether a read failed because the file or object does not exist. */

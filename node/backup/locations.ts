@@ -12,22 +12,22 @@ const isInBucket = (name: string): boolean => name.startsWith("s3://");
  * @param env - the standard AWS variables, used for buckets
  * @throws ConcordError `CONCORD_USAGE`
  */
-export async function locationOf(name: string, env: Environment, seal?: Encryption): Promise<BackupLocation> {
-  if (!isInBucket(name)) return { ...fileLocation(name), seal };
+export async function locationOf(name: string, env: Environment, encryption?: Encryption): Promise<BackupLocation> {
+  if (!isInBucket(name)) return { ...fileLocation(name), encryption };
   const { s3Location } = await import("./s3/location.ts");
-  return { ...(await s3Location(name, env)), seal };
+  return { ...(await s3Location(name, env)), encryption };
 }
 
 /**
  * @param name - a directory path, or `s3://<bucket>/<prefix>`; a trailing slash is optional
  * @throws ConcordError `CONCORD_USAGE`
  */
-export async function folderOf(name: string, env: Environment, seal?: Encryption): Promise<Folder> {
+export async function folderOf(name: string, env: Environment, encryption?: Encryption): Promise<Folder> {
   const withSlash = name.endsWith("/") ? name : `${name}/`;
   const folder = isInBucket(name)
     ? await (await import("./s3/location.ts")).s3Folder(withSlash, env)
     : fileFolder(withSlash);
-  return { ...folder, place: (rest) => ({ ...folder.place(rest), seal }) };
+  return { ...folder, location: (rest) => ({ ...folder.location(rest), encryption }) };
 }
 
 export async function isFile(name: string): Promise<boolean> {

@@ -12,7 +12,7 @@ import { unreadable } from "./snapshot-file.ts";
  * @throws ConcordError `CONCORD_FILE_FAILED` if the segment is unreadable or its contents do not match its name.
  */
 export async function* segmentEntries(folder: Folder, segment: Stored): AsyncGenerator<readonly Entry[]> {
-  const location = folder.place(segment.name);
+  const location = folder.location(segment.name);
   const decoder = new LogStreamDecoder();
   try {
     for await (const chunk of unpacked(location)) {

@@ -84,11 +84,11 @@ export class LogTail {
     const { index, revision, wallTimeMs: timeMs } = mark;
     const segment = named({ type: "log", clusterId, after: this.#after, index, revision, timeMs });
     const header = encodeLogHeader({ groupId: GROUP_ID, clusterId, after: this.#after });
-    const location = this.#folder.place(segment.name);
+    const location = this.#folder.location(segment.name);
     await location.write(packed(location, [header, ...records, encodeLogMark(mark)]));
     this.#saved = segment;
     this.#isOpen = !this.#finish(records, index);
-    if (former !== undefined) await this.#folder.place(former.name).remove();
+    if (former !== undefined) await this.#folder.location(former.name).remove();
   }
 
   /** Starts the next segment if this one is full, and returns whether it did. */

@@ -17,9 +17,9 @@ async function stateAt(location: Source): Promise<SnapshotState | undefined> {
   const decoder = new SnapshotDecoder({ restBytesMax: ETCDCTL_REST_BYTES_MAX });
   let isEmpty = true;
   // Nothing is restored from this read, and an encrypted backup may replace one made before there was a key.
-  const seal = location.seal && { ...location.seal, allowUnsealed: true };
+  const encryption = location.encryption && { ...location.encryption, allowUnsealed: true };
   try {
-    for await (const chunk of unpacked({ ...location, seal })) {
+    for await (const chunk of unpacked({ ...location, encryption })) {
       isEmpty = false;
       decoder.push(chunk);
       if (decoder.header !== undefined) return stateOf(decoder.header);
@@ -106,7 +106,7 @@ export function shippedBy(folder: Folder, clusterUid: string): Folder {
         if (full === undefined) continue;
         let isOwn = known.get(clusterId);
         if (isOwn === undefined) {
-          isOwn = await isShippedBy(folder.place(full.name), clusterUid).catch((error: unknown) => {
+          isOwn = await isShippedBy(folder.location(full.name), clusterUid).catch((error: unknown) => {
             // Archives are sorted newest first. Skipping one that may be our newest would silently restore an old
             // state.
             if (rejectedKeyId(error) !== undefined && names.length > 0) return false;

@@ -1,14 +1,14 @@
 import { ConcordError } from "../contract/errors.ts";
 import { compressed, COMPRESSED_SUFFIX, decompressed } from "./compression.ts";
 import { isDenied, isMissing, type BackupLocation, type Source } from "./location.ts";
-import { Opener, rejectedKeyId, Encryptor } from "./encryption.ts";
+import { Decryptor, rejectedKeyId, Encryptor } from "./encryption.ts";
 
 /** Prepares bytes for storage: compresses them if the name asks for it, then encrypts them if there is a key. */
 export async function* packed(
-  { name, seal }: Pick<BackupLocation, "name" | "seal">,
+  { name, encryption }: Pick<BackupLocation, "name" | "encryption">,
   bytes: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  const encryptor = seal && new Encryptor(seal.file.keys[0]);
+  const encryptor = encryption && new Encryptor(encryption.file.keys[0]);
   if (encryptor !== undefined) yield encryptor.header;
   for await (const chunk of name.endsWith(COMPRESSED_SUFFIX) ? compressed(bytes) : bytes)
     yield* encryptor?.push(chunk) ?? [chunk];
@@ -17,12 +17,12 @@ export async function* packed(
 
 /** Reads a source and reverses `packed`. */
 export async function* unpacked(source: Source): AsyncGenerator<Uint8Array> {
-  yield* decompressed(opened(await source.read(), new Opener(source.name, source.seal)));
+  yield* decompressed(decrypted(await source.read(), new Decryptor(source.name, source.encryption)));
 }
 
-export async function* opened(bytes: AsyncIterable<Uint8Array>, opener: Opener): AsyncGenerator<Uint8Array> {
-  for await (const chunk of bytes) yield* opener.push(chunk);
-  yield* opener.finish();
+export async function* decrypted(bytes: AsyncIterable<Uint8Array>, decryptor: Decryptor): AsyncGenerator<Uint8Array> {
+  for await (const chunk of bytes) yield* decryptor.push(chunk);
+  yield* decryptor.finish();
 }
 
 /**
@@ -33,12 +33,12 @@ export async function* opened(bytes: AsyncIterable<Uint8Array>, opener: Opener):
  * file.
  */
 export async function keyIdAt(source: Source): Promise<string | undefined> {
-  const opener = new Opener(source.name, source.seal);
+  const decryptor = new Decryptor(source.name, source.encryption);
   try {
-    const chunks = opened(await source.read(), opener);
+    const chunks = decrypted(await source.read(), decryptor);
     await chunks.next();
     await chunks.return(undefined);
-    return opener.keyId;
+    return decryptor.keyId;
   } catch (error) {
     if (!ConcordError.is(error)) throw error;
     if (error.cause !== undefined && !isMissing(error) && !isDenied(error)) throw error;

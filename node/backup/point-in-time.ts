@@ -34,7 +34,7 @@ export async function pointInTime(folder: Folder, target: Target): Promise<Point
 }
 
 async function* stateAt(folder: Folder, { snapshot, end }: Chain, target: Target): AsyncGenerator<Uint8Array> {
-  const replay = await Replay.from(folder.place(snapshot.name), target, snapshot);
+  const replay = await Replay.from(folder.location(snapshot.name), target, snapshot);
   const log = new LogReader(folder, snapshot.clusterId);
   let { isAtTarget } = replay;
   while (!isAtTarget && replay.index < end.index) {

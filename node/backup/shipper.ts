@@ -224,7 +224,7 @@ export class Shipper {
     const [run, full] = [archive?.runs.at(-1), archive?.snapshots.at(-1)];
     const newest = [full, archive?.segments.findLast(({ index }) => index > (full?.index ?? 0))];
     const stored = newest.filter((each) => each !== undefined);
-    const keyIds = await Promise.all(stored.map(({ name }) => keyIdAt(folder.place(name))));
+    const keyIds = await Promise.all(stored.map(({ name }) => keyIdAt(folder.location(name))));
     if (keyFile === undefined && keyIds.includes(undefined))
       logger.warn("Cannot read the backup to check whether it is encrypted; shipping continues without encryption", {
         folder: folder.name,
@@ -277,7 +277,7 @@ export class Shipper {
         throw new ConcordError("CONCORD_UNHEALTHY", `${admin.url} is behind the log that was shipped`);
       const timeMs = Math.max(now, wallTimeMs);
       stored = named({ type: "snapshot", clusterId, after: index, index, revision, timeMs });
-      return folder.place(stored.name);
+      return folder.location(stored.name);
     };
     // The name contains the cluster's id, so no other cluster's backup can have it.
     const { bytes } = await saveSnapshot(admin, locationFor, { overwrite: true });
@@ -297,7 +297,7 @@ export class Shipper {
     const old = archive === undefined ? [] : outdated(archive, now - keepMs).map(({ name }) => name);
     this.#setRange(archive?.without(old));
     const names = [...old, ...leftovers(await folder.list(), now)];
-    for (const name of names) await folder.place(name).remove();
+    for (const name of names) await folder.location(name).remove();
     if (names.length > 0) logger.info("Removed expired backup files", { count: names.length });
   }
 }

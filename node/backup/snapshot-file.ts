@@ -10,9 +10,9 @@ import { decodeMeta, type Meta } from "../machine/pages/meta.ts";
 import { accessSummary } from "../machine/pages/restoration.ts";
 import type { Index, Term } from "../raft/types.ts";
 import { decompressed } from "./compression.ts";
-import { opened } from "./packing.ts";
+import { decrypted } from "./packing.ts";
 import type { Source } from "./location.ts";
-import { Opener, UNENCRYPTED } from "./encryption.ts";
+import { Decryptor, UNENCRYPTED } from "./encryption.ts";
 
 /** The limits of the members that wrote a backup do not apply when reading it. */
 export const BACKUP_MACHINE: MachineOptions = {
@@ -79,12 +79,12 @@ export async function readSnapshotFile(
   const { name } = location;
   const decoder = new SnapshotDecoder({ restBytesMax: ETCDCTL_REST_BYTES_MAX });
   const stored = new Measured(await location.read());
-  const opener = new Opener(name, location.seal);
+  const decryptor = new Decryptor(name, location.encryption);
   const before = new HashBeforeEnd();
   let sink: PageSink | undefined;
   let isFirst = true;
   try {
-    for await (const chunk of decompressed(opened(stored, opener))) {
+    for await (const chunk of decompressed(decrypted(stored, decryptor))) {
       if (isFirst) rejectEtcdDatabase(name, chunk);
       isFirst = false;
       before.update(chunk);
@@ -97,7 +97,7 @@ export async function readSnapshotFile(
     return {
       header,
       ...stored.measure(),
-      sealKeyId: opener.keyId === UNENCRYPTED ? undefined : opener.keyId,
+      sealKeyId: decryptor.keyId === UNENCRYPTED ? undefined : decryptor.keyId,
       savedBy,
     };
   } catch (error) {

@@ -51,7 +51,7 @@ async function verifyFiles(folder: Folder, archives: readonly Archive[]): Promis
 
 async function verifyFile(folder: Folder, stored: Stored): Promise<void> {
   if (stored.type === "snapshot") {
-    await readSnapshotFile(folder.place(stored.name), () => ({ page: () => undefined }));
+    await readSnapshotFile(folder.location(stored.name), () => ({ page: () => undefined }));
     return;
   }
   const entries = segmentEntries(folder, stored);

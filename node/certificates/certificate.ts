@@ -22,7 +22,7 @@ export interface CertificateInfo {
   readonly uris: readonly string[];
   /** Empty if the certificate does not restrict its use. */
   readonly usages: readonly string[];
-  readonly isAuthority: boolean;
+  readonly isCa: boolean;
   /** SHA-256 of the DER form, hex. */
   readonly fingerprint: string;
 }
@@ -50,7 +50,7 @@ export function certificateInfo(certificate: X509Certificate): CertificateInfo {
     ipAddresses: valuesOf("IP Address"),
     uris: valuesOf("URI"),
     usages: maybe(certificate.keyUsage) ?? [],
-    isAuthority: certificate.ca,
+    isCa: certificate.ca,
     fingerprint: crypto().createHash("sha256").update(certificate.raw).digest("hex"),
   };
 }

@@ -25,7 +25,7 @@ const leaf = await issueCertificate(ca, {
 describe("certificates", () => {
   it("a CA can sign, and special characters in its name are literal", () => {
     const info = parseCertificate(ca.certificate);
-    expect(info.isAuthority).toBe(true);
+    expect(info.isCa).toBe(true);
     expect(info.usages).toEqual([]);
     expect(info.subject).toBe("CN=peers\\, O=strangers");
     expect(info.notBefore.getTime()).toBe(NOW.getTime() - BACKDATE_MS);
@@ -36,7 +36,7 @@ describe("certificates", () => {
   it("a leaf has its names and usages, and does not outlive its CA", () => {
     const info = parseCertificate(leaf.certificate);
     expect(info).toMatchObject({
-      isAuthority: false,
+      isCa: false,
       subject: "CN=m1",
       dnsNames: ["localhost", "c-m1-0.c-peers.ns.svc"],
       ipAddresses: ["127.0.0.1", "0:0:0:0:0:0:0:1"],

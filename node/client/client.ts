@@ -49,7 +49,7 @@ export class Client extends KeyValueStore {
 
   /** Returns the status of the connected member. */
   async status(options: RequestOptions = {}): Promise<SessionStatus & { readonly revision: number }> {
-    const { revision, reply } = await this.#backend.carryOut(
+    const { revision, reply } = await this.#backend.dispatch(
       { type: "status" },
       lenientOptions("status", options, REQUEST_OPTIONS),
     );
@@ -75,7 +75,7 @@ class RemoteBackend implements StoreBackend {
     return this.#link.cluster.restores;
   }
 
-  async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendResponse> {
+  async dispatch(request: SessionRequest, options: BackendOptions): Promise<BackendResponse> {
     let settings = checkedOptions(options);
     const minRevision = settings.level === "eventual" ? Math.max(this.#seen, settings.minRevision ?? 0) : undefined;
     if (minRevision !== settings.minRevision) settings = { ...settings, minRevision };

@@ -40,7 +40,7 @@ export interface TokenSource {
   /** @throws ConcordError if the login fails. */
   token(logIn: LogIn): Promise<string | undefined>;
   /** Reports that a member rejected this token, so that the next call of `token` tries to get another. */
-  refused(token: string | undefined): void;
+  rejected(token: string | undefined): void;
 }
 
 /** How long the content of a token file is used before it is read again. */
@@ -60,7 +60,7 @@ export function tokenSourceOf(credentials: Credentials | undefined): TokenSource
   if (count === 1 && isText(tokenFile)) return new TokenFile(tokenFile);
   if (count === 1 && isText(token)) {
     const fixed = Promise.resolve(tokenIn(token, "credentials.token", "CONCORD_INVALID_ARGUMENT"));
-    return { token: () => fixed, refused: () => undefined };
+    return { token: () => fixed, rejected: () => undefined };
   }
   const expected = "{ token }, { tokenFile } or { user, password }, with non-empty strings";
   throw new ConcordError("CONCORD_INVALID_ARGUMENT", `credentials must be one of ${expected}`);
@@ -112,7 +112,7 @@ class TokenFile implements TokenSource {
     return Promise.resolve(this.#token);
   }
 
-  refused(): void {
+  rejected(): void {
     this.#read();
   }
 
@@ -146,7 +146,7 @@ class PasswordLogin implements TokenSource {
     return pending;
   }
 
-  refused(token: string | undefined): void {
+  rejected(token: string | undefined): void {
     if (this.#login?.token === token) this.#login = undefined;
   }
 

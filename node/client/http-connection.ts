@@ -208,7 +208,7 @@ export class HttpConnection {
         return await attempt(token);
       } catch (error) {
         if (!needsAnotherToken(error, token)) throw error;
-        tokens.refused(token);
+        tokens.rejected(token);
         const next = tried < tokensMax ? await this.#token(tokens, signal) : token;
         if (next === token) throw error;
         token = next;

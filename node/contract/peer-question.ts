@@ -28,7 +28,7 @@ export type PeerReply<Reply> =
 /** Queries between the members of a cluster. They need no leader, and may be lost. */
 export interface Peers {
   /** Never rejects. Resolves at once when there is no connection with the member. */
-  ask<Q, R>(memberId: string, question: PeerQuestion<Q, R>, body: Q, timeoutMs: number): Promise<PeerReply<R>>;
+  request<Q, R>(memberId: string, question: PeerQuestion<Q, R>, body: Q, timeoutMs: number): Promise<PeerReply<R>>;
   /** @param reply - runs between Raft loop iterations, so it must be quick; a promise must not reject */
-  answer<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R | Promise<R>): void;
+  handle<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R | Promise<R>): void;
 }

@@ -40,7 +40,7 @@ function apply(
 ): RejectionReason | undefined {
   switch (command.type) {
     case "found":
-      members.found(command);
+      members.bootstrap(command);
       addFirstUsers(access, command);
       return undefined;
     case "publish": {

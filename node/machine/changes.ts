@@ -66,7 +66,7 @@ export class ChangeHistory {
   }
 
   /** Returns the zero-based index of a change within its revision. */
-  placeAt(position: number): number {
+  subAt(position: number): number {
     return this.#store.versions.sub(this.#store.changes.at(position));
   }
 

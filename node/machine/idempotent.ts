@@ -69,7 +69,7 @@ export function* once(
   }
   if (memory.needsSpace && records.bytes + sessions.bytes >= budgetBytes) return rejection(store, "tooManyRecords");
   const outcome = yield* work;
-  if (outcome.ok) memory.keep({ request, revision: outcome.revision, facts: summaryOf(outcome.reply) });
+  if (outcome.ok) memory.keep({ request, revision: outcome.revision, summary: summaryOf(outcome.reply) });
   return outcome;
 }
 
@@ -87,7 +87,7 @@ interface Times {
 }
 
 /** The stored record of a write. */
-type Kept = Pick<WriteRecord, "request" | "revision" | "facts">;
+type Kept = Pick<WriteRecord, "request" | "revision" | "summary">;
 
 interface Memory {
   /** Undefined if the write has not been applied. */

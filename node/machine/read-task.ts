@@ -41,11 +41,11 @@ export function readTask(
   const view = isPlain && arena === undefined ? store.committed : { ...store.committed, valueBytesMax, arena };
   const views = new FrozenViews(view, store.compactRevision);
   const budget = new Budget(meter);
-  if (rejected !== undefined) return finished(views.refusal(readReason(rejected)));
+  if (rejected !== undefined) return finished(views.rejection(readReason(rejected)));
   // One key is read at once. A pin would make the next writer copy the nodes on its path.
   if (operation.type === "range" && isSingleKey(operation)) {
     const reason = checkRevision(views, operation.revision);
-    if (reason !== undefined) return finished(views.refusal(reason));
+    if (reason !== undefined) return finished(views.rejection(reason));
     return finished(views.reply(readSingle(store, views.viewAt(operation.revision), operation, budget)));
   }
   const pin = operation.type === "history" ? store.pinHistory() : store.pin(oldestToKeep(store, operation));
@@ -59,17 +59,17 @@ function finished(result: ReadResult): ReadTask {
 function* read(store: Store, views: FrozenViews, operation: ReadOperation, budget: Budget): Sliced<ReadResult> {
   if (operation.type === "history") {
     const rejected = checkRevision(views, operation.fromRevision) ?? checkRevision(views, operation.toRevision);
-    if (rejected !== undefined) return views.refusal(rejected);
+    if (rejected !== undefined) return views.rejection(rejected);
     return views.reply(yield* readHistory(store, views.viewAt(0), views.compactRevision, operation, budget));
   }
   if (operation.type === "range") {
     const rejected = checkRevision(views, operation.revision);
-    if (rejected !== undefined) return views.refusal(rejected);
+    if (rejected !== undefined) return views.rejection(rejected);
     return views.reply(yield* applyOperation(store, views, operation, budget));
   }
   const plan = yield* planTxn(store, views.viewAt(0), operation, budget);
   const rejection = checkPlan(store, views, plan);
-  if (rejection !== undefined) return views.refusal(readReason(rejection));
+  if (rejection !== undefined) return views.rejection(readReason(rejection));
   return views.reply(yield* applyPlan(store, views, plan, budget));
 }
 
@@ -96,7 +96,7 @@ class FrozenViews implements Views, RevisionBounds {
     return { ok: true, revision: this.revision, reply };
   }
 
-  refusal(reason: ReadReason): ReadResult {
+  rejection(reason: ReadReason): ReadResult {
     return { ok: false, revision: this.revision, reason, compactRevision: this.compactRevision };
   }
 }

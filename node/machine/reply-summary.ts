@@ -24,7 +24,7 @@ export type KeyedCommand = Extract<
 
 interface Recorded {
   readonly revision: number;
-  readonly facts: Bytes;
+  readonly summary: Bytes;
 }
 
 /**
@@ -74,7 +74,7 @@ function writeSummary(writer: FieldWriter, reply: Reply): void {
  * Rebuilds the reply of an applied write for its retry. Rows are read as the write saw them, including the effects of
  * earlier operations in a txn. Rows that have since been compacted are omitted.
  *
- * @returns undefined if the facts belong to another command. Request digests are short enough for a client to find a
+ * @returns undefined if the summary belong to another command. Request digests are short enough for a client to find a
  * collision, and that must not crash the members.
  */
 export function* replyAgain(
@@ -83,7 +83,7 @@ export function* replyAgain(
   record: Recorded,
   budget: Budget,
 ): Sliced<Reply | undefined> {
-  const summary = new SummaryReader(record.facts);
+  const summary = new SummaryReader(record.summary);
   try {
     const reply = yield* replyFrom(store, command, record, summary, budget);
     summary.end();
@@ -117,7 +117,7 @@ function* replyFrom(
       return yield* new Replay(
         store,
         record.revision,
-        changesOf(command, new SummaryReader(record.facts)),
+        changesOf(command, new SummaryReader(record.summary)),
         budget,
       ).reply(command, summary);
     default:

@@ -191,9 +191,9 @@ export function addEtcdMetrics(
   for (const [type, rows] of [["gauge", GAUGES] as const, ["counter", COUNTERS] as const])
     for (const [name, help, value] of rows)
       addSeries(registers, { name, help, type }, () => [{ value: value(snapshot()) }]);
-  for (const [name, help, labelNames, facts] of INFO)
+  for (const [name, help, labelNames, info] of INFO)
     addSeries(registers, { name, help, type: "gauge", labelNames }, () =>
-      facts(snapshot()).map((labels) => ({ labels, value: 1 })),
+      info(snapshot()).map((labels) => ({ labels, value: 1 })),
     );
   for (const [name, help, label, value] of PEER_COUNTERS)
     addSeries(registers, { name, help, type: "counter", labelNames: [label] }, () =>

@@ -19,13 +19,13 @@ export type MatchResult = boolean | undefined;
 export type Condition =
   | { readonly type: "and" | "or"; readonly of: readonly Condition[] }
   | { readonly type: "not"; readonly of: Condition }
-  | { readonly type: "exists"; readonly place: Field }
+  | { readonly type: "exists"; readonly field: Field }
   | Comparison;
 
-/** True if a single value at `place` satisfies all of its operators. */
+/** True if a single value at `field` satisfies all of its operators. */
 export interface Comparison {
   readonly type: "comparison";
-  readonly place: Field;
+  readonly field: Field;
   /** Intersection of `eq`, `startsWith` and the bounds. */
   readonly interval: Interval;
   readonly among: ReadonlySet<Encoded> | undefined;
@@ -61,14 +61,14 @@ export class Evaluation {
         return result === undefined ? undefined : !result;
       }
       case "exists":
-        return this.#subject.at(condition.place).exists;
+        return this.#subject.at(condition.field).exists;
       case "comparison":
         return this.#compare(condition);
     }
   }
 
   #compare(comparison: Comparison): MatchResult {
-    const { scalars, isIncomplete } = this.#subject.at(comparison.place);
+    const { scalars, isIncomplete } = this.#subject.at(comparison.field);
     this.#subject.units += Math.floor(scalars.length / STEPS_PER_UNIT);
     let isUnknown = isIncomplete;
     for (const scalar of scalars) {

@@ -75,24 +75,24 @@ class Parser {
     return allOf(all);
   }
 
-  #exists(place: Field, part: Part): Condition {
+  #exists(field: Field, part: Part): Condition {
     const source = this.#json.source(part.token);
     if (source !== "true" && source !== "false") throw this.#unexpected(part, "true or false");
-    const exists = { type: "exists", place } as const;
+    const exists = { type: "exists", field } as const;
     return source === "true" ? exists : { type: "not", of: exists };
   }
 
-  #comparison(place: Field, operators: ReadonlyMap<string, Part>): Comparison {
+  #comparison(field: Field, operators: ReadonlyMap<string, Part>): Comparison {
     let interval = EVERYTHING;
     let among, contains, pattern;
     for (const [operator, part] of operators) {
-      if (operator === "in") among = this.#among(place, part);
-      else if (operator === "contains") contains = textOf(encodeScalar(this.#text(place, part)));
-      else if (operator === "matches") pattern = this.#pattern(this.#text(place, part), part);
-      else interval = intersection(interval, this.#interval(place, operator, part));
+      if (operator === "in") among = this.#among(field, part);
+      else if (operator === "contains") contains = textOf(encodeScalar(this.#text(field, part)));
+      else if (operator === "matches") pattern = this.#pattern(this.#text(field, part), part);
+      else interval = intersection(interval, this.#interval(field, operator, part));
     }
     this.#requireOneType(operators);
-    return { type: "comparison", place, interval, among, contains, pattern };
+    return { type: "comparison", field, interval, among, contains, pattern };
   }
 
   /** No value lies between a number and a string, so under `not` such a mistake would select every row. */
@@ -199,9 +199,9 @@ function fieldOf(name: string, part: Part): Field {
 }
 
 /** Returns undefined for a path, which can have any type. */
-function typeOf(place: Field): "string" | "number" | undefined {
-  if (typeof place !== "string") return undefined;
-  return TEXT_FIELDS.some((field) => field === place) ? "string" : "number";
+function typeOf(field: Field): "string" | "number" | undefined {
+  if (typeof field !== "string") return undefined;
+  return TEXT_FIELDS.some((field) => field === field) ? "string" : "number";
 }
 
 /** Gives hints for operators from other databases. */

@@ -35,9 +35,9 @@ export function parseWhere(text: string): Where {
 
 function boundsOf(condition: Condition): Bound[] {
   if (condition.type === "and") return condition.of.flatMap(boundsOf);
-  if (condition.type !== "comparison" || typeof condition.place === "string") return [];
+  if (condition.type !== "comparison" || typeof condition.field === "string") return [];
   const { interval, among } = condition;
-  const path = condition.place.text;
+  const path = condition.field.text;
   if (among !== undefined) {
     const values = [...among].filter((each) => isWithin(each, interval));
     return [{ path, intervals: values.sort().map(only) }];

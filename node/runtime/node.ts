@@ -202,7 +202,7 @@ export class ConcordNode implements NodeApi {
   }
 
   async grant(request: Parameters<NodeApi["grant"]>[0]): Promise<void> {
-    await bootstrapped((done) => this.#member.found({ ...request, awaited: [] }, done));
+    await bootstrapped((done) => this.#member.bootstrap({ ...request, awaited: [] }, done));
   }
 
   async restore(
@@ -252,12 +252,12 @@ export class ConcordNode implements NodeApi {
     revision: number,
     options: Parameters<NodeApi["hash"]>[1] = {},
   ): Promise<{ revision: number; compactRevision: number; hash: string }> {
-    const { machine, turns } = this.#replica();
+    const { machine, scheduler } = this.#replica();
     if (revision !== 0 && revision < machine.compactRevision) throw new ConcordError("CONCORD_COMPACTED");
     if (revision > machine.revision) throw new ConcordError("CONCORD_FUTURE_REVISION");
     const task = machine.hash(revision, { history: options.history === true });
     try {
-      return await turns.finish(untilAborted(task, options), "background");
+      return await scheduler.finish(untilAborted(task, options), "background");
     } finally {
       task.close();
     }

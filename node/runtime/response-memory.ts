@@ -32,7 +32,7 @@ interface MemoryOptions {
 
 interface Host {
   readonly machine: Machine;
-  readonly turns: ReadScheduler;
+  readonly scheduler: ReadScheduler;
 }
 
 /** An interrupted read does not know its final size, so it requests this multiple of its size so far. */
@@ -78,9 +78,9 @@ export function readWithinMemory(
 ): Eventually<ReadResult> {
   const { memory, valueBytesMax = Infinity } = options;
   return withMemory(memory, (meter) => {
-    const { machine, turns } = host;
+    const { machine, scheduler } = host;
     const task = machine.read(operation, valueBytesMax, meter, options.arena);
-    return finish(turns, task, options, (result) => {
+    return finish(scheduler, task, options, (result) => {
       if (memory !== undefined && operation.type === "txn" && meter.bytes > machine.costs.max.replyBytes)
         throw responseTooLarge(machine.costs.max.replyBytes);
       return meter.isIncomplete ? new MemoryDenied(meter, result !== undefined) : result;
@@ -97,7 +97,7 @@ export function readWithinMemory(
 export function admitWrite(host: Host, command: Command, options: MemoryOptions): Promise<void> | undefined {
   const { memory } = options;
   return memory?.inOrder(() => {
-    const { machine, turns } = host;
+    const { machine, scheduler } = host;
     if (command.type === "leaseTimeToLive" && command.keys)
       return reserveForWrite(memory, machine.costs.ofLeaseKeys(command.id));
     if (!isOperation(command) || !needsEstimate(command)) return undefined;
@@ -108,7 +108,7 @@ export function admitWrite(host: Host, command: Command, options: MemoryOptions)
       if (cost.visits > max.visits) throw tooManyVisits(max.visits);
       return reserveForWrite(memory, cost);
     };
-    const cost = finish(turns, machine.costs.estimate(command), options, (result) => result);
+    const cost = finish(scheduler, machine.costs.estimate(command), options, (result) => result);
     return cost instanceof Promise ? cost.then(reserve) : reserve(cost);
   });
 }
@@ -129,7 +129,7 @@ export async function admitList(count: number, { memory }: MemoryOptions = {}): 
 
 /** Advances a task until `check` returns something, and closes it. Most tasks need no promise. */
 function finish<T, R>(
-  turns: ReadScheduler,
+  scheduler: ReadScheduler,
   task: { advance(units: number): T | undefined; close(): void },
   { signal, memory }: MemoryOptions,
   check: (result: T | undefined) => R | undefined,
@@ -146,7 +146,7 @@ function finish<T, R>(
     if (signal?.aborted === true || memory?.isClosed === true) throw new ConcordError("CONCORD_CANCELLED");
     return check(task.advance(units));
   };
-  return turns.finish(advance).finally(() => task.close());
+  return scheduler.finish(advance).finally(() => task.close());
 }
 
 function isOperation(command: Command): command is Command & Operation {

@@ -23,26 +23,26 @@ export interface JwtClaims {
 
 /** Why a token is rejected, and what to do about it. */
 export interface JwtViolation {
-  readonly flaw: string;
+  readonly violation: string;
 }
 
 export function readClaims(issuer: IssuerRequest, header: JsonObject, claims: JsonObject): JwtClaims | JwtViolation {
   const { subjectClaim = "sub", allowBoundTokens = false } = issuer;
   const { exp, nbf = 0, cnf } = claims;
-  const flaw = checkType(header, claims) ?? checkAudience(issuer, claims) ?? checkEmail(subjectClaim, claims);
-  if (flaw !== undefined) return { flaw };
+  const violation = checkType(header, claims) ?? checkAudience(issuer, claims) ?? checkEmail(subjectClaim, claims);
+  if (violation !== undefined) return { violation };
   if (!isTime(exp) || !isTime(nbf)) {
     const [name, value] = isTime(exp) ? ["nbf", nbf] : ["exp", exp];
-    return { flaw: `The JWT's ${name} claim is ${quoted(value)}. Have the provider send a Unix time in seconds` };
+    return { violation: `The JWT's ${name} claim is ${quoted(value)}. Have the provider send a Unix time in seconds` };
   }
   const subjects = textsIn(claimOf(claims, subjectClaim));
-  if (subjects.length === 0) return { flaw: missingSubject(subjectClaim, claims) };
+  if (subjects.length === 0) return { violation: missingSubject(subjectClaim, claims) };
   const found = { subjects, validFromMs: nbf * 1000 - CLOCK_SKEW_MS, expiresMs: Math.floor(exp * 1000) };
   if (allowBoundTokens || !isObject(cnf) || Object.keys(cnf).length === 0) return found;
   const thumbprint = cnf["x5t#S256"];
   if (typeof thumbprint === "string") return { ...found, thumbprint };
   return {
-    flaw:
+    violation:
       "The JWT is bound to a key (cnf claim), which members cannot check. " +
       "Request a bearer token, or set --allow-bound-tokens on the issuer if a gateway checks the binding",
   };

@@ -86,14 +86,14 @@ test.each([
   [{ sub: undefined }, "sub"],
   [{ sub: 7 }, "sub"],
 ])("[C14] a signed token with %o does not authenticate", async (claims, word) => {
-  expect(verified(await signed(claims))).toEqual({ flaw: expect.stringContaining(word) });
+  expect(verified(await signed(claims))).toEqual({ violation: expect.stringContaining(word) });
 });
 
 test("subjects come from the chosen claim, and an email address only if it is verified", async () => {
   const token = await signed({ aud: ["x", "concord"], groups: ["a", 1, "b"], email: "a@b", email_verified: false });
   expect(verified(token, { subjectClaim: "groups" })).toMatchObject({ subjects: ["a", "b"] });
-  expect(verified(token, { subjectClaim: "email" })).toHaveProperty("flaw");
-  expect(verified(token, { subjectClaim: "constructor" })).toHaveProperty("flaw");
+  expect(verified(token, { subjectClaim: "email" })).toHaveProperty("violation");
+  expect(verified(token, { subjectClaim: "constructor" })).toHaveProperty("violation");
 });
 
 test("stores only public keys that can verify signatures", () => {
@@ -140,7 +140,7 @@ test.each([
   const token = await signed({ email: "a@b", email_verified: flag });
   for (const subjectClaim of ["email", "/email"])
     expect(verified(token, { subjectClaim })).toMatchObject(
-      isAccepted ? { subjects: ["a@b"] } : { flaw: expect.stringContaining("email_verified") },
+      isAccepted ? { subjects: ["a@b"] } : { violation: expect.stringContaining("email_verified") },
     );
 });
 
@@ -148,13 +148,13 @@ test("an issuer can have other URLs and another audience claim", async () => {
   const token = await signed({ iss: "https://sts.example/", aud: undefined, client_id: "concord" });
   const otherUrls = ["https://sts.example/"];
   expect(verified(token)).toBeUndefined();
-  expect(verified(token, { otherUrls })).toEqual({ flaw: expect.stringContaining("aud claim is missing") });
+  expect(verified(token, { otherUrls })).toEqual({ violation: expect.stringContaining("aud claim is missing") });
   expect(verified(token, { otherUrls, audienceClaim: "client_id" })).toMatchObject({ subjects: ["ann"] });
 });
 
 test("groups that Entra ID left out of a token are reported as such", async () => {
   const token = await signed({ _claim_names: { groups: "src1" } });
-  expect(verified(token, { subjectClaim: "groups" })).toEqual({ flaw: expect.stringContaining("too large") });
+  expect(verified(token, { subjectClaim: "groups" })).toEqual({ violation: expect.stringContaining("too large") });
 });
 
 test.each<[object, Record<string, unknown>, string]>([
@@ -163,7 +163,7 @@ test.each<[object, Record<string, unknown>, string]>([
   [{ events: { "http://schemas.openid.net/event/backchannel-logout": {} } }, { typ: "JWT" }, "not a credential"],
   [{ cnf: { jkt: "x" } }, {}, "bound to a key"],
 ])("[C14] a token with %j and the header %j is not a bearer token", async (claims, header, why) => {
-  expect(verified(await signed(claims, header))).toEqual({ flaw: expect.stringContaining(why) });
+  expect(verified(await signed(claims, header))).toEqual({ violation: expect.stringContaining(why) });
 });
 
 test("unusual types and claims stay accepted, and so do bound tokens behind a gateway", async () => {

@@ -5,7 +5,7 @@ export type Principal = Connected &
   Presented & {
     readonly address?: string | undefined;
     readonly door?: ConnectionInfo["door"];
-    readonly place?: ConnectionInfo["place"];
+    readonly state?: ConnectionInfo["state"];
     /** Set for the later steps of a request whose first step already counted against its user's rate limit. */
     readonly isCounted?: true;
     /** Set while the request enters the queue of a lock or election under this key. */
@@ -50,7 +50,7 @@ export interface ConnectionInfo extends Pick<Presented, "userAgent"> {
   /** The verified client certificate; undefined if none was presented or it failed verification. */
   readonly certificate: CertificateInfo | undefined;
   /** Marked once a request authenticates. The connection is then never evicted for a new one. */
-  readonly place?: { isVerified: boolean } | undefined;
+  readonly state?: { isVerified: boolean } | undefined;
 }
 
 export interface CertificateInfo {
@@ -66,16 +66,16 @@ export interface CertificateInfo {
  * cluster is an ordinary client here, even if both clusters share a CA.
  */
 export function principalOf(
-  { certificate, local, secure, address, door, place, userAgent: ofConnection }: ConnectionInfo,
+  { certificate, local, secure, address, door, state, userAgent: ofConnection }: ConnectionInfo,
   clusterUid: string,
   { token, sinceMs = token === undefined ? undefined : Date.now(), userAgent = ofConnection }: Presented = {},
 ): Principal {
   if (certificate === undefined)
-    return { kind: "anonymous", local, secure, clusterUid, address, door, place, token, sinceMs, userAgent };
+    return { kind: "anonymous", local, secure, clusterUid, address, door, state, token, sinceMs, userAgent };
   const { identity, subject: name, thumbprint } = certificate;
   const isAdmin =
     identity?.type === "role" && identity.role === "admin" && clusterUid !== "" && identity.clusterUid === clusterUid;
   return isAdmin
-    ? { kind: "admin", name, thumbprint, address, door, place, token, sinceMs, userAgent }
-    : { kind: "client", name, identity, thumbprint, clusterUid, address, door, place, token, sinceMs, userAgent };
+    ? { kind: "admin", name, thumbprint, address, door, state, token, sinceMs, userAgent }
+    : { kind: "client", name, identity, thumbprint, clusterUid, address, door, state, token, sinceMs, userAgent };
 }

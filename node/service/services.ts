@@ -49,7 +49,7 @@ export class Services {
   readonly maintenance: MaintenanceService;
   readonly access: AccessService;
   readonly logins: LoginService;
-  readonly authority: Authorizer;
+  readonly authorizer: Authorizer;
   readonly guards: Guards;
   readonly load = new Load();
   readonly #node: NodeApi;
@@ -62,7 +62,7 @@ export class Services {
     // Without an operator the flags decide alone, also for data that was restored from an operator's cluster.
     const authorizer = new Authorizer(node, requiresCertificates && options.clusterUid !== "", audit);
     const passwords = new PasswordChecks();
-    this.authority = authorizer;
+    this.authorizer = authorizer;
     this.guards = new Guards(authorizer);
     this.access = new AccessService(node, authorizer, passwords);
     this.logins = new LoginService(node, authorizer, passwords);

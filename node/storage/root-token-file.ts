@@ -20,7 +20,7 @@ export class RootTokenFile {
     this.#request = join(this.#directory, ROOT_TOKEN_REQUESTED_NAME);
   }
 
-  get isWanted(): boolean {
+  get isRequested(): boolean {
     return this.#disk.exists(this.#request);
   }
 

@@ -29,7 +29,7 @@ export class PeerQuestions implements Peers {
     this.#send = send;
   }
 
-  ask<Q, R>(to: MemberId, question: PeerQuestion<Q, R>, body: Q, timeoutMs: number): Promise<PeerReply<R>> {
+  request<Q, R>(to: MemberId, question: PeerQuestion<Q, R>, body: Q, timeoutMs: number): Promise<PeerReply<R>> {
     const id = (this.#lastId += 1);
     const outcome = this.#write(to, { id, kind: question.kind, body });
     if (outcome !== "sent") return Promise.resolve({ type: outcome === "unsupported" ? outcome : "silent" });
@@ -47,7 +47,7 @@ export class PeerQuestions implements Peers {
     });
   }
 
-  answer<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R | Promise<R>): void {
+  handle<Q, R>(question: PeerQuestion<Q, R>, reply: (body: Q) => R | Promise<R>): void {
     if (this.#answerers.has(question.kind)) throw new InvariantError(`"${question.kind}" already has a handler`);
     this.#answerers.set(question.kind, (body) =>
       question.isQuestion(body) ? { body: reply(body) } : { failure: "unsupported" },

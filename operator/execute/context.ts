@@ -22,7 +22,7 @@ export interface ExecutorParts {
   readonly client: RestClient;
   readonly caches: Caches;
   readonly secrets: NamedCache<SecretObject>;
-  readonly doors: MemberClients;
+  readonly memberClients: MemberClients;
   readonly expectations: Expectations;
   readonly lastApplied: LastAppliedMemory;
   readonly failpoint: Failpoint;
@@ -98,7 +98,7 @@ export async function openTarget(
   if (pod.metadata.deletionTimestamp !== undefined) {
     throw new StaleObservationError(`Pod ${target.podName} is being deleted`);
   }
-  const admin = await context.doors.open(context.cluster, pod, context.signal);
+  const admin = await context.memberClients.open(context.cluster, pod, context.signal);
   if (admin === undefined) throw new StaleObservationError(`Pod ${target.podName} has no IP address yet`);
   return { admin, pod };
 }

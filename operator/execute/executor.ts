@@ -30,7 +30,7 @@ export async function execute(context: ActionContext, action: Action): Promise<v
   try {
     await dispatch(context, action);
   } finally {
-    context.doors.expire(context.cluster);
+    context.memberClients.expire(context.cluster);
   }
   await context.failpoint(`after:${action.type}`);
 }

@@ -54,7 +54,7 @@ function infoOf(
     dnsNames: info.dnsNames,
     ipAddresses: info.ipAddresses,
     uris: info.uris,
-    isAuthority: info.isAuthority,
+    isCa: info.isCa,
     publicKeyFingerprint: publicKeyFingerprint(certificate),
     keyMatches: privateKey !== undefined && keyMatchesCertificate(certificate.toString(), privateKey),
     fingerprints: chain.map((each) => sha256(each.raw)),

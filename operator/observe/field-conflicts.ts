@@ -40,7 +40,7 @@ export class FieldConflicts {
     return conflict !== undefined && this.#recent(conflict).length > 0;
   }
 
-  refusals(clusterKey: string): readonly Rejection[] {
+  rejections(clusterKey: string): readonly Rejection[] {
     const rejections: Rejection[] = [];
     for (const [key, conflict] of this.#conflicts) {
       const recent = this.#recent(conflict);

@@ -90,11 +90,11 @@ export class LastAppliedMemory {
     for (const memory of [this.#entries, this.#rejected]) memory.delete(keyFor(kind, object));
   }
 
-  refusals(clusterKey: string): readonly Rejection[] {
+  rejections(clusterKey: string): readonly Rejection[] {
     const entries = [...this.#rejected.values()].filter((entry) => entry.clusterKey === clusterKey);
     return [
       ...entries.map(({ rejection, at }) => ({ ...rejection, retry: Date.now() - at >= RETRY_MS })),
-      ...this.#conflicts.refusals(clusterKey),
+      ...this.#conflicts.rejections(clusterKey),
     ];
   }
 

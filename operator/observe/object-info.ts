@@ -81,7 +81,7 @@ export function volumeClaimInfo(object: VolumeClaimObject, lastApplied: LastAppl
     requestedSize: object.spec?.resources?.requests?.storage ?? "",
     storageClassName: object.spec?.storageClassName,
     nodeName: object.metadata.annotations?.["volume.kubernetes.io/selected-node"],
-    restartWantedSince: now - since > RESIZE_MS_MAX ? since : undefined,
+    restartRequestedSince: now - since > RESIZE_MS_MAX ? since : undefined,
   };
 }
 
@@ -139,7 +139,7 @@ export function podInfo(pod: PodObject, now: number): PodInfo {
     nodeName: pod.spec?.nodeName,
     restartCount: container?.restartCount ?? 0,
     lastTermination: lastTermination(container),
-    trouble: ready === undefined ? podProblem(pod) : undefined,
+    problem: ready === undefined ? podProblem(pod) : undefined,
     unscheduledMs:
       scheduled?.status === "False" ? Math.max(0, now - Date.parse(scheduled.lastTransitionTime ?? "")) || 0 : 0,
     waitingReason:

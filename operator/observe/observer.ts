@@ -69,7 +69,7 @@ export interface ObserverParts {
   readonly client: RestClient;
   readonly caches: Caches;
   readonly secrets: NamedCache<SecretObject>;
-  readonly doors: MemberClients;
+  readonly memberClients: MemberClients;
   readonly expectations: Expectations;
   readonly lastApplied: LastAppliedMemory;
   readonly settings: OperatorSettings;
@@ -92,7 +92,7 @@ export class Observer {
 
   /** @throws ApiError if a read from the API server fails */
   async observe(cluster: Cluster, signal: AbortSignal): Promise<Observed> {
-    const { caches, doors, expectations, lastApplied, settings } = this.#parts;
+    const { caches, memberClients, expectations, lastApplied, settings } = this.#parts;
     // Expectations are checked first, because caches that are read later can only be newer. In the reverse order, an
     // expectation could be met between the two reads, and the plan would use the stale cache.
     const pending = expectations.pending(objectKey(cluster.metadata.namespace ?? "", cluster.metadata.name));
@@ -126,7 +126,7 @@ export class Observer {
         this.#secrets(info, members, signal),
         this.#givenSecrets(name, info.spec, signal),
         observeClientCopies(this.#parts.secrets, info, signal),
-        doors.probe(name, pods, signal),
+        memberClients.probe(name, pods, signal),
         this.#restoration(set, info, signal),
         this.#nodesOf(pods, volumeClaims, signal),
         this.#incidents.of(stuck, signal),
@@ -145,7 +145,7 @@ export class Observer {
       givenSecrets,
       clientCopies,
       reports,
-      refusals: lastApplied.refusals(objectKey(info.namespace, info.name)),
+      rejections: lastApplied.rejections(objectKey(info.namespace, info.name)),
       pending,
       configurationHash: createHash("sha256").update(configurationText(info.spec)).digest("hex"),
       maintenance: maintenanceAt(info.spec.maintenanceWindows, now),
@@ -217,7 +217,7 @@ export class Observer {
   ): Promise<readonly HashReport[] | undefined> {
     const { spec, status } = operation ?? {};
     if (spec?.checkConsistency === undefined || status?.revision === undefined) return undefined;
-    return this.#parts.doors.hashes(cluster, pods, status.revision, signal);
+    return this.#parts.memberClients.hashes(cluster, pods, status.revision, signal);
   }
 
   async #objects(

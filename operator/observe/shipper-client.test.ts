@@ -58,7 +58,7 @@ test("reads the shipper's recovery window, and keeps its last report", async () 
   const observe = observer();
   setPod({ containerStatuses: [{ name: "shipper", state: { running: {} } }] });
   expect(await observe()).toMatchObject({
-    ...{ pod: { nodeName: "node-1" }, trouble: "", report: REPORT, lastReport: REPORT },
+    ...{ pod: { nodeName: "node-1" }, problem: "", report: REPORT, lastReport: REPORT },
   });
   // Older images do not have this endpoint.
   status = 404;
@@ -78,11 +78,11 @@ test("reports why a pod cannot be created, and ignores a pod with another owner"
   const about = { involvedObject: { uid: SET.uid }, type: "Warning", reason: "FailedCreate", message: "no quota" };
   api.storage.create(event, { apiVersion: "v1", kind: "Event", metadata: { name: "e" }, ...about }, "test");
   setPod({}, { ...SET, uid: "of somebody else" });
-  expect(await observer()()).toMatchObject({ pod: undefined, report: undefined, trouble: "FailedCreate: no quota" });
+  expect(await observer()()).toMatchObject({ pod: undefined, report: undefined, problem: "FailedCreate: no quota" });
 });
 
 test("reports why a pod is not running", async () => {
   const waiting = { reason: "CreateContainerConfigError", message: 'secret "s3" not found' };
   setPod({ containerStatuses: [{ name: "shipper", state: { waiting } }] });
-  expect(await observer()()).toMatchObject({ trouble: 'CreateContainerConfigError: secret "s3" not found' });
+  expect(await observer()()).toMatchObject({ problem: 'CreateContainerConfigError: secret "s3" not found' });
 });

@@ -39,7 +39,7 @@ export class ShipperClient {
     const stuck = stuckObjects({ statefulSets: [statefulSet], pods: pod === undefined ? [] : [pod] }, Date.now());
     return {
       pod: pod && podOf(pod),
-      trouble: problem === undefined ? await this.#incidents.textOf(stuck, signal) : textOf(problem),
+      problem: problem === undefined ? await this.#incidents.textOf(stuck, signal) : textOf(problem),
       report,
       lastReport: this.#last.get(cluster.uid),
     };

@@ -59,7 +59,7 @@ test("reports a rejected auth change, and lets a rolling update proceed until th
     return {
       ...rest,
       cluster: { ...cluster, spec: { ...cluster.spec, ...change } },
-      refusals: [{ ...rejection, reason: "AuthRefused" }],
+      rejections: [{ ...rejection, reason: "AuthRefused" }],
     };
   };
   const update = { podTemplate: { metadata: { annotations: { edit: "1" } } } };

@@ -47,7 +47,7 @@ export function bootstrapAuth(cluster: ClusterInfo, founder: MemberReport): Gran
  * @param isUpdating - whether some members run an older pod template
  */
 export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: boolean): Step | undefined {
-  const { cluster, refusals } = view.observed;
+  const { cluster, rejections } = view.observed;
   const { auth: present, machineVersion } = leader.report;
   const from = present?.mode ?? "off";
   const mode = cluster.spec.access?.mode === undefined ? from : MEMBER_MODE[cluster.spec.access.mode];
@@ -65,7 +65,7 @@ export function accessStep(view: View, leader: ConfirmedLeader, isUpdating: bool
     mode,
     certificates: { optional, ...(isFirstTime && { user: clientUserName(cluster) }) },
   };
-  const rejection = refusals.find(({ reason, hash }) => reason === "AuthRefused" && hash === contentHash(auth));
+  const rejection = rejections.find(({ reason, hash }) => reason === "AuthRefused" && hash === contentHash(auth));
   // Other steps run between retries, because a rolling update may fix the cause.
   if (rejection?.retry === false) {
     const why = `The cluster rejected the auth change, which is retried every minute: ${rejection.message}`;

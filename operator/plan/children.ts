@@ -69,7 +69,7 @@ export function planChildren(view: View, options: ChildrenOptions): readonly (Ap
 function shipperOf(view: View, members: readonly MemberView[]): KubernetesObject | undefined {
   const { cluster } = view.observed;
   const { continuousBackup } = cluster.spec;
-  if (continuousBackup === undefined || !view.founded) return undefined;
+  if (continuousBackup === undefined || !view.bootstrapped) return undefined;
   const { destination, wholePeriodSeconds = 21_600, retentionSeconds } = continuousBackup;
   return buildShipper(cluster, {
     image: view.spec.image,
@@ -154,7 +154,7 @@ function newMemberObjects(view: View, serial: number): readonly (ApplyAction | u
 
 /** Voters of a bootstrapped cluster serve clients. Without a leader, the last recorded role applies. */
 function isServing(view: View, member: MemberView): boolean {
-  if (!view.founded) return false;
+  if (!view.bootstrapped) return false;
   if (member.configured !== undefined) return !member.configured.learner;
   return member.recorded?.role === "Leader" || member.recorded?.role === "Follower";
 }
@@ -180,7 +180,7 @@ function applyIfNeeded(
   if (info?.deleting === true) return undefined;
   const last = info?.lastApplied;
   if (info !== undefined && last?.hash === hash && last.resourceVersion === info.resourceVersion) return undefined;
-  const rejection = observed.refusals.find(
+  const rejection = observed.rejections.find(
     (each) => each.kind === object.kind && each.name === object.metadata.name && each.hash === hash,
   );
   return { type: "apply", object, hash, uid: info?.uid, seenVersion: info?.contentVersion, rejection };

@@ -35,7 +35,7 @@ export interface Observed {
   /** The Job that verifies a backup before an in-place restore discards any data. */
   readonly verification: JobInfo | undefined;
   /** Rejections of the most recent writes for this cluster. */
-  readonly refusals: readonly Rejection[];
+  readonly rejections: readonly Rejection[];
   /** The operator's writes that the caches do not reflect yet. `plan` waits while there are any. */
   readonly pending: readonly PendingExpectation[];
   /** Hex SHA-256 of the reloadable configuration. */
@@ -198,7 +198,7 @@ export interface PodInfo {
       }
     | undefined;
   /** The reason why the pod fails to start or keep running. Undefined while it is ready. */
-  readonly trouble: Problem | undefined;
+  readonly problem: Problem | undefined;
   /** Time for which the pod has been unschedulable. */
   readonly unscheduledMs: number;
   /** The reason of the container's waiting state or of the PodScheduled condition, such as `ImagePullBackOff`. */
@@ -213,7 +213,7 @@ export interface VolumeClaimInfo extends ObjectInfo {
   /** The node that the volume was provisioned for, if Kubernetes records one. */
   readonly nodeName: string | undefined;
   /** Time since which a file system resize has been waiting for a remount, in Unix milliseconds. */
-  readonly restartWantedSince: number | undefined;
+  readonly restartRequestedSince: number | undefined;
 }
 
 export interface SecretInfo extends ObjectInfo {
@@ -240,7 +240,7 @@ export interface CertificateInfo {
   readonly ipAddresses: readonly string[];
   readonly uris: readonly string[];
   /** Whether it is a CA certificate. */
-  readonly isAuthority: boolean;
+  readonly isCa: boolean;
   /** SHA-256 of the subject public key, hex. */
   readonly publicKeyFingerprint: string;
   /** Whether the private key with the same base name (`.key`) matches. False for a bare CA certificate. */
@@ -369,7 +369,7 @@ export interface RetainedVolume {
 export interface ShipperInfo {
   readonly pod: ShipperPod | undefined;
   /** The reason why the pod is missing or not running, or empty if it is unknown. */
-  readonly trouble: string;
+  readonly problem: string;
   readonly report: ShipperReport | undefined;
   /** The last report that this process received, possibly from an earlier pod. */
   readonly lastReport: ShipperReport | undefined;

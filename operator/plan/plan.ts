@@ -88,11 +88,11 @@ export function plan(observed: Observed, now: number): Plan {
   const desired = frozen ? [] : planActions(view, step, { created, discarded, certificates });
   const rejected = desired.flatMap((action) => rejectionOf(action) ?? []);
   // A conflict is reported even while the object happens to match, between two of the other controller's writes.
-  const refusals = [...rejected, ...observed.refusals.filter(({ reason }) => reason === "FieldConflict")];
+  const rejections = [...rejected, ...observed.rejections.filter(({ reason }) => reason === "FieldConflict")];
   const actions = desired.filter((action) => rejectionOf(action)?.retry !== false);
   const status = planStatus(
     view,
-    { step, paused, created, forgotten: forgottenMembers(view), faults: [...tls.faults, ...copies.faults], refusals },
+    { step, paused, created, forgotten: forgottenMembers(view), faults: [...tls.faults, ...copies.faults], rejections },
     now,
   );
   return {
@@ -128,7 +128,7 @@ function nextStep(view: View, requested: Step | undefined): Step | undefined {
   const rollout = view.leader && rolloutStep(view, view.leader);
   // New pods may be blocked by an anti-affinity rule of the old pods, which only a rolling update removes.
   if (urgent?.reason === "WaitingForPods" && rollout !== undefined && rollout.type !== "held") return rollout;
-  const access = view.founded ? view.leader && accessStep(view, view.leader, rollout !== undefined) : undefined;
+  const access = view.bootstrapped ? view.leader && accessStep(view, view.leader, rollout !== undefined) : undefined;
   if (access?.type === "act" && urgent?.type !== "act") return access;
   if (holdsRollout(view, access)) return urgent ?? requested ?? access;
   return urgent ?? requested ?? rollout ?? supportedVersion(view) ?? access ?? reloadStep(view) ?? spreadStep(view);

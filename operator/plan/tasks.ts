@@ -89,7 +89,7 @@ const replaceMember: Task<"replaceMember"> = (view, leader, { name }, { memberID
     // The obstacle may be temporary, so the operation waits without stalling the cluster.
     if (next !== undefined) return step(next.type === "blocked" ? wait("Replacing", next.message) : next);
   }
-  if (leader.voters.length < view.wanted) return waiting(`Waiting for the member that replaces ${name}`);
+  if (leader.voters.length < view.desired) return waiting(`Waiting for the member that replaces ${name}`);
   // Do not wait for a pod on an unreachable node.
   if (member !== undefined && member.pod?.overdue !== true)
     return waiting(`Waiting for the objects of ${name} to be deleted`);

@@ -32,7 +32,7 @@ export interface View {
   /** The leader, if a majority of the voters recognizes it in its term. */
   readonly leader: ConfirmedLeader | undefined;
   /** Whether all initial members have become voters. */
-  readonly founded: boolean;
+  readonly bootstrapped: boolean;
   /** The number of initial members, once it is fixed. */
   readonly bootstrapSize: number | undefined;
   /** Whether `spec.replicas` is 0. */
@@ -43,7 +43,7 @@ export interface View {
    * The desired number of voters: the initial size until bootstrap completes, and `spec.replicas` afterwards, plus one
    * until the replacement for a leaving member is a voter. A hibernating cluster keeps its current number.
    */
-  readonly wanted: number;
+  readonly desired: number;
   /** Sorted by serial. */
   readonly members: readonly MemberView[];
   /** Members from before an in-place restore or recovery, unless only their volumes remain. */
@@ -85,11 +85,11 @@ export function buildView(observed: Observed): View {
   const clusterId = status.clusterID ?? recoverClusterId(observed, reports);
   const bootstrapSize = status.founding?.size ?? (clusterId === undefined ? undefined : recoverBootstrapSize(observed));
   const leader = confirmedLeader(reports, cluster.uid, clusterId);
-  const founded = status.bootstrapTime !== undefined || leader?.report.state === "running";
+  const bootstrapped = status.bootstrapTime !== undefined || leader?.report.state === "running";
   const desiredSpec = effectiveSpec(cluster.spec, image);
   const isUnraised = leader !== undefined && leader.report.machineVersion < leader.report.machineVersionMax;
   // A cluster without data can start with any version.
-  const rejectedVersion = founded
+  const rejectedVersion = bootstrapped
     ? versionRejection(imagesOf(observed.statefulSets), desiredSpec.image, isUnraised)
     : undefined;
   const spec = rejectedVersion === undefined ? desiredSpec : { ...desiredSpec, image };
@@ -109,10 +109,10 @@ export function buildView(observed: Observed): View {
     templateHash: templateHash(cluster.spec, spec.image, cluster.annotations[ANNOTATION.restartedAt]),
     clusterId,
     leader,
-    founded,
+    bootstrapped,
     hibernating,
     leaving,
-    wanted: hibernating ? members.length : founded ? spec.replicas + extra : (bootstrapSize ?? spec.replicas),
+    desired: hibernating ? members.length : bootstrapped ? spec.replicas + extra : (bootstrapSize ?? spec.replicas),
     bootstrapSize,
     members: members.map(viewOf),
     former: former.map(viewOf).filter((member) => isLeft(observed, member)),

@@ -38,11 +38,11 @@ function report(what: string, figure: string, good: boolean): void {
 }
 
 function reportFaults(what: string, round: FaultRound, gapTargetMs: number): void {
-  const { verdict, gaps } = round;
+  const { result, gaps } = round;
   const sorted = [...gaps].sort((a, b) => a - b);
   const p50 = Math.round(sorted[Math.floor((sorted.length - 1) / 2)] ?? 0);
   const max = Math.round(sorted.at(-1) ?? 0);
-  const { acknowledged, failed, unknown, unknownPresent, lost, resurrected } = verdict;
+  const { acknowledged, failed, unknown, unknownPresent, lost, resurrected } = result;
   report(
     `${what}, acknowledged writes lost`,
     `${lost.length} of ${acknowledged} ${lost.slice(0, 5).join(" ")}`,

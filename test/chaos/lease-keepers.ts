@@ -11,7 +11,7 @@ const PAUSE_FAILED_MS = 50;
 
 /** Renews some leases until it is stopped. */
 export interface LeaseKeeper {
-  readonly door: string;
+  readonly api: string;
   /** The number of renewals that got a response. */
   readonly renewals: number;
   stop(): Promise<void>;
@@ -33,7 +33,7 @@ interface KeepAliveResponse {
 
 /** Renews all leases over one gRPC stream, and moves to the next member when the stream ends. */
 export class GrpcKeeper implements LeaseKeeper {
-  readonly door = "etcd gRPC stream";
+  readonly api = "etcd gRPC stream";
   renewals = 0;
   readonly #options: KeeperOptions;
   readonly #running: Promise<void>;
@@ -102,7 +102,7 @@ export class GrpcKeeper implements LeaseKeeper {
 
 /** Renews each lease with separate REST requests. */
 export class RestKeeper implements LeaseKeeper {
-  readonly door = "REST";
+  readonly api = "REST";
   renewals = 0;
   readonly #options: KeeperOptions;
   readonly #running: Promise<void>;

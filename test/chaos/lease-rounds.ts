@@ -35,7 +35,7 @@ export interface LeftLease {
 }
 
 export interface LeaseRound {
-  readonly kept: readonly { readonly door: string; readonly leases: number; readonly renewals: number }[];
+  readonly kept: readonly { readonly api: string; readonly leases: number; readonly renewals: number }[];
   /** Leases that expired although they were renewed. */
   readonly keptEnded: readonly string[];
   /** Leases that expired before their guaranteed time. */
@@ -104,10 +104,10 @@ function roundOf(
 ): LeaseRound {
   const early = [...kept, ...left].filter((lease) => earlyMs(lease) > 0);
   return {
-    kept: [...new Set(keepers.map(({ door }) => door))].map((door) => {
-      const own = keepers.filter((keeper) => keeper.door === door);
+    kept: [...new Set(keepers.map(({ api }) => api))].map((api) => {
+      const own = keepers.filter((keeper) => keeper.api === api);
       const renewals = own.reduce((sum, keeper) => sum + keeper.renewals, 0);
-      return { door, leases: own.length * LEASES_PER_KEEPER, renewals };
+      return { api, leases: own.length * LEASES_PER_KEEPER, renewals };
     }),
     keptEnded: kept.filter(({ endedMs }) => endedMs !== undefined).map(({ key }) => key),
     early: early.map((lease) => `${lease.key} by ${earlyMs(lease).toFixed(1)} ms`),

@@ -38,7 +38,7 @@ function quantiles(figures: readonly number[]): { readonly text: string; readonl
 }
 
 function report({ kept, keptEnded, early, left, endless, gaps }: LeaseRound): void {
-  const of = kept.map(({ door, leases, renewals }) => `${leases} over ${door} with ${renewals} renewals`).join(", ");
+  const of = kept.map(({ api, leases, renewals }) => `${leases} over ${api} with ${renewals} renewals`).join(", ");
   print("leases that expired early", `${early.length} ${early.slice(0, 5).join("; ")}`, early.length === 0);
   print("renewed leases that expired", `${keptEnded.length} of ${of}`, keptEnded.length === 0);
   print(

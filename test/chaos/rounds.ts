@@ -13,7 +13,7 @@ const REQUESTS_BETWEEN = 3;
 const WATCH_MS = 1_000;
 
 export interface FaultRound {
-  readonly verdict: Result;
+  readonly result: Result;
   /** The longest time without an acknowledged write after each fault, in milliseconds. */
   readonly gaps: readonly number[];
   readonly errors: ReadonlyMap<string, number>;
@@ -120,5 +120,5 @@ async function underLoad(
     await load.stop();
   }
   await cluster.healthy();
-  return { verdict: await load.verify(cluster.endpoints[0] ?? ""), gaps, errors: load.errors };
+  return { result: await load.verify(cluster.endpoints[0] ?? ""), gaps, errors: load.errors };
 }

@@ -25,7 +25,7 @@ export interface WatchRound {
   /** The numbers of changes and of txns that were written. */
   readonly events: number;
   readonly revisions: number;
-  readonly readers: readonly { readonly door: string; readonly slow: boolean; readonly verdict: WatchResult }[];
+  readonly readers: readonly { readonly api: string; readonly slow: boolean; readonly result: WatchResult }[];
 }
 
 /**
@@ -48,7 +48,7 @@ export async function watchThroughFaults(cluster: ProcessCluster, events: number
   const readers = server.flatMap((api, attempt) =>
     [false, true].map((slow) => {
       const options = slow ? { attempt, newest } : { attempt };
-      return { door: api.name, slow, watcher: new Watcher(api, endpoints, options) };
+      return { api: api.name, slow, watcher: new Watcher(api, endpoints, options) };
     }),
   );
   const quick = readers.filter(({ slow }) => !slow).map(({ watcher }) => watcher);
@@ -70,7 +70,7 @@ export async function watchThroughFaults(cluster: ProcessCluster, events: number
     return {
       events: history.events,
       revisions: history.revisions().length,
-      readers: readers.map(({ door, slow, watcher }) => ({ door, slow, verdict: watcher.verdict(history) })),
+      readers: readers.map(({ api, slow, watcher }) => ({ api, slow, result: watcher.result(history) })),
     };
   } finally {
     await writers.stop();

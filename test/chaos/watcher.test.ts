@@ -39,7 +39,7 @@ async function resultOn(messages: readonly WatchMessage[]): Promise<WatchResult>
   await over;
   watcher.stop();
   await watcher.ended();
-  return watcher.verdict(history);
+  return watcher.result(history);
 }
 
 const GOOD = { gaps: 0, duplicates: 0, reorderings: 0, torn: 0, wrongLists: 0, revisions: TXNS };

@@ -103,7 +103,7 @@ export class Watcher {
   }
 
   /** Compares the received events with the history. Call it after the last event. */
-  verdict(history: WatchHistory): WatchResult {
+  result(history: WatchHistory): WatchResult {
     const faults = { ...this.#faults };
     for (const { revision, writer, sequence } of this.#delivered) {
       if (history.revisionOf(writer, sequence) === revision) continue;

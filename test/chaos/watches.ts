@@ -32,16 +32,16 @@ const FAULTS = {
 function report({ events, revisions, readers }: WatchRound, seconds: number): boolean {
   process.stdout.write(`${events} changes in ${revisions} txns, ${Math.round(seconds)} s\n`);
   let good = true;
-  for (const { door, slow, verdict } of readers) {
-    const faults = (Object.keys(FAULTS) as (keyof WatchFaults)[]).map((kind) => `${verdict[kind]} ${FAULTS[kind]}`);
-    const kept = (Object.keys(FAULTS) as (keyof WatchFaults)[]).every((kind) => verdict[kind] === 0);
+  for (const { api: api, slow, result } of readers) {
+    const faults = (Object.keys(FAULTS) as (keyof WatchFaults)[]).map((kind) => `${result[kind]} ${FAULTS[kind]}`);
+    const kept = (Object.keys(FAULTS) as (keyof WatchFaults)[]).every((kind) => result[kind] === 0);
     good &&= kept;
-    const way = `${verdict.resumed} resumes, ${verdict.relisted} relists that skipped ${verdict.skipped} txns`;
+    const way = `${result.resumed} resumes, ${result.relisted} relists that skipped ${result.skipped} txns`;
     process.stdout.write(
-      `${kept ? "ok    " : "MISSED"}  ${door}, ${slow ? "slow" : "fast"}: ${verdict.events} changes in ` +
-        `${verdict.revisions} txns; ${way}; ${faults.join(", ")}\n`,
+      `${kept ? "ok    " : "MISSED"}  ${api}, ${slow ? "slow" : "fast"}: ${result.events} changes in ` +
+        `${result.revisions} txns; ${way}; ${faults.join(", ")}\n`,
     );
-    for (const example of verdict.examples) process.stdout.write(`        ${example}\n`);
+    for (const example of result.examples) process.stdout.write(`        ${example}\n`);
   }
   return good;
 }

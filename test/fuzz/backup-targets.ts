@@ -1,5 +1,5 @@
 import { parseKeys } from "../../node/backup/encryption-keys.ts";
-import { Opener, Encryptor } from "../../node/backup/encryption.ts";
+import { Decryptor, Encryptor } from "../../node/backup/encryption.ts";
 import { type FuzzTarget, rejecting } from "./target.ts";
 
 // These targets decode backups from a bucket that others can write to, and the file with their keys.
@@ -17,8 +17,8 @@ export const BACKUP_TARGETS: readonly FuzzTarget[] = [
     name: "encrypted-backup",
     seeds: ENCRYPTED,
     run: (bytes) => {
-      const opener = new Opener("it", { file: { keys } });
-      const opened = rejecting(() => [...opener.push(bytes), ...opener.finish()]);
+      const decryptor = new Decryptor("it", { file: { keys } });
+      const opened = rejecting(() => [...decryptor.push(bytes), ...decryptor.finish()]);
       if (opened !== undefined && !ENCRYPTED.some((seed) => seed.equals(bytes)))
         throw new Error("A modified backup was decrypted");
     },

@@ -17,7 +17,7 @@ const RECORDS: readonly LogRecord[] = [
   {
     type: "start",
     previous: { generation: 0, offset: 0 },
-    facts: {
+    info: {
       identity: IDENTITY,
       hardState: { term: 1, vote: IDENTITY.memberId, commit: 0 },
       checkpoint: NO_CHECKPOINT,

@@ -36,7 +36,10 @@ async function storage() {
       Promise.resolve(Object.assign(new ConcordJournal(store, `${id}/`), { id, close: nothing, trim: nothing }));
     const wrapFolder = (folder: Folder): Folder => ({
       ...folder,
-      place: (name) => ({ ...folder.place(name), ...(writes <= 0 && { write: () => Promise.reject(injected(name)) }) }),
+      location: (name) => ({
+        ...folder.location(name),
+        ...(writes <= 0 && { write: () => Promise.reject(injected(name)) }),
+      }),
     });
     const open = ({ topic, ...options }: OpenOptions & { topic?: string } = {}, isShared = false) =>
       openEngine(

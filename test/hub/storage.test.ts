@@ -329,7 +329,7 @@ describe("erasure", () => {
     await twoFiles();
     const remove = () => Promise.reject(locationError("Cannot remove", "the disk is read-only"));
     const first = await open({
-      wrapFolder: (folder) => ({ ...folder, place: (name) => ({ ...folder.place(name), remove }) }),
+      wrapFolder: (folder) => ({ ...folder, location: (name) => ({ ...folder.location(name), remove }) }),
     });
     await expect(first.erase("ann")).rejects.toThrow("read-only");
     expect(await texts(first)).toEqual([]);

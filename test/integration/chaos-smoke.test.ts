@@ -21,9 +21,9 @@ afterAll(async () => {
 
 test("killing the leader loses no acknowledged write", async () => {
   // The length of the write outage is measured by `npm run chaos`.
-  const { verdict } = await killLeaders(cluster, sized(1, 5), CLIENTS);
-  expect(verdict).toMatchObject({ lost: [], resurrected: [] });
-  expect(verdict.acknowledged).toBeGreaterThan(400);
+  const { result } = await killLeaders(cluster, sized(1, 5), CLIENTS);
+  expect(result).toMatchObject({ lost: [], resurrected: [] });
+  expect(result.acknowledged).toBeGreaterThan(400);
 });
 
 test("a leader that shuts down transfers leadership, and no request fails", async () => {
@@ -41,6 +41,6 @@ test.runIf(IS_DEEP)("retried writes with an idempotency key or a sequence number
 });
 
 test.runIf(IS_DEEP)("killing all members at once loses no acknowledged write", async () => {
-  const { verdict } = await blackouts(cluster, 1, CLIENTS);
-  expect(verdict).toMatchObject({ lost: [], resurrected: [] });
+  const { result } = await blackouts(cluster, 1, CLIENTS);
+  expect(result).toMatchObject({ lost: [], resurrected: [] });
 });

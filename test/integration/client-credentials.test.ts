@@ -172,7 +172,7 @@ describe("a session", () => {
     await session.take(1, "answer");
     const clock = vi.spyOn(Date, "now").mockReturnValue(Date.parse(expiresAt) + 1000);
     try {
-      await session.answer({ type: "status" });
+      await session.response({ type: "status" });
       const late = await greet(token);
       await late.closed;
       expect(late.messages).toMatchObject([{ id: 0, code: "CONCORD_TOKEN_INVALID" }]);

@@ -74,8 +74,8 @@ describe("the content type of a value, over REST", () => {
     for (const type of ["a".repeat(CONTENT_TYPE_MAX + 1), "te\u00e9xt"])
       await expect(put(type)).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
     const items = [{ keyText: "k", valueText: "v", contentType: "a\n" }];
-    expect((await rest.refusal("POST", "/api/v1/bulk/put", { items })).code).toBe("CONCORD_INVALID_ARGUMENT");
-    expect((await rest.refusal("GET", PATH)).code).toBe("CONCORD_KEY_NOT_FOUND");
+    expect((await rest.rejection("POST", "/api/v1/bulk/put", { items })).code).toBe("CONCORD_INVALID_ARGUMENT");
+    expect((await rest.rejection("GET", PATH)).code).toBe("CONCORD_KEY_NOT_FOUND");
   });
 });
 

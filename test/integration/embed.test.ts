@@ -307,7 +307,7 @@ test("three programs discover each other as their SRV records appear", async () 
       return start({ ...storage, name, cluster: { members, listenPeerUrls: [`http://127.0.0.1:${ports[at]}`] } });
     });
     // Two records are not enough, so every member repeats the lookup.
-    await expect.poll(() => server.asked.length).toBeGreaterThan(3);
+    await expect.poll(() => server.queries.length).toBeGreaterThan(3);
     services["_peer._tcp.app.test"] = targets;
     const [first, second, third] = (await Promise.all(opening)) as [Concord, Concord, Concord];
     await first.put("k", "v");

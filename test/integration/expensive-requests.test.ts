@@ -21,14 +21,14 @@ describe("a member", () => {
   let cluster: ServerCluster;
   let url: string;
   let session: SessionTester;
-  const revision = async (): Promise<number> => (await session.answer(get("k"))).revision;
+  const revision = async (): Promise<number> => (await session.response(get("k"))).revision;
 
   beforeAll(async () => {
     cluster = await ServerCluster.start(SILENT_LOGGER, [], ["a"]);
     url = cluster.urls[0]!;
     session = await SessionTester.connect(url);
-    await session.answer(put("large", randomBytes(LARGE_BYTES)));
-    await session.answer(nested([4, 250], (at) => put(`small/${at}`, "v")));
+    await session.response(put("large", randomBytes(LARGE_BYTES)));
+    await session.response(nested([4, 250], (at) => put(`small/${at}`, "v")));
   });
 
   afterAll(async () => {
@@ -82,7 +82,7 @@ describe("a member", () => {
   });
 
   test("keeps the order of a session's writes when an earlier one must be estimated first", async () => {
-    await session.answer(nested([400], (at) => put(`ordered/${at}`, "v")));
+    await session.response(nested([400], (at) => put(`ordered/${at}`, "v")));
     const remove = { type: "delete", key: utf8("ordered/"), rangeEnd: utf8("ordered0"), previous: true } as const;
     const [first, second] = [session.id(), session.id()];
     session.send(
@@ -94,10 +94,10 @@ describe("a member", () => {
   });
 
   test("lists the keys of a large lease for many requests at once", async () => {
-    await session.answer({ type: "leaseGrant", id: 7n, ttlSeconds: 3600 });
-    await session.answer(nested([4, 250], (at) => put(`leased/${at}`, "", { lease: 7n })));
+    await session.response({ type: "leaseGrant", id: 7n, ttlSeconds: 3600 });
+    await session.response(nested([4, 250], (at) => put(`leased/${at}`, "", { lease: 7n })));
     const responses = await Promise.all(
-      times(20, () => session.answer({ type: "leaseTimeToLive", id: 7n, keys: true })),
+      times(20, () => session.response({ type: "leaseTimeToLive", id: 7n, keys: true })),
     );
     expect(responses.map(({ reply }) => reply.type === "leaseTimeToLive" && reply.keys.length)).toEqual(
       times(20, () => 1000),
@@ -105,9 +105,9 @@ describe("a member", () => {
   });
 
   test("applies a write whose result has outgrown its estimate, and reports that the response is lost", async () => {
-    const { revision: large } = await session.answer(put("shrunk", randomBytes(LARGE_BYTES)));
-    await session.answer(put("shrunk", ""));
-    const error = await session.refusal(withWrite(nested([60, 60], () => get("shrunk", { revision: large }))));
+    const { revision: large } = await session.response(put("shrunk", randomBytes(LARGE_BYTES)));
+    await session.response(put("shrunk", ""));
+    const error = await session.rejection(withWrite(nested([60, 60], () => get("shrunk", { revision: large }))));
     expect([error.code, await revision()]).toEqual(["CONCORD_OUTCOME_UNKNOWN", large + 2]);
   });
 });

@@ -339,7 +339,7 @@ describe("an abusive client", () => {
   test("is disconnected if it sends nothing between two pings", async () => {
     const requested = async (): Promise<void> => {
       const { bytesRead } = socket;
-      connections[0]?.ask();
+      connections[0]?.ping();
       await expect.poll(() => socket.bytesRead).toBeGreaterThan(bytesRead);
     };
     await expect.poll(() => frames.length).toBeGreaterThan(0);
@@ -348,7 +348,7 @@ describe("an abusive client", () => {
     socket.write(frame(FRAME.headers, BEGIN, 1, headers("/")));
     await expect.poll(() => received.length).toBe(1);
     await requested();
-    connections[0]?.ask();
+    connections[0]?.ping();
     expect(ended).toBe(1);
     expect(received[0]?.closed).toBe(true);
   });

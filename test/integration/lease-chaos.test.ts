@@ -19,6 +19,6 @@ test("no lease expires before the time reported to its client, and every abandon
   const { early, endless, left, kept } = await leasesThroughKills(cluster, sized(100, 300), sized(1, 4));
   expect({ early, endless }).toEqual({ early: [], endless: [] });
   expect(left.length).toBeGreaterThan(0);
-  expect(kept.map(({ door }) => door)).toEqual(["etcd gRPC stream", "REST"]);
+  expect(kept.map(({ api }) => api)).toEqual(["etcd gRPC stream", "REST"]);
   for (const { renewals, leases } of kept) expect(renewals).toBeGreaterThanOrEqual(leases);
 });

@@ -36,7 +36,7 @@ beforeEach(() => {
   const start = (name: string): SimMember => new SimMember({ clock, network, prng, founding: [] }, peer(name));
   [a, b, c, d] = [start("a"), start("b"), start("c"), start("d")];
   const cluster = { clusterId: "00000000000000c1", clusterUid: "", size: 3, awaited: [peer("b"), peer("c")] };
-  a.member.found({ ...cluster, version: 1 }, () => undefined);
+  a.member.bootstrap({ ...cluster, version: 1 }, () => undefined);
   runFor(2_000);
   expect(a.leads).toBe(true);
 });

@@ -66,7 +66,7 @@ describe("the users of a cluster with a real member", () => {
       crashes -= 1;
       throw new Error("The operator ends here");
     };
-    fake.startOperator({ secretAgeMsMax: 0, doors: { port: fake.members.port, freshMs: 0 }, failpoint });
+    fake.startOperator({ secretAgeMsMax: 0, memberClients: { port: fake.members.port, freshMs: 0 }, failpoint });
     createUser("root");
     createUser("web", [
       { prefix: "orders/", access: ["Write", "Read"] },

@@ -32,7 +32,7 @@ describe("elections over REST", () => {
     expect(await rest.send("PUT", path, { fencingToken, valueText: "ann, busy" })).toEqual({ revision: 3 });
     expect(await leader()).toMatchObject({ valueText: "ann, busy", createRevision: fencingToken });
     expect(await rest.send("DELETE", `${path}?fencingToken=${fencingToken}`)).toEqual({ revision: 4, deleted: 1 });
-    expect((await rest.refusal("GET", "/api/v1/elections/a%2Fb")).code).toBe("CONCORD_ELECTION_NO_LEADER");
+    expect((await rest.rejection("GET", "/api/v1/elections/a%2Fb")).code).toBe("CONCORD_ELECTION_NO_LEADER");
   });
 
   test.each([
@@ -48,7 +48,7 @@ describe("elections over REST", () => {
     ["a proclamation by a non-leader", "PUT", `e/${HELD}`, { fencingToken: 1 }, "CONCORD_ELECTION_NOT_LEADER"],
     ["a resignation without a token", "DELETE", `e/${HELD}`, undefined, "CONCORD_INVALID_ARGUMENT"],
   ] as const)("%s is rejected without effect", async (_what, method, path, body, code) => {
-    expect((await rest.refusal(method, `/api/v1/elections/${path}`, body)).code).toBe(code);
+    expect((await rest.rejection(method, `/api/v1/elections/${path}`, body)).code).toBe(code);
     expect(server.node.machine.revision).toBe(1);
   });
 });

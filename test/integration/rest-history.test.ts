@@ -60,16 +60,16 @@ describe("the history of a key, over REST", () => {
     await put("k", "3");
     await server.node.propose({ type: "compact", revision: compacted });
     expect(reported(await history())).toEqual(["3", "2"]);
-    expect((await rest.refusal("GET", "/api/v1/history/k?from=2")).code).toBe("CONCORD_COMPACTED");
-    expect((await rest.refusal("GET", "/api/v1/history/k?to=99")).code).toBe("CONCORD_FUTURE_REVISION");
+    expect((await rest.rejection("GET", "/api/v1/history/k?from=2")).code).toBe("CONCORD_COMPACTED");
+    expect((await rest.rejection("GET", "/api/v1/history/k?to=99")).code).toBe("CONCORD_FUTURE_REVISION");
     expect(reported(await history(`?from=${compacted}`))).toEqual(["3"]);
   });
 
   test("rejects invalid parameters", async () => {
     for (const path of ["?from=-1", "?limit=-1", "?since=1", "?to=x"])
-      expect((await rest.refusal("GET", `/api/v1/history/k${path}`)).code).toBe("CONCORD_INVALID_ARGUMENT");
-    expect((await rest.refusal("GET", "/api/v1/history/")).code).toBe("CONCORD_KEY_EMPTY");
-    expect((await rest.refusal("DELETE", "/api/v1/history/k")).code).toBe("CONCORD_METHOD_NOT_ALLOWED");
+      expect((await rest.rejection("GET", `/api/v1/history/k${path}`)).code).toBe("CONCORD_INVALID_ARGUMENT");
+    expect((await rest.rejection("GET", "/api/v1/history/")).code).toBe("CONCORD_KEY_EMPTY");
+    expect((await rest.rejection("DELETE", "/api/v1/history/k")).code).toBe("CONCORD_METHOD_NOT_ALLOWED");
   });
 
   test("works for binary keys", async () => {

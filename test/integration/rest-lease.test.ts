@@ -32,14 +32,14 @@ describe("leases over REST", () => {
     expect(await rest.post(`/api/v1/leases/${id}/keepalive`)).toEqual({ id, ttlSeconds: 60 });
 
     expect(await rest.send("DELETE", `/api/v1/leases/${id}`)).toMatchObject({ deleted: 1, revision: 3 });
-    expect((await rest.refusal("GET", "/api/v1/kv/on/it")).code).toBe("CONCORD_KEY_NOT_FOUND");
+    expect((await rest.rejection("GET", "/api/v1/kv/on/it")).code).toBe("CONCORD_KEY_NOT_FOUND");
     for (const [method, path] of [
       ["GET", `/api/v1/leases/${id}`],
       ["POST", `/api/v1/leases/${id}/keepalive`],
       ["DELETE", `/api/v1/leases/${id}`],
       ["PUT", `/api/v1/kv/k?lease=${id}`],
     ] as const) {
-      expect((await rest.refusal(method, path)).code).toBe("CONCORD_LEASE_NOT_FOUND");
+      expect((await rest.rejection(method, path)).code).toBe("CONCORD_LEASE_NOT_FOUND");
     }
   });
 
@@ -47,7 +47,7 @@ describe("leases over REST", () => {
     const id = "00000000000000ff";
     expect(await rest.post("/api/v1/leases", { ttlSeconds: 1, id })).toMatchObject({ id, ttlSeconds: 2 });
     expect(server.node.leases().map((lease) => lease.id)).toEqual([255n]);
-    expect((await rest.refusal("POST", "/api/v1/leases", { ttlSeconds: 1, id })).code).toBe("CONCORD_LEASE_EXISTS");
+    expect((await rest.rejection("POST", "/api/v1/leases", { ttlSeconds: 1, id })).code).toBe("CONCORD_LEASE_EXISTS");
   });
 
   test("a put without a lease detaches the key from its lease", async () => {
@@ -78,7 +78,7 @@ describe("leases over REST", () => {
     ],
     ["a key with an invalid lease id", "PUT", "/api/v1/kv/k?lease=x", undefined, "CONCORD_INVALID_ARGUMENT"],
   ])("%s is rejected", async (_what, method, path, body, code) => {
-    const error = await rest.refusal(method, path, body);
+    const error = await rest.rejection(method, path, body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);
     expect(server.node.leases()).toEqual([]);

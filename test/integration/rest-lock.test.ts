@@ -36,7 +36,7 @@ describe("locks over REST", () => {
       lease: first.leaseId,
       createRevision: first.fencingToken,
     });
-    expect((await rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");
+    expect((await rest.rejection("POST", "/api/v1/locks/l", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");
     expect(await contenders()).toBe(1);
     expect(server.node.leases()).toHaveLength(1);
 
@@ -64,7 +64,7 @@ describe("locks over REST", () => {
 
   test("a waiter that gives up in the middle of the queue does not let others overtake the holder", async () => {
     const first = await lock({ ttlSeconds: 60 });
-    const second = rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 100 });
+    const second = rest.rejection("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 100 });
     // The waiter's key exists only briefly, but the revision that created it remains.
     await expect.poll(() => server.node.info().revision, { interval: 1 }).toBeGreaterThan(first.fencingToken);
     const third = lock({ ttlSeconds: 60, waitMs: 10_000 });
@@ -92,7 +92,7 @@ describe("locks over REST", () => {
   test("a wait fails if its lease ends", async () => {
     const first = await lock({ ttlSeconds: 60 });
     const { id } = await rest.post<GrantedLease>("/api/v1/leases", { ttlSeconds: 60 });
-    const waiting = rest.refusal("POST", "/api/v1/locks/l", { leaseId: id, waitMs: 10_000 });
+    const waiting = rest.rejection("POST", "/api/v1/locks/l", { leaseId: id, waitMs: 10_000 });
     await expect.poll(contenders).toBe(2);
     await rest.send("DELETE", `/api/v1/leases/${id}`);
     await unlock(first);
@@ -119,7 +119,7 @@ describe("locks over REST", () => {
 
   test("a stopping server ends the wait", async () => {
     await lock({ ttlSeconds: 60 });
-    const waiting = rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 10_000 });
+    const waiting = rest.rejection("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 10_000 });
     await expect.poll(contenders).toBe(2);
     await server.close();
     expect(["CONCORD_STOPPED", "CONCORD_OUTCOME_UNKNOWN"]).toContain((await waiting).code);
@@ -132,7 +132,7 @@ describe("locks over REST", () => {
       // Like clientv3/concurrency, this puts a key under the lock's name with the session's lease.
       await client.call("Lease", "LeaseGrant", { ID: "255", TTL: "60" });
       await client.call("KV", "Put", { key: Buffer.from("l/ff"), lease: "255" });
-      expect((await rest.refusal("POST", "/api/v1/locks/l", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");
+      expect((await rest.rejection("POST", "/api/v1/locks/l", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");
       const waiting = lock({ ttlSeconds: 60, waitMs: 10_000 });
       await expect.poll(contenders).toBe(2);
       await client.call("KV", "DeleteRange", { key: Buffer.from("l/ff") });
@@ -146,7 +146,7 @@ describe("locks over REST", () => {
     await lock({ ttlSeconds: 60 }, "l");
     await lock({ ttlSeconds: 60 }, "ll");
     expect((await lock({ ttlSeconds: 60 }, "a%2Fb")).name).toBe("a/b");
-    expect((await rest.refusal("POST", "/api/v1/locks/a%2fb", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");
+    expect((await rest.rejection("POST", "/api/v1/locks/a%2fb", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");
   });
 
   test.each<[string, "GET" | "POST" | "DELETE", string, unknown, string]>([
@@ -163,7 +163,7 @@ describe("locks over REST", () => {
     ["a release with an invalid lease id", "DELETE", "l/me", undefined, "CONCORD_INVALID_ARGUMENT"],
     ["a GET of a lock", "GET", "l", undefined, "CONCORD_METHOD_NOT_ALLOWED"],
   ])("%s is rejected", async (_what, method, path, body, code) => {
-    const error = await rest.refusal(method, `/api/v1/locks/${path}`, body);
+    const error = await rest.rejection(method, `/api/v1/locks/${path}`, body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);
     expect(server.node.leases()).toEqual([]);

@@ -133,8 +133,8 @@ test("a watch reports how each change matches", async () => {
 describe("writes", () => {
   test("change only matching keys", async () => {
     for (const key of ["b", "missing"]) {
-      expect((await rest.refusal("PUT", `/api/v1/kv/${key}?${PROD}`, {})).code).toBe("CONCORD_CONDITION_FAILED");
-      expect((await rest.refusal("POST", `/api/v1/merge/${key}?${PROD}`, {})).code).toBe("CONCORD_CONDITION_FAILED");
+      expect((await rest.rejection("PUT", `/api/v1/kv/${key}?${PROD}`, {})).code).toBe("CONCORD_CONDITION_FAILED");
+      expect((await rest.rejection("POST", `/api/v1/merge/${key}?${PROD}`, {})).code).toBe("CONCORD_CONDITION_FAILED");
       expect(await rest.send("DELETE", `/api/v1/kv/${key}?${PROD}`)).toMatchObject({ deleted: 0 });
     }
     expect(await put(`a?${PROD}&previous=true&contentType=a/b`, {})).toMatchObject({ previous: { version: 1 } });

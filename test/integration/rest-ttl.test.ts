@@ -46,10 +46,10 @@ describe("the TTL of a key, over REST", () => {
     expect(await get("k")).toMatchObject({ ttlSeconds: 0.009 });
     server.node.pass(20);
     expect(server.node.info().revision).toBe(revision + 1);
-    expect((await rest.refusal("GET", "/api/v1/kv/k")).code).toBe("CONCORD_KEY_NOT_FOUND");
+    expect((await rest.rejection("GET", "/api/v1/kv/k")).code).toBe("CONCORD_KEY_NOT_FOUND");
     // The history keeps the entry, without a TTL.
     expect(await rest.get(`/api/v1/kv/k?revision=${revision}`)).not.toHaveProperty("ttlSeconds");
-    expect((await rest.refusal("PATCH", "/api/v1/kv/k?ttlSeconds=5")).code).toBe("CONCORD_KEY_NOT_FOUND");
+    expect((await rest.rejection("PATCH", "/api/v1/kv/k?ttlSeconds=5")).code).toBe("CONCORD_KEY_NOT_FOUND");
   });
 
   test("has millisecond precision", async () => {
@@ -59,7 +59,7 @@ describe("the TTL of a key, over REST", () => {
     await rest.post("/api/v1/bulk/touch", { items: [{ keyText: "k", ttlSeconds: 0.25 }] });
     expect((await get("k")).ttlSeconds).toBeGreaterThan(0.2);
     server.node.pass(260);
-    expect((await rest.refusal("GET", "/api/v1/kv/k")).code).toBe("CONCORD_KEY_NOT_FOUND");
+    expect((await rest.rejection("GET", "/api/v1/kv/k")).code).toBe("CONCORD_KEY_NOT_FOUND");
   });
 
   test("is supported in bulk requests and txns", async () => {
@@ -104,9 +104,9 @@ describe("the TTL of a key, over REST", () => {
 
   test("is rejected with the same code as on the other APIs if it is too large", async () => {
     const path = `/api/v1/kv/k?ttlSeconds=${TTL_SECONDS_MAX + 1}`;
-    expect((await rest.refusal("PUT", path, "v")).code).toBe("CONCORD_TTL_TOO_LARGE");
+    expect((await rest.rejection("PUT", path, "v")).code).toBe("CONCORD_TTL_TOO_LARGE");
     const items = [{ keyText: "k", valueText: "v", ttlSeconds: TTL_SECONDS_MAX + 1 }];
-    expect((await rest.refusal("POST", "/api/v1/bulk/put", { items })).code).toBe("CONCORD_TTL_TOO_LARGE");
+    expect((await rest.rejection("POST", "/api/v1/bulk/put", { items })).code).toBe("CONCORD_TTL_TOO_LARGE");
   });
 
   test.each([
@@ -120,7 +120,7 @@ describe("the TTL of a key, over REST", () => {
     ["POST", "/api/v1/bulk/put", { items: [{ keyText: "k", valueText: "v", ttlSeconds: 0 }] }],
   ] as const)("%s %s is rejected without effect", async (method, path, body) => {
     const before = server.node.info().revision;
-    expect((await rest.refusal(method, path, body)).code).toBe("CONCORD_INVALID_ARGUMENT");
+    expect((await rest.rejection(method, path, body)).code).toBe("CONCORD_INVALID_ARGUMENT");
     expect(server.node.info().revision).toBe(before);
   });
 });

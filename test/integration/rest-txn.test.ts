@@ -141,7 +141,7 @@ describe("txns over REST", () => {
     ["an unknown field", { succes: [put] }, "CONCORD_INVALID_ARGUMENT"],
     ["an array", [], "CONCORD_INVALID_ARGUMENT"],
   ])("%s is rejected without effect", async (_what, body, code) => {
-    const error = await rest.refusal("POST", "/api/v1/txn", body);
+    const error = await rest.rejection("POST", "/api/v1/txn", body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);
     expect(server.node.info().revision).toBe(1);
@@ -168,8 +168,8 @@ describe("bulk requests", () => {
       { keyText: "a", valueText: "v" },
       { keyText: "b", valueText: "v", lease: "00000000000000ff" },
     ];
-    expect((await rest.refusal("POST", "/api/v1/bulk/put", { items })).code).toBe("CONCORD_LEASE_NOT_FOUND");
-    expect((await rest.refusal("GET", "/api/v1/kv/a")).code).toBe("CONCORD_KEY_NOT_FOUND");
+    expect((await rest.rejection("POST", "/api/v1/bulk/put", { items })).code).toBe("CONCORD_LEASE_NOT_FOUND");
+    expect((await rest.rejection("GET", "/api/v1/kv/a")).code).toBe("CONCORD_KEY_NOT_FOUND");
   });
 
   test.each<[string, string, unknown, string]>([
@@ -179,7 +179,7 @@ describe("bulk requests", () => {
     ["keys as strings", "delete", { keys: names }, "CONCORD_INVALID_ARGUMENT"],
     ["an unknown action", "rename", { keys }, "CONCORD_NOT_FOUND"],
   ])("reject %s", async (_what, action, body, code) => {
-    expect((await rest.refusal("POST", `/api/v1/bulk/${action}`, body)).code).toBe(code);
+    expect((await rest.rejection("POST", `/api/v1/bulk/${action}`, body)).code).toBe(code);
     expect(server.node.info().revision).toBe(1);
   });
 

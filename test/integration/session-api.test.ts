@@ -57,34 +57,34 @@ describe("requests", () => {
       success: [put("k", "v"), { type: "txn", compares: [], success: [get("k")], failure: [] }],
       failure: [],
     };
-    expect((await session.answer(txn)).reply).toMatchObject({
+    expect((await session.response(txn)).reply).toMatchObject({
       succeeded: true,
       replies: [{ type: "put" }, { type: "txn", replies: [{ type: "range", rows: [{ value: utf8("v") }] }] }],
     });
-    expect((await session.answer({ type: "touch", key: utf8("k"), ttlMs: 5000 })).reply).toMatchObject({
+    expect((await session.response({ type: "touch", key: utf8("k"), ttlMs: 5000 })).reply).toMatchObject({
       touched: true,
     });
     const remove = { type: "delete", key: utf8("k"), rangeEnd: NO_BYTES, previous: true } as const;
-    expect((await session.answer(remove)).reply).toMatchObject({ deleted: 1, previous: [{ value: utf8("v") }] });
-    const { reply: granted } = await session.answer({ type: "leaseGrant", id: 0n, ttlSeconds: 60 });
+    expect((await session.response(remove)).reply).toMatchObject({ deleted: 1, previous: [{ value: utf8("v") }] });
+    const { reply: granted } = await session.response({ type: "leaseGrant", id: 0n, ttlSeconds: 60 });
     const { id } = granted as { readonly id: bigint };
     expect(id).not.toBe(0n);
-    await session.answer(put("leased", "v", { lease: id }));
-    expect((await session.answer({ type: "leaseKeepAlive", id })).reply).toMatchObject({ ttlSeconds: 60 });
-    expect((await session.answer({ type: "leaseTimeToLive", id, keys: true })).reply).toMatchObject({
+    await session.response(put("leased", "v", { lease: id }));
+    expect((await session.response({ type: "leaseKeepAlive", id })).reply).toMatchObject({ ttlSeconds: 60 });
+    expect((await session.response({ type: "leaseTimeToLive", id, keys: true })).reply).toMatchObject({
       grantedSeconds: 60,
       keys: [utf8("leased")],
     });
-    expect((await session.answer({ type: "leases" })).reply).toMatchObject({ ids: [id] });
+    expect((await session.response({ type: "leases" })).reply).toMatchObject({ ids: [id] });
     const lock = { type: "lock", name: "l", lease: id, ttlSeconds: 0, waitMs: 0, keepPlace: false } as const;
-    const { reply: held } = await session.answer(lock);
+    const { reply: held } = await session.response(lock);
     expect(held).toMatchObject({ type: "lock", lease: id });
-    expect((await session.answer({ type: "unlock", name: "l", lease: id })).reply).toMatchObject({ deleted: 1 });
-    expect((await session.answer({ type: "leaseRevoke", id })).reply).toMatchObject({ deleted: 1 });
-    expect((await session.answer({ type: "leaseKeepAlive", id })).reply).toMatchObject({ ttlSeconds: 0 });
-    const gone = await session.answer({ type: "leaseTimeToLive", id, keys: false });
+    expect((await session.response({ type: "unlock", name: "l", lease: id })).reply).toMatchObject({ deleted: 1 });
+    expect((await session.response({ type: "leaseRevoke", id })).reply).toMatchObject({ deleted: 1 });
+    expect((await session.response({ type: "leaseKeepAlive", id })).reply).toMatchObject({ ttlSeconds: 0 });
+    const gone = await session.response({ type: "leaseTimeToLive", id, keys: false });
     expect(gone.reply).toMatchObject({ ttlSeconds: undefined });
-    const { reply: history } = await session.answer({
+    const { reply: history } = await session.response({
       type: "history",
       key: utf8("k"),
       fromRevision: 0,
@@ -92,13 +92,13 @@ describe("requests", () => {
       limit: 1,
     });
     expect(history).toMatchObject({ more: true, rows: [{ version: 0 }] });
-    const { revision } = await session.answer(put("x", "1", { contentType: "text/plain" }));
-    expect((await session.answer(get("x"))).reply).toMatchObject({ rows: [{ contentType: "text/plain" }] });
-    await session.answer({ type: "compact", revision });
-    expect((await session.answer({ type: "status" })).reply).toMatchObject({
+    const { revision } = await session.response(put("x", "1", { contentType: "text/plain" }));
+    expect((await session.response(get("x"))).reply).toMatchObject({ rows: [{ contentType: "text/plain" }] });
+    await session.response({ type: "compact", revision });
+    expect((await session.response({ type: "status" })).reply).toMatchObject({
       status: { role: "leader", state: "running", compactRevision: revision, clusterId: "c000000000000001" },
     });
-    expect(await session.refusal(get("x", { revision: revision - 1 }))).toMatchObject({
+    expect(await session.rejection(get("x", { revision: revision - 1 }))).toMatchObject({
       code: "CONCORD_COMPACTED",
       compactRevision: revision,
       revision,
@@ -107,16 +107,16 @@ describe("requests", () => {
 
   test("a write with an idempotency key is applied once across REST and sessions", async () => {
     const settings = { idempotencyKey: utf8("once") };
-    const first = await session.answer(put("a", "1"), settings);
-    expect(await session.answer(put("a", "1"), settings)).toMatchObject({ revision: first.revision, replayed: true });
+    const first = await session.response(put("a", "1"), settings);
+    expect(await session.response(put("a", "1"), settings)).toMatchObject({ revision: first.revision, replayed: true });
     const headers = { "idempotency-key": "once" };
     const rest = await fetch(`${server.url}/api/v1/kv/a`, { method: "PUT", body: Buffer.from("1"), headers });
     expect(await rest.json()).toEqual({ revision: first.revision });
     expect(rest.headers.get("concord-replayed")).toBe("true");
-    expect(await session.refusal(put("a", "2"), settings)).toMatchObject({ code: "CONCORD_IDEMPOTENCY_CONFLICT" });
-    const known = await session.answer({ type: "writeRevision", key: utf8("once") });
+    expect(await session.rejection(put("a", "2"), settings)).toMatchObject({ code: "CONCORD_IDEMPOTENCY_CONFLICT" });
+    const known = await session.response({ type: "writeRevision", key: utf8("once") });
     expect(known.reply).toMatchObject({ writtenAt: first.revision });
-    const none = await session.answer({ type: "writeRevision", key: utf8("never") });
+    const none = await session.response({ type: "writeRevision", key: utf8("never") });
     expect(none.reply).toMatchObject({ writtenAt: undefined });
   });
 
@@ -125,29 +125,29 @@ describe("requests", () => {
       sessionWrite: { session: new Uint8Array(16).fill(7), sequence, acknowledgedBelow },
     });
     const other = await another();
-    const first = await session.answer(put("a", "1"), sessionWrite(1, 1));
-    expect(await other.answer(put("a", "1"), sessionWrite(1, 1))).toMatchObject({
+    const first = await session.response(put("a", "1"), sessionWrite(1, 1));
+    expect(await other.response(put("a", "1"), sessionWrite(1, 1))).toMatchObject({
       revision: first.revision,
       replayed: true,
     });
-    expect(await other.refusal(put("a", "2"), sessionWrite(1, 1))).toMatchObject({
+    expect(await other.rejection(put("a", "2"), sessionWrite(1, 1))).toMatchObject({
       code: "CONCORD_IDEMPOTENCY_CONFLICT",
     });
-    await other.answer(put("a", "2"), sessionWrite(2, 2));
-    const late = await session.refusal(put("a", "1"), sessionWrite(1, 1));
+    await other.response(put("a", "2"), sessionWrite(2, 2));
+    const late = await session.rejection(put("a", "1"), sessionWrite(1, 1));
     expect(late).toMatchObject({ code: "CONCORD_WRITE_ACKNOWLEDGED" });
     // Even a client that does not know this code must not assume that the write was not applied.
     expect(ERROR_TABLE[late.code].outcome).toBe("unknown");
-    expect((await session.answer(get("a"))).reply).toMatchObject({ rows: [{ value: utf8("2"), version: 2 }] });
+    expect((await session.response(get("a"))).reply).toMatchObject({ rows: [{ value: utf8("2"), version: 2 }] });
     expect(await metric("concord_idempotency_sessions")).toBe(1);
   });
 
   test("an unknown write outcome is reported as unknown", async () => {
     server.node.situation.nextWriteFails = new ConcordError("CONCORD_OUTCOME_UNKNOWN");
-    expect(await session.refusal(put("a", "1"))).toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
+    expect(await session.rejection(put("a", "1"))).toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
     server.node.situation.leaderless = true;
-    expect(await session.refusal(get("a"))).toMatchObject({ code: "CONCORD_NO_LEADER" });
-    expect((await session.answer(get("a"), { level: "eventual" })).freshness?.level).toBe("eventual");
+    expect(await session.rejection(get("a"))).toMatchObject({ code: "CONCORD_NO_LEADER" });
+    expect((await session.response(get("a"), { level: "eventual" })).freshness?.level).toBe("eventual");
   });
 
   test.each<[string, SessionRequest, object, string, string]>([
@@ -216,7 +216,7 @@ describe("requests", () => {
       "lock name is empty",
     ],
   ])("%s is rejected", async (_what, request, settings, code, expectedMessage) => {
-    const rejection = await session.refusal(request, settings);
+    const rejection = await session.rejection(request, settings);
     expect(rejection).toMatchObject({ code, message: expect.stringContaining(expectedMessage) as string });
     expect(server.node.machine.revision).toBe(1);
   });
@@ -224,31 +224,31 @@ describe("requests", () => {
   test("a txn with 500 operations is applied in full, and one with 501 not at all", async () => {
     const puts = (count: number) => Array.from({ length: count }, (_, at) => put(`k${at}`, "v"));
     const txn = (count: number) => ({ type: "txn", compares: [], success: puts(count), failure: [] }) as const;
-    expect(await session.refusal(txn(501))).toMatchObject({ code: "CONCORD_TOO_MANY_OPERATIONS" });
-    expect(await session.answer(txn(500))).toMatchObject({ revision: 2 });
+    expect(await session.rejection(txn(501))).toMatchObject({ code: "CONCORD_TOO_MANY_OPERATIONS" });
+    expect(await session.response(txn(500))).toMatchObject({ revision: 2 });
     const duplicate = { type: "txn", compares: [], success: [put("d", "1"), put("d", "2")], failure: [] } as const;
-    expect(await session.refusal(duplicate)).toMatchObject({ code: "CONCORD_DUPLICATE_KEY" });
+    expect(await session.rejection(duplicate)).toMatchObject({ code: "CONCORD_DUPLICATE_KEY" });
   });
 
   test("JavaScript property names are ordinary keys [C58]", async () => {
     for (const key of ["__proto__", "constructor", "prototype", "toString", "hasOwnProperty", "a\0b", "\n", "é"]) {
-      await session.answer(put(key, key));
-      const { reply } = await session.answer(get(key));
+      await session.response(put(key, key));
+      const { reply } = await session.response(get(key));
       expect(reply).toMatchObject({ rows: [{ key: utf8(key), value: utf8(key) }] });
     }
     const bytes = Uint8Array.of(0xff, 0xc0, 0x80, 0);
-    await session.answer({ ...put("", "v"), key: bytes });
-    expect((await session.answer({ ...get(""), key: bytes })).reply).toMatchObject({ rows: [{ key: bytes }] });
+    await session.response({ ...put("", "v"), key: bytes });
+    expect((await session.response({ ...get(""), key: bytes })).reply).toMatchObject({ rows: [{ key: bytes }] });
     expect(({} as { polluted?: unknown }).polluted).toBeUndefined();
   });
 });
 
 describe("watches", () => {
   test("report every change from their start revision, in order, with previous values", async () => {
-    await session.answer(put("k", "1"));
+    await session.response(put("k", "1"));
     const id = await session.watch("k", { startRevision: 2, previous: true });
-    await session.answer(put("k", "2"));
-    await session.answer({ type: "delete", key: utf8("k"), rangeEnd: NO_BYTES, previous: false });
+    await session.response(put("k", "2"));
+    await session.response({ type: "delete", key: utf8("k"), rangeEnd: NO_BYTES, previous: false });
     const seen: string[] = [];
     while (seen.length < 3) {
       const { changes, fragment } = await session.take(id, "changes");
@@ -263,10 +263,10 @@ describe("watches", () => {
 
   test("apply filters and report progress", async () => {
     const id = await session.watch("k", { rangeEnd: utf8("l"), filterPut: true });
-    await session.answer(put("k", "1"));
+    await session.response(put("k", "1"));
     session.send({ type: "progress", id });
     expect(await session.take(id, "progress")).toMatchObject({ revision: 2 });
-    await session.answer({ type: "delete", key: utf8("k"), rangeEnd: NO_BYTES, previous: false });
+    await session.response({ type: "delete", key: utf8("k"), rangeEnd: NO_BYTES, previous: false });
     expect(await session.take(id, "changes")).toMatchObject({ revision: 3, changes: [{ type: "delete" }] });
     // Progress is also sent periodically, without a request.
     expect(await session.take(id, "progress")).toMatchObject({ revision: 3 });
@@ -275,17 +275,17 @@ describe("watches", () => {
   test("that start at a future revision report no earlier progress", async () => {
     const id = await session.watch("k", { startRevision: 4 });
     session.send({ type: "progress", id });
-    await session.answer(put("k", "2"));
-    await session.answer(put("k", "3"));
-    await session.answer(put("k", "4"));
+    await session.response(put("k", "2"));
+    await session.response(put("k", "3"));
+    await session.response(put("k", "4"));
     const { changes } = await session.take(id, "changes");
     expect(changes.map(({ row }) => row.modRevision)).toEqual([4]);
     expect(session.messages.filter((each) => each.type === "progress" && each.revision < 3)).toEqual([]);
   });
 
   test("that start before the compaction end with the oldest revision, from which a new watch works", async () => {
-    for (const value of ["1", "2", "3"]) await session.answer(put("k", value));
-    await session.answer({ type: "compact", revision: 4 });
+    for (const value of ["1", "2", "3"]) await session.response(put("k", value));
+    await session.response({ type: "compact", revision: 4 });
     const id = await session.watch("k", { startRevision: 2 });
     expect(await session.take(id, "ended")).toMatchObject({ reason: "compacted", nextRevision: 4 });
     const again = await session.watch("k", { startRevision: 4 });
@@ -297,7 +297,7 @@ describe("watches", () => {
     const unfragmented = await session.watch("k", { rangeEnd: utf8("l") });
     const parts = await session.watch("k", { rangeEnd: utf8("l"), fragment: true });
     const success = ["k1", "k2", "k3"].map((key) => put(key, value));
-    await session.answer({ type: "txn", compares: [], success, failure: [] });
+    await session.response({ type: "txn", compares: [], success, failure: [] });
     expect((await session.take(unfragmented, "changes")).changes).toHaveLength(3);
     const fragments = [];
     for (let more = true; more; more = fragments.at(-1)?.fragment === true)
@@ -325,14 +325,14 @@ describe("watches", () => {
 describe("locks", () => {
   test("are acquired in order, and a wait can be cancelled", async () => {
     const acquire = { type: "lock", name: "l", lease: 0n, ttlSeconds: 60, waitMs: 60_000, keepPlace: false } as const;
-    const { reply } = await session.answer(acquire);
+    const { reply } = await session.response(acquire);
     const other = await another();
     other.send({ type: "request", id: 5, request: acquire, settings: {} });
-    await other.answer(get("x"));
+    await other.response(get("x"));
     other.send({ type: "cancel", id: 5 });
     expect(await other.take(5, "error")).toMatchObject({ code: "CONCORD_CANCELLED" });
     other.send({ type: "request", id: 6, request: acquire, settings: {} });
-    await session.answer({ type: "unlock", name: "l", lease: (reply as { readonly lease: bigint }).lease });
+    await session.response({ type: "unlock", name: "l", lease: (reply as { readonly lease: bigint }).lease });
     const { reply: second } = await other.take(6, "answer");
     expect((second as { readonly fencingToken: number }).fencingToken).toBeGreaterThan(
       (reply as { readonly fencingToken: number }).fencingToken,
@@ -342,43 +342,43 @@ describe("locks", () => {
 
 describe("a queue entry", () => {
   const contenders = async (): Promise<number> => {
-    const { reply } = await session.answer({ ...get("l/"), rangeEnd: utf8("l0") });
+    const { reply } = await session.response({ ...get("l/"), rangeEnd: utf8("l0") });
     return (reply as { readonly count: number }).count;
   };
   const lease = async (): Promise<bigint> =>
-    ((await session.answer({ type: "leaseGrant", id: 0n, ttlSeconds: 60 })).reply as { readonly id: bigint }).id;
+    ((await session.response({ type: "leaseGrant", id: 0n, ttlSeconds: 60 })).reply as { readonly id: bigint }).id;
   const lockOn = (id: bigint, waitMs: number, keepPlace = false) =>
     ({ type: "lock", name: "l", lease: id, ttlSeconds: 0, waitMs, keepPlace }) as const;
 
   test("is not removed by the request that created it if a later request uses the same lease", async () => {
     const [holder, mine] = [await lease(), await lease()];
-    await session.answer(lockOn(holder, 0));
+    await session.response(lockOn(holder, 0));
     const [first, second] = [await another(), await another()];
     first.send({ type: "request", id: 5, request: lockOn(mine, 60_000), settings: {} });
     await expect.poll(contenders).toBe(2);
-    const { revision } = await session.answer(get("x"));
+    const { revision } = await session.response(get("x"));
     second.send({ type: "request", id: 6, request: lockOn(mine, 60_000), settings: {} });
-    await expect.poll(async () => (await session.answer(get("x"))).revision).toBe(revision + 1);
+    await expect.poll(async () => (await session.response(get("x"))).revision).toBe(revision + 1);
     // The member learns that the first connection is gone only after the client has continued on the second.
     first.send({ type: "cancel", id: 5 });
     await first.take(5, "error");
-    await session.answer({ type: "unlock", name: "l", lease: holder });
+    await session.response({ type: "unlock", name: "l", lease: holder });
     expect((await second.take(6, "answer")).reply).toMatchObject({ type: "lock", lease: mine });
     expect(await contenders()).toBe(1);
   });
 
   test("can be kept after a timeout on request, and the wait resumes from it", async () => {
     const [holder, mine, later] = [await lease(), await lease(), await lease()];
-    await session.answer(lockOn(holder, 0));
-    expect(await session.refusal(lockOn(mine, 1, true))).toMatchObject({ code: "CONCORD_LOCK_HELD" });
-    expect(await session.refusal(lockOn(later, 1))).toMatchObject({ code: "CONCORD_LOCK_HELD" });
+    await session.response(lockOn(holder, 0));
+    expect(await session.rejection(lockOn(mine, 1, true))).toMatchObject({ code: "CONCORD_LOCK_HELD" });
+    expect(await session.rejection(lockOn(later, 1))).toMatchObject({ code: "CONCORD_LOCK_HELD" });
     expect(await contenders()).toBe(2);
     const other = await another();
     other.send({ type: "request", id: 5, request: lockOn(later, 60_000), settings: {} });
     await expect.poll(contenders).toBe(3);
-    await session.answer({ type: "unlock", name: "l", lease: holder });
-    expect((await session.answer(lockOn(mine, 0))).reply).toMatchObject({ lease: mine });
-    await session.answer({ type: "unlock", name: "l", lease: mine });
+    await session.response({ type: "unlock", name: "l", lease: holder });
+    expect((await session.response(lockOn(mine, 0))).reply).toMatchObject({ lease: mine });
+    await session.response({ type: "unlock", name: "l", lease: mine });
     expect((await other.take(5, "answer")).reply).toMatchObject({ lease: later });
   });
 });
@@ -388,28 +388,32 @@ describe("an election", () => {
     const etcd = etcdClient(`127.0.0.1:${server.port}`);
     const campaign = { type: "campaign", name: "e", lease: 0n, ttlSeconds: 60, waitMs: 0, keepPlace: false } as const;
     const leader = { type: "leader", name: "e" } as const;
-    expect((await session.answer(leader)).reply).toEqual({ type: "leader", row: undefined });
-    const { reply } = await session.answer({ ...campaign, value: utf8("ann") });
+    expect((await session.response(leader)).reply).toEqual({ type: "leader", row: undefined });
+    const { reply } = await session.response({ ...campaign, value: utf8("ann") });
     const { lease, fencingToken } = reply as { readonly lease: bigint; readonly fencingToken: number };
-    expect((await session.answer(leader)).reply).toMatchObject({
+    expect((await session.response(leader)).reply).toMatchObject({
       row: { value: utf8("ann"), lease, createRevision: fencingToken },
     });
-    expect(await session.refusal({ ...campaign, value: utf8("bob") })).toMatchObject({ code: "CONCORD_ELECTION_HELD" });
+    expect(await session.rejection({ ...campaign, value: utf8("bob") })).toMatchObject({
+      code: "CONCORD_ELECTION_HELD",
+    });
     const waiting = etcd.call("Election", "Campaign", { name: Buffer.from("e"), value: Buffer.from("eve") });
     const leading = { name: "e", lease, fencingToken };
     const settings = { idempotencyKey: utf8("once") };
     const proclaim = { type: "proclaim", ...leading, value: utf8("ann, busy") } as const;
-    const { revision } = await session.answer(proclaim, settings);
-    expect(await session.answer(proclaim, settings)).toMatchObject({ revision });
+    const { revision } = await session.response(proclaim, settings);
+    expect(await session.response(proclaim, settings)).toMatchObject({ revision });
     const seen = await etcd.call("Election", "Leader", { name: Buffer.from("e") });
     expect(seen.kv.value.toString()).toBe("ann, busy");
-    expect((await session.answer({ type: "resign", ...leading })).reply).toEqual({ type: "resign", deleted: 1 });
-    expect((await session.answer({ type: "resign", ...leading })).reply).toEqual({ type: "resign", deleted: 0 });
+    expect((await session.response({ type: "resign", ...leading })).reply).toEqual({ type: "resign", deleted: 1 });
+    expect((await session.response({ type: "resign", ...leading })).reply).toEqual({ type: "resign", deleted: 0 });
     await waiting;
-    expect((await session.answer(leader)).reply).toMatchObject({ row: { value: utf8("eve") } });
-    expect(await session.refusal(proclaim)).toMatchObject({ code: "CONCORD_ELECTION_NOT_LEADER" });
-    expect(await session.refusal({ ...proclaim, fencingToken: 0 })).toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
-    expect(await session.refusal({ type: "resign", ...leading }, settings)).toMatchObject({
+    expect((await session.response(leader)).reply).toMatchObject({ row: { value: utf8("eve") } });
+    expect(await session.rejection(proclaim)).toMatchObject({ code: "CONCORD_ELECTION_NOT_LEADER" });
+    expect(await session.rejection({ ...proclaim, fencingToken: 0 })).toMatchObject({
+      code: "CONCORD_INVALID_ARGUMENT",
+    });
+    expect(await session.rejection({ type: "resign", ...leading }, settings)).toMatchObject({
       code: "CONCORD_INVALID_ARGUMENT",
     });
     etcd.close();
@@ -477,7 +481,7 @@ describe("limits", () => {
     const numbers = async (): Promise<string> => (await fetch(`${slow.metricsUrl}/metrics`)).text();
     // The loop writes until the kernel's buffer and then the session's buffer are full.
     for (let ended = false; !ended; ended = (await numbers()).includes('limit_hits_total{limit="buffer"} 1'))
-      last = (await writer.answer(put("k", value))).revision;
+      last = (await writer.response(put("k", value))).revision;
     const buffered = /concord_session_buffered_bytes (\d+)/.exec(await numbers());
     expect(Number(buffered?.[1])).toBeLessThan(4_000_000);
     reader.socket.resume();
@@ -516,7 +520,7 @@ describe("limits", () => {
     for (const until = performance.now() + 500; performance.now() < until;);
     await pinged();
     await pinged();
-    await alive.answer(get("k"));
+    await alive.response(get("k"));
     await alive.close();
     await pinging.close();
   });
@@ -671,7 +675,7 @@ test("a draining member requests that its clients disconnect, and serves them un
   const drained = leaving.drain(10_000);
   await client.take(0, "leaving");
   expect(await client.take(watch, "ended")).toMatchObject({ reason: "stopped", nextRevision: 2 });
-  expect(await client.answer(put("k", "v"))).toMatchObject({ revision: 2 });
+  expect(await client.response(put("k", "v"))).toMatchObject({ revision: 2 });
   await client.close();
   await drained;
   await leaving.close();
@@ -681,9 +685,9 @@ test("a wait for a lock ends when its member stops, and its queue entry is kept 
   const leaving = await startTestServer();
   const client = await SessionTester.connect(leaving.url);
   const lock = { type: "lock", name: "l", lease: 0n, ttlSeconds: 60, waitMs: 0, keepPlace: false } as const;
-  await client.answer(lock);
-  await client.answer({ type: "leaseGrant", id: 7n, ttlSeconds: 60 });
-  const waiting = client.refusal({ ...lock, lease: 7n, ttlSeconds: 0, waitMs: 60_000, keepPlace: true });
+  await client.response(lock);
+  await client.response({ type: "leaseGrant", id: 7n, ttlSeconds: 60 });
+  const waiting = client.rejection({ ...lock, lease: 7n, ttlSeconds: 0, waitMs: 60_000, keepPlace: true });
   await expect.poll(() => leaving.node.getLocal(Buffer.from("l/7"))).toMatchObject({ reply: { count: 1 } });
   leaving.node.endWatches();
   expect(await waiting).toMatchObject({ code: "CONCORD_STOPPED" });

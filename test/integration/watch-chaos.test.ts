@@ -22,10 +22,10 @@ afterAll(async () => {
 test("every API delivers every change once, in order and with its complete txn, despite kills and compactions", async () => {
   const { events, readers } = await watchThroughFaults(cluster, EVENTS, KILLS);
   expect(events).toBeGreaterThanOrEqual(EVENTS);
-  expect(readers.map(({ door }) => door)).toEqual(
+  expect(readers.map(({ api: api }) => api)).toEqual(
     ["etcd gRPC", "JSON gateway", "REST events", "WebSocket session", "in process"].flatMap((api) => [api, api]),
   );
-  for (const reader of readers) expect(reader).toMatchObject({ door: reader.door, verdict: NO_FAULTS });
+  for (const reader of readers) expect(reader).toMatchObject({ api: reader.api, result: NO_FAULTS });
   // At least one reader was disconnected and resumed.
-  expect(readers.some(({ verdict }) => verdict.resumed > 0)).toBe(true);
+  expect(readers.some(({ result }) => result.resumed > 0)).toBe(true);
 });

@@ -53,7 +53,7 @@ function fact(
 ): CertificateInfo {
   return {
     ...{ notBefore: world.now, notAfter: world.now + seconds * 1000, commonName: "" },
-    ...{ dnsNames: [], ipAddresses: [], uris: [], isAuthority: key !== "leaf" },
+    ...{ dnsNames: [], ipAddresses: [], uris: [], isCa: key !== "leaf" },
     ...{ publicKeyFingerprint: key, keyMatches: true, fingerprints: [fingerprint], issuerPublicKeyFingerprint: issuer },
   };
 }

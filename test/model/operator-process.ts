@@ -137,7 +137,7 @@ export class OperatorProcess {
         requestedSize: "1Gi",
         storageClassName: undefined,
         nodeName: undefined,
-        restartWantedSince: object.resizePendingSince,
+        restartRequestedSince: object.resizePendingSince,
       })),
       secrets: ofKinds("Secret").map((object) => ({
         ...this.#info(object),
@@ -147,7 +147,7 @@ export class OperatorProcess {
       givenSecrets: [],
       clientCopies: [],
       reports: this.#reports(faults),
-      refusals: [],
+      rejections: [],
       pending: [...this.#expected]
         .filter(([key, version]) => !this.#shows(key, version))
         .map(([key]) => ({ kind: key, name: key, waitingFor: "own write" })),
@@ -347,7 +347,7 @@ function podInfo(pod: Pod, overdue: boolean): PodInfo {
     readyMs: pod.ready ? 60_000 : 0,
     running: pod.running,
     nodeName: pod.nodeName,
-    trouble: undefined,
+    problem: undefined,
     unscheduledMs: 0,
     restartCount: 0,
     lastTermination: pod.exitedClean ? { exitCode: 0, reason: "Completed", code: "", message: "" } : undefined,

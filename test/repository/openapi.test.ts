@@ -47,7 +47,7 @@ test("a path resolves to its own endpoints, whichever routes precede them", () =
   const router = new Router(ENDPOINT_GROUPS);
   for (const endpoint of endpoints) {
     const path = endpoint.path.replaceAll(/\{\w+\}/g, "0000000000000001");
-    expect(router.find(path)?.place.endpoints.get(endpoint.method)?.id, path).toBe(endpoint.id);
+    expect(router.find(path)?.routes.endpoints.get(endpoint.method)?.id, path).toBe(endpoint.id);
   }
   expect(router.find("/api/v1/kv/a/b%2Fc")?.segments).toEqual({ key: "a/b%2Fc" });
   expect(router.find("/api/v1/leases/1/2")).toBeUndefined();

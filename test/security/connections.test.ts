@@ -96,8 +96,8 @@ test("keys that look like numbers or share a simple hash are kept in byte order 
   // "Aa" and "BB" collide under the common hash that multiplies by 31.
   const colliding = (at: number): string => at.toString(2).padStart(8, "0").replaceAll("0", "Aa").replaceAll("1", "BB");
   const keys = Array.from({ length: 256 }, (_, at) => [colliding(at), String(at * 2 ** 25)]).flat();
-  await Promise.all(keys.map((key) => session.answer(put(key, ""))));
-  const { reply } = await session.answer(get("\0", { rangeEnd: Uint8Array.of(0) }));
+  await Promise.all(keys.map((key) => session.response(put(key, ""))));
+  const { reply } = await session.response(get("\0", { rangeEnd: Uint8Array.of(0) }));
   expect(reply).toMatchObject({ rows: keys.toSorted().map((key) => ({ key: new TextEncoder().encode(key) })) });
   await session.close();
 });

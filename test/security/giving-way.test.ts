@@ -83,7 +83,7 @@ describe("at the connection limit, with auth off", () => {
     expect(await requestAnew(server)).toBe("200");
     await silent.closed;
     expect(await requestAnew(server)).toBe("closed");
-    await session.answer(get("k"));
+    await session.response(get("k"));
     await session.close();
   });
 });
@@ -112,7 +112,7 @@ describe("at the connection limit, with auth on", () => {
     expect(await (await plain(server)).ask(range)).toBe("200");
     await once((await http2(server)).call("/etcdserverpb.Auth/UserList", { token: ROOT.text }), "close");
     const session = await SessionTester.connect(server.url, { headers: { authorization: `Bearer ${ROOT.text}` } });
-    await session.answer(get("k"));
+    await session.response(get("k"));
     expect(await requestAnew(server)).toBe("closed");
     await session.close();
   });

@@ -73,7 +73,7 @@ test("reads, writes, transactions and watches have the union of the users' permi
     DENIED,
     DENIED,
   ]);
-  expect((await first.access.self(both)).rights?.roles.map(({ name }) => name)).toEqual(["a", "b"]);
+  expect((await first.access.self(both)).permissions?.roles.map(({ name }) => name)).toEqual(["a", "b"]);
   expect(await codeOf(first.logins.login(NOBODY, "b", both.token!))).toBe("ok");
 });
 

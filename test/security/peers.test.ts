@@ -25,7 +25,7 @@ beforeEach(() => {
   const start = (name: string): SimMember => new SimMember({ clock, network, prng, founding: [] }, peer(name));
   [a, b, c] = [start("a"), start("b"), start("c")];
   const cluster = { clusterId: "00000000000000c1", clusterUid: "", size: 3, awaited: [peer("b"), peer("c")] };
-  a.member.found({ ...cluster, version: Machine.versionMax }, () => undefined);
+  a.member.bootstrap({ ...cluster, version: Machine.versionMax }, () => undefined);
   settle();
   expect(a.leads).toBe(true);
 });

@@ -13,7 +13,7 @@ const REQUEST_TIMEOUT_MS = 2_000;
  */
 export class Administrator {
   /** The desired members. */
-  readonly wanted: Set<SimNode>;
+  readonly desired: Set<SimNode>;
   readonly #simulation: Simulation;
   readonly #random: Prng;
   #requests = 0;
@@ -21,7 +21,7 @@ export class Administrator {
   constructor(simulation: Simulation, random: Prng, founders: readonly SimNode[]) {
     this.#simulation = simulation;
     this.#random = random;
-    this.wanted = new Set(founders);
+    this.desired = new Set(founders);
   }
 
   start(): void {
@@ -35,8 +35,8 @@ export class Administrator {
   /** Whether exactly the desired members vote, all on intact disks. Only then may another loss or change happen. */
   get isCalm(): boolean {
     const members = this.#view()?.machine.members() ?? [];
-    if (members.length !== this.wanted.size) return false;
-    for (const node of this.wanted) {
+    if (members.length !== this.desired.size) return false;
+    for (const node of this.desired) {
       const known = members.find(({ name }) => name === node.name);
       if (known === undefined || known.learner || known.id !== node.memberId) return false;
       if (node.lostData || node.damagedIn !== undefined) return false;
@@ -68,7 +68,7 @@ export class Administrator {
     const members = view.machine.members();
     const expected = members.find((member) => isUnclaimed(member) && member.peerUrls.includes(node.address));
     const known = members.find(({ name }) => name === node.name) ?? expected;
-    if (!this.wanted.has(node)) {
+    if (!this.desired.has(node)) {
       if (known !== undefined) return this.#request(view, { type: "remove", id: known.id });
       if (node.memberId !== "" && view.machine.isRemoved(node.memberId)) this.#retire(node);
       return false;

@@ -119,7 +119,7 @@ export class ConditionalClient {
         (replica) => request(replica, idempotency),
         (result) => {
           if (!result.ok && !isFinal(result.error, idempotency)) return;
-          write.told.push(result.ok ? result.value : "failed");
+          write.reported.push(result.ok ? result.value : "failed");
           isResponded ||= !this.#random.chance(RESPONSES_LOST);
         },
       );
@@ -185,19 +185,19 @@ function* merging(replica: Replica, write: RowWrite, idempotency?: Idempotency):
   for (;;) {
     const [row] = yield* read(replica, range(text(write.put.key)));
     const attempt = attemptOn(write, row, LIMITS);
-    if (attempt.refusal !== undefined && idempotency === undefined) throw attempt.refusal;
+    if (attempt.rejection !== undefined && idempotency === undefined) throw attempt.rejection;
     const response = resultOf(attempt, yield* propose(replica, attempt.txn, idempotency));
     if (response !== undefined) return { revision: response.revision };
   }
 }
 
-function* deleting(replica: Replica, { told }: Write): Work<void> {
+function* deleting(replica: Replica, { reported }: Write): Work<void> {
   const where = parseWhere(JSON.stringify({ "/state": DONE }));
   const rows = yield* read(replica, range(JOBS, `${JOBS}~`));
   for (const batch of batchesOf(rows.filter((row) => where.test(new Subject(row)) === true).map(deletionOf))) {
     const outcome = yield* propose(replica, txnOf(batch));
     const deleted = batch.length - missedOf(batch, outcome).length;
-    told.push(deleted === 0 ? "failed" : { revision: outcome.revision, deleted });
+    reported.push(deleted === 0 ? "failed" : { revision: outcome.revision, deleted });
   }
 }
 

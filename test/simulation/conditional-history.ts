@@ -17,7 +17,7 @@ export interface Write {
   readonly id: number;
   readonly kind: Kind;
   /** The results of all its attempts. */
-  readonly told: Reported[];
+  readonly reported: Reported[];
   /** `from` is the state that the merge's `where` requires, if it has one. */
   merge?: { readonly from: string | undefined; readonly patch: object };
 }
@@ -37,15 +37,15 @@ export class ConditionalHistory {
   #counter = 0n;
 
   begin(kind: Kind): Write {
-    const write = { id: this.#writes.size + 1, kind, told: [] };
+    const write = { id: this.#writes.size + 1, kind, reported: [] };
     this.#writes.set(write.id, write);
     return write;
   }
 
   /** A label such as "merge failed" for each write that got a response. */
   get outcomes(): string[] {
-    const responded = [...this.#writes.values()].filter(({ told }) => told.length > 0);
-    return responded.map(({ kind, told }) => `${kind} ${told[0] === "failed" ? "failed" : "ok"}`);
+    const responded = [...this.#writes.values()].filter(({ reported }) => reported.length > 0);
+    return responded.map(({ kind, reported }) => `${kind} ${reported[0] === "failed" ? "failed" : "ok"}`);
   }
 
   /** Receives every change under the prefix, in order. A delete has no value. */
@@ -71,7 +71,7 @@ export class ConditionalHistory {
   /** Checks every reported result at the end of a run. */
   check(): void {
     for (const write of this.#writes.values())
-      for (const reported of write.told) {
+      for (const reported of write.reported) {
         const isTrue =
           reported !== "failed" && write.kind === "delete"
             ? reported.deleted === this.#deleted.get(reported.revision)

@@ -40,8 +40,8 @@ export class DiskFaults {
   /** Causes a loss and returns the node to restart, or undefined if the cluster cannot tolerate a loss now. */
   loss(): SimNode | undefined {
     const { administrator } = this.#simulation;
-    if (administrator.wanted.size < 3 || !administrator.isCalm) return undefined;
-    const node = this.#random.pick([...administrator.wanted]);
+    if (administrator.desired.size < 3 || !administrator.isCalm) return undefined;
+    const node = this.#random.pick([...administrator.desired]);
     const kind = this.#random.pick<Loss>(["log", "log", "checkpoint", "disk"]);
     if (node.up) node.kill(this.#random.chance(0.5) ? "kill" : "power");
     const lost = this.#lose(node, kind);

@@ -195,22 +195,22 @@ export class Faults {
   /** Makes one change at a time: a member joins, leaves, or is replaced. */
   #changeMembership(): void {
     const { administrator, nodes, settings } = this.#simulation;
-    const { wanted } = administrator;
+    const { desired } = administrator;
     if (!administrator.isCalm) return;
-    const outside = nodes.filter((node) => !wanted.has(node));
-    const grows = outside.length > 0 && (wanted.size < settings.nodes || this.#random.chance(0.6));
+    const outside = nodes.filter((node) => !desired.has(node));
+    const grows = outside.length > 0 && (desired.size < settings.nodes || this.#random.chance(0.6));
     // Two members never shrink to one: if only the leaving one knew of the commit, the other could not lead.
-    const shrinks = wanted.size > 2 && (wanted.size > settings.nodes || this.#random.chance(0.6));
-    const leader = [...wanted].find((node) => node.leads);
+    const shrinks = desired.size > 2 && (desired.size > settings.nodes || this.#random.chance(0.6));
+    const leader = [...desired].find((node) => node.leads);
     if (shrinks) {
-      const gone = leader !== undefined && this.#random.chance(0.4) ? leader : this.#random.pick([...wanted]);
+      const gone = leader !== undefined && this.#random.chance(0.4) ? leader : this.#random.pick([...desired]);
       this.#simulation.note(`change: without ${gone.name}`);
-      wanted.delete(gone);
+      desired.delete(gone);
     }
     if (grows) {
       const joins = this.#random.pick(outside);
       this.#simulation.note(`change: with ${joins.name}`);
-      wanted.add(joins);
+      desired.add(joins);
     }
   }
 

@@ -135,7 +135,7 @@ export class Simulation {
   run(): RunResult {
     try {
       const { network, administrator } = this;
-      for (const node of administrator.wanted) node.start();
+      for (const node of administrator.desired) node.start();
       const bad = network.faults;
       if (this.settings.restlessFounding) {
         this.#faults.startFounding();
@@ -144,7 +144,7 @@ export class Simulation {
         network.faults = { ...bad, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
       }
       this.#until("the cluster is bootstrapped", BOOTSTRAP_MS, () =>
-        [...administrator.wanted].every((node) => node.member?.state === "running"),
+        [...administrator.desired].every((node) => node.member?.state === "running"),
       );
       network.faults = bad;
       if (this.#scenario === undefined) this.#befall();
@@ -210,7 +210,7 @@ export class Simulation {
       this.#played = step.value;
       this.note(`-- ${scenario.name}: ${step.value ? "played" : "incomplete"} --`);
       this.network.heal();
-      for (const node of this.administrator.wanted) node.start();
+      for (const node of this.administrator.desired) node.start();
     }
     this.administrator.start();
   }
@@ -222,7 +222,7 @@ export class Simulation {
     this.network.faults = GOOD_NETWORK;
     for (const node of this.nodes) {
       Object.assign(node.disk.faults, { delayMs: [0.05, 0.3], spaceBytes: Infinity, syncFails: 0, slowSyncs: 0 });
-      if (this.administrator.wanted.has(node) && !node.removed && !node.lostData) node.start();
+      if (this.administrator.desired.has(node) && !node.removed && !node.lostData) node.start();
     }
     const writer = new Client(this, "last", { retries: "never", random: this.random.fork("last") });
     let written = false;
@@ -236,7 +236,7 @@ export class Simulation {
 
   /** All leases must expire, since no client renews them any more. */
   #withoutLeases(): boolean {
-    const replicas = [...this.administrator.wanted].map(({ replica }) => replica);
+    const replicas = [...this.administrator.desired].map(({ replica }) => replica);
     return replicas.every((replica) => replica?.machine.leases.count === 0);
   }
 
@@ -244,7 +244,7 @@ export class Simulation {
     const hashes = new Set<string>();
     const { administrator } = this;
     if (!administrator.isCalm) return false;
-    const replicas = [...administrator.wanted].map(({ replica }) => replica);
+    const replicas = [...administrator.desired].map(({ replica }) => replica);
     for (const replica of replicas) {
       if (replica === undefined || replica.machine.clusterId === "") return false;
       const { machine, core } = replica;

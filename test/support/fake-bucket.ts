@@ -99,7 +99,7 @@ export class FakeBucket {
       this.answers(what) ??
       this.#rejection(request, verb, signedBy(request, body), body) ??
       this.#failedCondition(verb, key, request) ??
-      this.#carryOut(verb, key, query, request, body);
+      this.#dispatch(verb, key, query, request, body);
     response.writeHead(status, { ...headers, date: new Date(Date.now() + this.aheadMs).toUTCString() });
     if (this.breaks(what, true)) request.socket.destroy();
     else this.sends(response, answer);
@@ -135,7 +135,7 @@ export class FakeBucket {
     return isMatch ? undefined : [412, "<Error><Code>PreconditionFailed</Code></Error>"];
   }
 
-  #carryOut(verb: string, key: string, query: URLSearchParams, request: IncomingMessage, body: Buffer): Reply {
+  #dispatch(verb: string, key: string, query: URLSearchParams, request: IncomingMessage, body: Buffer): Reply {
     const uploadId = query.get("uploadId") ?? "";
     const found = this.objects.get(key);
     const etag = etagOf(body);

@@ -113,7 +113,7 @@ export class LocalNode implements NodeApi {
     this.#queries = new Queries(
       {
         machine: this.machine,
-        turns: this.#turns,
+        scheduler: this.#turns,
         environment: systemEnvironment,
         logger: { warn: (): void => undefined },
         fatal: (error): never => {

@@ -17,13 +17,13 @@ export interface Zone {
 export class NameServer {
   readonly #socket: Socket;
   /** The names queried, in order. */
-  readonly asked: string[] = [];
+  readonly queries: string[] = [];
 
   private constructor(socket: Socket, zone: Zone) {
     this.#socket = socket;
     socket.on("message", (query, from) => {
       const { name, answer } = responseTo(query, zone);
-      this.asked.push(name);
+      this.queries.push(name);
       socket.send(answer, from.port, from.address);
     });
   }

@@ -39,7 +39,7 @@ export function newCluster(spec: ConcordClusterSpec = {}, status: ConcordCluster
     givenSecrets: [],
     clientCopies: [],
     reports: [],
-    refusals: [],
+    rejections: [],
     pending: [],
     configurationHash: "",
     maintenance: { open: true, changesAt: undefined, fault: undefined },
@@ -160,7 +160,7 @@ export function pod(serial: number, templateHash: string): PodInfo {
     readyMs: 60_000,
     running: true,
     nodeName: `node-${serial}`,
-    trouble: undefined,
+    problem: undefined,
     unscheduledMs: 0,
     restartCount: 0,
     lastTermination: undefined,
@@ -175,7 +175,7 @@ export function claim(serial: number): VolumeClaimInfo {
     requestedSize: "1Gi",
     storageClassName: undefined,
     nodeName: undefined,
-    restartWantedSince: undefined,
+    restartRequestedSince: undefined,
   };
 }
 

@@ -31,7 +31,7 @@ export class RestTester {
   }
 
   /** Returns the error of a request that must fail. */
-  async refusal(method: Method, path: string, body?: unknown): Promise<ConcordError> {
+  async rejection(method: Method, path: string, body?: unknown): Promise<ConcordError> {
     const outcome = await this.send(method, path, body).catch((error: unknown) => error);
     if (ConcordError.is(outcome)) return outcome;
     throw new Error(`${method} ${path} should have failed, but returned ${JSON.stringify(outcome)}`);

@@ -98,14 +98,14 @@ export class SessionTester {
   }
 
   /** Returns the response to a request that must succeed. */
-  async answer(request: SessionRequest, settings?: RequestSettings): Promise<ResponseMessage> {
+  async response(request: SessionRequest, settings?: RequestSettings): Promise<ResponseMessage> {
     const response = await this.request(request, settings);
     if (response.type === "answer") return response;
     throw new Error(`${request.type} was rejected: ${response.code} ${response.message}`);
   }
 
   /** Returns the error of a request that must fail. */
-  async refusal(request: SessionRequest, settings?: RequestSettings): Promise<ErrorMessage> {
+  async rejection(request: SessionRequest, settings?: RequestSettings): Promise<ErrorMessage> {
     const response = await this.request(request, settings);
     if (response.type === "error") return response;
     throw new Error(`${request.type} should have failed, but succeeded`);

@@ -99,7 +99,8 @@ export function hubSettings(): string {
 }
 
 function flagItem(option: Option, description: string, depth = 0): string {
-  const { flags, defaultValue, defaultValueDescription, argChoices } = option;
+  const { flags, defaultValueDescription, argChoices } = option;
+  const defaultValue = option.defaultValue as string | number | boolean | undefined;
   const isAbsent = defaultValue === undefined || defaultValue === false;
   const given = defaultValueDescription ?? (isAbsent ? "" : String(defaultValue));
   const info = [

@@ -62,7 +62,7 @@ export async function copyFiles(
 ): Promise<{ readonly files: number; readonly bytes: number }> {
   const total = { files: 0, bytes: 0 };
   const copy = async (name: string): Promise<void> => {
-    const [source, target] = [from.place(name), to.place(name)];
+    const [source, target] = [from.location(name), to.location(name)];
     const { digest, bytes } = await digestOfFile(source);
     const isEqual = (): Promise<boolean> =>
       digestOfFile(target).then(

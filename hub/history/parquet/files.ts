@@ -16,12 +16,12 @@ export const isDamaged = (error: unknown): boolean =>
   ConcordError.is(error) && error.code === "CONCORD_STORAGE_DAMAGED";
 
 export async function writeBytes(folder: Folder, path: string, bytes: Uint8Array): Promise<void> {
-  await folder.place(path).write(ReadableStream.from([bytes]));
+  await folder.location(path).write(ReadableStream.from([bytes]));
 }
 
 export async function readBytes(folder: Folder, path: string, progress?: () => void): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
-  for await (const chunk of await folder.place(path).read()) {
+  for await (const chunk of await folder.location(path).read()) {
     chunks.push(chunk);
     progress?.();
   }
@@ -90,7 +90,7 @@ export class ParquetFiles {
   }
 
   async remove(key: PersonKey, name: string): Promise<void> {
-    await this.#folder.place(pathOf(key, name)).remove();
+    await this.#folder.location(pathOf(key, name)).remove();
     this.forget(key, name);
   }
 

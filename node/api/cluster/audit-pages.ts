@@ -28,7 +28,7 @@ const AUDIT_PAGE: PeerQuestion<AuditQuery, Static<typeof Reply>> = peerQuestion(
 
 /** Serves this member's audit log to the other members, which authorize their own clients. */
 export function serveAuditPages(peers: Peers, log: AuditLog): void {
-  peers.answer(AUDIT_PAGE, async (query) => {
+  peers.handle(AUDIT_PAGE, async (query) => {
     try {
       const deflated = await promisify(deflateRaw)(JSON.stringify(await log.read(query)));
       return { deflated: deflated.toString("base64") };
@@ -45,7 +45,7 @@ export async function auditPageOf(
   { id, name }: { readonly id: string; readonly name: string },
   query: AuditQuery,
 ): Promise<AuditPage> {
-  const reply = await peers?.ask(id, AUDIT_PAGE, query, TIMEOUT_MS);
+  const reply = await peers?.request(id, AUDIT_PAGE, query, TIMEOUT_MS);
   const next = "To read it directly, run: concord audit query";
   if (reply?.type === "unsupported")
     throw new ConcordError("CONCORD_UNIMPLEMENTED", `Member ${name} is too old to share its audit log. ${next}`);

@@ -24,7 +24,7 @@ export interface GathererOptions {
   readonly report: (since: string) => Report;
   readonly roundTripMs: (memberId: string) => number | undefined;
   /** Names of the initial members that are not responding while this member waits for its cluster. */
-  readonly absentFounders: () => readonly string[];
+  readonly absentInitialMembers: () => readonly string[];
 }
 
 interface ReceivedReport {
@@ -82,7 +82,7 @@ export class Gatherer {
     const before = this.#heard.get(id);
     const requestedAtMs = Date.now();
     this.#requested.add(id);
-    const reply = await this.#options.peers?.ask(id, REPORT, { since: before?.report.cursor ?? "" }, FRESH_MS);
+    const reply = await this.#options.peers?.request(id, REPORT, { since: before?.report.cursor ?? "" }, FRESH_MS);
     this.#requested.delete(id);
     if (reply?.type === "unsupported") this.#older.add(id);
     else this.#older.delete(id);
@@ -127,7 +127,7 @@ export class Gatherer {
     const noMajoritySinceMs = majorityLostAt(health, members);
     return {
       ...{ memberId, memberName, clusterId, clusterUid, atMs, health, members },
-      awaited: info.state === "waiting" ? [...this.#options.absentFounders()] : health.awaited,
+      awaited: info.state === "waiting" ? [...this.#options.absentInitialMembers()] : health.awaited,
       ...(isLed ? {} : { noLeaderSinceMs: Math.min(...reports.map((report) => report.noLeaderSinceMs ?? atMs)) }),
       ...(noMajoritySinceMs === undefined ? {} : { noMajoritySinceMs }),
     };

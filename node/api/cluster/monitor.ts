@@ -26,7 +26,7 @@ export interface MemberProcess {
   readonly source: ConfigurationSource;
   readonly lastError: () => MemberDetails["lastError"];
   /** Names of the initial members that are not responding while this member waits for its cluster. */
-  readonly absentFounders: () => readonly string[];
+  readonly absentInitialMembers: () => readonly string[];
 }
 
 export interface MonitorOptions {
@@ -62,7 +62,7 @@ export class ClusterMonitor {
       info: () => node.info(),
       report: (since) => this.#report(since),
       roundTripMs: (id) => this.#recorder.contacts.roundTripMs(id),
-      absentFounders: () => process?.absentFounders() ?? [],
+      absentInitialMembers: () => process?.absentInitialMembers() ?? [],
     });
     this.#renewers = new Renewers({
       peers: process?.peers,
@@ -111,8 +111,8 @@ export class ClusterMonitor {
   }
 
   #attend({ peers, source }: MemberProcess): void {
-    peers.answer(REPORT, ({ since }) => this.#report(since));
-    peers.answer(SETTINGS, () => formatSettings(source.configuration));
+    peers.handle(REPORT, ({ since }) => this.#report(since));
+    peers.handle(SETTINGS, () => formatSettings(source.configuration));
     if (this.#options.audit !== undefined) serveAuditPages(peers, this.#options.audit.log);
     let hash = source.configuration.configFile?.hash;
     source.on("changed", () => {
@@ -162,7 +162,7 @@ export class ClusterMonitor {
       ? [[memberName, formatSettings(source.configuration)]]
       : [];
     const others = members.filter(({ id }) => id !== memberId);
-    const replies = await Promise.all(others.map(async ({ id }) => peers?.ask(id, SETTINGS, {}, GRACE_PERIOD_MS)));
+    const replies = await Promise.all(others.map(async ({ id }) => peers?.request(id, SETTINGS, {}, GRACE_PERIOD_MS)));
     const missing: string[] = [];
     for (const [at, { name }] of others.entries()) {
       const reply = replies[at];

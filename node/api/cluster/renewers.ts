@@ -43,7 +43,7 @@ export class Renewers {
 
   constructor(options: RenewersOptions) {
     this.#options = options;
-    options.peers?.answer(RENEWERS, ({ ids }) =>
+    options.peers?.handle(RENEWERS, ({ ids }) =>
       ids.flatMap((id) => {
         const renewer = options.renewerOf(leaseOf(id));
         return renewer === undefined ? [] : { id, ...renewer };
@@ -74,7 +74,7 @@ export class Renewers {
     const body = { ids: ids.map(leaseText) };
     const newest: ByLease = new Map();
     const requestOne = async (peer: (typeof members)[number]): Promise<void> => {
-      const reply = await this.#options.peers?.ask(peer.id, RENEWERS, body, GRACE_PERIOD_MS);
+      const reply = await this.#options.peers?.request(peer.id, RENEWERS, body, GRACE_PERIOD_MS);
       for (const { id, ...renewer } of reply?.type === "replied" ? reply.body : [])
         keepNewest(newest, leaseOf(id), { ...renewer, member: peer.name });
     };

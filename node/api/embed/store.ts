@@ -31,7 +31,7 @@ import { responseOf } from "../../service/rejections.ts";
 import type { Services } from "../../service/services.ts";
 import type { PeerStatistics } from "../../transport/tcp/statistics.ts";
 import { VERSION } from "../../package.ts";
-import { carryOut } from "../calls.ts";
+import { dispatch } from "../calls.ts";
 import { type Administration, administration } from "./administration.ts";
 import { LocalWatch, rejectedWatch } from "./local-watch.ts";
 import type { EmbeddedMetrics } from "./metrics.ts";
@@ -205,7 +205,7 @@ class LocalBackend implements StoreBackend {
     this.#close = close;
   }
 
-  async carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendResponse> {
+  async dispatch(request: SessionRequest, options: BackendOptions): Promise<BackendResponse> {
     const open = this.#events.begin("embed", request.type === "range" ? "read" : request.type);
     try {
       const checked = checkedOptions(options);
@@ -213,7 +213,7 @@ class LocalBackend implements StoreBackend {
         request.type === "range" || request.type === "query" ? { arena: this.#arena, ...checked } : checked;
       const signal = (): AbortSignal => settings.signal ?? new AbortController().signal;
       const context = { services: this.#services, principal: OWNER, version: VERSION, signal };
-      const response = await open.run(() => carryOut(checkedRequest(request), settings, context));
+      const response = await open.run(() => dispatch(checkedRequest(request), settings, context));
       open.end(STATUS_OK);
       return response;
     } catch (error) {

@@ -65,9 +65,9 @@ export class EtcdCalls {
     return this.services.principalOf(connection, { token: presentedToken(headers), userAgent: headers["user-agent"] });
   }
 
-  readonly screen = (call: CallInfo): Promise<void> => screen(this.services.authority, this.principal(call));
+  readonly screen = (call: CallInfo): Promise<void> => screen(this.services.authorizer, this.principal(call));
 
-  readonly screenAtOnce = (call: CallInfo): void => screenAtOnce(this.services.authority, this.principal(call));
+  readonly screenAtOnce = (call: CallInfo): void => screenAtOnce(this.services.authorizer, this.principal(call));
 
   header(revision?: number): ResponseHeader {
     const header = this.services.header();

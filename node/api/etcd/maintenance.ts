@@ -89,7 +89,7 @@ export function maintenanceMethods(
     // As in etcd, only the leader accepts this. Any member could forward it, but a client that calls a follower has a
     // stale view of the cluster.
     MoveLeader: calls.unary<MoveLeaderRequest>(async (request, principal, requestOptions) => {
-      await calls.services.authority.authorize(principal, OPERATE);
+      await calls.services.authorizer.authorize(principal, OPERATE);
       const target = hexId(request.targetID);
       const { leaderId, memberId } = calls.services.header();
       if (leaderId !== memberId) throw new ConcordError("CONCORD_NOT_LEADER");
@@ -111,7 +111,7 @@ async function changeAlarms(
   principal: Principal,
   options: RequestOptions,
 ): Promise<object> {
-  const { authority, maintenance } = calls.services;
+  const { authorizer, maintenance } = calls.services;
   calls.rejectLearner();
   const member = hexId(memberID);
   if (action === "ACTIVATE" && alarm === "NOSPACE") {
@@ -127,7 +127,7 @@ async function changeAlarms(
   // Member 0 means every member, which is what `etcdctl alarm disarm` sends.
   const cleared = active.map((each) => each.member).filter((id) => member === "" || id === member);
   // With auth on, the response to a user who may not disarm must not depend on whether there is an alarm.
-  if (cleared.length === 0 && authority.mode === "on") await authority.authorize(principal, OPERATE);
+  if (cleared.length === 0 && authorizer.mode === "on") await authorizer.authorize(principal, OPERATE);
   let revision: number | undefined;
   // A named member's alarm is cleared even if it is not listed here, because this member may be behind.
   for (const id of member === "" || alarm === "CORRUPT" ? cleared : [member])

@@ -37,9 +37,9 @@ export class SnapshotStream extends ServerStream<object, SnapshotResponse> {
   }
 
   protected async answer(): Promise<void> {
-    const { authority, maintenance } = this.calls.services;
+    const { authorizer, maintenance } = this.calls.services;
     const principal = this.calls.principal(this.call);
-    await authority.authorize(principal, [{ type: "backup" }]);
+    await authorizer.authorize(principal, [{ type: "backup" }]);
     if (this.isClosed) return;
     if (this.#underWay.size >= SNAPSHOTS_MAX) throw new ConcordError("CONCORD_TOO_MANY_REQUESTS");
     this.#underWay.add(this);

@@ -20,7 +20,7 @@ export class StreamCredential {
   constructor(call: CallInfo, calls: EtcdCalls) {
     this.principal = calls.principal(call);
     this.#calls = calls;
-    this.#predatesAuth = calls.services.authority.mode !== "on" && this.principal.token === undefined;
+    this.#predatesAuth = calls.services.authorizer.mode !== "on" && this.principal.token === undefined;
   }
 
   /** Records that a request on the stream was authorized. */
@@ -30,7 +30,7 @@ export class StreamCredential {
 
   /** Returns whether a new stream with a fresh login might avoid the error. */
   isOutdated(error: unknown): boolean {
-    if (!isAuthRejection(error) || this.#calls.services.authority.mode !== "on") return false;
+    if (!isAuthRejection(error) || this.#calls.services.authorizer.mode !== "on") return false;
     return this.#predatesAuth || (this.#hasWorked && error.code !== "CONCORD_PERMISSION_DENIED");
   }
 

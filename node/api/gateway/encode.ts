@@ -23,7 +23,7 @@ export function encodeMessage(schema: MessageSchema, message: object, before = "
 export function fullMessage(schema: MessageSchema, message: object): string | Buffer {
   const output = new Output();
   writeMessage(output, schema, message);
-  return output.whole();
+  return output.complete();
 }
 
 /** Like `encodeMessage`, but generates the text lazily, one row at a time. */
@@ -80,7 +80,7 @@ class Output implements TextSink {
     return this.#chunks;
   }
 
-  whole(): string | Buffer {
+  complete(): string | Buffer {
     return this.#chunks.length === 0 ? this.#text : Buffer.concat(this.pieces());
   }
 

@@ -115,7 +115,7 @@ const restore = endpoint({
     const request = { memberId, memberName, clusterId, clusterUid, size, revisionBump, newCredentials };
     const { services } = exchange;
     await services.cluster.restore(exchange.principal(), request, await body());
-    const access = accessSummary(services.authority.access);
+    const access = accessSummary(services.authorizer.access);
     exchange.send({ ...memberStatus(exchange, services.info(), context), access });
   },
 });
@@ -317,7 +317,7 @@ function sendMembers(exchange: Exchange, members: readonly Member[]): void {
 }
 
 function memberStatus({ services }: Exchange, info: NodeInfo, options: ApiContext): MemberStatus {
-  const { access } = services.authority;
+  const { access } = services.authorizer;
   return {
     state: info.state,
     id: info.memberId,

@@ -30,7 +30,7 @@ import { Pipeline } from "./pipelining.ts";
 import { sendProblem } from "./problem.ts";
 import { rejectWhereAtGateway } from "./query/where.ts";
 import { hangUp, Rejections } from "./rejections.ts";
-import { carryOut, Router } from "./router.ts";
+import { dispatch, Router } from "./router.ts";
 import { StalledResponses } from "./stalled-responses.ts";
 
 export interface HttpApiOptions extends Omit<ApiContext, "streams" | "openApiDocument"> {
@@ -106,7 +106,7 @@ export class HttpApi {
     this.#server.on("checkExpectation", handle);
     this.#server.on("upgrade", (request, socket, head) => this.#upgrade(request, socket, head));
     this.#server.on("clientError", (error: Error & { code?: string }, socket) =>
-      this.#rejections.refuse(error, socket),
+      this.#rejections.reject(error, socket),
     );
     // Connections come from the ports, so the server never listens. This event starts its timeout checks.
     this.#server.emit("listening");
@@ -204,8 +204,8 @@ export class HttpApi {
     }
     const route = this.#router.find(exchange.path);
     // Clients must not be able to choose this metric label.
-    const name = route?.place.group.name ?? "other";
-    const kind = route?.place.endpoints.get(exchange.method)?.isStream === true ? "serverStream" : "unary";
+    const name = route?.routes.group.name ?? "other";
+    const kind = route?.routes.endpoints.get(exchange.method)?.isStream === true ? "serverStream" : "unary";
     const open = this.#options.events.begin("http", name, {
       kind,
       isRead: exchange.method === "GET",
@@ -221,8 +221,8 @@ export class HttpApi {
           exchange.response.end();
         } else {
           if (route === undefined) throw exchange.noSuchRoute();
-          if (route.place.group.isPublic !== true) pages.check(request);
-          await carryOut(route, exchange, this.#context);
+          if (route.routes.group.isPublic !== true) pages.check(request);
+          await dispatch(route, exchange, this.#context);
         }
       } catch (error) {
         this.#fail(exchange, name, error);
@@ -283,7 +283,7 @@ export class HttpApi {
       if (request.complete || exchange.bodyStaysOpen) return;
       // Only over HTTP/1.1 does a late body end the whole connection.
       if (!(response instanceof ServerResponse)) sendProblem(response, new ConcordError("CONCORD_REQUEST_TOO_SLOW"));
-      else this.#rejections.refuse(Object.assign(new Error("The request body timed out"), LATE), request.socket);
+      else this.#rejections.reject(Object.assign(new Error("The request body timed out"), LATE), request.socket);
     }, this.#options.bodyTimeoutMs ?? BODY_TIMEOUT_MS);
     timer.unref();
     request.once("close", () => clearTimeout(timer));

@@ -32,7 +32,7 @@ const page = endpoint({
     const { services } = exchange;
     const read = (requested: AuditQuery): Promise<AuditPage> => monitor.auditPage(memberId, requested);
     const remote = memberId === "" || memberId === services.header().memberId ? undefined : { member: memberId, read };
-    exchange.send(await services.authority.audit.page(exchange.principal(), query, remote));
+    exchange.send(await services.authorizer.audit.page(exchange.principal(), query, remote));
   },
 });
 

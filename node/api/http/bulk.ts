@@ -35,7 +35,7 @@ const put = endpoint({
   async handle(exchange, { query, body }) {
     const { items } = await body();
     const puts = items.map((item, at) => putItem(`/items/${at}`, item));
-    const { revision } = await carryOut(exchange, puts, { level: "strong", options: {}, compress: query.compress });
+    const { revision } = await dispatch(exchange, puts, { level: "strong", options: {}, compress: query.compress });
     exchange.send({ revision } satisfies Written);
   },
 });
@@ -53,7 +53,7 @@ const get = endpoint({
     const operations = keys.map((fields, at) =>
       rangeOf({ key: keyOf(`/keys/${at}`, fields), rangeEnd: NO_BYTES, revision: 0 }),
     );
-    const { revision, replies } = await carryOut(exchange, operations, { level, options });
+    const { revision, replies } = await dispatch(exchange, operations, { level, options });
     const items = replies.map((reply) => {
       if (reply.type !== "range")
         throw new ConcordError("CONCORD_INTERNAL", `A get returned an unexpected ${reply.type} reply`);
@@ -75,7 +75,7 @@ const remove = endpoint({
   problems: PROBLEMS,
   async handle(exchange, { body }) {
     const { keys } = await body();
-    const { revision, replies } = await carryOut(
+    const { revision, replies } = await dispatch(
       exchange,
       keys.map((fields, at) => ({
         type: "delete",
@@ -101,7 +101,7 @@ const touch = endpoint({
   problems: PROBLEMS,
   async handle(exchange, { body }) {
     const { items } = await body();
-    const { revision, replies } = await carryOut(
+    const { revision, replies } = await dispatch(
       exchange,
       items.map((item, at) => touchItem(`/items/${at}`, item)),
     );
@@ -117,7 +117,7 @@ export const BULK: EndpointGroup = {
   endpoints: [put, get, remove, touch],
 };
 
-async function carryOut(
+async function dispatch(
   exchange: Exchange,
   success: readonly Operation[],
   { level, options, compress }: ReadMode & WriteOptions = { level: "strong", options: {} },

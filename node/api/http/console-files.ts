@@ -65,7 +65,7 @@ export class ConsoleFiles {
   }
 
   /** @throws ConcordError `CONCORD_NOT_FOUND` if the file or the build does not exist. */
-  async answer(name: string, request: IncomingHttpHeaders): Promise<FileResponse> {
+  async respond(name: string, request: IncomingHttpHeaders): Promise<FileResponse> {
     const file = (await this.#read()).get(name);
     if (file === undefined) throw new ConcordError("CONCORD_NOT_FOUND", "The console has no such file");
     const gzipped = acceptsGzip(request["accept-encoding"]) ? file.gzipped : undefined;

@@ -69,7 +69,7 @@ const about = endpoint({
       ...clusterName(configuration),
       label: configuration.consoleLabel,
       version: context.version,
-      features: CONSOLE_FEATURES.filter((name) => name !== "audit" || exchange.services.authority.audit.isReadable),
+      features: CONSOLE_FEATURES.filter((name) => name !== "audit" || exchange.services.authorizer.audit.isReadable),
       links: configuration.consoleLinks.flatMap((link) => linkOf(link) ?? []),
     };
     exchange.send(body, CONSOLE_HEADERS);
@@ -94,7 +94,7 @@ const file = endpoint({
 });
 
 async function sendFile(exchange: Exchange, name: string, context: ApiContext): Promise<void> {
-  const { status, headers, body } = await enabled(context).files.answer(name, exchange.request.headers);
+  const { status, headers, body } = await enabled(context).files.respond(name, exchange.request.headers);
   exchange.sendBytes(body, headers, status);
 }
 

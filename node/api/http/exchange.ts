@@ -245,7 +245,7 @@ export class Exchange {
     const type = (this.request.headers["content-type"] ?? "").split(";", 1)[0]?.trim().toLowerCase();
     if (!types.includes(type ?? "")) throw unsupported(`The content type must be ${types.join(" or ")}`);
     const body = await this.body(bytesMax, tooLarge);
-    if (body.length > UNSCREENED_BYTES_MAX) await screen(this.services.authority, this.principal());
+    if (body.length > UNSCREENED_BYTES_MAX) await screen(this.services.authorizer, this.principal());
     await admitJson(body, this.load);
     return body;
   }

@@ -49,7 +49,7 @@ describe("a request without an origin", () => {
     "ops.example.org",
     "desk.example.net",
   ])("is allowed over a local connection for the host %s", (host) => {
-    expect(pages.refusal({ host, origin: undefined, local: true })).toBeUndefined();
+    expect(pages.rejection({ host, origin: undefined, local: true })).toBeUndefined();
   });
 
   test.each([
@@ -71,14 +71,14 @@ describe("a request without an origin", () => {
     ["[::1", "exactly one Host header"],
     ["[localhost.example]", "exactly one Host header"],
   ])("with the host %j is rejected over a local connection and allowed over a remote one", (host, message) => {
-    expect(pages.refusal({ host, origin: undefined, local: true })).toContain(message);
-    expect(pages.refusal({ host, origin: undefined, local: false })).toBeUndefined();
+    expect(pages.rejection({ host, origin: undefined, local: true })).toContain(message);
+    expect(pages.rejection({ host, origin: undefined, local: false })).toBeUndefined();
   });
 });
 
 describe("a request with an origin", () => {
   const rejection = (origin: string, host: string): (string | undefined)[] =>
-    [true, false].map((local) => pages.refusal({ host, origin, local }));
+    [true, false].map((local) => pages.rejection({ host, origin, local }));
 
   test.each([
     ["http://localhost:2379", "localhost:2379"],

@@ -52,7 +52,7 @@ export class OwnPages {
     const rejection =
       origin !== undefined && pages === "none"
         ? "Web pages may not use etcd's JSON gateway. Use the REST API under /api/v1/"
-        : this.refusal({ host: hostOf(request), origin, local });
+        : this.rejection({ host: hostOf(request), origin, local });
     if (rejection !== undefined) throw new ConcordError("CONCORD_PERMISSION_DENIED", rejection);
   }
 
@@ -63,7 +63,7 @@ export class OwnPages {
   }
 
   /** Why a request is rejected; undefined if it is allowed. */
-  refusal({ host, origin, local }: PageInfo): string | undefined {
+  rejection({ host, origin, local }: PageInfo): string | undefined {
     if (origin === undefined) {
       if (!local || THIS_MACHINE.test(host)) return undefined;
       const requested = originOf(`http://${host}`);
@@ -99,11 +99,11 @@ export class OwnPages {
  * not for requests that a local proxy forwards.
  */
 export function requestInfo(request: HttpRequest, door?: ConnectionInfo["door"]): ConnectionInfo {
-  const { address, local, secure, certificate, place } = infoOf(request.socket);
+  const { address, local, secure, certificate, state } = infoOf(request.socket);
   const { headers } = request;
   // A page cannot set its User-Agent, so the console is recognized by a header that only it sends.
   const userAgent = headers[NO_CHALLENGE_HEADER] === undefined ? headers["user-agent"] : CONSOLE_USER_AGENT;
-  return { door, address, local: local && isForThisMachine(request), secure, certificate, place, userAgent };
+  return { door, address, local: local && isForThisMachine(request), secure, certificate, state, userAgent };
 }
 
 const infoBySocket = new WeakMap<Socket, ConnectionInfo>();

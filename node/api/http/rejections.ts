@@ -27,7 +27,7 @@ export class Rejections {
     return this.#last.get(socket) !== undefined;
   }
 
-  refuse(error: Error & { readonly code?: string }, socket: Duplex): void {
+  reject(error: Error & { readonly code?: string }, socket: Duplex): void {
     if (!socket.writable || error.code === "ECONNRESET") {
       socket.destroy();
       return;

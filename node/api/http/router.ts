@@ -12,34 +12,34 @@ interface PathRoutes {
 
 /** A matched path and its parameters. */
 export interface Route {
-  readonly place: PathRoutes;
+  readonly routes: PathRoutes;
   /** Still percent-encoded. */
   readonly segments: Readonly<Record<string, string>>;
 }
 
 /** Matches request paths to endpoints. */
 export class Router {
-  readonly #places: readonly PathRoutes[];
+  readonly #paths: readonly PathRoutes[];
 
   /** @param groups - in priority order: the first matching path wins */
   constructor(groups: readonly EndpointGroup[]) {
-    const places = new Map<string, PathRoutes>();
+    const byPath = new Map<string, PathRoutes>();
     for (const group of groups) {
       for (const endpoint of group.endpoints) {
-        const place = places.get(endpoint.path) ?? { pattern: patternOf(endpoint), group, endpoints: new Map() };
-        place.endpoints.set(endpoint.method, endpoint);
-        if (endpoint.method === "GET") place.endpoints.set("HEAD", endpoint);
-        places.set(endpoint.path, place);
+        const routes = byPath.get(endpoint.path) ?? { pattern: patternOf(endpoint), group, endpoints: new Map() };
+        routes.endpoints.set(endpoint.method, endpoint);
+        if (endpoint.method === "GET") routes.endpoints.set("HEAD", endpoint);
+        byPath.set(endpoint.path, routes);
       }
     }
-    this.#places = [...places.values()];
+    this.#paths = [...byPath.values()];
   }
 
   /** Returns undefined if no path matches. */
   find(path: string): Route | undefined {
-    for (const place of this.#places) {
-      const match = place.pattern.exec(path);
-      if (match !== null) return { place, segments: match.groups ?? {} };
+    for (const routes of this.#paths) {
+      const match = routes.pattern.exec(path);
+      if (match !== null) return { routes, segments: match.groups ?? {} };
     }
     return undefined;
   }
@@ -51,9 +51,9 @@ export class Router {
  * @returns The handler's result, usually a promise.
  * @throws ConcordError if the request is invalid or fails.
  */
-export function carryOut({ place, segments }: Route, exchange: Exchange, context: ApiContext): unknown {
-  const endpoint = place.endpoints.get(exchange.method);
-  if (endpoint === undefined) throw exchange.methodNotAllowed([...place.endpoints.keys()]);
+export function dispatch({ routes, segments }: Route, exchange: Exchange, context: ApiContext): unknown {
+  const endpoint = routes.endpoints.get(exchange.method);
+  if (endpoint === undefined) throw exchange.methodNotAllowed([...routes.endpoints.keys()]);
   const given = exchange.query(querySyntaxOf(endpoint));
   const path = readPath(segments, given);
   const query = readQuery(endpoint.query, given);

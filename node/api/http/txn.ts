@@ -26,7 +26,7 @@ import { putItem, touchItem } from "./put-item.ts";
 import { bytesOf, keyOf, keyRangeOf } from "./row.ts";
 import { rowsJson, sendRows } from "./row-response.ts";
 
-const carryOut = endpoint({
+const runTxn = endpoint({
   id: "txn",
   method: "POST",
   path: "/api/v1/txn",
@@ -65,7 +65,7 @@ const carryOut = endpoint({
 export const TXN: EndpointGroup = {
   name: "txn",
   description: "Transactions: several operations applied atomically, under a condition",
-  endpoints: [carryOut],
+  endpoints: [runTxn],
 };
 
 function txnOperation(where: string, request: TxnRequest): MachineTxn {

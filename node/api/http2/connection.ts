@@ -126,7 +126,7 @@ export class Connection {
   }
 
   /** Pings the client, or destroys the connection if it has been silent since the last ping. */
-  ask(): void {
+  ping(): void {
     if (!this.#heard) {
       this.destroy();
       return;

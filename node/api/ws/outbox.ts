@@ -114,7 +114,7 @@ export class Outbox {
   }
 
   /** Resolves with true when there is buffer space, or with false if the client was too slow for too long. */
-  room(): Promise<boolean> | true {
+  waitForSpace(): Promise<boolean> | true {
     if (!this.#full) return true;
     if (this.#slow || this.#closed) return Promise.resolve(false);
     this.#slowTimer ??= setTimeout(() => {

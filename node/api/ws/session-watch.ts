@@ -81,7 +81,7 @@ export class SessionWatch {
   }
 
   #hasSpace(): boolean {
-    const space = this.#outbox.room();
+    const space = this.#outbox.waitForSpace();
     if (space === true) return true;
     if (this.#waitsForSpace) return false;
     this.#waitsForSpace = true;

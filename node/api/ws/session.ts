@@ -15,7 +15,7 @@ import type { Client, RequestLoad } from "../../service/load/load.ts";
 import type { Principal } from "../../service/principal.ts";
 import type { Services } from "../../service/services.ts";
 import type { OpenRequest, RequestEvents } from "../request-events.ts";
-import { carryOut, checkRange } from "../calls.ts";
+import { dispatch, checkRange } from "../calls.ts";
 import { clientOf } from "../client-connection.ts";
 import { presentedToken } from "../presented-token.ts";
 import { closeReason } from "./close-reason.ts";
@@ -179,10 +179,10 @@ export class Session {
       this.#reject(CLOSE.protocol, error);
       return;
     }
-    for (const each of messages) this.#inbox.run(() => this.#carryOut(each));
+    for (const each of messages) this.#inbox.run(() => this.#dispatch(each));
   }
 
-  #carryOut(each: Incoming): void {
+  #dispatch(each: Incoming): void {
     const { message, record } = each;
     if (message instanceof ConcordError) this.#pushError(record.id, message);
     else if (message === undefined || message.type === "request") this.#request(each);
@@ -227,7 +227,7 @@ export class Session {
     this.#helloTimeout.clear();
     const admit = (): unknown => {
       this.#token = presentedToken({ token });
-      return this.#services.authority.authorize(this.#principal(this.#token), []);
+      return this.#services.authorizer.authorize(this.#principal(this.#token), []);
     };
     const reject = (error: unknown): void =>
       ConcordError.is(error) ? this.#closeWith(CLOSE.policy, error) : this.#fail(error);
@@ -273,7 +273,7 @@ export class Session {
         throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
       }
       const context = { services: this.#services, principal: this.#principal(this.#token), version, signal };
-      const done = await open.run(() => carryOut(request, callSettings(settings, load), context));
+      const done = await open.run(() => dispatch(request, callSettings(settings, load), context));
       const { revision, reply, replayed = false, freshness } = done;
       const response = { type: "answer", id, revision, reply, replayed, freshness } as const;
       const pieces = load.isResponseLarge ? await load.inSlices(encodeResponseInSteps(response)) : undefined;

@@ -72,7 +72,7 @@ describe("timeouts", () => {
 
   test("allow a service time to complete a multipart upload", async () => {
     const send = vi.spyOn(Bucket.prototype, "send");
-    await (await s3Folder("s3://bucket/f/", bucket.env)).place("large").write(bytes(17 * MIB));
+    await (await s3Folder("s3://bucket/f/", bucket.env)).location("large").write(bytes(17 * MIB));
     const timeouts = send.mock.calls.find(([command]) => command instanceof CompleteMultipartUploadCommand)?.[1];
     expect(timeouts?.silenceMs).toBeGreaterThanOrEqual(600_000);
     expect(timeouts?.retryMs).toBeGreaterThanOrEqual(600_000);
@@ -149,7 +149,7 @@ describe("a request is retried", () => {
   test("in the bucket's region", async () => {
     bucket.region = "eu-central-1";
     const folder = await s3Folder("s3://bucket/f/", { ...bucket.env, AWS_REGION: "eu-west-1" });
-    await folder.place("a").write(bytes(3));
+    await folder.location("a").write(bytes(3));
     expect(await folder.list()).toEqual(["a"]);
     expect(bucket.requests).toEqual(["PUT f/a", "PUT f/a", "GET "]);
   });

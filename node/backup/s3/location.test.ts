@@ -121,13 +121,13 @@ test("a folder lists exactly the objects under its prefix, across pages", async 
   const names = await folder.list();
   expect(names).toHaveLength(1001);
   expect(names).toContain("7/x");
-  await folder.place("7/x").write(bytes(3));
+  await folder.location("7/x").write(bytes(3));
   expect(bucket.objects.get("pre/fix/7/x")).toHaveLength(3);
 });
 
 test("a bucket without a key is a folder, not an object", async () => {
   const folder = await s3Folder("s3://bucket/", bucket.env);
-  await folder.place("a/b").write(bytes(3));
+  await folder.location("a/b").write(bytes(3));
   expect(await folder.list()).toEqual(["a/b"]);
   await expect(s3Location("s3://bucket/", bucket.env)).rejects.toThrow(
     "has no object key, expected s3://<bucket>/<key>",
@@ -137,10 +137,10 @@ test("a bucket without a key is a folder, not an object", async () => {
 test("names may contain special characters", async () => {
   const name = "backups (prod)/it's + 100% grün! *~/a&b=c, d;e:f@g$h";
   const folder = await s3Folder(`s3://bucket/${name}/`, bucket.env);
-  await folder.place("x y/ü+1.zst").write(bytes(3));
+  await folder.location("x y/ü+1.zst").write(bytes(3));
   expect([...bucket.objects.keys()]).toEqual([`${name}/x y/ü+1.zst`]);
   expect(await folder.list()).toEqual(["x y/ü+1.zst"]);
-  expect(await buffer(await folder.place("x y/ü+1.zst").read())).toHaveLength(3);
+  expect(await buffer(await folder.location("x y/ü+1.zst").read())).toHaveLength(3);
 });
 
 test("deleting succeeds if the service reports a missing key, but not a missing bucket", async () => {

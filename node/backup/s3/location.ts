@@ -36,7 +36,7 @@ export async function s3Folder(name: string, env: Environment): Promise<Folder> 
     list: (below = "") => guarded(`Cannot list "${name}${below}"`, () => list(bucket, `${prefix}${below}`)),
     readEnd: (rest, bytes) =>
       guarded(`Cannot read "${name}${rest}"`, () => downloadEnd(bucket, `${prefix}${rest}`, bytes)),
-    place: (rest) => objectLocation(bucket, `${name}${rest}`, `${prefix}${rest}`, SMALL_OBJECT),
+    location: (rest) => objectLocation(bucket, `${name}${rest}`, `${prefix}${rest}`, SMALL_OBJECT),
   };
 }
 

@@ -87,7 +87,7 @@ export class Proxy {
       const response = await (isRead ? member.read(headWith(token)) : member.write(headWith(token), request));
       if (tokens === undefined || response.statusCode !== 401) return response;
       // A login has expired, or a token file has been replaced.
-      tokens.refused(token);
+      tokens.rejected(token);
       if (!isRead) return response;
       response.resume();
       return member.read(headWith(await this.#token(member)));

@@ -111,7 +111,7 @@ export class ConsoleServer {
       response.set({ ...CONSOLE_HEADERS, "cache-control": "no-store" }).json(await this.#about());
     });
     app.get(/^\/console\//, async (request, response) => {
-      const { status, headers, body } = await files.answer(
+      const { status, headers, body } = await files.respond(
         request.path.slice("/console/".length) || PAGE,
         request.headers,
       );

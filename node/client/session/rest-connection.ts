@@ -98,7 +98,7 @@ export class RestConnection implements MemberConnection {
     settings: () => RequestSettings | undefined,
   ): { readonly id: number; readonly outcome: Promise<RequestOutcome> } {
     const [id, signal] = this.#begin();
-    const outcome = this.#carryOut(id, request, settings, signal).finally(() => this.#running.delete(id));
+    const outcome = this.#dispatch(id, request, settings, signal).finally(() => this.#running.delete(id));
     return { id, outcome };
   }
 
@@ -139,7 +139,7 @@ export class RestConnection implements MemberConnection {
     return [id, controller.signal];
   }
 
-  async #carryOut(
+  async #dispatch(
     id: number,
     request: SessionRequest,
     settings: () => RequestSettings | undefined,

@@ -7,13 +7,13 @@ import type { Lease } from "./lease.ts";
 
 test("a lock is requested again without its label if the member is too old for labels", async () => {
   const labels: unknown[] = [];
-  const carryOut = (request: SessionRequest) => {
+  const dispatch = (request: SessionRequest) => {
     const holder = request.type === "lock" ? request.holder : undefined;
     labels.push(holder);
     if (holder !== "") return Promise.reject(new ConcordError("CONCORD_UNIMPLEMENTED"));
     return Promise.resolve({ reply: { type: "lock", key: Buffer.from("jobs/7"), lease: 7n, fencingToken: 5 } });
   };
   const options = { waitMs: 0, lease: { id: 7n } as unknown as Lease, holder: "nightly" };
-  const won = await contend({ carryOut } as unknown as StoreBackend, { type: "lock" }, "jobs", options);
+  const won = await contend({ dispatch } as unknown as StoreBackend, { type: "lock" }, "jobs", options);
   expect([won.fencingToken, labels]).toEqual([5, ["nightly", ""]]);
 });

@@ -135,7 +135,7 @@ export class Lock extends Held implements AsyncDisposable {
   async release(options: RequestOptions = {}): Promise<void> {
     const { name, lease } = this;
     const settings = lenientOptions("release", options, REQUEST_OPTIONS);
-    await this.end(() => this.#backend.carryOut({ type: "unlock", name, lease: lease.id }, settings));
+    await this.end(() => this.#backend.dispatch({ type: "unlock", name, lease: lease.id }, settings));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -161,7 +161,7 @@ export class Leadership extends Held implements AsyncDisposable {
     const { name, lease, fencingToken } = this;
     const request = { type: "proclaim", name, lease: lease.id, fencingToken, value: bytesOf(value, "value") } as const;
     await this.#backend
-      .carryOut(request, lenientOptions("proclaim", options, REQUEST_OPTIONS))
+      .dispatch(request, lenientOptions("proclaim", options, REQUEST_OPTIONS))
       .catch((error: unknown) => rethrowWithElection(name, error));
   }
 
@@ -169,7 +169,7 @@ export class Leadership extends Held implements AsyncDisposable {
   async resign(options: RequestOptions = {}): Promise<void> {
     const { name, lease, fencingToken } = this;
     const settings = lenientOptions("resign", options, REQUEST_OPTIONS);
-    await this.end(() => this.#backend.carryOut({ type: "resign", name, lease: lease.id, fencingToken }, settings));
+    await this.end(() => this.#backend.dispatch({ type: "resign", name, lease: lease.id, fencingToken }, settings));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -238,7 +238,7 @@ export async function contend(
     // If this cleanup fails too, the queue entry expires with the lease.
     if (given === undefined) await lease.revoke().catch(() => undefined);
     else if (isStillQueued || !isHeld(error))
-      await backend.carryOut({ type: "unlock", name, lease: lease.id }, {}).catch(() => undefined);
+      await backend.dispatch({ type: "unlock", name, lease: lease.id }, {}).catch(() => undefined);
     const leftMs = endsAt - performance.now();
     const isLeaseLost = ConcordError.is(error) && error.code === "CONCORD_LEASE_NOT_FOUND";
     if (given !== undefined || !isLeaseLost || leftMs <= 0) throw error;

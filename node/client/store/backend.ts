@@ -53,7 +53,7 @@ export interface StoreBackend {
   /** The number of restores of the cluster that a client has followed. */
   readonly restores?: number;
   /** @throws ConcordError */
-  carryOut(request: SessionRequest, options: BackendOptions): Promise<BackendResponse>;
+  dispatch(request: SessionRequest, options: BackendOptions): Promise<BackendResponse>;
   /** The watch starts before this returns, or at least before any later request. */
   watch(request: Omit<WatchRequest, "fragment">): BackendWatch;
   close(): Promise<void>;
@@ -109,7 +109,7 @@ export async function send<T extends SessionReply["type"]>(
   request: SessionRequest,
   options: BackendOptions,
 ): Promise<ResponseOf<T>> {
-  const response = await backend.carryOut(request, options);
+  const response = await backend.dispatch(request, options);
   if (hasType(response, type)) return response;
   throw new ConcordError("CONCORD_INTERNAL", `Unexpected ${response.reply.type} response to a ${request.type} request`);
 }

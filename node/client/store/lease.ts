@@ -74,7 +74,7 @@ export class Lease implements AsyncDisposable {
   async renew(options: RequestOptions = {}): Promise<void> {
     const settings = lenientOptions("renew", options, REQUEST_OPTIONS);
     checkNotRestored(this.#backend, this.#restores);
-    const { reply } = await this.#backend.carryOut({ type: "leaseKeepAlive", id: this.id }, settings);
+    const { reply } = await this.#backend.dispatch({ type: "leaseKeepAlive", id: this.id }, settings);
     checkNotRestored(this.#backend, this.#restores);
     if (reply.type !== "leaseKeepAlive" || reply.ttlSeconds === 0) throw new ConcordError("CONCORD_LEASE_NOT_FOUND");
   }
@@ -111,7 +111,7 @@ export class Lease implements AsyncDisposable {
   /** Returns the remaining TTL, or undefined if the lease has ended. */
   async timeToLive(options: RequestOptions & { readonly keys?: boolean } = {}): Promise<LeaseTime | undefined> {
     const { keys = false, ...rest } = lenientOptions("timeToLive", options, { keys: true, ...REQUEST_OPTIONS });
-    const { reply } = await this.#backend.carryOut({ type: "leaseTimeToLive", id: this.id, keys }, rest);
+    const { reply } = await this.#backend.dispatch({ type: "leaseTimeToLive", id: this.id, keys }, rest);
     if (reply.type !== "leaseTimeToLive" || reply.ttlSeconds === undefined) return undefined;
     return {
       ttlSeconds: reply.ttlSeconds,
@@ -128,7 +128,7 @@ export class Lease implements AsyncDisposable {
    */
   async revoke(options: RequestOptions = {}): Promise<number> {
     const settings = lenientOptions("revoke", options, REVOKE_OPTIONS);
-    const { reply } = await this.#backend.carryOut({ type: "leaseRevoke", id: this.id }, settings);
+    const { reply } = await this.#backend.dispatch({ type: "leaseRevoke", id: this.id }, settings);
     return reply.type === "leaseRevoke" ? reply.deleted : 0;
   }
 

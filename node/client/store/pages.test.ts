@@ -17,7 +17,7 @@ function responding(...replies: readonly SessionReply[]): StoreBackend & { reado
   const asked: SessionRequest[] = [];
   return {
     asked,
-    carryOut(request) {
+    dispatch(request) {
       const reply = replies[asked.push(request) - 1];
       if (reply === undefined) return Promise.reject(new ConcordError("CONCORD_NO_LEADER"));
       return Promise.resolve({ revision: 10 + asked.length, reply });
@@ -48,7 +48,7 @@ test("list continues past an empty page, keeps the first revision, and requests 
 });
 
 test("a sort or count that times out in the client still gives advice", async () => {
-  const silent = { ...responding(), carryOut: () => Promise.reject(new ConcordError("CONCORD_TIMEOUT")) };
+  const silent = { ...responding(), dispatch: () => Promise.reject(new ConcordError("CONCORD_TIMEOUT")) };
   for (const options of [{ where, countOnly: true }, { sortBy: "/n" }] as const) {
     const page = readPage(silent, ALL, options);
     await expect(page).rejects.toMatchObject({ code: "CONCORD_TIMEOUT", outcome: "failed" });

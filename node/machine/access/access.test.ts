@@ -56,7 +56,7 @@ describe("an access change", () => {
     const fallback = { kind: "setting", name: "certificateUser", value: "ann" } as const;
     at.add([{ ...role("admin"), capabilities: ["access"] }, user("bob", ["admin"]), fallback]);
     const leave = (): string =>
-      at.verdict(login("bob"), { type: "access", epoch: at.machine.access.epoch, puts: [], deletes: [user("bob")] });
+      at.result(login("bob"), { type: "access", epoch: at.machine.access.epoch, puts: [], deletes: [user("bob")] });
     expect(leave()).toBe("beyondOwnRights");
     at.change({ deletes: [user("ann")] });
     expect(leave()).toBe("ok");
@@ -66,10 +66,10 @@ describe("an access change", () => {
     const at = withAnn();
     at.change({ deletes: [APP] });
     at.add([APP]);
-    expect(at.verdict(TOKEN, put("a", ""))).toBe("permissionDenied");
+    expect(at.result(TOKEN, put("a", ""))).toBe("permissionDenied");
     at.change({ deletes: [user("ann")] });
     at.add([user("ann", ["app"])]);
-    expect(at.verdict(TOKEN, put("a", ""))).toBe("unauthenticated");
+    expect(at.result(TOKEN, put("a", ""))).toBe("unauthenticated");
   });
 
   it("to one's own password or tokens requires a login, but no capability", () => {
@@ -138,7 +138,7 @@ describe("limits", () => {
 describe("apply", () => {
   it("rejects a txn of 500 writes if one is forbidden [C38]", () => {
     const at = withAnn();
-    expect(at.verdict(ANN, txn([], [...many(499, (name) => put(`a${name}`, "")), put("c", "")]))).toBe(
+    expect(at.result(ANN, txn([], [...many(499, (name) => put(`a${name}`, "")), put("c", "")]))).toBe(
       "permissionDenied",
     );
     expect(at.machine.revision).toBe(1);
@@ -155,14 +155,14 @@ describe("apply", () => {
   });
 
   it.each(["off", "observe"])("needs no actor while auth is %s", (mode) => {
-    expect(new AccessFixture([auth(mode)]).verdict(undefined, put("a", ""))).toBe("ok");
+    expect(new AccessFixture([auth(mode)]).result(undefined, put("a", ""))).toBe("ok");
   });
 
   it("keeps a member's last two login keys until it is removed", () => {
     const at = new AccessFixture();
     const { machine } = at;
     const member = memberOf(2).id;
-    expect(at.verdict(MEMBER, { type: "loginKey", member, publicKey: "0" })).toBe("unknownMember");
+    expect(at.result(MEMBER, { type: "loginKey", member, publicKey: "0" })).toBe("unknownMember");
     machine.applyMembership(machine.appliedIndex + 1, { type: "addLearner", member }, memberOf(2, { learner: true }));
     for (const publicKey of ["1", "2", "3", "3"]) at.applyAs(MEMBER, { type: "loginKey", member, publicKey });
     expect(machine.access.get("loginKeys", member)?.keys).toEqual(["3", "2"]);

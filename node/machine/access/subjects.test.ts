@@ -18,9 +18,9 @@ it.each([
 ])("[C52] rejects a write with a JWT if %s while the write is in flight", (_what, change) => {
   const at = withAnn();
   const actor = verified(at, "ann");
-  expect(at.verdict(actor, put("a", ""))).toBe("ok");
+  expect(at.result(actor, put("a", ""))).toBe("ok");
   expect(at.change(change)).toBe("ok");
-  expect(at.verdict(actor, put("a", ""))).toBe("unauthenticated");
+  expect(at.result(actor, put("a", ""))).toBe("unauthenticated");
 });
 
 it("a subject belongs to one user, and can move to another in a single change", () => {
@@ -28,7 +28,7 @@ it("a subject belongs to one user, and can move to another in a single change", 
   expect(at.change({ puts: [having("bob", "id:1")] })).toBe("subjectTaken");
   expect(at.change({ puts: [having("bob", "id:2"), having("eve", "id:2")] })).toBe("subjectTaken");
   expect(at.change({ puts: [having("bob", "id:1")], deletes: [user("ann")] })).toBe("ok");
-  expect(at.verdict(verified(at, "bob"), put("a", ""))).toBe("ok");
+  expect(at.result(verified(at, "bob"), put("a", ""))).toBe("ok");
 });
 
 it("only root can add a subject to a user", () => {

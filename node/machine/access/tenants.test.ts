@@ -31,7 +31,7 @@ describe("a tenant", () => {
   ])("change is rejected for %s", (_, change, reason) => {
     const at = withShop();
     const { writes } = at.machine.access;
-    expect([at.change(change), at.machine.access.writes, at.verdict(MEMBER, put("n", ""))]).toEqual([
+    expect([at.change(change), at.machine.access.writes, at.result(MEMBER, put("n", ""))]).toEqual([
       reason,
       writes,
       "ok",

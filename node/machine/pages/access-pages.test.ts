@@ -19,7 +19,7 @@ import { machineRestorer } from "./restoration.ts";
 
 function filled(): AccessFixture {
   const at = new AccessFixture([...AUTH_ON, role("app", [allow("a")]), user("ann", ["app"]), token("t", "ann")]);
-  expect(at.verdict(MEMBER, { type: "loginKey", member: memberOf(1).id, publicKey: "key" })).toBe("ok");
+  expect(at.result(MEMBER, { type: "loginKey", member: memberOf(1).id, publicKey: "key" })).toBe("ok");
   return at;
 }
 
@@ -67,6 +67,6 @@ it.each([1, 2])("a restore for member %i keeps users, roles and tokens, but no l
   at.machine = restorer.finish();
   at.reload();
   expect(at.machine.access.all("loginKeys")).toEqual([]);
-  expect(at.verdict({ kind: "token", id: "t" }, put("a", ""))).toBe("ok");
-  expect(at.verdict({ kind: "token", id: "t" }, put("b", ""))).toBe("permissionDenied");
+  expect(at.result({ kind: "token", id: "t" }, put("a", ""))).toBe("ok");
+  expect(at.result({ kind: "token", id: "t" }, put("b", ""))).toBe("permissionDenied");
 });

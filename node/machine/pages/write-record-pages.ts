@@ -14,7 +14,7 @@ import {
  * A page of write records, numbered far above those of the tree and of leases: one of each segment.
  *
  *     u8 format version │ u32 records
- *     a record: 16 bytes key digest │ 8 bytes request digest │ u53 revision │ u32 expiry, s │ u32 length │ facts
+ *     a record: 16 bytes key digest │ 8 bytes request digest │ u53 revision │ u32 expiry, s │ u32 length │ summary
  */
 const RECORD_PAGE_FORMAT_VERSION = 1;
 const FIRST_PAGE = 2 ** 41;
@@ -61,8 +61,8 @@ function encode(segment: RecordSegment, count: number, writer: PageWriter): Uint
   writer.u8(RECORD_PAGE_FORMAT_VERSION);
   writer.u32(count);
   for (let at = 0; at < count; at += 1) {
-    const { key, request, revision, expiresAtSeconds, facts } = segment.record(at);
-    writer.raw(key).raw(request).u53(revision).u32(expiresAtSeconds).bytes(facts);
+    const { key, request, revision, expiresAtSeconds, summary } = segment.record(at);
+    writer.raw(key).raw(request).u53(revision).u32(expiresAtSeconds).bytes(summary);
   }
   return writer.take();
 }
@@ -77,7 +77,7 @@ export function decodeRecordPage(number: number, bytes: Bytes): RecordSegment {
   for (let at = 0; at < count; at += 1) {
     const key = reader.raw(KEY_DIGEST_BYTES);
     const request = reader.raw(REQUEST_DIGEST_BYTES);
-    const record = { key, request, revision: reader.u53(), expiresAtSeconds: reader.u32(), facts: reader.bytes() };
+    const record = { key, request, revision: reader.u53(), expiresAtSeconds: reader.u32(), summary: reader.bytes() };
     segment.add(record, 0);
   }
   reader.end();

@@ -20,7 +20,7 @@ import {
  *     u8 format version │ u32 sessions
  *     a session: u8 place in the page │ 16 bytes digest of its id │ u53 acknowledged below │ u32 expiry, s
  *                │ u53 turn │ u32 writes
- *     a write: u53 number │ 8 bytes request digest │ u53 revision │ u32 length │ facts
+ *     a write: u53 number │ 8 bytes request digest │ u53 revision │ u32 length │ summary
  */
 const SESSION_PAGE_FORMAT_VERSION = 1;
 const FIRST_PAGE = 2 ** 42;
@@ -66,8 +66,8 @@ function encode(page: SessionPage, positions: readonly number[], writer: PageWri
   for (const position of positions) {
     const { id, acknowledgedBelow, expiresAtSeconds, turn, writes } = sessionIn(page, position);
     writer.u8(position).raw(id).u53(acknowledgedBelow).u32(expiresAtSeconds).u53(turn).u32(writes.length);
-    for (const { sequence, request, revision, facts } of writes)
-      writer.u53(sequence).raw(request).u53(revision).bytes(facts);
+    for (const { sequence, request, revision, summary } of writes)
+      writer.u53(sequence).raw(request).u53(revision).bytes(summary);
   }
   return writer.take();
 }
@@ -104,7 +104,7 @@ function readWrites(reader: PageReader, acknowledgedBelow: number): NumberedWrit
     const revision = reader.u53();
     const summary = reader.bytes();
     // Copy the bytes so that they do not keep the page in memory.
-    return { sequence, request, revision, facts: summary.length === 0 ? EMPTY : summary.slice() };
+    return { sequence, request, revision, summary: summary.length === 0 ? EMPTY : summary.slice() };
   });
 }
 

@@ -6,7 +6,7 @@ const idOf = (n: number): string => memberOf(n).id;
 
 function bootstrapped(): Members {
   const members = new Members();
-  members.found(BOOTSTRAP);
+  members.bootstrap(BOOTSTRAP);
   return members;
 }
 
@@ -30,7 +30,7 @@ describe("members", () => {
 
   it("publish their name and URLs, and are then no longer awaited", () => {
     const members = new Members();
-    members.found({ ...BOOTSTRAP, awaited: [{ name: "m2", peerUrls: [] }] });
+    members.bootstrap({ ...BOOTSTRAP, awaited: [{ name: "m2", peerUrls: [] }] });
     members.change("addLearner", idOf(2), undefined);
     expect(members.state.awaited).toHaveLength(1);
     const reported = { id: idOf(2), name: "m2", peerUrls: ["p"], clientUrls: ["c"] };

@@ -54,7 +54,7 @@ export class Members {
     return this.#state.members.some((member) => member.id === id);
   }
 
-  found(command: BootstrapCommand): void {
+  bootstrap(command: BootstrapCommand): void {
     const { clusterId, clusterUid, size, founder, awaited } = command;
     this.#set({
       ...this.#state,

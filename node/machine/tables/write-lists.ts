@@ -9,10 +9,10 @@ export interface NumberedWrite {
   /** The store's revision after the write. */
   readonly revision: number;
   /** Parts of the reply that cannot be reread, usually empty. See reply-summary.ts. */
-  readonly facts: Bytes;
+  readonly summary: Bytes;
 }
 
-/** Accounted size of a write, excluding its `facts`. */
+/** Accounted size of a write, excluding its `summary`. */
 const WRITE_BYTES = 8 + REQUEST_DIGEST_BYTES + 8 + 4 + 8;
 
 /** Column storage with one write per index. Index 0 means none. */
@@ -20,7 +20,7 @@ interface Columns {
   readonly sequences: Float64Array;
   readonly revisions: Float64Array;
   readonly requests: Uint8Array;
-  readonly facts: (Bytes | undefined)[];
+  readonly summary: (Bytes | undefined)[];
   /** The next write in the same list, or the next free index. */
   readonly next: Uint32Array;
 }
@@ -54,7 +54,7 @@ export class WriteLists {
     this.#bytes = from.#bytes;
   }
 
-  /** Accounted size, which depends only on the number of writes and their `facts`. */
+  /** Accounted size, which depends only on the number of writes and their `summary`. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -69,13 +69,13 @@ export class WriteLists {
   }
 
   /** The list must not contain this sequence number yet. */
-  add(list: number, { sequence, request, revision, facts }: NumberedWrite): void {
+  add(list: number, { sequence, request, revision, summary }: NumberedWrite): void {
     const at = this.#take();
-    const { sequences, revisions, requests, facts: allFacts, next } = this.#columns;
+    const { sequences, revisions, requests, summary: allFacts, next } = this.#columns;
     sequences[at] = sequence;
     revisions[at] = revision;
     requests.set(request, at * REQUEST_DIGEST_BYTES);
-    allFacts[at] = facts;
+    allFacts[at] = summary;
     let before = this.#lasts[list] as number;
     if ((sequences[before] as number) > sequence) {
       before = 0;
@@ -87,17 +87,17 @@ export class WriteLists {
     if (before === 0) this.#firsts[list] = at;
     else next[before] = at;
     if (after === 0) this.#lasts[list] = at;
-    this.#bytes += WRITE_BYTES + facts.length;
+    this.#bytes += WRITE_BYTES + summary.length;
   }
 
   /** Removes the writes with sequence numbers below `end`. */
   drop(list: number, end: number): void {
-    const { sequences, facts, next } = this.#columns;
+    const { sequences, summary, next } = this.#columns;
     let at = this.#firsts[list] as number;
     while (at !== 0 && (sequences[at] as number) < end) {
       const after = next[at] as number;
-      this.#bytes -= WRITE_BYTES + (facts[at] as Bytes).length;
-      facts[at] = undefined;
+      this.#bytes -= WRITE_BYTES + (summary[at] as Bytes).length;
+      summary[at] = undefined;
       next[at] = this.#free;
       this.#free = at;
       at = after;
@@ -115,12 +115,12 @@ export class WriteLists {
   }
 
   #write(at: number): NumberedWrite {
-    const { sequences, revisions, requests, facts } = this.#columns;
+    const { sequences, revisions, requests, summary } = this.#columns;
     return {
       sequence: sequences[at] as number,
       request: requests.subarray(at * REQUEST_DIGEST_BYTES, (at + 1) * REQUEST_DIGEST_BYTES),
       revision: revisions[at] as number,
-      facts: facts[at] as Bytes,
+      summary: summary[at] as Bytes,
     };
   }
 
@@ -141,7 +141,7 @@ function columnsOf(positions: number, from?: Columns): Columns {
     sequences: new Float64Array(positions),
     revisions: new Float64Array(positions),
     requests: new Uint8Array(positions * REQUEST_DIGEST_BYTES),
-    facts: from?.facts.slice() ?? [],
+    summary: from?.summary.slice() ?? [],
     next: new Uint32Array(positions),
   };
   if (from === undefined) return columns;

@@ -18,7 +18,7 @@ export interface WriteRecord {
   /** Cluster time until which a retry is recognised, s. */
   readonly expiresAtSeconds: number;
   /** Parts of the reply that cannot be reread, usually empty. See reply-summary.ts. */
-  readonly facts: Bytes;
+  readonly summary: Bytes;
 }
 
 /** Records in log order. A full segment is immutable. */
@@ -62,13 +62,13 @@ export class RecordSegment {
     this.#expiries[at] = record.expiresAtSeconds;
     this.#lastExpiry = Math.max(this.#lastExpiry, record.expiresAtSeconds);
     const begin = this.#summaryBegin(at);
-    const end = begin + record.facts.length;
+    const end = begin + record.summary.length;
     if (end > this.#summary.length) {
       const larger = new Uint8Array(Math.max(end, 2 * this.#summary.length));
       larger.set(this.#summary.subarray(0, begin));
       this.#summary = larger;
     }
-    this.#summary.set(record.facts, begin);
+    this.#summary.set(record.summary, begin);
     this.#summaryEnds[at] = end;
     this.#count += 1;
     this.stamp = stamp;
@@ -82,7 +82,7 @@ export class RecordSegment {
       request: this.#requests.subarray(at * REQUEST_DIGEST_BYTES, (at + 1) * REQUEST_DIGEST_BYTES),
       revision: this.#revisions[at] as number,
       expiresAtSeconds: this.#expiries[at] as number,
-      facts: this.#summary.subarray(this.#summaryBegin(at), this.#summaryEnds[at]),
+      summary: this.#summary.subarray(this.#summaryBegin(at), this.#summaryEnds[at]),
     };
   }
 
@@ -172,7 +172,7 @@ export class WriteRecords {
     }
     this.#point(record.key, positionOf(segment, segment.count));
     segment.add(record, this.#epoch);
-    this.#summaryBytes += record.facts.length;
+    this.#summaryBytes += record.summary.length;
     this.#count += 1;
   }
 

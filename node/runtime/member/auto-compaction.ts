@@ -75,7 +75,7 @@ export class AutoCompaction {
       if (oldest !== undefined) this.#compact(Math.min(revision, oldest));
       return oldest !== undefined;
     };
-    if (!work(FIRST_UNITS)) this.#replica.turns.add(work, "background");
+    if (!work(FIRST_UNITS)) this.#replica.scheduler.add(work, "background");
   }
 
   #compact(revision: number): void {

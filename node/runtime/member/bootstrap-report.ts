@@ -46,7 +46,7 @@ export class BootstrapReport {
     );
   }
 
-  refused(peer: string, reason: string): void {
+  rejected(peer: string, reason: string): void {
     if (this.#isNew(`refused ${peer} ${reason}`))
       this.#options.logger.warn("A member of --initial-cluster rejected this member", { peer, reason });
   }

@@ -121,7 +121,7 @@ export class BootstrapWait {
     const { name, initialClusterState, onFatal } = this.#member.options;
     this.#responses.set(peer, response);
     if (response.state === "refused") {
-      this.#report.refused(peer, response.reason);
+      this.#report.rejected(peer, response.reason);
     } else if (response.state === "member") {
       const known = response.members.find((member) => member.name === name);
       if (known === undefined && initialClusterState === "new") this.#report.founded(peer, response);
@@ -145,7 +145,7 @@ export class BootstrapWait {
     if (this.#bootstrap) return;
     this.#bootstrap = true;
     const { environment, initialCluster, name, clusterUid, onFatal } = this.#member.options;
-    this.#member.found(
+    this.#member.bootstrap(
       {
         clusterId: environment.randomId(),
         clusterUid,

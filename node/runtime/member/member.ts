@@ -79,7 +79,7 @@ export class Member {
     return this.#transport;
   }
 
-  get absentFounders(): readonly string[] {
+  get absentInitialMembers(): readonly string[] {
     return this.#wait?.absent ?? [];
   }
 
@@ -145,7 +145,7 @@ export class Member {
   }
 
   /** Bootstraps a cluster with this member as its only voter. Fails if the member already belongs to a cluster. */
-  found(cluster: NewCluster, done: (error: Error | undefined) => void): void {
+  bootstrap(cluster: NewCluster, done: (error: Error | undefined) => void): void {
     let machine: Machine;
     try {
       // Check this first, because creating the first users may write their credentials.

@@ -66,7 +66,10 @@ export class QuotaGuard {
   /** Whether the database itself fills the volume. Unrelated files on one member must not stop the cluster. */
   #fillsItsVolume(): boolean {
     if (!this.#replica.checkpointer.failing) return false;
-    const { totalBytes, freeBytes } = this.#replica.options.room?.() ?? { totalBytes: Infinity, freeBytes: Infinity };
+    const { totalBytes, freeBytes } = this.#replica.options.capacity?.() ?? {
+      totalBytes: Infinity,
+      freeBytes: Infinity,
+    };
     const { bytes } = this.#replica.machine.stats();
     return freeBytes < 2 * bytes && 2 * bytes > (totalBytes - freeBytes) / 2;
   }

@@ -15,10 +15,10 @@ const SCALAR_BYTES_MAX = 256;
 const ROW_BYTES_MAX = 256 * 1024;
 
 /** Term for rows whose scalars are unknown or too many. Every lookup includes them as candidates. */
-export const UNJUDGED: Encoded = "";
+export const UNEVALUATED: Encoded = "";
 
 export function termsOf({ scalars, isIncomplete }: Found, key: Bytes): readonly Encoded[] {
-  return isIncomplete || scalars.length * (SCALAR_BYTES_MAX + key.length) > ROW_BYTES_MAX ? [UNJUDGED] : scalars;
+  return isIncomplete || scalars.length * (SCALAR_BYTES_MAX + key.length) > ROW_BYTES_MAX ? [UNEVALUATED] : scalars;
 }
 
 export function entryOf(scalar: Encoded, key: Bytes, arena?: ByteArena): Bytes {

@@ -23,7 +23,7 @@ const DEFINITION_SPAN = spanOf(DEFINITIONS);
 /** The parts of the replica that indexes depend on. */
 export interface IndexHost {
   readonly machine: Machine;
-  readonly turns: ReadScheduler;
+  readonly scheduler: ReadScheduler;
   readonly logger: Pick<RuntimeLogger, "warn">;
   fatal(error: Error): void;
 }
@@ -75,7 +75,7 @@ export class Indexes {
   async statuses(): Promise<OwnedIndexStatus[]> {
     const requested = this.#definitionsChanged;
     const isRead = (): true | undefined => this.#isClosed || this.#definitionsRead >= requested || undefined;
-    if (!isRead()) await this.#host.turns.finish(isRead);
+    if (!isRead()) await this.#host.scheduler.finish(isRead);
     return this.#defined.map(statusOf).sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
@@ -87,7 +87,7 @@ export class Indexes {
       if (!isReading) {
         const reading = this.#readDefinitions();
         const work = this.#work(() => reading.next().done === true);
-        if (!work(FIRST_UNITS)) this.#host.turns.add(work);
+        if (!work(FIRST_UNITS)) this.#host.scheduler.add(work);
       }
     }
     for (const index of this.#live) this.#schedule(index);
@@ -177,7 +177,7 @@ export class Indexes {
       this.#schedule(index);
       return true;
     });
-    this.#host.turns.add(slice, isBuilt ? "read" : "background");
+    this.#host.scheduler.add(slice, isBuilt ? "read" : "background");
   }
 
   #advance(index: LiveIndex): void {

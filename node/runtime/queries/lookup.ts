@@ -4,7 +4,7 @@ import { compareBytes } from "../../machine/key-range.ts";
 import { sortSlots } from "../../machine/tables/slot-sort.ts";
 import { mergeWalks, type SlotWalk, type Span, spanOf } from "../../machine/tables/slot-walk.ts";
 import type { Bound } from "../../query/where.ts";
-import { entriesOfInterval, entriesOfScalar, isOneScalar, UNJUDGED } from "./index-entries.ts";
+import { entriesOfInterval, entriesOfScalar, isOneScalar, UNEVALUATED } from "./index-entries.ts";
 import { CHANGE_UNITS, type LiveIndex } from "./live-index.ts";
 import type { Reading } from "./reading.ts";
 import type { Query } from "./requests.ts";
@@ -108,7 +108,7 @@ function* candidates(reading: Reading, plan: Plan, keys: Span, position: number)
   const { entries, position: end } = plan.index;
   reading.keep(entries.pin());
   const walks = plan.spans.map((span) => entries.walk(span));
-  const ordered = [entries.walk(entriesOfScalar(UNJUDGED, keys)), ...(plan.isOrdered ? walks : [])];
+  const ordered = [entries.walk(entriesOfScalar(UNEVALUATED, keys)), ...(plan.isOrdered ? walks : [])];
   const unordered = new Set<number>();
   for (const next of plan.isOrdered ? [] : walks) {
     for (let slot = next(); slot !== 0; slot = next()) {

@@ -76,7 +76,7 @@ export class Queries {
       bytes: entries.bytes,
       lag,
     }));
-    return { looked: this.#examined, unread: this.#skipped, waiting: this.#host.turns.waiting, indexes };
+    return { looked: this.#examined, unread: this.#skipped, waiting: this.#host.scheduler.waiting, indexes };
   }
 
   query(query: Query, options: RunOptions): Promise<Queried<QueryReply>> {
@@ -137,7 +137,7 @@ export class Queries {
     options: RunOptions,
     meter: ReplyMeter,
   ): Promise<Queried<R> | MemoryDenied> {
-    const { machine, turns } = this.#host;
+    const { machine, scheduler } = this.#host;
     const revision = this.#revisionFor(options);
     const { timeoutMs, signal } = options;
     let checkedAt = this.#now();
@@ -158,7 +158,7 @@ export class Queries {
       return undefined;
     };
     try {
-      const reply = advance(FIRST_UNITS) ?? (await turns.finish(advance));
+      const reply = advance(FIRST_UNITS) ?? (await scheduler.finish(advance));
       return reply instanceof MemoryDenied ? reply : { revision, reply };
     } finally {
       reading.close();

@@ -88,7 +88,7 @@ export class Reading {
   }
 
   /** Returns the row if it matches. Its value is decompressed only if the test or the caller needs it. */
-  fitting(version: number, where: Where, needsValue: boolean): KeyValue | undefined {
+  matching(version: number, where: Where, needsValue: boolean): KeyValue | undefined {
     this.looked += 1;
     let row = this.rows.stored(version, this.budget);
     let decision = this.test(where, row);

@@ -46,7 +46,7 @@ function* paged(reading: Reading, { request, where, span }: Query, view: View, n
     limit,
     concerns: (slot) => rows.versionOf(view, slot) !== 0,
     itemOf: (slot) => {
-      const row = reading.fitting(rows.versionOf(view, slot), where, !keysOnly);
+      const row = reading.matching(rows.versionOf(view, slot), where, !keysOnly);
       return row && reading.kept(row, keysOnly);
     },
     bytesOf: bytesOfRow,
@@ -58,7 +58,7 @@ function* counted(reading: Reading, { where }: Query, view: View, next: SlotWalk
   let count = 0;
   for (let slot = next(); slot !== 0; slot = next()) {
     const version = reading.rows.versionOf(view, slot);
-    if (version !== 0 && reading.fitting(version, where, false) !== undefined) count += 1;
+    if (version !== 0 && reading.matching(version, where, false) !== undefined) count += 1;
     if (reading.budget.spend()) yield;
   }
   return { rows: [], count, cursor: undefined };
@@ -72,7 +72,7 @@ function* sorted(reading: Reading, { request, where, sortBy }: Query, view: View
   let count = 0;
   for (let slot = next(); slot !== 0; slot = next()) {
     const version = reading.rows.versionOf(view, slot);
-    const row = version === 0 ? undefined : reading.fitting(version, where, needsValue);
+    const row = version === 0 ? undefined : reading.matching(version, where, needsValue);
     if (row !== undefined) {
       if (yield* best.offer(version, row)) count += 1;
       else reading.unread += 1;

@@ -208,7 +208,7 @@ export class Checkpointer {
     const { machine, options } = this.#replica;
     const changes = machine.freeze({ onlyDirty: true });
     const { includedBytes, totalBytes } = changes.estimate();
-    const { freeBytes } = options.room?.() ?? { freeBytes: Infinity };
+    const { freeBytes } = options.capacity?.() ?? { freeBytes: Infinity };
     const stored = Math.max(store.bytes(), machine.stats().bytes);
     const changed = Math.min(stored, this.#bytes + this.#entries * PAGE_BYTES);
     // Changed pages coexist with those they replace until LevelDB merges them, which costs time and disk space.
@@ -224,7 +224,7 @@ export class Checkpointer {
   /** Spreads a checkpoint over a span of log that grows with its cost, so that each write pays about the same. */
   #pace(costBytes: number): Pace {
     const { environment, options, machine } = this.#replica;
-    const { totalBytes } = options.room?.() ?? { totalBytes: Infinity };
+    const { totalBytes } = options.capacity?.() ?? { totalBytes: Infinity };
     const freeQuotaBytes = options.machineOptions.quotaBytes - machine.stats().bytes;
     const spanMax = Math.min(checkpointSpanMax(totalBytes), SPAN_FREE_QUOTA_SHARE * freeQuotaBytes);
     const span = Math.max(this.#logBytes, Math.min(this.#logBytes + SPAN_COST_SHARE * costBytes, spanMax));
@@ -324,13 +324,13 @@ export class Checkpointer {
     // After a failover, followers and readers turn to a member that did not know their position.
     const first = this.#groups[this.#firstKept(machine.members().length > 1 ? 1 : 0)];
     if (first === undefined) return;
-    core.compact(Math.min(first.after, logHolds.wantedAfter, ...status.peers.map(({ match }) => match)));
+    core.compact(Math.min(first.after, logHolds.neededAfter, ...status.peers.map(({ match }) => match)));
   }
 
   /** The position of the oldest group that is retained, or -1 while the log is too short to drop any. */
   #firstKept(intervalsMin: number): number {
     const { logHolds, options } = this.#replica;
-    const { wantedAfter } = logHolds;
+    const { neededAfter } = logHolds;
     const { full } = this.#log;
     let [entries, bytes] = [0, 0];
     return this.#groups.findLastIndex((group) => {
@@ -339,7 +339,7 @@ export class Checkpointer {
       // A member that needs more than a full log retains gets a snapshot.
       if (full) return true;
       const isEnough = entries >= options.logEntriesKept || bytes >= KEPT_SHARE * this.#logBytes;
-      const isHeld = group.after > wantedAfter && bytes < HELD_SHARE * this.#logBytes;
+      const isHeld = group.after > neededAfter && bytes < HELD_SHARE * this.#logBytes;
       return isEnough && !isHeld && this.#intervalsOf(entries, bytes) >= intervalsMin;
     });
   }

@@ -50,7 +50,7 @@ export class LogHolds {
   }
 
   /** No reader needs entries up to this index. Infinity if there are no readers. */
-  get wantedAfter(): Index {
+  get neededAfter(): Index {
     const now = this.#environment.now();
     let lowest = Infinity;
     for (const held of this.#holds) {

@@ -13,7 +13,7 @@ test("reads from one event loop iteration share a confirmation, and wait until i
   const { reads, responses, add } = requests();
   add("a");
   add("b");
-  const context = reads.ask();
+  const context = reads.assignContext();
   add("c");
   reads.confirmed(context, 7);
   reads.applied(6);
@@ -26,10 +26,10 @@ test("reads from one event loop iteration share a confirmation, and wait until i
 test("reads are retried after the leader is lost", () => {
   const { reads, responses, add } = requests();
   add("a");
-  const lost = reads.ask();
+  const lost = reads.assignContext();
   reads.failed(lost);
   expect(reads.collected).toBe(1);
-  const again = reads.ask();
+  const again = reads.assignContext();
   expect(again).not.toBe(lost);
   reads.confirmed(lost, 1);
   reads.applied(5);
@@ -42,9 +42,9 @@ test("reads are retried after the leader is lost", () => {
 test("a read fails at its deadline, at any stage", () => {
   const { reads, responses, add } = requests();
   add("confirmed", 10);
-  reads.confirmed(reads.ask(), 9);
+  reads.confirmed(reads.assignContext(), 9);
   add("asked", 10);
-  reads.ask();
+  reads.assignContext();
   add("collected", 10);
   add("later", 20);
   reads.expire(10, { noLeader: "No leader", isLost: false });

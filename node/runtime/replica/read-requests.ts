@@ -54,7 +54,7 @@ export class ReadRequests {
   }
 
   /** Assigns the collected reads a ReadIndex context. */
-  ask(): number {
+  assignContext(): number {
     const context = this.#nextContext++;
     this.#requested.set(context, this.#collected);
     this.#collected = [];

@@ -36,5 +36,5 @@ export interface ReplicaOptions {
   /** Entries after which a checkpoint is written. @default 100 000 */
   readonly checkpointEntries?: number;
   /** Returns the size and free space of the data directory's volume. @default unlimited */
-  readonly room?: () => Capacity;
+  readonly capacity?: () => Capacity;
 }

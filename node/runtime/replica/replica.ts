@@ -52,7 +52,7 @@ const READIES_PER_ITERATION = 8;
 export class Replica {
   readonly proposals: Proposals;
   readonly reads: ReadRequests;
-  readonly turns: ReadScheduler;
+  readonly scheduler: ReadScheduler;
   readonly queries: Queries;
   readonly watches: WatchHub;
   readonly membership: MembershipRequests;
@@ -95,7 +95,7 @@ export class Replica {
     this.proposals = new Proposals(firstRequestNumber(options.environment));
     this.reads = new ReadRequests(firstRequestNumber(options.environment));
     const machine = (): Machine => this.#machine;
-    this.turns = new ReadScheduler(options.environment);
+    this.scheduler = new ReadScheduler(options.environment);
     this.queries = new Queries(this, options.machineOptions);
     this.watches = new WatchHub(machine, options.environment);
     this.#applyQueue = new ApplyQueue(machine, {
@@ -378,7 +378,7 @@ export class Replica {
   }
 
   #requestReads(): void {
-    if (this.reads.collected > 0) this.#core.step({ type: "readIndex", context: this.reads.ask() });
+    if (this.reads.collected > 0) this.#core.step({ type: "readIndex", context: this.reads.assignContext() });
   }
 
   #propose(): void {

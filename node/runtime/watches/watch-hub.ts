@@ -167,7 +167,7 @@ export class WatchHub {
     const { changes, compactRevision } = this.#machine();
     const placeOf = (position: number): readonly [revision: number, place: number] =>
       position < old.changes.end
-        ? [old.changes.revisionAt(position), old.changes.placeAt(position)]
+        ? [old.changes.revisionAt(position), old.changes.subAt(position)]
         : [old.revision + 1, 0];
     const translate = (position: number): number | undefined => {
       const [revision, place] = placeOf(position);

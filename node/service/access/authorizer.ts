@@ -34,13 +34,13 @@ export interface RateOptions {
 }
 
 interface Decision extends Identity {
-  readonly refusal: ConcordError | undefined;
+  readonly rejection: ConcordError | undefined;
   /** The first access that was denied. */
   readonly missing?: Access | undefined;
 }
 
 const NO_USERS: AccessView = new AccessTable();
-const ALLOWED: Decision = { actor: undefined, user: undefined, refusal: undefined };
+const ALLOWED: Decision = { actor: undefined, user: undefined, rejection: undefined };
 
 /** Authorizes every request of every API, with everything it accesses. A denial does not reveal what exists. */
 export class Authorizer {
@@ -89,7 +89,7 @@ export class Authorizer {
   authorize(principal: Principal, accesses: readonly Access[], rate?: RateOptions): Identity | Promise<Identity> {
     const decision = this.#check(principal, accesses);
     const mayBeOutdated = this.mode === "on" || (principal.token !== undefined && this.access !== NO_USERS);
-    if (decision.refusal === undefined || !mayBeOutdated) return this.#admit(principal, accesses, decision, rate);
+    if (decision.rejection === undefined || !mayBeOutdated) return this.#admit(principal, accesses, decision, rate);
     return this.confirmations
       .confirm()
       .then(() => this.refreshKeysFor(principal))
@@ -122,7 +122,7 @@ export class Authorizer {
   /** Tests an optional permission of an admitted request. False denies nothing, so it is not counted or audited. */
   may(principal: Principal, access: Access): boolean {
     if (this.mode !== "on") return rejectionWithoutUsers(principal, [access]) === undefined;
-    return this.#check(principal, [access]).refusal === undefined;
+    return this.#check(principal, [access]).rejection === undefined;
   }
 
   mayRead(principal: Principal, range: KeyRange): boolean {
@@ -132,15 +132,17 @@ export class Authorizer {
   /** Returns the readable parts of the range, in order, for a request that was admitted to `browse`. */
   readable(principal: Principal, range: KeyRange): readonly KeyRange[] {
     if (this.mayRead(principal, range)) return [range];
-    return this.#check(principal, []).rights?.within("read", range) ?? [];
+    return this.#check(principal, []).permissions?.within("read", range) ?? [];
   }
 
   /** Returns the tenants in whose prefix the principal may read at least one key. */
   tenantsOf(principal: Principal): Tenant[] {
     const tenants = this.access.all("tenant");
     if (tenants.length === 0 || this.mayRead(principal, ALL_KEYS)) return tenants;
-    const { rights } = this.#check(principal, []);
-    return tenants.filter((tenant) => rights !== undefined && rights.within("read", rangeOfTenant(tenant)).length > 0);
+    const { permissions } = this.#check(principal, []);
+    return tenants.filter(
+      (tenant) => permissions !== undefined && permissions.within("read", rangeOfTenant(tenant)).length > 0,
+    );
   }
 
   /** Authorizes and runs a read. It may bring this member up to date, so permissions are checked again afterwards. */
@@ -195,9 +197,9 @@ export class Authorizer {
   }
 
   /** Counts, audits and throws a denial. */
-  refuse(principal: Principal, user: Identity["user"], missing: Access | undefined, rejection: ConcordError): never {
+  reject(principal: Principal, user: Identity["user"], missing: Access | undefined, rejection: ConcordError): never {
     this.observations.counts.denied += 1;
-    this.audit.refused(principal, user?.name, missing, rejection);
+    this.audit.rejected(principal, user?.name, missing, rejection);
     throw rejection;
   }
 
@@ -206,49 +208,51 @@ export class Authorizer {
     if (this.#mayWaiveCertificates && principal.kind === "anonymous" && principal.secure && !this.waivesCertificates)
       return {
         ...ALLOWED,
-        refusal: new ConcordError(
+        rejection: new ConcordError(
           "CONCORD_CREDENTIALS_MISSING",
           "Auth is no longer on, so a client certificate is required; reconnect with one",
         ),
       };
     const state = this.#node.accessState();
     if (state?.access.mode === "on") return this.#checkByUsers(state, principal, accesses);
-    const refusal = rejectionWithoutUsers(principal, accesses);
-    if (refusal !== undefined) return { ...ALLOWED, refusal, missing: accesses[0] };
+    const rejection = rejectionWithoutUsers(principal, accesses);
+    if (rejection !== undefined) return { ...ALLOWED, rejection, missing: accesses[0] };
     if (state === undefined || (state.access.mode === "off" && principal.token === undefined)) return ALLOWED;
-    const { actor, user, rights, missing } = this.#checkByUsers(state, principal, accesses);
+    const { actor, user, permissions, missing } = this.#checkByUsers(state, principal, accesses);
     if (state.access.mode === "observe" && missing !== undefined) {
       const name = user?.name ?? (principal.kind === "client" ? principal.name : "");
-      const all = accesses.filter((each) => rights === undefined || !state.permits(rights, each));
+      const all = accesses.filter((each) => permissions === undefined || !state.permits(permissions, each));
       this.observations.wouldDeny(name, principal, missing.type, all);
     }
-    return { actor, user, refusal: undefined };
+    return { actor, user, rejection: undefined };
   }
 
   #checkByUsers(state: AccessState, principal: Principal, accesses: readonly Access[]): Decision {
     if (principal.token === undefined && limitedRoleOf(principal) !== undefined && isOfCluster(principal)) {
-      const refusal = rejectionWithoutUsers(principal, accesses);
-      return { ...ALLOWED, refusal, missing: refusal && accesses[0] };
+      const rejection = rejectionWithoutUsers(principal, accesses);
+      return { ...ALLOWED, rejection, missing: rejection && accesses[0] };
     }
     const { access } = state;
     const identity = this.identify(principal, accesses);
-    const rights = identity?.rights;
+    const permissions = identity?.permissions;
     const rejects = access.mode === "on";
-    if (identity === undefined || rights === undefined)
+    if (identity === undefined || permissions === undefined)
       return {
         ...ALLOWED,
-        refusal: rejects ? unauthenticated(principal, this.credentials.jwtOf(principal, access).flaw) : undefined,
+        rejection: rejects
+          ? unauthenticated(principal, this.credentials.jwtOf(principal, access).violation)
+          : undefined,
         missing: accesses[0],
       };
     const { actor, user, otherUsers, isCombined } = identity;
-    const missing = accesses.find((each) => !state.permits(rights, each));
-    const refusal = rejects && missing !== undefined ? lacking(user?.name ?? "", missing, otherUsers) : undefined;
-    return { actor, user, rights, otherUsers, isCombined, refusal, missing };
+    const missing = accesses.find((each) => !state.permits(permissions, each));
+    const rejection = rejects && missing !== undefined ? lacking(user?.name ?? "", missing, otherUsers) : undefined;
+    return { actor, user, permissions, otherUsers, isCombined, rejection, missing };
   }
 
   #require(principal: Principal, decision: Decision): Identity {
-    if (decision.refusal === undefined) return decision;
-    return this.refuse(principal, decision.user, decision.missing, decision.refusal);
+    if (decision.rejection === undefined) return decision;
+    return this.reject(principal, decision.user, decision.missing, decision.rejection);
   }
 
   #admit(
@@ -258,7 +262,7 @@ export class Authorizer {
     rate: RateOptions | undefined,
   ): Identity | Promise<Identity> {
     const { actor } = this.#require(principal, decision);
-    if (actor !== undefined && principal.place !== undefined) principal.place.isVerified = true;
+    if (actor !== undefined && principal.state !== undefined) principal.state.isVerified = true;
     // A request without accesses only authenticates, as when a session connects.
     const isCounted = this.mode === "on" && accesses.length > 0 && !principal.isCounted;
     const delayMs = isCounted ? this.#count(decision, rate) : 0;

@@ -67,7 +67,7 @@ export class Credentials {
 
   /** Checks the principal's token as a JWT. */
   jwtOf({ token = "", thumbprint }: Principal, access: AccessView): JwtProof {
-    return this.#issuers.prove(token, access, Date.now(), thumbprint);
+    return this.#issuers.authenticate(token, access, Date.now(), thumbprint);
   }
 
   /**

@@ -8,7 +8,7 @@ export interface Identity {
   readonly actor: Actor | undefined;
   readonly user: StoredOf<"user"> | undefined;
   /** The permissions of the credential. For a JWT, they are the union of those of all its users. */
-  readonly rights?: Permissions | undefined;
+  readonly permissions?: Permissions | undefined;
   /** The other users of a JWT that matches several. */
   readonly otherUsers?: readonly StoredOf<"user">[] | undefined;
   /** True if the request needs the permissions of several users together, so that `actor` alone would be rejected. */
@@ -30,7 +30,7 @@ export function identityOf(
   const [first] = actors;
   const firstPermissions = first && access.permissionsOf(first, nowMs);
   if (first === undefined || firstPermissions === undefined) return undefined;
-  if (actors.length === 1) return { actor: first, user: access.userOf(first, nowMs), rights: firstPermissions };
+  if (actors.length === 1) return { actor: first, user: access.userOf(first, nowMs), permissions: firstPermissions };
   const sufficient = actors.find((actor) => {
     const own = access.permissionsOf(actor, nowMs);
     return own !== undefined && accesses.every((each) => state.permits(own, each));
@@ -41,7 +41,7 @@ export function identityOf(
   return {
     actor,
     user,
-    rights: access.permissionsOfRoles([...new Set(users.flatMap(({ roles }) => roles))]),
+    permissions: access.permissionsOfRoles([...new Set(users.flatMap(({ roles }) => roles))]),
     otherUsers: users.filter((each) => each !== user),
     isCombined: sufficient === undefined,
   };

@@ -53,7 +53,7 @@ export class Issuers {
   #seen: { readonly access: AccessView; readonly epoch: number } | undefined;
 
   /** @param thumbprint - thumbprint of the connection's client certificate */
-  prove(text: string, access: AccessView, nowMs: number, thumbprint?: string): JwtProof {
+  authenticate(text: string, access: AccessView, nowMs: number, thumbprint?: string): JwtProof {
     this.#follow(access);
     const found = this.#verified.get(text) ?? this.#unverified.get(text) ?? this.#verify(text);
     return "actors" in found ? found : proofOf(found, access, nowMs, thumbprint);
@@ -83,8 +83,8 @@ export class Issuers {
       this.#verified.set(text, verified);
       return verified;
     }
-    const flaw = candidates[0]?.[1].whyUnverified(jwt) ?? unknownIssuer(jwt);
-    const proof = { actors: [], flaw, mayHaveNewKeys: candidates.map(([{ name }]) => name) };
+    const violation = candidates[0]?.[1].whyUnverified(jwt) ?? unknownIssuer(jwt);
+    const proof = { actors: [], violation, mayHaveNewKeys: candidates.map(([{ name }]) => name) };
     this.#unverified.set(text, proof);
     return proof;
   }
@@ -96,9 +96,9 @@ function proofOf(verified: readonly Verified[], access: AccessView, nowMs: numbe
   let violation = "";
   let expiresMs = 0;
   for (const { issuer, claims: signed } of verified) {
-    const claims = "flaw" in signed ? signed : validNow(signed, nowMs, thumbprint);
-    if ("flaw" in claims) {
-      violation ||= claims.flaw;
+    const claims = "violation" in signed ? signed : validNow(signed, nowMs, thumbprint);
+    if ("violation" in claims) {
+      violation ||= claims.violation;
       continue;
     }
     expiresMs = claims.expiresMs;
@@ -109,17 +109,17 @@ function proofOf(verified: readonly Verified[], access: AccessView, nowMs: numbe
     }
   }
   if (actors.size > 0) return { actors: [...actors.values()].sort((a, b) => (a.user < b.user ? -1 : 1)), expiresMs };
-  return { actors: [], flaw: unmatched.length === 0 ? violation : noUser(unmatched, access) };
+  return { actors: [], violation: unmatched.length === 0 ? violation : noUser(unmatched, access) };
 }
 
 function validNow(claims: JwtClaims, nowMs: number, thumbprint: string | undefined): JwtClaims | JwtViolation {
   if (nowMs >= claims.expiresMs)
-    return { flaw: `The JWT expired at ${new Date(claims.expiresMs).toISOString()}. Request a new one` };
+    return { violation: `The JWT expired at ${new Date(claims.expiresMs).toISOString()}. Request a new one` };
   if (nowMs < claims.validFromMs)
-    return { flaw: `The JWT is not valid yet at ${new Date(nowMs).toISOString()}. Check this member's clock` };
+    return { violation: `The JWT is not valid yet at ${new Date(nowMs).toISOString()}. Check this member's clock` };
   if (claims.thumbprint === undefined || claims.thumbprint === thumbprint) return claims;
   return {
-    flaw:
+    violation:
       "The JWT is bound to a client certificate (cnf claim) that this connection does not have. " +
       "Connect with that certificate, or set --allow-bound-tokens on the issuer if a gateway checks the binding",
   };

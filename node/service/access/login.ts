@@ -38,7 +38,7 @@ export class LoginService {
   }
 
   async #login(principal: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
-    const { place } = principal;
+    const { state } = principal;
     const withToken = { ...principal, token: password, sinceMs: undefined };
     const authorizer = this.#authorizer;
     const isCurrent = await this.#catchUp();
@@ -48,7 +48,7 @@ export class LoginService {
     try {
       const login = this.#byToken(name, withToken) ?? (await this.#byPassword(principal, name, password, options));
       if (login !== undefined) {
-        if (place !== undefined) place.isVerified = true;
+        if (state !== undefined) state.isVerified = true;
         return login;
       }
     } catch (error) {
@@ -63,7 +63,10 @@ export class LoginService {
     if (!isCurrent) throw new ConcordError("CONCORD_NO_LEADER");
     observations.counts.denied += 1;
     // If the password is a JWT, this says what is wrong with it. It does not depend on the name.
-    throw new ConcordError("CONCORD_LOGIN_FAILED", authorizer.credentials.jwtOf(withToken, authorizer.access).flaw);
+    throw new ConcordError(
+      "CONCORD_LOGIN_FAILED",
+      authorizer.credentials.jwtOf(withToken, authorizer.access).violation,
+    );
   }
 
   /** Without a majority, a password that this member knows is still accepted. */

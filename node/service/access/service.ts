@@ -67,13 +67,17 @@ export class AccessService {
   }
 
   /** Returns the principal's identity, and the permissions that it has while auth is on. */
-  async self(principal: Principal): Promise<Identity & { readonly rights: Permissions | undefined }> {
+  async self(principal: Principal): Promise<Identity & { readonly permissions: Permissions | undefined }> {
     // The console calls this first. Without a leader, its sign-in must not wait for a quorum round that will fail.
     const shouldFailFast = principal.token === undefined && this.#node.header().isCutOff;
     if (shouldFailFast) this.#authorizer.recheck(principal, ANY_USER);
-    const { actor, user, rights } = await this.#authorizer.authorize(principal, ANY_USER);
+    const { actor, user, permissions } = await this.#authorizer.authorize(principal, ANY_USER);
     // Unless auth is on, a request is admitted without its permissions.
-    return { actor, user, rights: rights ?? (actor && this.#authorizer.identify(principal, ANY_USER)?.rights) };
+    return {
+      actor,
+      user,
+      permissions: permissions ?? (actor && this.#authorizer.identify(principal, ANY_USER)?.permissions),
+    };
   }
 
   /** A linearizable read. The state contains hashes, which `look` must not pass on. */
@@ -158,13 +162,13 @@ export class AccessService {
 
   /** Undefined unless the caller has the capability `access` for some tenants only. */
   #limitedPermissionsOf(identity: Identity): Permissions | undefined {
-    const permissions = this.#authorizer.mode === "on" ? identity.rights : undefined;
+    const permissions = this.#authorizer.mode === "on" ? identity.permissions : undefined;
     return permissions?.has("access") === true && !permissions.manages() ? permissions : undefined;
   }
 
   #rejectBeyondTenant(principal: Principal, { user }: Identity): never {
     const rejection = denied(user?.name ?? "", "may manage only the users, roles and tokens of its own tenant");
-    return this.#authorizer.refuse(principal, user, MANAGE[0], rejection);
+    return this.#authorizer.reject(principal, user, MANAGE[0], rejection);
   }
 
   #identify(principal: Principal, isOwn: AccessOptions["isOwn"]): Identity {
@@ -215,23 +219,23 @@ export class AccessService {
  * applied only at the epoch for which it was checked.
  */
 function actorOfChange(access: AccessView, identity: Identity, change: AccessChange): Actor | undefined {
-  const { actor, rights, otherUsers } = identity;
-  if (access.mode !== "on" || actor === undefined || rights === undefined) return actor;
+  const { actor, permissions, otherUsers } = identity;
+  if (access.mode !== "on" || actor === undefined || permissions === undefined) return actor;
   const checked = withoutHistoryLimits(change);
   const hasLimit = checked.puts.length + checked.deletes.length < change.puts.length + change.deletes.length;
-  if (otherUsers === undefined && (!hasLimit || rights.isRoot)) return actor;
-  if (mayChange(access, actor, rights, checked)) return MEMBER;
+  if (otherUsers === undefined && (!hasLimit || permissions.isRoot)) return actor;
+  if (mayChange(access, actor, permissions, checked)) return MEMBER;
   throw beyondOwnPermissions(access, identity, checked);
 }
 
 /** Names the one rule of `mayChange` that the change breaks. */
 function beyondOwnPermissions(
   access: AccessView,
-  { user, rights }: Identity,
+  { user, permissions }: Identity,
   { puts, deletes }: AccessChange,
 ): ConcordError {
   const because = (reason: string): ConcordError => denied(user?.name ?? "", `may not make this change. ${reason}`);
-  if (rights?.has("access") !== true)
+  if (permissions?.has("access") !== true)
     return because(
       "To change your own password or tokens, log in with your password. Other changes require the access capability",
     );
@@ -240,9 +244,9 @@ function beyondOwnPermissions(
   const changesSubjects = (object: AccessObject): boolean =>
     object.kind === "user" && !isDeepStrictEqual(object.subjects, access.get("user", object.name)?.subjects ?? []);
   if (puts.some(changesSubjects)) return because("Changing a user's subjects requires the root role");
-  if (!rights.manages() && [...puts, ...deletes].some(({ kind }) => kind === "tenant"))
+  if (!permissions.manages() && [...puts, ...deletes].some(({ kind }) => kind === "tenant"))
     return because("Only a cluster administrator can change a tenant");
-  const scope = rights.manages() ? "that you lack" : "that you lack, or that are outside your tenant";
+  const scope = permissions.manages() ? "that you lack" : "that you lack, or that are outside your tenant";
   return because(`It grants or affects permissions ${scope}. Have an administrator with these permissions make it`);
 }
 

@@ -76,7 +76,7 @@ export class Auditor {
     this.#log?.recordFolded({ event: "admin", operation, ...this.#who(principal), target, ...OK });
   }
 
-  refused(principal: Principal, user: string | undefined, missing: Access | undefined, rejection: ConcordError): void {
+  rejected(principal: Principal, user: string | undefined, missing: Access | undefined, rejection: ConcordError): void {
     if (!this.#wants(LEVELS.access)) return;
     this.#recorded.add(rejection);
     this.#log?.recordFolded({

@@ -35,7 +35,7 @@ export interface Attempt {
    * Why the row is not written. A request without an idempotency key or session number fails with this error. Any other
    * still proposes `txn`, which changes no row, because the cause may be its own earlier attempt.
    */
-  readonly refusal: ConcordError | undefined;
+  readonly rejection: ConcordError | undefined;
 }
 
 /** The request as the client sent it, without its `where`. The value of a merge is its patch. */
@@ -64,12 +64,12 @@ export function attemptOn({ put, where, patch }: RowWrite, row: KeyValue | undef
   try {
     requireMatch(where, row);
     const next = patch === undefined ? put : merged(put, patch, row, limits);
-    return { txn: ifUnchanged(row?.modRevision ?? 0, next, unrecorded), refusal: undefined };
-  } catch (refusal) {
-    if (!ConcordError.is(refusal)) throw refusal;
+    return { txn: ifUnchanged(row?.modRevision ?? 0, next, unrecorded), rejection: undefined };
+  } catch (rejection) {
+    if (!ConcordError.is(rejection)) throw rejection;
     // A failed condition is recorded, so an attempt that is still in flight cannot succeed after this response.
-    const failure = refusal.code === "CONCORD_CONDITION_FAILED" ? [] : unrecorded;
-    return { txn: ifUnchanged(NEVER, putOf({ key, value: EMPTY, lease: 0n, previous }), failure), refusal };
+    const failure = rejection.code === "CONCORD_CONDITION_FAILED" ? [] : unrecorded;
+    return { txn: ifUnchanged(NEVER, putOf({ key, value: EMPTY, lease: 0n, previous }), failure), rejection };
   }
 }
 
@@ -77,15 +77,15 @@ export function attemptOn({ put, where, patch }: RowWrite, row: KeyValue | undef
  * @returns undefined if a concurrent write won, and the row must be read again
  * @throws ConcordError if the request has failed.
  */
-export function resultOf({ refusal }: Attempt, outcome: Outcome): AppliedReply<"put"> | undefined {
+export function resultOf({ rejection }: Attempt, outcome: Outcome): AppliedReply<"put"> | undefined {
   if (!outcome.ok && outcome.reason === "futureRevision") {
-    if (refusal !== undefined) throw refusal;
+    if (rejection !== undefined) throw rejection;
     return undefined;
   }
   const response = responseOf(outcome, "txn");
   const [reply] = response.reply.replies;
   if (reply?.type === "put") return { ...response, reply };
-  if (refusal !== undefined && !response.replayed) throw refusal;
+  if (rejection !== undefined && !response.replayed) throw rejection;
   throw mismatch(
     "The entry did not match when this request was first sent; use a new idempotency key for a new attempt",
   );

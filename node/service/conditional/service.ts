@@ -79,9 +79,9 @@ export class ConditionalService {
         for (;;) {
           const read = await steps.read((left) => this.#node.read(get, "strong", left));
           const attempt = attemptOn(write, responseOf(read, "range").reply.rows[0], this.#limits());
-          if (attempt.refusal !== undefined && !isNamed(options)) throw attempt.refusal;
+          if (attempt.rejection !== undefined && !isNamed(options)) throw attempt.rejection;
           // That txn changes no row, so the many clients that lose the race for a job need not wait for each other.
-          if (attempt.refusal !== undefined) leave();
+          if (attempt.rejection !== undefined) leave();
           const response = resultOf(attempt, await steps.propose(attempt.txn, optionsOf));
           if (response !== undefined) return response;
         }

@@ -75,7 +75,7 @@ function beginLog(
 ): WriteAheadLog {
   const { previous, generation, format, records } = beginning;
   const encoder = new GroupEncoder();
-  const all: LogRecord[] = [{ type: "start", previous, facts: infoOf(state) }, ...records];
+  const all: LogRecord[] = [{ type: "start", previous, info: infoOf(state) }, ...records];
   for (const record of records) followRecord(state, record);
   const position = { groupId: settings.groupId, generation, offset: GROUPS_OFFSET, previousCrc: beginning.crc };
   const group = encoder.encode(position, "start", state.hardState.term, all);
@@ -123,11 +123,11 @@ function continueLog(disk: Disk, directory: string, settings: WalSettings, found
 type Continuation = Omit<Beginning, "generation" | "format"> & { readonly state: LogState };
 
 function goOn({ tail, live }: RecoveredFiles): Continuation {
-  const { facts, cut, truncatedCrc, records, moved } = tail;
-  const state = new LogState(facts.identity);
-  state.hardState = facts.hardState;
-  state.checkpoint = facts.checkpoint;
-  state.lastIndex = facts.lastIndex;
+  const { info, cut, truncatedCrc, records, moved } = tail;
+  const state = new LogState(info.identity);
+  state.hardState = info.hardState;
+  state.checkpoint = info.checkpoint;
+  state.lastIndex = info.lastIndex;
   // If the last segment's only group moves, that segment is no longer part of the log.
   const older = cut.generation === moved.generation ? live : live.slice(0, -1);
   return { state, previous: cut, crc: truncatedCrc, records, older };

@@ -23,7 +23,7 @@ export interface LogInfo {
 /** A record in a group. Records take effect in order. */
 export type LogRecord =
   /** First record of a segment: the preceding state and position. `previous.generation` is 0 if the log starts here. */
-  | { readonly type: "start"; readonly previous: Position; readonly facts: LogInfo }
+  | { readonly type: "start"; readonly previous: Position; readonly info: LogInfo }
   | { readonly type: "identity"; readonly identity: LogIdentity }
   | { readonly type: "hardState"; readonly hardState: HardState }
   | { readonly type: "checkpoint"; readonly checkpoint: CheckpointPointer; readonly reset: boolean }
@@ -46,10 +46,10 @@ export function writeRecord(writer: ByteWriter, record: LogRecord): void {
   switch (record.type) {
     case "start":
       writer.u8(START).u53(record.previous.generation).u53(record.previous.offset);
-      writeIdentity(writer, record.facts.identity);
-      writeHardState(writer, record.facts.hardState);
-      writeCheckpoint(writer, record.facts.checkpoint);
-      writer.u53(record.facts.lastIndex);
+      writeIdentity(writer, record.info.identity);
+      writeHardState(writer, record.info.hardState);
+      writeCheckpoint(writer, record.info.checkpoint);
+      writer.u53(record.info.lastIndex);
       return;
     case "identity":
       writer.u8(IDENTITY);
@@ -79,7 +79,7 @@ export function writeRecord(writer: ByteWriter, record: LogRecord): void {
 export function recordBytesMax(record: LogRecord): number {
   switch (record.type) {
     case "start":
-      return 64 + identityBytes(record.facts.identity) + checkpointBytes(record.facts.checkpoint);
+      return 64 + identityBytes(record.info.identity) + checkpointBytes(record.info.checkpoint);
     case "identity":
       return 1 + identityBytes(record.identity);
     case "hardState":
@@ -109,7 +109,7 @@ function readRecord(reader: ByteReader): LogRecord {
       const identity = readIdentity(reader);
       const hardState = readHardState(reader);
       const checkpoint = readCheckpoint(reader);
-      return { type: "start", previous, facts: { identity, hardState, checkpoint, lastIndex: reader.u53() } };
+      return { type: "start", previous, info: { identity, hardState, checkpoint, lastIndex: reader.u53() } };
     }
     case IDENTITY:
       return { type: "identity", identity: readIdentity(reader) };

@@ -30,7 +30,7 @@ export interface RecoveredFiles {
   readonly tail: {
     readonly records: readonly LogRecord[];
     /** State before those records. */
-    readonly facts: LogInfo;
+    readonly info: LogInfo;
     readonly cut: Position;
     readonly truncatedCrc: number;
     /** Location of the group being moved. */
@@ -149,7 +149,7 @@ function readChain(reader: SegmentReader): Chain {
     const start = startOf(segment);
     if (start === undefined) throw new DamageFound(segment.name, 0, "Segment has no first group");
     // All live entries after the checkpoint are in this segment or later ones.
-    if (start.facts.lastIndex <= checkpointed) break;
+    if (start.info.lastIndex <= checkpointed) break;
     const older = readPredecessor(reader, segment, start.previous);
     if (older === undefined) break;
     segments.unshift(older);
@@ -195,7 +195,7 @@ function checkSeal(segment: ScannedSegment, newer: readonly ScannedSegment[]): v
 /** Detects files copied in from another member or cluster. */
 function checkIdentity(segment: ScannedSegment, tail: ScannedSegment): void {
   const identity = segment.header?.identity;
-  const requested = startOf(tail)?.facts.identity;
+  const requested = startOf(tail)?.info.identity;
   if (identity === undefined || requested === undefined) return;
   // Either identity may predate joining the cluster: the header's, or the tail's if this is a newer prepared segment.
   const isEarlier = identity.clusterId === "" && requested.clusterId !== "";
@@ -205,7 +205,7 @@ function checkIdentity(segment: ScannedSegment, tail: ScannedSegment): void {
 
 /** Index of the last checkpoint that a segment with a first group names. */
 function checkpointIndex(segment: ScannedSegment): Index {
-  let index = startOf(segment)?.facts.checkpoint.meta.index ?? 0;
+  let index = startOf(segment)?.info.checkpoint.meta.index ?? 0;
   for (const { records } of segment.groups)
     for (const record of records) if (record.type === "checkpoint") index = record.checkpoint.meta.index;
   return index;
@@ -225,7 +225,7 @@ function replayChain(reader: SegmentReader, chain: Chain): RecoveredFiles {
     throw new DamageFound(tail?.name ?? "", 0, "Log has no first group");
   const replay = new Replay(start);
   const live: LiveSegment[] = [];
-  let info: LogInfo = start.facts;
+  let info: LogInfo = start.info;
   for (const segment of chain.segments) {
     live.push({ name: segment.name, generation: segment.generation, bytes: segment.header?.bytes ?? 0, maxIndex: 0 });
     for (const group of segment.groups) {
@@ -254,7 +254,7 @@ function replayChain(reader: SegmentReader, chain: Chain): RecoveredFiles {
     live,
     tail: {
       ...cutOf(tail, moved),
-      facts: info,
+      info: info,
       moved: { name: tail.name, generation: tail.generation, offset: moved.offset },
     },
     unused: [...reader.names.values()].filter((name) => !used.has(name)),
@@ -313,12 +313,12 @@ function describe(reader: SegmentReader, found: DamageFound): LogDamage {
     if (segment === undefined) continue;
     const reached = segment.name === found.segment;
     if (!reached || found.offset > 0)
-      identity = startOf(segment)?.facts.identity ?? identity ?? segment.header?.identity;
+      identity = startOf(segment)?.info.identity ?? identity ?? segment.header?.identity;
     for (const group of segment.groups) {
       if (reached && group.offset >= found.offset) break;
       for (const record of group.records) {
         if (record.type === "identity") identity = record.identity;
-        if (record.type === "start") checkpoint = record.facts.checkpoint.meta;
+        if (record.type === "start") checkpoint = record.info.checkpoint.meta;
         if (record.type === "checkpoint") checkpoint = record.checkpoint.meta;
         if (record.type !== "entries") continue;
         lastGoodIndex = record.entries.at(-1)?.index ?? lastGoodIndex;

@@ -12,12 +12,12 @@ export class Replay {
 
   /** @param start the first record of the oldest segment */
   constructor(start: LogRecord & { readonly type: "start" }) {
-    const { facts } = start;
-    this.state = new LogState(facts.identity);
-    this.state.hardState = facts.hardState;
-    this.state.checkpoint = facts.checkpoint;
-    this.state.lastIndex = facts.lastIndex;
-    this.base = facts.lastIndex;
+    const { info } = start;
+    this.state = new LogState(info.identity);
+    this.state.hardState = info.hardState;
+    this.state.checkpoint = info.checkpoint;
+    this.state.lastIndex = info.lastIndex;
+    this.base = info.lastIndex;
   }
 
   /** @returns a description of the problem if the record cannot follow those already replayed */
@@ -76,17 +76,17 @@ export class Replay {
 
   /** Checks that a segment's start record matches the state replayed so far. */
   #compare(record: LogRecord & { readonly type: "start" }): string | undefined {
-    const { facts } = record;
+    const { info } = record;
     const { identity, hardState, checkpoint, lastIndex } = this.state;
     const same =
-      facts.lastIndex === lastIndex &&
-      facts.hardState.term === hardState.term &&
-      facts.hardState.vote === hardState.vote &&
-      facts.hardState.commit === hardState.commit &&
-      facts.checkpoint.meta.index === checkpoint.meta.index &&
-      facts.checkpoint.directory === checkpoint.directory &&
-      facts.identity.memberId === identity.memberId &&
-      facts.identity.clusterId === identity.clusterId;
+      info.lastIndex === lastIndex &&
+      info.hardState.term === hardState.term &&
+      info.hardState.vote === hardState.vote &&
+      info.hardState.commit === hardState.commit &&
+      info.checkpoint.meta.index === checkpoint.meta.index &&
+      info.checkpoint.directory === checkpoint.directory &&
+      info.identity.memberId === identity.memberId &&
+      info.identity.clusterId === identity.clusterId;
     return same ? undefined : "Segment's initial state does not match the end of the previous segment";
   }
 }

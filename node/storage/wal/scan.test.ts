@@ -13,13 +13,13 @@ const IDENTITY = { groupId: 0, clusterId: "", memberId: "00000000000000a1", memb
 function segment(): { bytes: Uint8Array; offsets: number[] } {
   const bytes = new Uint8Array(SEGMENT_BYTES);
   bytes.set(encodeSegmentHeader({ format: 1, generation: GENERATION, bytes: SEGMENT_BYTES, identity: IDENTITY }));
-  const facts = {
+  const info = {
     identity: IDENTITY,
     hardState: { term: 1, vote: "", commit: 0 },
     checkpoint: NO_CHECKPOINT,
     lastIndex: 0,
   };
-  const groups: LogRecord[][] = [[{ type: "start", previous: { generation: 0, offset: 0 }, facts }]];
+  const groups: LogRecord[][] = [[{ type: "start", previous: { generation: 0, offset: 0 }, info }]];
   for (const index of [1, 2])
     groups.push([
       { type: "entries", entries: [{ type: "normal", index, term: 1, data: new Uint8Array(1200).fill(7) }] },

@@ -242,7 +242,7 @@ export class WriteAheadLog implements LogStore {
 
   /** Returns the minimum size of a segment that starts with these records. */
   #segmentBytesFor(recordBytes: number): number {
-    const start: LogRecord = { type: "start", previous: { generation: 0, offset: 0 }, facts: infoOf(this.#written) };
+    const start: LogRecord = { type: "start", previous: { generation: 0, offset: 0 }, info: infoOf(this.#written) };
     return GROUPS_OFFSET + groupBytesMax(recordsBytesMax([start]) + recordBytes) + SECTOR_BYTES;
   }
 
@@ -297,7 +297,7 @@ export class WriteAheadLog implements LogStore {
    */
   #beginSegment(next: PreparedSegment, end: Position & { readonly crc: number }, sealed: string): void {
     const previous = { generation: end.generation, offset: end.offset };
-    const start: LogRecord = { type: "start", previous, facts: infoOf(this.#written) };
+    const start: LogRecord = { type: "start", previous, info: infoOf(this.#written) };
     this.#crc = end.crc;
     this.#active.file.close();
     this.#active = next;

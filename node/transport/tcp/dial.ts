@@ -21,7 +21,7 @@ export interface DialContext {
 /** A handshake response. The caller owns the connection. */
 export interface Handshake {
   readonly connection: Connection;
-  readonly answer: HelloResponse;
+  readonly response: HelloResponse;
   /** The member that the peer's certificate names, where certificates name members. */
   readonly certificateName: string | undefined;
 }
@@ -74,7 +74,7 @@ export function dial(
           connection.destroy(`the peer sent a ${kind} instead of a handshake response`);
           return;
         }
-        settle(undefined, { connection, answer: decodeHelloResponse(payload), certificateName });
+        settle(undefined, { connection, response: decodeHelloResponse(payload), certificateName });
       },
       onEnd: (reason) => settle(new Error(`No response to the handshake: ${reason}`)),
     });

@@ -93,9 +93,9 @@ export class Dialer {
   }
 
   #check(peer: Peer, responded: Handshake): void {
-    const { connection, answer } = responded;
-    if (answer.type === "accepted") connection.protocolVersion = answer.protocolVersion;
-    const decision = checkResponse(this.#context.identity(), peer, answer, responded.certificateName);
+    const { connection, response } = responded;
+    if (response.type === "accepted") connection.protocolVersion = response.protocolVersion;
+    const decision = checkResponse(this.#context.identity(), peer, response, responded.certificateName);
     if (decision.type === "accepted") {
       this.#becomeConnected(connection);
       return;

@@ -43,12 +43,12 @@ export function probe(
   };
 }
 
-function readResponse({ connection, answer, certificateName }: Handshake): ProbeResponse {
+function readResponse({ connection, response, certificateName }: Handshake): ProbeResponse {
   connection.becomeSession({ onFrame: () => undefined, onEnd: () => undefined });
   connection.destroy("the probe is complete");
-  if (answer.type === "refused") return rejection(answer.reason);
-  if (answer.type !== "probed") return rejection(`the peer responded to a probe with "${answer.type}"`);
-  const { reply } = answer;
+  if (response.type === "refused") return rejection(response.reason);
+  if (response.type !== "probed") return rejection(`the peer responded to a probe with "${response.type}"`);
+  const { reply } = response;
   if (certificateName === undefined || certificateName === reply.memberName) return reply;
   return rejection(
     `certificate mismatch: the certificate is for member "${certificateName}", but the handshake is from "${reply.memberName}"`,

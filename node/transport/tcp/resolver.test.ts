@@ -71,12 +71,12 @@ describe("resolving", () => {
     expect(await resolve("127.0.0.1")).toEqual([{ address: "127.0.0.1", family: 4 }]);
     expect((await resolve("localhost")).map(({ address }) => address)).toEqual(["127.0.0.1", "::1"]);
     expect(await resolve("listed")).toEqual([{ address: "10.2.2.2", family: 4 }]);
-    expect(server.asked).toEqual([]);
+    expect(server.queries).toEqual([]);
   });
 
   it("applies the search list, without caching", async () => {
     expect(await resolve("m1.peers.ns.svc")).toEqual([{ address: "10.1.1.1", family: 4 }]);
-    expect([...new Set(server.asked)]).toEqual([
+    expect([...new Set(server.queries)]).toEqual([
       "m1.peers.ns.svc.ns.svc.test",
       "m1.peers.ns.svc.svc.test",
       "m1.peers.ns.svc.test",

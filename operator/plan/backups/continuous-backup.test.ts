@@ -19,7 +19,7 @@ const POD: ShipperPod = {
   ...{ name: "demo-shipper-0", uid: "p", nodeName: "node-1", templateHash: "t" },
   ...{ deleting: false, overdue: false, isNodeSilent: false },
 };
-const SHIPPER: ShipperInfo = { pod: POD, trouble: "", report: REPORT, lastReport: undefined };
+const SHIPPER: ShipperInfo = { pod: POD, problem: "", report: REPORT, lastReport: undefined };
 
 function observed(isReady: boolean, shipper: ShipperInfo | undefined, status: ConcordClusterStatus = {}): Observed {
   const running = runningCluster(SPEC, [1]);
@@ -63,10 +63,10 @@ describe("a continuous backup", () => {
 
   it.each<[string, Partial<ShipperInfo> | undefined]>([
     ["StatefulSet demo-shipper has no pod yet", undefined],
-    ["has no pod yet: FailedCreate: no quota", { pod: undefined, trouble: "FailedCreate: no quota" }],
+    ["has no pod yet: FailedCreate: no quota", { pod: undefined, problem: "FailedCreate: no quota" }],
     ["Node node-1 is not responding", { pod: { ...POD, isNodeSilent: true }, report: undefined }],
     ["Node node-1 is not responding", { pod: { ...POD, deleting: true, overdue: true }, report: undefined }],
-    ['Pod demo-shipper-0 is not running: secret "s3" not found', { trouble: 'secret "s3" not found' }],
+    ['Pod demo-shipper-0 is not running: secret "s3" not found', { problem: 'secret "s3" not found' }],
     ["AccessDenied (403)", { report: { ...REPORT, fault: "AccessDenied (403)" } }],
     ["first full snapshot", {}],
   ])("reports why it is behind: %s", (message, info) => {

@@ -28,15 +28,15 @@ const isShipping = (view: View): boolean => (statefulSetOf(view)?.readyReplicas 
 
 function lagReason(view: View): string {
   const { cluster, shipper } = view.observed;
-  if (!view.founded) return "The backup starts after the cluster is bootstrapped";
-  const { pod, report, trouble = "" } = shipper ?? {};
+  if (!view.bootstrapped) return "The backup starts after the cluster is bootstrapped";
+  const { pod, report, problem = "" } = shipper ?? {};
   if (pod === undefined)
-    return `StatefulSet ${shipperName(cluster)} has no pod yet${trouble === "" ? "" : `: ${trouble}`}`;
+    return `StatefulSet ${shipperName(cluster)} has no pod yet${problem === "" ? "" : `: ${problem}`}`;
   const { name, nodeName = "" } = pod;
   if (pod.isNodeSilent || pod.overdue)
     return `Node ${nodeName} is not responding: pod ${name} will start on another node within two minutes`;
   if (pod.deleting) return `Pod ${name} is being replaced`;
-  if (trouble !== "") return `Pod ${name} is not running: ${trouble}`;
+  if (problem !== "") return `Pod ${name} is not running: ${problem}`;
   if (report === undefined)
     return `Pod ${name} on node ${nodeName} is not responding yet, or its image is older than the operator`;
   return report.fault === ""
@@ -51,7 +51,7 @@ function lagReason(view: View): string {
 export function continuousBackupStatus(view: View): ContinuousBackupStatus | undefined {
   const { cluster, shipper } = view.observed;
   const { continuousBackup } = cluster.spec;
-  if (continuousBackup === undefined || view.clusterId === undefined || !view.founded) return undefined;
+  if (continuousBackup === undefined || view.clusterId === undefined || !view.bootstrapped) return undefined;
   const path = `${continuousPath(continuousBackup.destination, cluster)}${view.clusterId}/`;
   const before = cluster.status.continuousBackup?.path === path ? cluster.status.continuousBackup : undefined;
   const ownOf = (report: ShipperReport | undefined) => (report?.clusterId === view.clusterId ? report : undefined);

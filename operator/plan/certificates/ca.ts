@@ -249,7 +249,7 @@ function providedCa(view: View, ca: CaKind): ProvidedCa | undefined {
   const secret = view.observed.givenSecrets.find(({ name }) => name === secretName);
   const certificate = secret?.certificates["tls.crt"];
   if (secret === undefined) return { secretName, certificate: undefined, fault: absence(view, ca, secretName) };
-  return certificate?.keyMatches === true && certificate.isAuthority
+  return certificate?.keyMatches === true && certificate.isCa
     ? { secretName, certificate, fault: undefined }
     : {
         secretName,
@@ -264,7 +264,7 @@ function absence({ spec, observed }: View, ca: CaKind, secretName: string): stri
   if (spec.tls[ca].issuerRef === undefined) return fault;
   const isCertificate = ({ kind, name }: { readonly kind: string; readonly name: string }) =>
     kind === "Certificate" && name === secretName;
-  const rejection = observed.refusals.find(isCertificate);
+  const rejection = observed.rejections.find(isCertificate);
   if (rejection !== undefined) return `${fault}: ${rejection.message}`;
   const requested = observed.objects.some(isCertificate);
   return `${fault}: ${requested ? `see the status of Certificate ${secretName}` : "it was requested from cert-manager"}`;

@@ -49,7 +49,7 @@ interface CopyPlan {
 }
 
 function planCopy(
-  { observed: { cluster, refusals } }: View,
+  { observed: { cluster, rejections } }: View,
   { namespace, name, secret, unreadable }: ClientCopyInfo,
   source: SecretInfo | undefined,
 ): CopyPlan {
@@ -70,7 +70,7 @@ function planCopy(
   const object = { apiVersion: "v1", kind: "Secret", metadata: { name, namespace } };
   // A rejection applies only to these versions of the target and the source.
   const hash = `${resourceVersion} ${source.resourceVersion}`;
-  const rejection = refusals.find((each) => each.kind === "Secret" && each.name === name && each.hash === hash);
+  const rejection = rejections.find((each) => each.kind === "Secret" && each.name === name && each.hash === hash);
   return {
     ...(rejection?.retry === false ? {} : { action: { type: "copyClientSecret", object, resourceVersion, hash } }),
     ...(rejection === undefined ? {} : { fault: `Cannot update ${place}: ${rejection.message}` }),

@@ -16,7 +16,7 @@ function certificate(overrides: Partial<CertificateInfo> = {}): CertificateInfo 
     dnsNames: [],
     ipAddresses: [],
     uris: [],
-    isAuthority: false,
+    isCa: false,
     publicKeyFingerprint: "leaf",
     keyMatches: true,
     fingerprints: ["leaf"],
@@ -80,7 +80,7 @@ const change = (observed: Observed, name: string, key: string, info: Partial<Cer
 });
 
 test("reintroduces a CA whose key has two identifiers, so that no client is locked out", () => {
-  const given = certificate({ isAuthority: true, fingerprints: ["given"], publicKeyFingerprint: "client" });
+  const given = certificate({ isCa: true, fingerprints: ["given"], publicKeyFingerprint: "client" });
   const signing = { ...given, subjectKeyId: "sha256" };
   const planned = (trusted: Partial<CertificateInfo>) => {
     const observed = complete();

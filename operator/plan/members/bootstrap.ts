@@ -21,7 +21,7 @@ export function bootstrapStep(view: View): Step | undefined {
   const bootstrap = view.observed.cluster.status.founding;
   const founder = view.members.find((member) => member.name === bootstrap?.member);
   const joined = view.members.some((member) => member.recorded?.id !== undefined);
-  if (view.founded || joined || bootstrap === undefined || founder === undefined) return undefined;
+  if (view.bootstrapped || joined || bootstrap === undefined || founder === undefined) return undefined;
   return grant(view, founder, bootstrap.size);
 }
 
@@ -33,9 +33,9 @@ function chooseFounder(view: View): Step | undefined {
     return blocked("Founding", "FoundOnce", why, { terminal: true });
   }
   const ready = view.members.filter((member) => isEmpty(member, uid));
-  if (view.members.length !== view.wanted) return wait("CreatingMembers", "Waiting for the members to be created");
+  if (view.members.length !== view.desired) return wait("CreatingMembers", "Waiting for the members to be created");
   // A survivor occupies a node until its data is copied, so some new members may be unschedulable until then.
-  const needed = status.renewal?.survivor === undefined ? view.wanted : 1;
+  const needed = status.renewal?.survivor === undefined ? view.desired : 1;
   if (ready.length < needed) {
     const others = view.members.filter((member) => !ready.includes(member));
     return wait("WaitingForPods", `Waiting for ${names(others)} to start with an empty volume`);

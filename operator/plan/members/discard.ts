@@ -20,7 +20,7 @@ export const membersOccupyingNodes = (view: View): readonly MemberView[] =>
  */
 export function surplusMembers(view: View): readonly MemberView[] {
   if (view.clusterId !== undefined && view.leader === undefined) return [];
-  const surplus = Math.max(0, presentMembers(view).length - view.wanted);
+  const surplus = Math.max(0, presentMembers(view).length - view.desired);
   return presentMembers(view)
     .filter((member) => !everJoined(member) && (member.report?.state ?? "waiting") === "waiting")
     .toReversed()

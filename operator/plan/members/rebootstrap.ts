@@ -111,7 +111,7 @@ function progress(view: View, renewal: RenewalStatus): TaskPlan {
   const voters = leader?.voters.length ?? 0;
   // A pod on an unreachable node counts as stopped, because nothing more can be done about it.
   const isStopping = view.former.some(({ statefulSet, pod }) => statefulSet !== undefined || pod?.overdue === false);
-  if (leader === undefined || !view.founded || voters < view.wanted || isStopping) {
+  if (leader === undefined || !view.bootstrapped || voters < view.desired || isStopping) {
     return step(wait("Restoring", `Restarting the cluster with data from ${renewal.location}`));
   }
   return done(`Cluster ${clusterId} replaced cluster ${renewal.previousClusterID}`);

@@ -87,7 +87,7 @@ describe("a volume whose file system resize needs a restart", () => {
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3]);
     return {
       ...observed,
-      volumeClaims: observed.volumeClaims.map((each) => ({ ...each, restartWantedSince: SINCE })),
+      volumeClaims: observed.volumeClaims.map((each) => ({ ...each, restartRequestedSince: SINCE })),
       pods: observed.pods.map((each, at) => (restarted.includes(at + 1) ? { ...each, createdAt: SINCE + 1 } : each)),
     };
   };

@@ -54,7 +54,7 @@ const templateOf = (member: MemberView): string | undefined => member.pod?.annot
 
 /** Returns whether a file system resize is waiting for a remount. Each resize causes at most one restart. */
 const needsResizeRestart = ({ pod, claim }: MemberView): boolean =>
-  pod !== undefined && claim?.restartWantedSince !== undefined && pod.createdAt < claim.restartWantedSince;
+  pod !== undefined && claim?.restartRequestedSince !== undefined && pod.createdAt < claim.restartRequestedSince;
 
 /**
  * Restarts idle pods that have an outdated template, are waiting for a volume resize that may be why they are down, or

@@ -15,7 +15,7 @@ import { isHealthy, isLeader, isVoter, type ConfirmedLeader, type MemberView, ty
 export function missingSerials(view: View): readonly number[] {
   if (view.hibernating || (view.clusterId !== undefined && view.leader === undefined)) return [];
   if (membersOccupyingNodes(view).length > 0 || retiring(view).some(({ pod }) => pod?.overdue === false)) return [];
-  const missing = view.wanted - presentMembers(view).length;
+  const missing = view.desired - presentMembers(view).length;
   return Array.from({ length: Math.max(0, missing) }, (_, index) => view.nextSerial + index);
 }
 
@@ -32,7 +32,7 @@ export function awaitCreation(view: View): Step | undefined {
  */
 export function scaleDownStep(view: View, leader: ConfirmedLeader): Step | undefined {
   const configured = view.members.filter((member) => member.configured !== undefined);
-  if (configured.length <= view.wanted) return undefined;
+  if (configured.length <= view.desired) return undefined;
   const leaving = configured.find(({ name }) => name === view.leaving);
   if (leaving !== undefined) return removeStep(view, leader, leaving, "Replacing", "another member replaced it");
   const nodes = byNode(configured);
@@ -47,7 +47,7 @@ export function scaleDownStep(view: View, leader: ConfirmedLeader): Step | undef
       leader,
       victim,
       "ScalingDown",
-      `the cluster has ${configured.length} members and needs ${view.wanted}`,
+      `the cluster has ${configured.length} members and needs ${view.desired}`,
     )
   );
 }
@@ -56,7 +56,7 @@ const rank = (view: View, member: MemberView): number => (isVoter(member) ? (isH
 
 /** Adds every new member as a learner. The first promotion waits until all learners have caught up. */
 export function scaleUpStep(view: View, leader: ConfirmedLeader): Step | undefined {
-  const reason = view.founded ? "ScalingUp" : "Founding";
+  const reason = view.bootstrapped ? "ScalingUp" : "Founding";
   const newcomers = presentMembers(view).filter((member) => member.configured === undefined);
   const joinable = newcomers.find((member) => canJoin(view, member));
   if (joinable !== undefined) {
@@ -95,7 +95,7 @@ function promoteStep(view: View, leader: ConfirmedLeader): Step | undefined {
   if (behind.length > 0) return wait("WaitingForLearner", `Waiting for ${names(behind)} to catch up`);
   return (
     mayPromote(view, leader, first) ??
-    act(view.founded ? "ScalingUp" : "Founding", `Promoting ${first.name} to voter`, {
+    act(view.bootstrapped ? "ScalingUp" : "Founding", `Promoting ${first.name} to voter`, {
       type: "promote",
       leader: leader.target,
       memberName: first.name,

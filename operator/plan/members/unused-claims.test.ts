@@ -21,7 +21,7 @@ const SPEC = { replicas: 1, storage: { storageClassName: "fast" } };
 function rejected(observed: Observed, serial: number): Observed {
   const hash = contentHash(claimOf(buildView(observed), serial));
   const rejection = { kind: "PersistentVolumeClaim", name: claim(serial).name, hash, message: "spec is immutable" };
-  return { ...observed, refusals: [{ reason: "ObjectRefused", retry: false, ...rejection }] };
+  return { ...observed, rejections: [{ reason: "ObjectRefused", retry: false, ...rejection }] };
 }
 
 /** Returns a single member whose PVC matches an earlier spec. */
@@ -47,7 +47,7 @@ describe("a PVC whose update is rejected", () => {
     expect(actions.filter((action) => action.type === "apply" && action.object.kind === claim(1).kind)).toEqual([]);
     expect(status.conditions).toContainEqual(expect.objectContaining({ type: "Stalled", status: "False" }));
     // Once the PVC is gone, the next reconcile creates it.
-    const { actions: next } = plan({ ...observed, volumeClaims: [], refusals: [] }, NOW);
+    const { actions: next } = plan({ ...observed, volumeClaims: [], rejections: [] }, NOW);
     expect(next).toContainEqual(
       expect.objectContaining({ object: expect.objectContaining({ kind: claim(1).kind }) as unknown }),
     );

@@ -17,7 +17,7 @@ export function isReplaceable(view: View, member: MemberView): boolean {
   const isUnused = claim.phase === "Pending" || (view.clusterId === undefined && report?.state === "waiting");
   if (!isUnused) return false;
   const hash = contentHash(claimOf(view, serial));
-  return view.observed.refusals.some(
+  return view.observed.rejections.some(
     (rejection) => rejection.reason === "ObjectRefused" && rejection.name === claim.name && rejection.hash === hash,
   );
 }

@@ -18,7 +18,7 @@ export interface ConditionInput {
   /** Problems that prevent the certificates from matching the spec. */
   readonly faults: readonly string[];
   /** Writes that were rejected, or that another controller keeps reverting. */
-  readonly refusals: readonly Rejection[];
+  readonly rejections: readonly Rejection[];
   readonly voters: number;
   /** Voters whose pod is ready. */
   readonly healthy: number;
@@ -72,7 +72,7 @@ function availableCondition({ view, voters, healthy, step, starting }: Condition
     return condition("False", "ClusterIDMismatch", step.message);
   }
   if (view.hibernating) return condition("False", "Hibernated", HIBERNATED);
-  if (!view.founded) return condition("False", "Founding", "The cluster is being bootstrapped");
+  if (!view.bootstrapped) return condition("False", "Founding", "The cluster is being bootstrapped");
   const text = `${healthy} of ${voters} voters are ready`;
   if (voters === 0 || healthy < majority(voters)) return condition("False", starting ? "Starting" : "QuorumLost", text);
   return condition("True", healthy === voters ? "QuorumHealthy" : "QuorumAvailable", text);
@@ -173,7 +173,7 @@ function progressingCondition({ paused }: ConditionInput, incomplete: ConditionV
 function degradedCondition({ view, voters, healthy, starting, completing }: ConditionInput): ConditionValue {
   const designed = view.spec.replicas - majority(view.spec.replicas);
   if (view.hibernating) return condition("False", "Hibernated", HIBERNATED);
-  if (!view.founded) return condition("False", "Founding", "The cluster is being bootstrapped");
+  if (!view.bootstrapped) return condition("False", "Founding", "The cluster is being bootstrapped");
   const tolerated = healthy - majority(voters);
   const text = `${healthy} of ${voters} voters are ready`;
   if (tolerated < 0 ? starting : completing && healthy < voters) return condition("False", "Starting", text);
@@ -207,16 +207,16 @@ const alarmsOf = ({ observed, leader }: View): readonly string[] =>
   (leader?.report ?? observed.reports.toSorted((a, b) => b.revision - a.revision)[0])?.alarms ?? [];
 
 function initializedCondition({ view }: ConditionInput): ConditionValue {
-  return view.founded
+  return view.bootstrapped
     ? condition("True", "Founded", `Cluster ${view.clusterId ?? ""} is bootstrapped`)
     : condition("False", "Founding", "Not all initial members are voters yet");
 }
 
-function stalledCondition({ view, step, paused, deadlinePassed, refusals }: ConditionInput): ConditionValue {
+function stalledCondition({ view, step, paused, deadlinePassed, rejections }: ConditionInput): ConditionValue {
   if (step?.type === "blocked" && step.terminal) return condition("True", step.invariant, step.message);
   const alarms = alarmsOf(view);
   if (alarms.length > 0 && !view.hibernating) return condition("True", "NoSpace", noSpaceText(view, alarms));
-  const [rejection] = refusals;
+  const [rejection] = rejections;
   if (rejection !== undefined)
     return condition("True", rejection.reason, `${rejection.kind} ${rejection.name}: ${rejection.message}`);
   if (deadlinePassed && !paused) {

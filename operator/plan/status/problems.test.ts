@@ -14,9 +14,9 @@ const node = (name: string, silentMs = 0) => ({ name, gone: false, silentMs, lab
 
 describe("the status of a cluster with problems", () => {
   it("includes the pod's own message", () => {
-    const trouble = { reason: "ImagePullBackOff", message: "cannot pull concord:9.9.9" };
+    const problem = { reason: "ImagePullBackOff", message: "cannot pull concord:9.9.9" };
     const observed = runningCluster({ replicas: 3 }, [1, 2, 3], {
-      2: { pod: { ...unready, trouble }, silent: true, inactive: true },
+      2: { pod: { ...unready, problem }, silent: true, inactive: true },
     });
     expect(reported(observed)).toMatch(
       /^False ImagePullBackOff: .*demo-m2: ImagePullBackOff: cannot pull concord:9.9.9/,
@@ -25,8 +25,8 @@ describe("the status of a cluster with problems", () => {
   });
 
   it("ends with the next step, once for all members that have the same problem", () => {
-    const trouble = { reason: "Unschedulable", message: "0/3 nodes are available." };
-    const stuck = { pod: { ...unready, trouble }, silent: true, inactive: true };
+    const problem = { reason: "Unschedulable", message: "0/3 nodes are available." };
+    const stuck = { pod: { ...unready, problem }, silent: true, inactive: true };
     const text = reported(runningCluster({ replicas: 5 }, [1, 2, 3, 4, 5], { 4: stuck, 5: stuck }));
     expect(text).toMatch(/demo-m4: .* available\. demo-m5: .* available\. Add nodes, .* relax spec\.scheduling$/);
     expect(text.match(/Add nodes/g)).toHaveLength(1);

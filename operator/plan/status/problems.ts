@@ -66,7 +66,7 @@ function problemOf(view: View, member: MemberView): Problem | undefined {
   const unbound = claim?.phase === "Pending" ? incidentOf(claim) : undefined;
   if (unbound !== undefined) return { ...unbound, message: `PVC ${claim?.name ?? ""}: ${unbound.message}` };
   if (pod === undefined) return incidentOf(statefulSet);
-  if (pod.trouble !== undefined) return pod.trouble;
+  if (pod.problem !== undefined) return pod.problem;
   const isAlone = report?.state === "running" && report.leaderId === "" && configured?.active === false;
   return isAlone ? { reason: "Isolated", message: "it is running but cannot reach any other member" } : incidentOf(pod);
 }

@@ -33,7 +33,7 @@ export interface StatusOptions {
   readonly forgotten: ReadonlySet<string>;
   /** Problems with user-provided certificates and with copies of the client Secret. */
   readonly faults: readonly string[];
-  readonly refusals: readonly Rejection[];
+  readonly rejections: readonly Rejection[];
 }
 
 /** Plans the cluster's status. Equal states give equal values, so a steady state causes no writes. */
@@ -49,7 +49,7 @@ export function planStatus(view: View, options: StatusOptions, now: number): Con
     step: options.step,
     paused: options.paused,
     faults: options.faults,
-    refusals: options.refusals,
+    rejections: options.rejections,
     voters: quorum.voters,
     healthy: quorum.healthy,
     members,
@@ -60,7 +60,7 @@ export function planStatus(view: View, options: StatusOptions, now: number): Con
   };
   const conditions = withTransitionTimes(planConditions(input), previous.conditions ?? [], generation, now);
   const ready = conditionOf(conditions, "Ready")?.status === "True";
-  const bootstrapTime = previous.bootstrapTime ?? (view.founded ? formatTime(now) : undefined);
+  const bootstrapTime = previous.bootstrapTime ?? (view.bootstrapped ? formatTime(now) : undefined);
   return compact({
     observedGeneration: generation,
     conditions: [...conditions],
@@ -94,7 +94,7 @@ function bootstrapOf(view: View, step: Step | undefined): BootstrapStatus | unde
     member: chosen.member,
     memberID: chosen.memberId,
     volumeClaimUID: chosen.volumeClaimUid,
-    size: view.wanted,
+    size: view.desired,
   };
 }
 

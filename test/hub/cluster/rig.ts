@@ -73,9 +73,9 @@ export class HubCluster {
     };
     const wrapFolder = (folder: Folder): Folder => ({
       ...{ name: folder.name, list: (below) => folder.list(below), readEnd: (...args) => folder.readEnd(...args) },
-      place: (name) => ({
-        ...{ name, read: () => folder.place(name).read(), remove: () => folder.place(name).remove() },
-        write: (bytes) => step(`folder.write ${name}`, () => folder.place(name).write(bytes)),
+      location: (name) => ({
+        ...{ name, read: () => folder.location(name).read(), remove: () => folder.location(name).remove() },
+        write: (bytes) => step(`folder.write ${name}`, () => folder.location(name).write(bytes)),
       }),
     });
     const logger = SILENT_LOGGER;

@@ -168,11 +168,11 @@ export class Rig implements AsyncDisposable {
       name: folder.name,
       list: (below) => step("folder.list", () => folder.list(below)),
       readEnd: (name, bytes) => step(`folder.read ${name}`, () => folder.readEnd(name, bytes)),
-      place: (name) => ({
-        name: folder.place(name).name,
-        read: () => step(`folder.read ${name}`, () => folder.place(name).read()),
-        write: (bytes) => step(`folder.write ${name}`, () => folder.place(name).write(bytes)),
-        remove: () => step(`folder.remove ${name}`, () => folder.place(name).remove()),
+      location: (name) => ({
+        name: folder.location(name).name,
+        read: () => step(`folder.read ${name}`, () => folder.location(name).read()),
+        write: (bytes) => step(`folder.write ${name}`, () => folder.location(name).write(bytes)),
+        remove: () => step(`folder.remove ${name}`, () => folder.location(name).remove()),
       }),
     });
     try {

@@ -89,12 +89,12 @@ export class AccessFixture extends Fixture {
     return this.machine.apply({ ...header, index: this.machine.appliedIndex + 1 }, command);
   }
 
-  verdict(actor: Actor | undefined, command: Command): Result {
+  result(actor: Actor | undefined, command: Command): Result {
     return resultOf(this.applyAs(actor, command));
   }
 
   change({ puts = [], deletes = [] }: Partial<AccessChange>, actor: Actor = MEMBER): Result {
-    return this.verdict(actor, { type: "access", epoch: this.machine.access.epoch, puts, deletes });
+    return this.result(actor, { type: "access", epoch: this.machine.access.epoch, puts, deletes });
   }
 
   /** Adds the objects in as many changes as necessary. */

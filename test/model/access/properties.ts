@@ -49,7 +49,7 @@ const decisions: Property = {
       // Token expiry is checked only at the API.
       const desired = expected(0);
       const before = desired === "ok" ? undefined : contentOf(at);
-      const result = at.verdict(actor, command);
+      const result = at.result(actor, command);
       const isDenied = result === "unauthenticated" || result === "permissionDenied";
       assert.equal(isDenied ? result : "ok", desired, "Apply disagrees with the oracle");
       if (isDenied) assert.deepEqual(contentOf(at), before, "A denied command changed the state");

@@ -38,7 +38,7 @@ export class QueryFixture extends Fixture implements QueryHost {
     now: (): number => (this.#nowMs += 2),
     defer: (callback: () => void): void => void this.#deferred.push(callback),
   };
-  readonly turns = new ReadScheduler(this.environment);
+  readonly scheduler = new ReadScheduler(this.environment);
   readonly warnings: string[] = [];
   readonly logger = { warn: (message: string): void => void this.warnings.push(message) };
   readonly limits = { quotaBytes: OPTIONS.quotaBytes };

@@ -26,7 +26,7 @@ export const MUTANTS = [
   mutant("a lookup does not catch up", "lookup", "index.position >= position", "true"),
   mutant("a lookup uses an unfinished build", "lookup", 'index.state === "ready"', 'index.state !== "closed"'),
   mutant("a lookup forgets later changes", "lookup", "at < end", "false"),
-  mutant("a lookup forgets unevaluated keys", "lookup", "entries.walk(entriesOfScalar(UNJUDGED, keys)), ", ""),
+  mutant("a lookup forgets unevaluated keys", "lookup", "entries.walk(entriesOfScalar(UNEVALUATED, keys)), ", ""),
   mutant("a lookup pins no entries", "lookup", "reading.keep(entries.pin());", ""),
   mutant("a lookup leaves its range", "lookup", "rows.isIn(keys, slot)", "true"),
   mutant("an index serves more than its prefix", "lookup", " || !contains(index.span, selection)", ""),

@@ -80,7 +80,7 @@ export class FakeCluster {
       healthAddress: undefined,
       instance: "operator-test",
       client: { queriesPerSecond: 2000, burst: 2000 },
-      doors: { port: this.#port, freshMs: 20, probeMs: 1000 },
+      memberClients: { port: this.#port, freshMs: 20, probeMs: 1000 },
       retryMsMax: 200,
       reflector: { backoffMs: 20, backoffMsMax: 100 },
       ...options,

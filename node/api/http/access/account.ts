@@ -34,9 +34,9 @@ const me = endpoint({
   responses: [json("The caller", Caller)],
   async handle(exchange) {
     const principal = exchange.principal();
-    const { actor, user, rights } = await exchange.services.access.self(principal);
-    const { access } = exchange.services.authority;
-    const roles = rights?.roles.map(({ name }) => name) ?? [];
+    const { actor, user, permissions } = await exchange.services.access.self(principal);
+    const { access } = exchange.services.authorizer;
+    const roles = permissions?.roles.map(({ name }) => name) ?? [];
     const needsNoUser = (type: Capability): boolean => rejectionWithoutUsers(principal, [{ type }]) === undefined;
     const isLimited = limitedRoleOf(principal) !== undefined;
     const withoutAuth = { keys: !isLimited, capabilities: CAPABILITIES.filter(needsNoUser) };
@@ -47,7 +47,7 @@ const me = endpoint({
       roles,
       permissions: roles.flatMap((name) => permissionsJson(name, access.get("role", name)?.permissions)),
       capabilities: CAPABILITIES.filter(
-        (capability) => rights?.has(capability) ?? (isLimited && needsNoUser(capability)),
+        (capability) => permissions?.has(capability) ?? (isLimited && needsNoUser(capability)),
       ),
       ...(access.mode === "on" ? {} : { withoutAuth }),
     } satisfies Caller);

@@ -92,6 +92,6 @@ const remove = endpoint({
 export const ISSUER_ENDPOINTS: readonly Endpoint[] = [list, get, put, remove];
 
 function issuerInfo({ services }: Exchange, issuer: StoredOf<"issuer">): IssuerInfo {
-  const refreshStatus = services.authority.keyRefresh.statuses().get(issuer.name);
+  const refreshStatus = services.authorizer.keyRefresh.statuses().get(issuer.name);
   return { name: issuer.name, ...definitionOf(issuer), ...(refreshStatus && { refreshStatus }), epoch: issuer.epoch };
 }

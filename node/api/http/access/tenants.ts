@@ -76,7 +76,7 @@ const put = endpoint({
       };
     });
     // The keys of a new tenant are counted when the change is applied.
-    sendObject(exchange, tenantInfo(exchange.services.authority.access, stored));
+    sendObject(exchange, tenantInfo(exchange.services.authorizer.access, stored));
   },
 });
 
