@@ -18,7 +18,7 @@ import { BootstrapDriver, BootstrapWait } from "./bootstrap.ts";
 import { bootstrapList, type MemberOptions } from "./member-options.ts";
 import { Publisher } from "./publisher.ts";
 import { QuotaGuard } from "./quota-guard.ts";
-import { findTwin, ignoredList, probedMembers } from "./return.ts";
+import { findTwin, ignoredList, probedMembers } from "./startup-checks.ts";
 import { isAlone, type RecoveredState, recoverState, RESTORE_ADVICE } from "./recovery.ts";
 import { Rejoin, Repair } from "./repair.ts";
 import { GROUP_ID } from "../constants.ts";
