@@ -124,9 +124,13 @@ describe("keys and values", () => {
     const path = "/api/v1/kv/k";
     const put = (headers: Record<string, string>): Promise<unknown> =>
       http.call({ method: "PUT", path, headers, body: "v" });
-    await expect(put({ "if-match": '"2"' })).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
+    const failed = (message: string) => ({ code: "CONCORD_CONDITION_FAILED", message });
+    await expect(put({ "if-match": "*" })).rejects.toMatchObject(failed("The key does not exist"));
+    await expect(put({ "if-match": '"2"' })).rejects.toMatchObject(
+      failed("The key is not at revision 2; read it again"),
+    );
     await put({ "if-none-match": "*" });
-    await expect(put({ "if-none-match": "*" })).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
+    await expect(put({ "if-none-match": "*" })).rejects.toMatchObject(failed("The key already exists"));
     await put({ "if-match": '"2"' });
     await expect(http.call({ method: "DELETE", path, headers: { "if-match": '"2"' } })).rejects.toMatchObject({
       code: "CONCORD_CONDITION_FAILED",
