@@ -201,7 +201,7 @@ function fieldOf(name: string, part: Part): Field {
 /** Returns undefined for a path, which can have any type. */
 function typeOf(field: Field): "string" | "number" | undefined {
   if (typeof field !== "string") return undefined;
-  return TEXT_FIELDS.some((field) => field === field) ? "string" : "number";
+  return TEXT_FIELDS.some((each) => each === field) ? "string" : "number";
 }
 
 /** Gives hints for operators from other databases. */
