@@ -5,6 +5,15 @@ import { defineConfig, type ViteUserConfig } from "vitest/config";
 /** This test checks the requests that the other tests recorded, so it runs last. */
 const LAST = "test/integration/operator-rbac.test.ts";
 const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
+/** These tests are expensive even at their smallest size, so only `npm run test:deep` runs them. */
+const DEEP_ONLY = [
+  "client-cluster",
+  "lease-chaos",
+  "restored-cluster",
+  "rolling-restart",
+  "shipped-log",
+  "watch-chaos",
+].map((name) => `test/integration/${name}.test.ts`);
 const permissions = join(tmpdir(), `concord-rbac-${process.pid}`);
 process.env["CONCORD_TEST_RBAC"] = permissions;
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;
@@ -33,6 +42,8 @@ export const SHARED = {
   pool: "forks",
   // Many tests spend most of their time waiting for members.
   maxWorkers: availableParallelism() + 3,
+  // The workers keep all cores busy, so parallel garbage collection would only add about a tenth to the CPU time.
+  execArgv: ["--single-threaded-gc", "--min-semi-space-size=32"],
   // Node.js runs the sources directly, and test files share loaded modules, which cuts the time to a third. No test
   // mocks a module, so the loader that would parse every test file for `vi.mock` is off.
   experimental: { viteModuleRunner: false, nodeLoader: false },
@@ -51,7 +62,7 @@ export default defineConfig({
         test: {
           name: "all",
           include: ["node/**/*.test.ts", "operator/**/*.test.ts", "hub/**/*.test.ts", "test/**/*.test.ts"],
-          exclude: [...ELSEWHERE, LAST],
+          exclude: [...ELSEWHERE, ...DEEP_ONLY, LAST],
           // With order 0 and a single worker, vitest would run this group after all others.
           sequence: { groupOrder: 1 },
         },
