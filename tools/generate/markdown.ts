@@ -59,7 +59,8 @@ export const paragraph = (text: string): string => wrapped(text, "", "").join(""
 
 /** Wraps text into lines that end with a line break. It never breaks inline code or a link. */
 function wrapped(text: string, first: string, next: string): string[] {
-  const words = text.match(/(?:`[^`]*`|\[[^\]]*\]\([^)]*\)|[^\s`])+/g) ?? [];
+  // A number such as "401." stays with the word before it, because a line that starts with it looks like a list item.
+  const words = text.match(/(?:`[^`]*`|\[[^\]]*\]\([^)]*\)|[^\s`]| (?=\d+\.(?!\S)))+/g) ?? [];
   const lines: string[] = [];
   let line = first;
   let isEmpty = true;
