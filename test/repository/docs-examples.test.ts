@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, expect, test } from "vitest";
+import { IS_DEEP } from "../support/depth.ts";
 import {
   commandLines,
   commentExamples,
@@ -146,7 +147,10 @@ test.each(["queries", "watches", "conditional-writes", "diff-and-revert"])(
   },
 );
 
-test.each(RUNNABLE.map((example, at) => [titleOf(example), example, at] as const))(
+// Each example takes a process of its own, so only the deep run includes those of the manual.
+const RUN_NOW = RUNNABLE.filter(({ path }) => IS_DEEP || !path.startsWith("docs/"));
+
+test.each(RUN_NOW.map((example, at) => [titleOf(example), example, at] as const))(
   "%s exits cleanly and prints the stated output",
   async (_, example, at) => {
     const program = programDirectory(String(at));

@@ -5,17 +5,28 @@ import { defineConfig, type ViteUserConfig } from "vitest/config";
 /** This test checks the requests that the other tests recorded, so it runs last. */
 const LAST = "test/integration/operator-rbac.test.ts";
 const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
-/** These tests are expensive even at their smallest size, so only `npm run test:deep` runs them. */
-const DEEP_ONLY = [
-  "client-cluster",
-  "lease-chaos",
-  "restored-cluster",
-  "rolling-restart",
-  "shipped-log",
-  "watch-chaos",
-].map((name) => `test/integration/${name}.test.ts`);
-const permissions = join(tmpdir(), `concord-rbac-${process.pid}`);
-process.env["CONCORD_TEST_RBAC"] = permissions;
+/** Only `npm run test:deep` runs these long tests, so that `npm test` stays within six minutes on two cores. */
+export const DEEP_ONLY = [
+  "hub/cluster/history",
+  "hub/import-samples",
+  "hub/model",
+  "hub/storage",
+  "integration/client-cluster",
+  "integration/expensive-requests",
+  "integration/lease-chaos",
+  "integration/member-life",
+  "integration/migrate",
+  "integration/odd-arguments",
+  "integration/restored-clients",
+  "integration/restored-cluster",
+  "integration/rolling-restart",
+  "integration/shipped-log",
+  "integration/watch-apis",
+  "integration/watch-chaos",
+  "model/operator-plan",
+].map((name) => `test/${name}.test.ts`);
+const rbacDirectory = join(tmpdir(), `concord-rbac-${process.pid}`);
+process.env["CONCORD_TEST_RBAC"] = rbacDirectory;
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;
 
 /**
@@ -48,7 +59,7 @@ export const SHARED = {
   // mocks a module, so the loader that would parse every test file for `vi.mock` is off.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   isolate: false,
-  env: { CONCORD_TEST_RBAC: permissions, NODE_COMPILE_CACHE, ...WITHOUT_AWS },
+  env: { CONCORD_TEST_RBAC: rbacDirectory, NODE_COMPILE_CACHE, ...WITHOUT_AWS },
   setupFiles: [tool("file-setup.ts")],
   globalSetup: [tool("fresh-program.ts"), tool("rbac-directory.ts")],
 } satisfies ViteUserConfig["test"];

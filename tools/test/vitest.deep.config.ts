@@ -1,11 +1,11 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
-import { SHARED } from "./vitest.config.ts";
+import { DEEP_ONLY, SHARED } from "./vitest.config.ts";
 
 // Tests that import `support/depth.ts` run here with more seeds, faults and kills.
-const include = globSync("test/**/*.test.ts", { cwd: SHARED.root }).filter((path) =>
-  readFileSync(join(SHARED.root, path), "utf8").includes("support/depth.ts"),
+const include = globSync("test/**/*.test.ts", { cwd: SHARED.root }).filter(
+  (path) => DEEP_ONLY.includes(path) || readFileSync(join(SHARED.root, path), "utf8").includes("support/depth.ts"),
 );
 
 /** Its ledger excuses a duplicate only near a fault, and other tests on the same cores would stall its nine servers. */
