@@ -60,7 +60,7 @@ spec:
                       description: 'Image name, including the registry. Default: the repository of the operator''s image.'
                       x-kubernetes-validations:
                         - rule: self.matches(r"^([A-Za-z0-9.-]+(:[0-9]+)?/|\[[0-9A-Fa-f:]+\](:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9_.-]*)?(@sha256:[0-9a-f]{64})?$")
-                          message: expected a lowercase image name, such as ghcr.io/concord-kv/concord, without https://
+                          message: expected a lowercase image name, such as registry.example.com/concord, without https://
                     tag:
                       type: string
                       maxLength: 256

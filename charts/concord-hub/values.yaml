@@ -1,4 +1,4 @@
-# The manual: https://github.com/concord-kv/concord/blob/main/docs/hub/kubernetes.md
+# How to use this chart: docs/hub/kubernetes.md in Concord's repository.
 
 # Replaces the chart's name in object names.
 nameOverride: ""
@@ -7,6 +7,7 @@ fullnameOverride: ""
 
 image:
   registry: ""
+  # The default image is not published. Build your own, and name it here.
   repository: ghcr.io/concord-kv/concord
   # Default: the chart's appVersion.
   tag: ""

@@ -1,4 +1,4 @@
-# How to use the operator: https://github.com/concord-kv/concord/blob/main/docs/operate/kubernetes.md
+# How to use this chart: docs/operate/kubernetes.md in Concord's repository.
 
 # Replaces the chart's name in object names.
 nameOverride: ""
@@ -11,6 +11,7 @@ replicaCount: 1
 # Image of the operator, and the default image of new clusters.
 image:
   registry: ""
+  # The default image is not published. Build your own, and name it here.
   repository: ghcr.io/concord-kv/concord
   # Default: the chart's appVersion.
   tag: ""

@@ -1,11 +1,27 @@
 import { expect, test } from "vitest";
-import { DOCUMENTS, textOf } from "./documents.ts";
+import { FILES, textOf } from "./documents.ts";
 
-// Concord's repository, package and image are not published, so a page that names them sends its reader nowhere, or to
+// Concord's repository, package and image are not published, so a file that names them sends its reader nowhere, or to
 // someone else's code. Remove a pattern once its target is published.
 
-/** This page explains how to publish, so it has to name the targets. */
-const RELEASE_PAGE = "tools/release/README.md";
+const TEXT = /\.(?:md|tsx?|js|json|ya?ml|tpl|txt|html|proto)$|Dockerfile$/;
+
+/** The release's page, scripts and workflow have to name the targets, and so does the code that tests them. */
+const EXEMPT = /^tools\/release\/|^\.github\/workflows\/release\.yml$|^test\/.*(?<!\.md)$|\.test\.ts$/;
+
+/** The lines that keep an unpublished name, as `path: line`. */
+const KEPT: readonly RegExp[] = [
+  // The default image is a released default. Mirrors and `image.registry` depend on its name.
+  /^charts\/[\w./-]+\.yaml: (?:repository|image|containerImage): ghcr\.io\//,
+  /^tools\/generate\/manifest\.ts: export const IMAGE = /,
+  // This annotation is released too, and the receiver of an alert may require an absolute URL in it.
+  /^charts\/concord-hub\/files\/rules\.yaml: runbook_url: /,
+  // Registries read this metadata to connect the package and the image to their source.
+  /^package\.json: "(?:url|homepage|bugs)": /,
+  /^Dockerfile: org\.opencontainers\.image\.source=/,
+  // These apply only in a checkout or after npm has started Concord, where npx finds the local package.
+  /^(?:hub\/cli\/serve\.ts|tools\/build\/prepare\.js|tools\/kubernetes\/instructions\.ts): .*\bnpx concord\b/,
+];
 
 const UNPUBLISHED: readonly RegExp[] = [
   /(?:github\.com|githubusercontent\.com|github|ghcr\.io|docker\.io|quay\.io)[:/]concord-kv\b/,
@@ -30,11 +46,13 @@ test.each([
   expect(namesUnpublished(line)).toBe(expected);
 });
 
-test("no page names an unpublished address, package or image", () => {
-  const found = DOCUMENTS.filter((path) => path !== RELEASE_PAGE).flatMap((path) =>
+test("no file names an unpublished address, package or image, apart from the listed lines", () => {
+  const found = FILES.filter((path) => TEXT.test(path) && !EXEMPT.test(path)).flatMap((path) =>
     textOf(path)
       .split("\n")
-      .flatMap((line, at) => (namesUnpublished(line) ? [`${path}:${at + 1} ${line.trim()}`] : [])),
+      .filter(namesUnpublished)
+      .map((line) => `${path}: ${line.trim()}`),
   );
-  expect(found).toEqual([]);
+  expect(found.filter((line) => !KEPT.some((pattern) => pattern.test(line)))).toEqual([]);
+  expect(KEPT.filter((pattern) => !found.some((line) => pattern.test(line)))).toEqual([]);
 });

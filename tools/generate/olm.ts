@@ -8,7 +8,6 @@ import { CLUSTER_RULES, LEASE_RULES, POLICY_RULES } from "./rbac.ts";
 type Json = Record<string, unknown>;
 
 const ROOT = new URL("../../", import.meta.url);
-const REPOSITORY = "https://github.com/concord-kv/concord";
 const CHANNEL = "candidate";
 
 /** The bundle's annotations for the Operator Lifecycle Manager (OLM). They are also the labels of its image. */
@@ -52,8 +51,6 @@ export function buildServiceVersion(): Json {
         categories: "Database",
         containerImage: IMAGE,
         description: "Runs Concord, a strongly consistent key-value and coordination store",
-        repository: REPOSITORY,
-        support: REPOSITORY,
       },
     },
     spec: {
@@ -63,8 +60,7 @@ export function buildServiceVersion(): Json {
       keywords: ["key-value", "etcd", "raft", "coordination", "database"],
       maturity: "alpha",
       minKubeVersion: "1.30.0",
-      provider: { name: "Concord", url: REPOSITORY },
-      links: [{ name: "Documentation", url: `${REPOSITORY}/blob/main/docs/operate/kubernetes.md` }],
+      provider: { name: "Concord" },
       icon: [
         { base64data: readFileSync(new URL("charts/icon.svg", ROOT)).toString("base64"), mediatype: "image/svg+xml" },
       ],

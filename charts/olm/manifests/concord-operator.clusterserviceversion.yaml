@@ -125,8 +125,6 @@ metadata:
     categories: Database
     containerImage: ghcr.io/concord-kv/concord:0.3.0
     description: Runs Concord, a strongly consistent key-value and coordination store
-    repository: https://github.com/concord-kv/concord
-    support: https://github.com/concord-kv/concord
 spec:
   displayName: Concord
   version: 0.3.0
@@ -156,10 +154,6 @@ spec:
   minKubeVersion: 1.30.0
   provider:
     name: Concord
-    url: https://github.com/concord-kv/concord
-  links:
-    - name: Documentation
-      url: https://github.com/concord-kv/concord/blob/main/docs/operate/kubernetes.md
   icon:
     - base64data: PHN2ZyB4bWxucz0iaHR0cDovL3d3dy53My5vcmcvMjAwMC9zdmciIHZpZXdCb3g9IjAgMCA2NCA2NCI+PHJlY3Qgd2lkdGg9IjY0IiBoZWlnaHQ9IjY0IiByeD0iMTQiIGZpbGw9IiMxZDM1NTciLz48Y2lyY2xlIGN4PSIzMiIgY3k9IjM0IiByPSIxNyIgZmlsbD0ibm9uZSIgc3Ryb2tlPSIjYThkYWRjIiBzdHJva2Utd2lkdGg9IjQiLz48ZyBmaWxsPSIjZjFmYWVlIj48Y2lyY2xlIGN4PSIzMiIgY3k9IjE3IiByPSI3Ii8+PGNpcmNsZSBjeD0iMTcuMyIgY3k9IjQyLjUiIHI9IjciLz48Y2lyY2xlIGN4PSI0Ni43IiBjeT0iNDIuNSIgcj0iNyIvPjwvZz48L3N2Zz4K
       mediatype: image/svg+xml

@@ -66,7 +66,7 @@ const IMAGE_NAME = String.raw`^([A-Za-z0-9.-]+(:[0-9]+)?/|\[[0-9A-Fa-f:]+\](:[0-
 export const ImageSpec = Type.Object(
   {
     repository: Type.Optional(
-      written(IMAGE_NAME, "a lowercase image name, such as ghcr.io/concord-kv/concord, without https://", {
+      written(IMAGE_NAME, "a lowercase image name, such as registry.example.com/concord, without https://", {
         maxLength: 512,
         description: "Image name, including the registry. Default: the repository of the operator's image.",
       }),
