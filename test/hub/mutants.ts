@@ -181,7 +181,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "files are not encrypted",
-    file: "hub/history/files/flush.ts",
+    file: "hub/history/files/replace.ts",
     find: "isEncrypted: settings.encryption",
     replace: "isEncrypted: false",
     foundBy: rule("in the store, the journal, the files"),

@@ -1,24 +1,12 @@
 import { targetOfPartial } from "../../../common/objects/file-location.ts";
-import type { Groups } from "../partition/groups.ts";
-import { rewriteInWorker } from "../parquet/encoder.ts";
-import { isDamaged } from "../parquet/files.ts";
-import {
-  fileAt,
-  isSmall,
-  mayNeedMerge,
-  overlaps,
-  packed,
-  type Range,
-  resolveFiles,
-  type Size,
-  type StoredFile,
-  storedFile,
-} from "../parquet/layout.ts";
-import type { Person } from "../partition/person.ts";
-import { summaryOf } from "../partition/reads.ts";
-import type { Row } from "../model/row.ts";
 import { observed, type Tally } from "../model/telemetry.ts";
+import { isDamaged } from "../parquet/files.ts";
+import { fileAt, mayNeedMerge, overlaps, resolveFiles, type StoredFile } from "../parquet/layout.ts";
+import type { Groups } from "../partition/groups.ts";
+import type { Person } from "../partition/person.ts";
 import { removeReleased } from "../partition/writes.ts";
+import { merge, unconfirmedOf } from "./merge.ts";
+import { adopt, replace } from "./replace.ts";
 
 /**
  * Moves a person's tail into files, merges small files, and then lets the journal forget the changes. A crash at any
@@ -57,81 +45,6 @@ async function despiteDamage(person: Person, work: () => Promise<unknown>): Prom
     return false;
   }
 }
-
-/** Writes the files that replace a range, switches readers over to them, and removes the old ones. */
-async function replace(
-  person: Person,
-  range: Range,
-  changed: number,
-  rows: readonly Row[],
-  tally: Tally,
-): Promise<void> {
-  const { files, settings } = person.partition.services;
-  const key = person.existingKey;
-  const old = person.files.filter((file) => overlaps(file, range) && !file.isLost);
-  const inputs = [];
-  for (const file of old) inputs.push({ name: file.name, bytes: (await files.verified(key, file)).bytes });
-  const result = await rewriteInWorker({
-    first: range.first,
-    last: range.last,
-    changed,
-    inputs,
-    rows,
-    key: key.cipher,
-    isEncrypted: settings.encryption,
-    expiredBeforeMs: Date.now() - settings.keepHistoryMs,
-  });
-  person.hasLeftovers = true;
-  for (const { file, bytes } of result.files) {
-    const write = (): Promise<void> => files.write(key, file, bytes);
-    await (old.length > 1 ? person.partition.merges.record(person, file.name, write) : write());
-    tally.bytes += bytes.length;
-  }
-  // If this hub is still the owner, the next one will list the new files, and so will not miss the old ones.
-  person.partition.checkRunning();
-  tally.rows += result.rows;
-  const kept = person.files.filter((file) => !overlaps(file, range));
-  adopt(
-    person,
-    [...kept, ...result.files.map(({ file }) => file)].sort((a, b) => a.first - b.first),
-  );
-  if (result.expired > 0) person.renewCacheKey();
-  for (const { name } of old) await files.remove(key, name);
-  person.hasLeftovers = false;
-}
-
-function adopt(person: Person, files: readonly StoredFile[]): void {
-  person.files = files;
-  person.tail.dropFiled(person.filed);
-}
-
-/** Merges the small files at the end of a history, once there are too many. */
-async function merge(person: Person): Promise<void> {
-  const { files, logger } = person.partition.services;
-  const small: { readonly file: StoredFile; readonly size: Size }[] = [];
-  for (const file of person.files.toReversed()) {
-    if (file.isLost || files.isKnownDamaged(person.existingKey, file)) break;
-    const size = await summaryOf(person, file).then(
-      (summary) => summary.size,
-      (error: unknown) => {
-        if (!isDamaged(error)) throw error;
-      },
-    );
-    if (size === undefined || !isSmall(size)) break;
-    small.unshift({ file, size });
-  }
-  if (!mayNeedMerge(small)) return;
-  for (const group of packed(small, ({ size }) => size).filter(({ length }) => length > 1)) {
-    const range = { first: group[0]?.file.first ?? 0, last: group.at(-1)?.file.last ?? 0 };
-    const changed = Math.max(...group.map(({ file }) => file.changed));
-    // The removal of a leftover with this name may still be on its way.
-    if (unconfirmedOf(person).includes(storedFile(range, changed).name)) continue;
-    await observed(logger, "merge", (tally) => replace(person, range, changed, [], tally));
-  }
-}
-
-const unconfirmedOf = ({ partition, pseudonym, existingKey }: Person): string[] =>
-  partition.merges.unconfirmed(pseudonym, existingKey.id);
 
 /**
  * Finds out how far an interrupted flush came, and removes the files that no longer count. Returns true if it has kept
