@@ -32,4 +32,4 @@ export async function merge(person: Person): Promise<void> {
 
 /** Returns the file names of a person's unconfirmed merges. */
 export const unconfirmedOf = ({ partition, pseudonym, existingKey }: Person): string[] =>
-  partition.merges.unconfirmed(pseudonym, existingKey.id);
+  partition.unconfirmedMerges.namesOf(pseudonym, existingKey.id);

@@ -30,7 +30,7 @@ export async function replace(
   person.hasLeftovers = true;
   for (const { file, bytes } of result.files) {
     const write = (): Promise<void> => files.write(key, file, bytes);
-    await (old.length > 1 ? person.partition.merges.record(person, file.name, write) : write());
+    await (old.length > 1 ? person.partition.unconfirmedMerges.record(person, file.name, write) : write());
     tally.bytes += bytes.length;
   }
   // If this hub is still the owner, the next one will list the new files, and so will not miss the old ones.

@@ -35,7 +35,7 @@ const length = ({ first, last }: Range): number => last - first + 1;
 /**
  * Returns the files that count, in order and without a gap, and those that an interrupted flush or merge left behind.
  *
- * @param unconfirmed - names that do not count while other files have their range. See `Merges`.
+ * @param unconfirmed - names that do not count while other files have their range. See `UnconfirmedMerges`.
  */
 export function resolveFiles(
   names: readonly string[],

@@ -4,7 +4,7 @@ import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts
 import { FENCE, JournalWriter, type Mark, type Receipt, recordsOf } from "../../journal/writer.ts";
 import type { Feed } from "../follow/feed.ts";
 import { ID_BYTES } from "../keys/keys.ts";
-import { Merges } from "./unconfirmed-merges.ts";
+import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { Person, type RecoveredRecord } from "./person.ts";
 import { feedPositionOf, holdForFeed, partitionName, putStart, startOf } from "./positions.ts";
@@ -26,7 +26,7 @@ const RENEWAL_MS = 6 * 3_600_000;
 export class Partition {
   readonly services: Services;
   readonly claim: Claim;
-  readonly merges: Merges;
+  readonly unconfirmedMerges: UnconfirmedMerges;
   readonly writer: JournalWriter;
   /** The people who need journal entries, roughly from the oldest entry to the newest. */
   readonly retaining = new Set<Person>();
@@ -41,10 +41,10 @@ export class Partition {
   #renewedMs = Date.now();
   #failure: ConcordError | undefined;
 
-  private constructor(services: Services, claim: Claim, merges: Merges, start: number, end: Mark) {
+  private constructor(services: Services, claim: Claim, merges: UnconfirmedMerges, start: number, end: Mark) {
     this.services = services;
     this.claim = claim;
-    this.merges = merges;
+    this.unconfirmedMerges = merges;
     this.#name = partitionName(claim.number);
     this.#trimmed = start;
     const { ownership } = services.hubs;
@@ -60,7 +60,10 @@ export class Partition {
   static async open(services: Services, claim: Claim): Promise<Partition> {
     const name = partitionName(claim.number);
     const end = await takeOver(services, claim);
-    const [start, merges] = await Promise.all([startOf(services, claim.number), Merges.open(services, claim)]);
+    const [start, merges] = await Promise.all([
+      startOf(services, claim.number),
+      UnconfirmedMerges.open(services, claim),
+    ]);
     if (services.isFenced && start >= end)
       throw new ConcordError(
         "CONCORD_STORAGE_DAMAGED",

@@ -110,7 +110,7 @@ export class Person {
       await keys.delete(this.partition.claim, this.pseudonym, cleanup.erasure(key.id));
       await cleanup.finish(key.id);
     } else if (key !== undefined) {
-      const resolved = resolveFiles(names, this.partition.merges.unconfirmed(this.pseudonym, key.id));
+      const resolved = resolveFiles(names, this.partition.unconfirmedMerges.namesOf(this.pseudonym, key.id));
       this.files = resolved.files;
       this.hasLeftovers = resolved.files.length !== names.length || resolved.leftovers.length > 0;
       this.tail = this.#replayed(key);

@@ -8,7 +8,7 @@ import type { Services } from "./services.ts";
  * later time, for example when a paused hub continues, and it would then hide newer files. Its entry is therefore kept
  * permanently, and `resolveFiles` ignores a file of that name.
  */
-export class Merges {
+export class UnconfirmedMerges {
   readonly #services: Services;
   readonly #claim: Claim;
   /** The names of the files of unconfirmed merges, by pseudonym. */
@@ -19,8 +19,8 @@ export class Merges {
     this.#claim = claim;
   }
 
-  static async open(services: Services, claim: Claim): Promise<Merges> {
-    const merges = new Merges(services, claim);
+  static async open(services: Services, claim: Claim): Promise<UnconfirmedMerges> {
+    const merges = new UnconfirmedMerges(services, claim);
     const prefix = `${services.prefix}merges/`;
     for (const { key } of await services.store.list({ prefix }, { keysOnly: true })) {
       const [pseudonym = "", ...path] = key.slice(prefix.length).split("/");
@@ -29,7 +29,8 @@ export class Merges {
     return merges;
   }
 
-  unconfirmed(pseudonym: string, personId: string): string[] {
+  /** Returns the file names of the unconfirmed merges in one history. */
+  namesOf(pseudonym: string, personId: string): string[] {
     const paths = this.#unconfirmed.get(pseudonym) ?? [];
     return paths.flatMap((path) => (path.startsWith(`${personId}/`) ? path.slice(personId.length + 1) : []));
   }
