@@ -8,10 +8,10 @@ import { Access } from "./api/access/access.ts";
 import type { PersonIssuer } from "./api/access/person-tokens.ts";
 import { Observer } from "./api/observability/observer.ts";
 import { serveApi } from "./api/server.ts";
-import { type KafkaFlags, kafkaOpener } from "./cli/kafka-options.ts";
 import { loadConnectors } from "./connectors/load.ts";
 import { Delivery } from "./delivery/delivery.ts";
 import { openEngine } from "./history/open.ts";
+import { type KafkaFlags, kafkaOpener } from "./journal/kafka-settings.ts";
 import { openStore, type StoreSettings } from "./store.ts";
 
 const KAFKA_PARTITIONS = 256;

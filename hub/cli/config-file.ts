@@ -3,7 +3,7 @@ import { FAILSAFE_SCHEMA, loadAll, mergeTag, nullCoreTag, YAMLException } from "
 import { suggestion } from "../../common/text/suggestion.ts";
 import { invalidConfiguration } from "../../common/errors.ts";
 import type { HubConfig } from "../server.ts";
-import { readSecret, readText } from "./options.ts";
+import { readSecret, readText } from "../setting-files.ts";
 
 type Fields = Record<string, unknown>;
 

@@ -1,11 +1,10 @@
-import { readFileSync } from "node:fs";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { CommandIo } from "../../node/cli/context.ts";
 import { suggestion } from "../../common/text/suggestion.ts";
 import { SERVICE_VARIABLES } from "../../node/config/service-variables.ts";
 import { readBoolean } from "../../node/config/values.ts";
 import { ConcordError } from "../../common/errors.ts";
-import { decodeText, variable } from "../../common/text/file-text.ts";
+import { variable } from "../../common/text/file-text.ts";
 
 export const LISTEN_DEFAULT = "127.0.0.1:8480";
 export const DATA_DIR_DEFAULT = ".concord/hub";
@@ -52,27 +51,6 @@ export function repeatable(flags: string, description: string, parser: Parser): 
 /** A flag without a value. Its variable is `true` or `false`. */
 export function switchOption(flags: string, description: string): Option {
   return option(flags, description, { expected: "true or false", parse: readBoolean }).preset("true");
-}
-
-/** @param subject - starts the message of an error */
-export function readText(subject: string, path: string): string {
-  let bytes: Uint8Array;
-  try {
-    bytes = readFileSync(path);
-  } catch (cause) {
-    const message = `${subject} cannot be read (${(cause as NodeJS.ErrnoException).code}). Check its path`;
-    throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message, { cause });
-  }
-  return decodeText(bytes, subject, "CONCORD_CONFIGURATION_INVALID");
-}
-
-/** Returns a file's text without the byte order mark and the line end that editors add. */
-export function readSecret(setting: string, path: string): string {
-  const subject = `The file "${path}" for ${setting}`;
-  const secret = readText(subject, path).trimEnd();
-  if (secret === "")
-    throw new ConcordError("CONCORD_CONFIGURATION_INVALID", `${subject} is empty. Save the value in it`);
-  return secret;
 }
 
 const variableOf = (each: Option): string => VARIABLE_PREFIX + each.name().replaceAll("-", "_").toUpperCase();

@@ -6,7 +6,8 @@ import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
 import type { Page } from "../history/model/schema.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
 import { formatSaved, formatTable, oneLine } from "./format.ts";
-import { readSecret, repeatable, TEXT } from "./options.ts";
+import { readSecret } from "../setting-files.ts";
+import { repeatable, TEXT } from "./options.ts";
 
 interface AddFlags extends ClientFlags {
   readonly set?: readonly string[];

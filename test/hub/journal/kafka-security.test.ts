@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { AclOperations, AclPermissionTypes, ResourcePatternTypes, ResourceTypes } from "@platformatic/kafka";
 import { Command } from "commander";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { kafkaOpener, kafkaOptions } from "../../../hub/cli/kafka-options.ts";
+import { kafkaOptions } from "../../../hub/cli/kafka-options.ts";
+import { kafkaOpener } from "../../../hub/journal/kafka-settings.ts";
 import { SILENT_LOGGER } from "../../../common/observability/log.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { hasKafka, KAFKA_USERS, KafkaCluster } from "../../support/kafka.ts";
@@ -32,6 +33,7 @@ test.each([
   ["--kafka=a:70000", "such as kafka-1:9092"],
   ["--kafka=a:1 --kafka-topic=a/b", "letters, digits"],
   ["--kafka-topic=a", "--kafka-topic has no effect without --kafka"],
+  ["--kafka-password-file=a", "--kafka-password-file has no effect without --kafka"],
   ["--kafka=a:1 --kafka-sasl=gssapi", "plain, scram-sha-256 or scram-sha-512"],
   ["--kafka=a:1 --kafka-user=hub", "Pass all three"],
   ["--kafka=a:1 --kafka-cert=a", "Pass both"],

@@ -134,6 +134,12 @@ const DELIVERY: readonly Module[] = [
 
 export const HUB: readonly Module[] = [
   {
+    folder: "hub/setting-files.ts",
+    purpose: "Reads the files that settings name, such as passwords and certificates.",
+    imports: [],
+    packages: ["node:fs"],
+  },
+  {
     folder: "hub/cluster/",
     purpose: "Which hub owns each partition, and the connections over which hubs pass work to the owner.",
     imports: HUB_BASE,
@@ -142,7 +148,7 @@ export const HUB: readonly Module[] = [
   {
     folder: "hub/journal/",
     purpose: "`Journal`: numbered entries in partitions, which hold every change until it is in a file.",
-    imports: HUB_BASE,
+    imports: [...HUB_BASE, "hub/setting-files.ts"],
     packages: ["node:", "@platformatic/kafka"],
   },
   ...HISTORY,
@@ -184,6 +190,35 @@ export const HUB: readonly Module[] = [
     packages: ["preact", "@preact/signals", "eventsource-parser"],
   },
   {
+    folder: "hub/store.ts",
+    purpose: "Opens the hub's embedded store, or connects to a cluster.",
+    imports: [
+      ...HUB_BASE,
+      ...history("open.ts"),
+      "hub/api/access/",
+      "node/config/values.ts",
+      "node/storage/root-token-file.ts",
+    ],
+    packages: ["node:"],
+  },
+  {
+    folder: "hub/server.ts",
+    purpose: "Assembles a hub from its settings.",
+    imports: [
+      ...HUB_BASE,
+      "hub/journal/",
+      ...history("open.ts"),
+      "hub/connectors/",
+      ...delivery("delivery.ts"),
+      "hub/api/",
+      "hub/store.ts",
+      "node/config/values.ts",
+      "node/security/tls.ts",
+      "node/storage/data-directory.ts",
+    ],
+    packages: ["node:"],
+  },
+  {
     folder: "hub/cli/",
     purpose: "`concord hub` and its commands.",
     imports: [
@@ -200,16 +235,8 @@ export const HUB: readonly Module[] = [
   },
   {
     folder: "hub/",
-    purpose: "`main.ts` is the executable, `server.ts` assembles a hub, and `store.ts` opens its store.",
-    imports: [
-      ...HUB_BASE,
-      "node/main.ts",
-      "node/cli/program.ts",
-      "node/config/values.ts",
-      "node/security/tls.ts",
-      "node/storage/data-directory.ts",
-      "node/storage/root-token-file.ts",
-    ],
-    packages: ["node:"],
+    purpose: "`main.ts` is the executable.",
+    imports: ["node/main.ts", "node/cli/program.ts"],
+    packages: [],
   },
 ];
