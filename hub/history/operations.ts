@@ -45,10 +45,11 @@ export function defineOperations({ people, runner, flusher, groups, sql, transfe
     delete: runner.defineWrite("delete", deleteMessage, { isRepeatable: true }),
     deleteConversation: runner.defineUse("deleteConversation", async (person, conversation: string) => {
       const skips = lacksConversation(person, conversation);
+      const startOffset = person.partition.writer.offset;
       try {
         await deleteMatching(person, flusher, skips, (row) => row.conversation === conversation && isLive(row));
       } finally {
-        await runner.finishWrite(person, false);
+        await runner.finishWrite(person, startOffset, false);
       }
     }),
     get: runner.defineRead("get", async (person, id: string) => {

@@ -107,7 +107,8 @@ export class Outbox {
     const messages = new Array<Message>(requests.length);
     let added = 0;
     for (const [number, outcome] of outcomes.entries()) {
-      if (outcome.status === "rejected") throw groups.length > 1 ? partlyAccepted(outcome.reason) : outcome.reason;
+      if (outcome.status === "rejected")
+        throw groups.length === 1 || outcomes.every(hasFailed) ? outcome.reason : partlyAccepted(outcome.reason);
       for (const [at, message] of outcome.value.messages.entries())
         messages[groups[number]?.[1][at]?.at ?? 0] = message;
       added += outcome.value.added;
@@ -272,6 +273,10 @@ function rejecting<Result>(what: string, check: () => Result): Result {
     throw invalidArgument(`${what} cannot be sent: ${cause instanceof Error ? cause.message : String(cause)}`);
   }
 }
+
+/** Returns whether a write has certainly changed nothing. */
+const hasFailed = (result: PromiseSettledResult<unknown>): boolean =>
+  result.status === "rejected" && ConcordError.is(result.reason) && result.reason.outcome === "failed";
 
 const partlyAccepted = (cause: unknown): ConcordError =>
   new ConcordError(

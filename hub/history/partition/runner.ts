@@ -79,6 +79,7 @@ export class Runner {
     return this.use(pseudonym, async (person) => {
       // Backpressure comes first and has its own queue, so that writes keep their order while flushes continue.
       await person.admitting.run(() => this.#flusher.admit(person.partition));
+      const startOffset = person.partition.writer.offset;
       const result = await person.writing
         .run(() => write(person))
         .catch(async (error: unknown) => {
@@ -86,13 +87,17 @@ export class Runner {
           await person.settled();
           throw error;
         });
-      await this.finishWrite(person, !this.#people.services.settings.sync);
+      await this.finishWrite(person, startOffset, !this.#people.services.settings.sync);
       return result;
     });
   }
 
-  /** Waits until a write is durable and has reached the members of a group and the attachments. */
-  async finishWrite(person: Person, mayReturnEarly: boolean): Promise<void> {
+  /**
+   * Waits until a write is durable and has reached the members of a group and the attachments.
+   *
+   * @param startOffset - the offset of the partition's writer before the write added its first record
+   */
+  async finishWrite(person: Person, startOffset: number, mayReturnEarly: boolean): Promise<void> {
     this.#flusher.afterWrite(person);
     const hasEffects = person.tail.copies.length > 0 || person.tail.released.size > 0;
     if (mayReturnEarly && !hasEffects) {
@@ -100,7 +105,9 @@ export class Runner {
       return;
     }
     await person.durable.catch((cause: unknown) => {
-      throw unknownOutcome(cause as Error);
+      // A full store has certainly not taken the entry, but a large write may have begun in an earlier one.
+      const isNoneDurable = person.partition.writer.durableEnd.offset <= startOffset;
+      throw isStoreFull(cause) && isNoneDurable ? cause : unknownOutcome(cause as Error);
     });
     // The write has succeeded. If one of these steps fails, the next flush repeats it and reports the error.
     if (hasEffects) await Promise.allSettled([this.#groups.copyToMembers(person), removeReleased(person)]);
@@ -116,6 +123,9 @@ export class Runner {
     if (this.#lostWrite !== undefined) throw unknownOutcome(this.#lostWrite);
   }
 }
+
+const isStoreFull = (error: unknown): error is ConcordError =>
+  ConcordError.is(error) && (error.code === "CONCORD_NO_SPACE" || error.code === "CONCORD_TENANT_FULL");
 
 const unknownOutcome = (cause: Error): ConcordError =>
   new ConcordError(

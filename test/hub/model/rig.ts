@@ -48,8 +48,9 @@ export class Rig implements AsyncDisposable {
   }
 
   /** Nothing is flushed by time, so the test decides what is in the journal. */
-  static async open(options: OpenOptions = {}): Promise<Rig> {
-    const rig = new Rig(await Concord.open({ memory: true }), { partitions: 1, flushAfterMs: Infinity, ...options });
+  static async open(options: OpenOptions = {}, limits: { quotaBytes?: number } = {}): Promise<Rig> {
+    const store = await Concord.open({ memory: true, ...limits });
+    const rig = new Rig(store, { partitions: 1, flushAfterMs: Infinity, ...options });
     await rig.#start();
     return rig;
   }

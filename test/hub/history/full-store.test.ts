@@ -1,0 +1,63 @@
+import { randomBytes } from "node:crypto";
+import { expect, test } from "vitest";
+import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
+import { DeliveryRig, NEVER_MS } from "../delivery/rig.ts";
+import { Rig } from "../model/rig.ts";
+
+const QUOTA_BYTES = 2 * 1024 * 1024;
+const NO_SPACE = { code: "CONCORD_NO_SPACE", outcome: "failed" };
+const texts = async ({ engine }: Rig) => (await engine.list("ann")).items.map(({ text }) => text);
+
+/** Lets this many journal entries pass, and rejects the next one. */
+function rejectEntry(rig: Rig, passing: number, code: ErrorCode): void {
+  let count = 0;
+  rig.intercept = (name, perform) =>
+    name === "journal.append" && count++ === passing ? Promise.reject(new ConcordError(code)) : perform();
+}
+
+test("a full store rejects every kind of write as failed, and accepts writes again once it has space", async () => {
+  await using rig = await Rig.open({}, { quotaBytes: QUOTA_BYTES });
+  const { engine, store } = rig;
+  await engine.append("ann", [{ id: "a", conversation: "trip", text: "Kept" }]);
+  await expect(async () => {
+    for (let at = 0; at < 100; at++) await store.put(`filler/${at}`, randomBytes(QUOTA_BYTES / 8));
+  }).rejects.toMatchObject(NO_SPACE);
+
+  const writes: (() => Promise<unknown>)[] = [
+    () => engine.append("ann", [{ id: "b", text: "Later" }]),
+    () => engine.append("bob", [{ text: "From a new person" }]),
+    () => engine.update("ann", "a", { text: "Edited" }),
+    () => engine.delete("ann", "a"),
+    () => engine.deleteConversation("ann", "trip"),
+  ];
+  for (const write of writes) await expect(write()).rejects.toMatchObject(NO_SPACE);
+  expect(await texts(rig)).toEqual(["Kept"]);
+
+  await store.compact((await store.delete({ prefix: "filler/" })).revision);
+  await expect.poll(writes[0]!).toMatchObject({ added: 1 });
+  expect(await texts(rig)).toEqual(["Later", "Kept"]);
+});
+
+test("a full tenant rejects a write as failed", async () => {
+  await using rig = await Rig.open();
+  rejectEntry(rig, 0, "CONCORD_TENANT_FULL");
+  await expect(rig.engine.append("ann", [{ text: "a" }])).rejects.toMatchObject({ code: "CONCORD_TENANT_FULL" });
+});
+
+test("a batch whose first journal entry still had space has an unknown outcome", async () => {
+  await using rig = await Rig.open();
+  const batch = Array.from({ length: 8 }, (_, at) => ({ id: `m${at}`, text: "a".repeat(200_000) }));
+  rejectEntry(rig, 1, "CONCORD_NO_SPACE");
+  await expect(rig.engine.append("ann", batch)).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
+  const stored = (await texts(rig)).length;
+  expect(stored).toBeGreaterThan(0);
+  expect(await rig.engine.append("ann", batch)).toMatchObject({ added: batch.length - stored });
+});
+
+test("a batch to several addresses has failed if no part of it had space", async () => {
+  const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+  rig.storage.intercept = (name, perform) =>
+    /journal.append|store.(txn|put)/.test(name) ? Promise.reject(new ConcordError("CONCORD_NO_SPACE")) : perform();
+  await expect(rig.sendMany(2, (at) => ({ to: `person${at}` }))).rejects.toMatchObject(NO_SPACE);
+  expect((await rig.engine.people()).items).toEqual([]);
+});
