@@ -26,7 +26,8 @@ export interface ImportReport extends Readonly<ImportCounts> {
  * Adds the messages of an export to one person's history. The format is detected from the content. Ids are derived
  * from the file, so an import can be repeated or resumed without duplicates.
  *
- * @throws ConcordError if the file is damaged or has no readable message. `details` has the counts so far.
+ * @throws ConcordError if the file is damaged or has no readable message, unless it is our export of an empty
+ * history. `details` has the counts so far.
  */
 export async function importFile(
   backend: Backend,
@@ -54,7 +55,9 @@ export async function importFile(
       );
       format ??= read;
     }
-    if (format !== undefined && counts.added + counts.known > 0) return { format, ...counts };
+    // Our own export of an empty history is valid. Any other file without messages is probably the wrong one.
+    const isEmptyHistory = format === "concord" && counts.skipped === 0;
+    if (format !== undefined && (counts.added + counts.known > 0 || isEmptyHistory)) return { format, ...counts };
     const problems = counts.problems.slice(0, 3).map(({ where, cause }) => `${where}: ${cause}`);
     throw unreadable(problems.length > 0 ? `no message could be read (${problems.join("; ")})` : "it has no messages");
   } catch (cause) {

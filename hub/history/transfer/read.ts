@@ -33,6 +33,8 @@ const HEAD_CHARACTERS = 64 * 1024;
 export async function detect(file: SourceFile, source: Source): Promise<ImportFormat> {
   let head = "";
   for await (const { text } of readText(file)) if ((head += text).length >= HEAD_CHARACTERS) break;
+  const isOwnExport = source.archive?.has("files.jsonl") === true;
+  if (isOwnExport && head === "") return "concord";
   if (/^\s*\[\s*[{\]]/.test(head)) {
     if (/"(mapping|current_node|create_time)"\s*:|^\s*\[\s*\]/.test(head)) return "chatgpt";
     throw unreadable("it is a JSON array, but not ChatGPT's export; for JSON Lines, write one message on each line");
@@ -55,7 +57,7 @@ export async function detect(file: SourceFile, source: Source): Promise<ImportFo
       throw unreadable(
         "this JSON has no messages from Telegram or Messenger; for JSON Lines, write one message on each line",
       );
-    return source.archive?.has("files.jsonl") ? "concord" : "jsonl";
+    return isOwnExport ? "concord" : "jsonl";
   }
   const lines = head.split("\n", 20);
   const blocks = new BlockReader();

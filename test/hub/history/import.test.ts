@@ -59,6 +59,20 @@ describe("our own export", () => {
     expect(await importFile(hub.engine, "telegram:7", archive)).toMatchObject({ added: 0, known: 5, problems: [] });
   });
 
+  test("of a history without messages adds nothing", async () => {
+    const [unknown, emptied, uploader] = [person(), person(), person()];
+    await engine().append(emptied.name, [{ id: "a", text: "Gone" }]);
+    await engine().delete(emptied.name, "a");
+    await upload(uploader.name, "unused.txt", "unused");
+    const nothing = { format: "concord", added: 0, known: 0, skipped: 0 };
+    for (const { name } of [unknown, emptied])
+      expect(await person().import(await exportOf(name))).toMatchObject({ ...nothing, problems: [] });
+    expect(await person().import(await exportOf(uploader.name))).toMatchObject({
+      ...nothing,
+      problems: [{ cause: "no message refers to it, so it was not imported" }],
+    });
+  });
+
   test("keeps ids, order, times, replies and attachments, and makes no copies for group members", async () => {
     const [ann, bob, member] = [person(), person(), person()];
     const file = await upload(ann.name, "a/conversations.json", "[]");
@@ -390,6 +404,8 @@ describe("files", () => {
     [archive.subarray(0, -30), "truncated or damaged"],
     [Buffer.from(archive.toString("latin1").replace("three", "thre3"), "latin1"), "checksum does not match"],
     [zipOf({ "a.jpg": "pixels" }), "has no JSON"],
+    [zipOf({ "messages.jsonl": "" }), "is empty"],
+    [zipOf({ "messages.jsonl": "{}", "files.jsonl": "" }), "no message could be read"],
     [bomb, "over 200 times its size"],
   ])("rejects bad file %# with its cause", async (content, cause) => {
     const ann = person();
