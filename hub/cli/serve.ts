@@ -8,6 +8,7 @@ import { listenAddress } from "../../node/config/values.ts";
 import { durationMs } from "../../common/text/units.ts";
 import { ConcordError, exitStatus } from "../../common/errors.ts";
 import { jsonLogger, type LogLevel } from "../../common/observability/log.ts";
+import { packagePath } from "../../common/package.ts";
 import { shellWord } from "../../common/text/shell.ts";
 import type { HubSettings, RunningHub } from "../server.ts";
 import { clusterOptions } from "./cluster-options.ts";
@@ -147,7 +148,10 @@ function startMessage(
   { env }: CommandIo,
 ): string {
   const local = url.replace(/\/\/(0\.0\.0\.0|\[::\]):/, "//localhost:");
-  const program = env["npm_command"] === undefined ? "concord" : "npx concord";
+  // If npm started the hub, `concord` may not be on the PATH, and `npx concord` would download an unrelated package
+  // in any folder outside this project.
+  const program =
+    env["npm_command"] === undefined ? "concord" : `node ${shellWord(packagePath("node/cli/concord.js"))}`;
   const flags = [
     local === `http://${LISTEN_DEFAULT}` ? "" : ` --url=${shellWord(local)}`,
     dataDir === DATA_DIR_DEFAULT || endpoints !== undefined ? "" : ` --data-dir=${shellWord(dataDir)}`,

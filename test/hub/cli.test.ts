@@ -1,4 +1,4 @@
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, exec, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   existsSync,
@@ -11,8 +11,9 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { connect } from "node:tls";
+import { promisify } from "node:util";
 import { unzipSync } from "fflate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rootTokenFor } from "../../hub/cli/client.ts";
@@ -66,6 +67,16 @@ async function startHub(flags: readonly string[] = [], env?: Record<string, stri
     storeUrl: printed(/(unix:.+)/)!,
   };
 }
+
+test("a hub that npm started suggests a command that works in any folder, and downloads nothing", async () => {
+  const hub = await startHub([`--data-dir=${join(directory, "from npm")}`], { npm_command: "exec" });
+  const command = /Try it in another terminal: (.+)/.exec(hub.output.out)![1]!;
+  expect(command).toMatch(/^node /);
+  const options = { cwd: tmpdir(), env: { PATH: dirname(process.execPath) }, timeout: 20_000 };
+  expect(await promisify(exec)(command, options)).toMatchObject({ stderr: "" });
+  hub.child.kill();
+  expect(await hub.ended).toMatchObject({ status: 0 });
+});
 
 describe("a hub with its default data directory", () => {
   const dataDir = join(directory, ".concord/hub");
