@@ -15,7 +15,7 @@ const PROBE = "v1/path-probe/00%2F00/";
 /** Every release repeats the path in its 404 response, up to this length. */
 const ECHO = /^There is nothing at GET (.*)$/s;
 const ECHO_LENGTH_MAX = 128;
-/** The second is the client's code for a proxy that rejects the path. */
+/** The errors that the probe expects: a member's 404, and the client's code for a proxy that rejects the path. */
 const PROBE_RESPONSES: readonly ErrorCode[] = ["CONCORD_NOT_FOUND", "CONCORD_INVALID_ARGUMENT"];
 
 const bytesOf = (name: Uint8Array | string): Uint8Array =>

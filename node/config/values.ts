@@ -30,7 +30,10 @@ export function parseSetting(name: SettingName, given: unknown): unknown {
   }
 }
 
-/** Limits that etcd does not cap. Higher values are clamped, and a request that needs more gets its own error. */
+/**
+ * The settings that have a maximum here, but none in etcd. A higher value is lowered to the maximum instead of
+ * rejected, and a request that needs more then fails with an error of its own.
+ */
 const CLAMPED: readonly SettingName[] = ["maxTxnOps", "maxRequestBytes", "selfSignedCertValidity"];
 
 /** Returns the maximum if the given value must be clamped to it, otherwise undefined. */

@@ -58,7 +58,7 @@ export const Caller = Type.Object({
         keys: Type.Boolean({ description: "Whether the caller may access all keys" }),
         capabilities: Type.Array(Capability),
       },
-      { description: "The permissions that apply instead while auth is not on" },
+      { description: "What the caller may do while auth is not on. It then replaces `permissions` and `capabilities`" },
     ),
   ),
 });

@@ -23,7 +23,9 @@ export async function executeApply(context: ActionContext, action: ApplyAction):
   if (action.uid === undefined) {
     const holder = await client.get(type, metadata.namespace, metadata.name, { signal });
     if (holder !== undefined && !belongsTo(context, holder)) {
-      throw new TerminalError(`${type.kind} ${metadata.name} already exists and is not owned by this ConcordCluster`);
+      throw new TerminalError(
+        `${type.kind} ${metadata.name} already exists and is not owned by this ConcordCluster. Delete it, or use another cluster name`,
+      );
     }
     if (holder?.metadata.deletionTimestamp !== undefined) {
       throw new StaleObservationError(`${type.kind} ${metadata.name} is still being deleted`);
@@ -42,7 +44,9 @@ export async function executeApply(context: ActionContext, action: ApplyAction):
   expectWrite(context, type.kind, response);
 }
 
-/** An apply creates missing objects, so a 404 for a third-party kind means that its CRD is not installed. */
+/**
+ * Explains a 404 for a third-party kind. An apply creates missing objects, so it means that the CRD is not installed.
+ */
 const notInstalledReason = ({ group, kind }: ResourceType): string | undefined =>
   group === RESOURCES.certificates.group
     ? `cert-manager is not installed: the API server has no kind ${kind} in ${group}`

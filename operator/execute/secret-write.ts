@@ -24,7 +24,9 @@ export async function writeSecret(
     const holder = await context.secrets.read(context.cluster.namespace, name, context.signal);
     if (holder !== undefined) {
       if (controllerOf(holder)?.uid !== context.cluster.uid) {
-        throw new TerminalError(`Secret ${name} already exists and is not owned by this ConcordCluster`);
+        throw new TerminalError(
+          `Secret ${name} already exists and is not owned by this ConcordCluster. Delete it, or use another cluster name`,
+        );
       }
       throw new StaleObservationError(`Secret ${name} already exists`);
     }

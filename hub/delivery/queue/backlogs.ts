@@ -38,7 +38,10 @@ interface Slot {
   backlog?: Backlog | undefined;
 }
 
-/** Opens the backlog and the feed of each partition that this hub owns, and hands them over. */
+/**
+ * Keeps a `Backlog` and its feed open for each partition that this hub owns. When a partition moves to another hub, it
+ * saves the unfinished tasks for the next owner.
+ */
 export class Backlogs implements Keeper {
   readonly #options: BacklogsOptions;
   readonly #slots = new Map<number, Slot>();
@@ -67,12 +70,19 @@ export class Backlogs implements Keeper {
     await Promise.all(rows.map(move));
   }
 
-  /** Rejects if the first attempt to open one of the present partitions has failed. */
+  /**
+   * Resolves when the backlogs of the present partitions are open. It rejects if a first attempt to open one has
+   * failed.
+   */
   async opened(): Promise<void> {
     await Promise.all([...this.#slots.values()].map(({ attempt }) => attempt));
   }
 
-  /** @throws ConcordError that `isMoved` recognizes, unless this hub is running the person's tasks */
+  /**
+   * Returns the backlog of a person's partition.
+   *
+   * @throws ConcordError that `isMoved` recognizes, unless this hub is running the person's tasks
+   */
   of(pseudonym: string): Backlog {
     const backlog = this.find(pseudonym);
     if (backlog?.claim.isValid !== true) throw movedError();

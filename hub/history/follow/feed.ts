@@ -26,7 +26,7 @@ export interface FeedItem {
   readonly encrypted: Uint8Array;
 }
 
-/** Returns undefined for a record that is not an event with a complete message. */
+/** Decrypts a journal record. Returns undefined unless it is an event with a complete message. */
 export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefined {
   const json = decrypt(key.cipher, "journal", encrypted);
   const record = json === undefined ? undefined : (JSON.parse(json) as JournalRecord);
@@ -63,7 +63,8 @@ export class Feed {
   static async open(people: People, claim: Claim): Promise<Feed> {
     const { services } = people;
     const saved = await holdForFeed(services, claim, (await people.running(claim.number)).writer.durableEnd.at);
-    // Entries may have been trimmed while the feed was closed. Waiting for a running trim makes the start final.
+    // The feed starts at its saved position, or later if entries were trimmed while it was closed. A trim that began
+    // before the hold could still move the journal's start, so this waits for it.
     await (await people.running(claim.number)).trim();
     const feed = new Feed(people, claim, saved, Math.max(saved, await startOf(services, claim.number)));
     const { writer } = await people.running(claim.number);
@@ -95,7 +96,7 @@ export class Feed {
     });
   }
 
-  /** Call this when the consumer no longer needs the entries before a position. */
+  /** Saves the feed's position. Call this when the consumer no longer needs the entries before it. */
   async save(position: number): Promise<void> {
     if (position !== this.#saved) await this.#write(position, true);
   }

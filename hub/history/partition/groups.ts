@@ -42,7 +42,7 @@ export class Groups {
   async copyToMembers(group: Person): Promise<void> {
     if (group.tail.copies.length === 0) return;
     const { hubs, keys, logger } = this.#people.services;
-    // Waiting for the repair of one member's file would stop the whole group, so that member misses the change.
+    // A member with a damaged file is skipped and misses the change. Waiting for a repair would stop the whole group.
     const skipDamaged = (error: unknown): void => {
       if (!isDamaged(error)) throw error;
       logger?.error("A group's message was not copied", { detail: (error as Error).message });

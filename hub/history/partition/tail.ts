@@ -25,7 +25,10 @@ export interface Change extends Effects {
 /** The content of a journal record, which is encrypted with the person's key. */
 export type JournalRecord =
   | Change
-  /** A delta whose message is in the journal since the last flush. */
+  /**
+   * Text that was added to an open message. The record omits the message, because an earlier record since the last
+   * flush has it.
+   */
   | (Effects &
       Pick<Change, "origin"> & {
         readonly type: "delta";
@@ -78,7 +81,11 @@ export class Tail {
     return row;
   }
 
-  /** @param filed - returns the number of the last change that the file of a position includes */
+  /**
+   * Applies a record of the journal during recovery.
+   *
+   * @param filed - returns the number of the last change that the file of a position includes
+   */
   replay(record: JournalRecord, filed: (position: number) => number): void {
     if (record.type === "open") this.open.set(record.position, record.timeMs);
     else if (record.type === "copied") this.confirmCopies(record.changed);

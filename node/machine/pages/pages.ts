@@ -114,7 +114,10 @@ export class PageDecoder {
   readonly #name: string;
   readonly #revisionBump: number;
   readonly #slots: number[] = [];
-  /** `key` and `previous` say where the next version belongs. */
+  /**
+   * The fields of the version being decoded, reused for each. `key` is its key's slot, and `previous` the version
+   * before it.
+   */
   readonly #fields = { ...NO_FIELDS };
   /** Undefined until the head of the page is read. */
   #keysLeft: number | undefined;

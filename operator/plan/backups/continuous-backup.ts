@@ -64,7 +64,8 @@ export function continuousBackupStatus(view: View): ContinuousBackupStatus | und
   return compact({
     path,
     ...(first ?? { firstTime, firstRevision }),
-    // Keep the first value after the interruption, because the reported one may still advance slowly.
+    // While shipping is interrupted, the status shows the last recoverable point. It keeps the one that it showed
+    // first, because the shipper's own may still advance slowly.
     ...(isInterrupted ? (lastTime === undefined ? last : { lastTime, lastRevision }) : {}),
   }) as ContinuousBackupStatus;
 }
@@ -93,6 +94,9 @@ export function stuckShipperPod(view: View): DeleteObjectAction | undefined {
   return isOutdated && !deleting && !isShipping(view) ? remove("its template changed", false) : undefined;
 }
 
-/** Polling is needed because no event reports an overdue pod or a change in the shipper's status. */
+/**
+ * Returns when to check again on a shipper that is not shipping. Polling is needed because no event reports an overdue
+ * pod or a change in the shipper's status.
+ */
 export const shipperDueAt = (view: View, now: number): number | undefined =>
   view.observed.shipper === undefined || isShipping(view) ? undefined : now + POLL_MS;

@@ -8,7 +8,11 @@ import { majority, type MemberView, type View } from "../view.ts";
  * this counts nodes and zones, and assumes that those with the most members fail first.
  */
 
-/** @param groups - the number of healthy voters in each failure domain */
+/**
+ * Returns how many failure domains can fail without a loss of quorum, if the largest fail first.
+ *
+ * @param groups - the number of healthy voters in each failure domain
+ */
 export function toleratedFailures(groups: readonly number[], voters: number): number {
   let left = groups.reduce((sum, size) => sum + size, 0);
   let failures = 0;
@@ -31,7 +35,11 @@ export function byNode(members: readonly MemberView[]): ReadonlyMap<string, read
   return nodes;
 }
 
-/** @param voters - the ready voters */
+/**
+ * Returns how many nodes can fail without a loss of quorum.
+ *
+ * @param voters - the ready voters
+ */
 export const nodeTolerance = (voters: readonly MemberView[], size: number): number =>
   toleratedFailures(
     [...byNode(voters).values()].map(({ length }) => length),
@@ -76,7 +84,7 @@ function byZone(view: View, members: readonly MemberView[]): ReadonlyMap<string,
 }
 
 /**
- * Returns undefined unless the zone of every voter is known.
+ * Returns how many zones can fail without a loss of quorum, or undefined unless the zone of every voter is known.
  *
  * @param voters - the ready voters
  */
