@@ -38,19 +38,48 @@ export class History implements AsyncDisposable {
     this.#logger = logger;
   }
 
-  /** Opens a history in this process. */
+  /**
+   * Opens a history in this process.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ dataDir: "./chats", keepHistoryMs: 90 * 86_400_000 });
+   * ```
+   */
   static async open(options: OpenOptions): Promise<History> {
     // A program that only connects to a hub should not load a store.
     const { openEngine } = await import("./open.ts");
     return new History(await openEngine(options), options.logger);
   }
 
-  /** Uses the history of a `concord hub`. The first request opens the connection. */
+  /**
+   * Uses the history of a `concord hub`. The first request opens the connection.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.connect({ url: "https://hub.example.com", tokenFile: "hub.token" });
+   * ```
+   */
   static connect(options: ConnectOptions): Promise<History> {
     return new Promise((resolve) => resolve(new History(new RemoteBackend(options))));
   }
 
-  /** Adds a message, or up to 500 in order. A known `id` or `idempotencyKey` adds nothing and returns the message. */
+  /**
+   * Adds a message, or up to 500 in order. A known `id` or `idempotencyKey` adds nothing and returns the message.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * await history.append("ann", { id: "q1", role: "user", text: "Where is Oslo?" });
+   * await history.append("ann", [{ text: "One" }, { text: "Two" }], { idempotencyKey: "request-17" });
+   * ```
+   */
   append(person: string, message: schema.NewMessage, options?: AppendOptions): Promise<schema.Message>;
   append(person: string, messages: readonly schema.NewMessage[], options?: AppendOptions): Promise<schema.Message[]>;
   append(person: string, given: unknown, options?: AppendOptions): Promise<unknown> {
@@ -65,6 +94,14 @@ export class History implements AsyncDisposable {
   /**
    * Adds a message that grows with each chunk, and resolves with the complete message. If the source fails, the text so
    * far is kept with the status `interrupted`, and the error is thrown.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const reply = await history.stream("ann", { role: "assistant" }, ["In ", "Norway."]);
+   * ```
    */
   stream(
     person: string,
@@ -74,17 +111,39 @@ export class History implements AsyncDisposable {
     return this.#run("stream", (backend) => streamMessage(backend, person, message, chunks));
   }
 
-  /** Returns undefined for an unknown or deleted message. */
+  /** Returns a message by its id, or undefined if it is unknown or deleted. */
   get(person: string, id: string): Promise<schema.Message | undefined> {
     return this.#run("get", (backend) => backend.get(person, id));
   }
 
-  /** Returns a page of messages, newest first. */
+  /**
+   * Returns a page of messages, newest first.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const page = await history.list("ann", { limit: 20 });
+   * if (page.cursor !== undefined) await history.list("ann", { limit: 20, cursor: page.cursor });
+   * ```
+   */
   list(person: string, options?: schema.ListOptions): Promise<schema.MessagePage> {
     return this.#page("list", (backend) => backend.list(person, options));
   }
 
-  /** Replaces fields of a message, or extends or closes an open one. */
+  /**
+   * Replaces fields of a message, or extends or closes an open one.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const { id } = await history.append("ann", { text: "Helo" });
+   * await history.update("ann", id, { text: "Hello" });
+   * ```
+   */
   update(person: string, id: string, patch: schema.MessagePatch): Promise<schema.Message> {
     return this.#run("update", (backend) => backend.update(person, id, patch));
   }
@@ -94,22 +153,55 @@ export class History implements AsyncDisposable {
     return this.#run("delete", (backend) => backend.delete(person, id));
   }
 
-  /** Returns a page of conversations, starting with the one that has the newest message. */
+  /**
+   * Returns a page of conversations, starting with the one that has the newest message.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * for (const { name, count } of (await history.conversations("ann")).items) console.log(name, count);
+   * ```
+   */
   conversations(person: string, options?: schema.PageOptions): Promise<schema.Page<schema.Conversation>> {
     return this.#page("conversations", (backend) => backend.conversations(person, options));
   }
 
+  /** Deletes every message of a conversation. It succeeds for an unknown conversation too. */
   deleteConversation(person: string, conversation: string): Promise<void> {
     return this.#run("deleteConversation", (backend) => backend.deleteConversation(person, conversation));
   }
 
-  /** Yields a person's changes in order. To resume without a gap, pass the last `data.changed` as `after`. */
+  /**
+   * Yields a person's changes in order. To resume without a gap, pass the last `data.changed` as `after`.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * await history.append("ann", { text: "Hello" });
+   * const signal = AbortSignal.timeout(1000);
+   * for await (const { type, data } of history.follow("ann", { after: 0, signal })) console.log(type, data.text);
+   * ```
+   */
   follow(person: string, options?: FollowOptions): Following {
     const following = this.#backend.follow(person, options);
     return { started: following.started, ...measuredStream(this.#logger, "follow", following) };
   }
 
-  /** Runs one SELECT on the table `messages`, which has only this person's messages. */
+  /**
+   * Runs one SELECT on the table `messages`, which has only this person's messages.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const { rows } = await history.sql("ann", "SELECT count(*) AS total FROM messages WHERE role = ?", ["user"]);
+   * ```
+   */
   async sql(person: string, sql: string, params?: SqlParams, options?: SqlOptions): Promise<schema.SqlResult> {
     return JSON.parse(
       new TextDecoder().decode(await this.#query(person, sql, params, "json", options)),
@@ -121,7 +213,18 @@ export class History implements AsyncDisposable {
     return this.#query(person, sql, params, "arrow", options);
   }
 
-  /** Stores an attachment of up to 2 GiB. Put the result into the `files` of a message. */
+  /**
+   * Stores an attachment of up to 2 GiB. Put the result into the `files` of a message.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const file = await history.upload("ann", Buffer.from("Day 1: Oslo"), { name: "plan.txt", type: "text/plain" });
+   * await history.append("ann", { text: "Here is the plan", files: [file] });
+   * ```
+   */
   upload(
     person: string,
     content: Uint8Array | Blob | AsyncIterable<Uint8Array>,
@@ -134,20 +237,55 @@ export class History implements AsyncDisposable {
     });
   }
 
+  /**
+   * Returns an attachment's name, type and size, and its content as a stream.
+   *
+   * @example
+   * ```ts
+   * import { writeFile } from "node:fs/promises";
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const { id } = await history.upload("ann", Buffer.from("Day 1: Oslo"), { name: "plan.txt" });
+   * await writeFile("plan.txt", (await history.download("ann", id)).content);
+   * ```
+   */
   download(person: string, id: string): Promise<Download> {
     return this.#run("download", (backend) => backend.download(person, id));
   }
 
+  /** Deletes an attachment. */
   deleteFile(person: string, id: string): Promise<void> {
     return this.#run("deleteFile", (backend) => backend.deleteFile(person, id));
   }
 
-  /** Yields a ZIP archive with the person's messages and attachments, decrypted. `fs.promises.writeFile` saves it. */
+  /**
+   * Yields a ZIP archive with the person's messages and attachments, decrypted.
+   *
+   * @example
+   * ```ts
+   * import { writeFile } from "node:fs/promises";
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * await writeFile("ann.zip", history.export("ann"));
+   * ```
+   */
   export(person: string): AsyncIterable<Uint8Array> {
     return measuredStream(this.#logger, "export", this.#backend.export(person));
   }
 
-  /** Adds the messages of our own export, of JSON Lines, or of an export of ChatGPT, Telegram or WhatsApp. */
+  /**
+   * Adds the messages of our own export, of JSON Lines, or of an export of ChatGPT, Telegram, WhatsApp or Messenger.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const { added, problems } = await history.import("ann", "WhatsApp Chat.zip", { timeZone: "Europe/Oslo" });
+   * ```
+   */
   import(person: string, path: string, options?: ImportOptions): Promise<ImportReport> {
     return observed(this.#logger, "import", async (tally) => {
       const { importFile } = await import("./transfer/import.ts");
@@ -167,7 +305,19 @@ export class History implements AsyncDisposable {
     return this.#page("people", (backend) => backend.people(options));
   }
 
-  /** Returns one conversation as a `Session` of OpenAI's Agents SDK. */
+  /**
+   * Returns one conversation as a `Session` of OpenAI's Agents SDK.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const session = history.session("ann", "trip");
+   * await session.addItems([{ role: "user", content: "Where is Oslo?" }]);
+   * const items = await session.getItems();
+   * ```
+   */
   session(person: string, conversation: string): HistorySession {
     return new HistorySession(this.#backend, person, conversation);
   }
@@ -177,7 +327,17 @@ export class History implements AsyncDisposable {
     return this.#backend.flush();
   }
 
-  /** Saves the keys, the journal and all files to an empty folder or `s3://bucket/prefix`, while writes continue. */
+  /**
+   * Saves the keys, the journal and all files to an empty folder or `s3://bucket/prefix`, while writes continue.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const { people, bytes } = await history.backup("./backups/monday");
+   * ```
+   */
   backup(target: string): Promise<schema.BackupReport> {
     return this.#run("backup", (backend) => backend.backup(target));
   }
