@@ -48,7 +48,11 @@ const TLS_FRESH_MS = 1_000;
 const QUOTA_BYTES_MIN = 1024 ** 3;
 const COMPACTION_CHECK_MS = 15 * 60_000;
 
-/** @param parts - closes the store */
+/**
+ * Opens the embedded store, or connects to the cluster that the settings name.
+ *
+ * @param parts - closes the store
+ */
 export async function openStore(
   settings: StoreSettings,
   logger: Logger,
@@ -97,7 +101,10 @@ export async function openCluster(
   return { store, address, rootTokenFile: undefined, failed: new Promise(() => undefined) };
 }
 
-/** Clients read these properties for each new connection, so certificates can be renewed without a restart. */
+/**
+ * Returns TLS settings that reload their files. Clients read them for each new connection, so certificates can be
+ * renewed without a restart.
+ */
 function reloadingTls(files: Parameters<typeof clientTlsFromFiles>[0]): ClientTls {
   let [tls, readMs] = [clientTlsFromFiles(files), performance.now()];
   const current = (): ClientTls => {
@@ -132,7 +139,10 @@ function checkAccess(me: Me, { auth, prefix }: StoreSettings): void {
   );
 }
 
-/** The codes change too, because the command line's advice for the original ones is about reaching a hub. */
+/**
+ * Rewrites an error of the cluster for the hub's administrator. The code changes too, because the command line's advice
+ * for the original one is about reaching a hub.
+ */
 function explained(cause: unknown, { tokenFile }: StoreSettings): unknown {
   if (!ConcordError.is(cause)) return cause;
   if (cause.code === "CONCORD_CREDENTIALS_MISSING")
@@ -149,7 +159,10 @@ function explained(cause: unknown, { tokenFile }: StoreSettings): unknown {
   );
 }
 
-/** Members do not report how much history they keep, so the returned timer checks later whether they have compacted. */
+/**
+ * Warns if the cluster's quota or compaction does not suit a journal. Members do not report how much history they keep,
+ * so the returned timer checks later whether they have compacted.
+ */
 function warnOfLimits(store: Client, { health, revision }: StoreStatus, logger: Logger): NodeJS.Timeout {
   const { quotaBytes = 0, autoCompaction } = health?.members.find((each) => each.quotaBytes !== undefined) ?? {};
   if (quotaBytes > 0 && quotaBytes < QUOTA_BYTES_MIN)
@@ -166,7 +179,10 @@ function warnOfLimits(store: Client, { health, revision }: StoreStatus, logger: 
   return setTimeout(() => void check(), COMPACTION_CHECK_MS).unref();
 }
 
-/** A socket path must be short and valid in a URL. If the data directory is unsuitable, a temporary one is used. */
+/**
+ * Returns the socket of the embedded store. A socket path must be short and valid in a URL. If the data directory is
+ * unsuitable, a temporary one is used.
+ */
 async function defaultStoreUrl(dataDir: string, parts: AsyncDisposableStack): Promise<string> {
   const socketIn = (directory: string): string => resolve(directory, "concord.sock");
   const fits = (directory: string): boolean =>

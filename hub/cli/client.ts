@@ -46,7 +46,10 @@ export async function withHub<Result>(
   return work(hub).finally(() => hub.close());
 }
 
-/** Root's token grants access to every history, so it leaves this machine only if the user passes its file. */
+/**
+ * Returns the file with root's token, if the hub is on this machine. That token grants access to every history, so it
+ * leaves this machine only if the user passes its file.
+ */
 export function rootTokenFor(url: URL, dataDir: string): string | undefined {
   const { path } = new RootTokenFile(join(dataDir, "store"));
   return isOfThisMachine(listenAddress(`http://${url.hostname}:0`)) && existsSync(path) ? path : undefined;

@@ -19,8 +19,9 @@ export const clusterOptions = (): Option[] => [
 ];
 
 /**
- * `--token-file` is the cluster's token for the server, and the hub's token for a client. Both read the same variable,
- * so it belongs to the server exactly if `CONCORD_HUB_ENDPOINTS` is set too, as in the server's container.
+ * Keeps the cluster's flags away from commands that do not use a cluster. `--token-file` is the cluster's token for the
+ * server, and the hub's token for a client. Both read the same variable, so it belongs to the server exactly if
+ * `CONCORD_HUB_ENDPOINTS` is set too, as in the server's container.
  */
 export function separateClusterFlags(command: Command, { env }: CommandIo): void {
   if (!command.options.some(({ long }) => long === "--endpoints")) {

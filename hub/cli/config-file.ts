@@ -8,11 +8,15 @@ import { readSecret, readText } from "../setting-files.ts";
 type Fields = Record<string, unknown>;
 
 /**
- * The schema has no numbers, which would round long ids and drop leading zeros. Numeric settings are converted later.
+ * The YAML schema of the file. It has no numbers, which would round long ids and drop leading zeros. Numeric settings
+ * are converted later.
  */
 const SCHEMA = FAILSAFE_SCHEMA.withTags(nullCoreTag, mergeTag);
 const SECTIONS = ["accounts", "endpoints"];
-/** A secret is a setting or a header. The limit also ends the search in aliases that contain themselves. */
+/**
+ * How deep an entry is searched for secrets, which are settings or headers. The limit also ends the search in YAML
+ * aliases that contain themselves.
+ */
 const SECRET_DEPTH = 2;
 
 const isMap = (value: unknown): value is Fields => typeof value === "object" && value !== null && !Array.isArray(value);

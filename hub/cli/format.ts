@@ -5,10 +5,10 @@ import type { ImportReport } from "../history/transfer/import.ts";
 
 /** Characters that control a terminal or reorder a line, apart from the line feed. */
 const UNSAFE = /(?!\n)[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
-/** Without a limit, one long message would be padded into every row of a result. */
+/** The width up to which a column is padded. Otherwise one long message would widen every row of a result. */
 const COLUMN_WIDTH_MAX = 60;
 
-/** Uses the escapes of JSON, so that JSON output keeps its meaning. */
+/** Escapes unsafe characters as JSON does, so that JSON output keeps its meaning. */
 export function escapeControls(text: string): string {
   return text.replace(UNSAFE, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
@@ -31,7 +31,10 @@ export function formatTable(names: readonly string[], rows: readonly Readonly<Re
   return table([names.map(oneLine), ...rows.map((row) => names.map((name) => cell(row[name])))], COLUMN_WIDTH_MAX);
 }
 
-/** Deltas are left out, because the event that closes an open message has its complete text. */
+/**
+ * Formats an event as one line. Deltas are left out, because the event that closes an open message has its complete
+ * text.
+ */
 export function formatEvent({ type, timestamp, data }: HistoryEvent, namesPerson: boolean): string {
   const line = (time: string, text: string): string =>
     `${oneLine(`${time} ${namesPerson ? `${data.person} ` : ""}${text}`)}\n`;

@@ -40,7 +40,10 @@ const registerHub: Registration = (program, io, setStatus) => {
     });
 };
 
-/** In `concord hub --data-dir=x erase ann`, an ignored flag would send the command to the wrong hub. */
+/**
+ * Passes the flags before a subcommand on to it. In `concord hub --data-dir=x erase ann`, an ignored flag would send
+ * the command to the wrong hub.
+ */
 function passOnFlags(hub: Command, command: Command): void {
   for (const each of hub.options) {
     const name = each.attributeName();
@@ -52,6 +55,7 @@ function passOnFlags(hub: Command, command: Command): void {
   }
 }
 
+/** `concord hub`: the server, and the subcommands that call it. */
 export const HUB_COMMANDS: CommandGroup = { names: ["hub"], load: () => Promise.resolve(registerHub) };
 
 const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {

@@ -111,7 +111,9 @@ async function upload(hub: RemoteBackend, person: string, path: string): Promise
   return hub.upload(person, content(), { name: basename(path), type: mime.getType(path) ?? undefined });
 }
 
-/** An attachment belongs to a history, whose name has the channel's form of the address. */
+/**
+ * Returns the person whose history gets the attachments of a message. The name has the channel's form of the address.
+ */
 async function personOf(hub: RemoteBackend, account: string, to: string): Promise<string> {
   const { BUILT_IN } = await import("../connectors/index.ts");
   const path = `/v1/accounts/${encodeURIComponent(account)}`;
@@ -149,7 +151,7 @@ async function* eventsOf(
   yield* hub.follow(person, { after, signal: io.interrupted() });
 }
 
-/** This stream cannot be resumed. It fails when it breaks, because reconnecting would hide a gap. */
+/** Yields the events of all people. It cannot resume, so it fails when it breaks: reconnecting would hide a gap. */
 async function* allEvents(hub: RemoteBackend, { after }: TailFlags, io: StreamingIo): AsyncGenerator<HistoryEvent> {
   if (after !== undefined) throw usageError("--after applies to the changes of one person. Specify the person");
   const signal = io.interrupted();

@@ -13,6 +13,7 @@ import { DATA_DIR_DEFAULT, option, TEXT } from "./options.ts";
 
 type Flags = Omit<StoreSettings, "auth"> & Pick<MoveOptions, "history" | "fromHistory"> & { output: OutputFormat };
 
+/** Adds `concord hub migrate`, which moves a stopped hub's data to a cluster. */
 export function registerMigrate(hub: Command, io: CommandIo): void {
   const command = hub.command("migrate").description("move the data of a stopped single hub to a cluster");
   const options = [

@@ -33,7 +33,7 @@ const KINDS = [
   },
 ] as const;
 
-/** `account` and `endpoint`, each with `add`, `list` and `remove`. */
+/** Adds the commands `account` and `endpoint`, each with `add`, `list` and `remove`. */
 export function registerRegistries(hub: Command, io: StreamingIo): void {
   for (const { kind, description, argument, columns, example } of KINDS) {
     const parent = hub.command(kind).description(description);
@@ -75,7 +75,10 @@ export function registerRegistries(hub: Command, io: StreamingIo): void {
   }
 }
 
-/** Values stay strings, so that long ids are exact. The hub converts those that its schema has as numbers. */
+/**
+ * Collects the settings of `--set` and `--set-file`. Values stay strings, so that long ids are exact. The hub converts
+ * those that its schema has as numbers.
+ */
 function settingsOf(kind: string, { set = [], setFile = [] }: AddFlags): object {
   const split = (flag: string, given: string): [string, string] => {
     const at = given.indexOf("=");

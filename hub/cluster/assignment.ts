@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 
-/** The first digits of a pseudonym are random, so they spread people evenly. */
+/** Returns a person's partition. The first digits of a pseudonym are random, so they spread people evenly. */
 export const partitionOf = (pseudonym: string, partitions: number): number =>
   Number.parseInt(pseudonym.slice(0, 8), 16) % partitions;
 
@@ -29,7 +29,10 @@ export function assign(ids: readonly string[], partitions: number): (string | un
   });
 }
 
-/** This is the finalizer of MurmurHash3. A cryptographic hash for each pair would take a second with 500 hubs. */
+/**
+ * Scrambles an integer with the finalizer of MurmurHash3. A cryptographic hash for each pair of hub and partition would
+ * take a second with 500 hubs.
+ */
 function mixed(value: number): number {
   const first = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
   const second = Math.imul(first ^ (first >>> 13), 0xc2b2ae35);

@@ -21,7 +21,7 @@ const errorOf = ({ code, message, details = {} }: Failure): Error =>
 interface Receiver {
   resolve(value: unknown): void;
   reject(error: Error): void;
-  /** Only the receiver of a stream has this. */
+  /** Delivers the next item of a stream. Other calls do not have this method. */
   push?(value: unknown, bytes: number): void;
 }
 
@@ -39,7 +39,10 @@ export class Caller {
     });
   }
 
-  /** The arguments travel as JSON, and so does the result unless it is bytes or a `Stream`. */
+  /**
+   * Runs named work at the other hub. The arguments travel as JSON, and so does the result unless it is bytes or a
+   * `Stream`.
+   */
   call(name: string, value: unknown, partition?: number, signal?: AbortSignal): Promise<unknown> {
     if (!this.isOpen) return Promise.reject(movedError());
     const id = ++this.#lastId;

@@ -1,14 +1,14 @@
 import type { Duplex } from "node:stream";
 import type { ErrorCode } from "../../common/errors.ts";
 
-/** A failure without a code is a bug in the other hub. */
+/** An error as it travels between hubs. One without a code is a bug in the other hub. */
 export interface Failure {
   readonly code?: ErrorCode;
   readonly message: string;
   readonly details?: Record<string, unknown>;
 }
 
-/** The caller sends the first three kinds. A hub ignores kinds that it does not know. */
+/** A message between two hubs. The caller sends the first three kinds. A hub ignores kinds that it does not know. */
 export type Frame =
   | { kind: "call"; id: number; name: string; value: unknown; partition?: number | undefined; mayCancel?: boolean }
   /** The caller has consumed this many bytes of a stream. */
@@ -27,7 +27,10 @@ export interface FrameListener {
 
 const HEADER_BYTES = 8;
 const PING_MS = 1000;
-/** Counting pings instead of time keeps a pause of this process from looking like one of the other hub. */
+/**
+ * The connection closes after this many pings without a frame from the other hub. Counting pings instead of time keeps
+ * a pause of this process from looking like one of the other hub.
+ */
 const SILENT_PINGS = 5;
 
 /**

@@ -8,7 +8,10 @@ import { isUnreachable, Peers } from "./peers.ts";
 import { LEASE_SECONDS } from "./registration.ts";
 import { within } from "./within.ts";
 
-/** This is long enough for the lease of a dead hub to expire, and for another hub to lock its partitions. */
+/**
+ * How long work waits for an owner by default. In this time, the lease of a dead hub expires and another hub locks its
+ * partitions.
+ */
 const OWNER_WAIT_MS = 1000 * (LEASE_SECONDS + 4);
 
 export type Handler<Args, Result> = (args: Args, signal?: AbortSignal) => Promise<Result>;
@@ -112,7 +115,7 @@ export class Hubs {
       if (outcome.status === "rejected") throw outcome.reason;
   }
 
-  /** Returns false only if there are other hubs, and none of them accepts a connection. */
+  /** Returns whether another hub accepts a connection. It is also true if there is no other hub. */
   async reachesOthers(): Promise<boolean> {
     const { peers } = this;
     const urls = this.#otherUrls();
@@ -154,7 +157,10 @@ export class Hubs {
     return [...urls].flatMap((url) => (url === undefined || url === this.ownership.url ? [] : url));
   }
 
-  /** The result has no details, so that the work around a nested call is not repeated. */
+  /**
+   * Explains why no owner did the work. The error has no details, so that the work around a nested call is not
+   * repeated.
+   */
   #unavailable(partition: number, cause: unknown, isRegistered: boolean): ConcordError {
     const { url } = this.ownership;
     let message = `No hub serves the partition ${partition} at the moment. Try again`;

@@ -8,7 +8,10 @@ import type { Claim, HubInfo, Keeper, Ownership } from "./ownership.ts";
 import { clusterPrefix, type HubRow, HUBS, Registration } from "./registration.ts";
 
 const TICK_MS = 250;
-/** Running calls to channels get 10 seconds, and the rest of a stop must fit into Kubernetes' 30. */
+/**
+ * How long a stopping hub may take to hand its partitions over. Running calls to channels get 10 seconds, and the rest
+ * of a stop must fit into Kubernetes' 30.
+ */
 const LEAVE_MS = 13_000;
 const OWNERS = "owners/";
 
@@ -65,7 +68,7 @@ export class Membership implements Ownership {
     void this.#follow(view);
   }
 
-  /** The hub is then `starting`, and gets no partition before `start`. */
+  /** Registers the hub as `starting`. It gets no partition before `start` is called. */
   static async join(options: MembershipOptions): Promise<Membership> {
     const row: HubRow = { version: VERSION, reads: options.reads, state: "starting" };
     using opened = new DisposableStack();
@@ -264,7 +267,10 @@ export class Membership implements Ownership {
     return this.#assignment.owners;
   }
 
-  /** If every hub is isolated, the problem is not theirs, and they share the partitions as usual. */
+  /**
+   * Returns the hubs that may own partitions: the active ones. If every hub is isolated, the problem is not theirs, and
+   * they share the partitions as usual.
+   */
   #eligibleIds(): string[] {
     const byState = Map.groupBy(this.#rowsBelow<HubRow>(HUBS), ([, { state }]) => state);
     return (byState.get("active") ?? byState.get("isolated") ?? []).map(([id]) => id);

@@ -15,7 +15,7 @@ const PEERS_PROTOCOL = "concord-hub/1";
 const CONNECT_MS = 3000;
 /** Requests that wait for an unreachable hub share one attempt to connect in this time. */
 const RECONNECT_MS = 200;
-/** OpenSSL ties a pre-shared key to SHA-256. */
+/** The TLS settings between hubs. The cipher uses SHA-256, because OpenSSL ties a pre-shared key to it. */
 const TLS = { minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" } as const;
 
 export const isPeerRequest = ({ url, headers }: IncomingMessage): boolean =>

@@ -7,10 +7,13 @@ import type { HubInfo } from "./ownership.ts";
 
 export const LEASE_SECONDS = 8;
 const RENEW_MS = 1000;
-/** A client tries another member only after a request has timed out. */
+/** The timeout of a request to the store. It is short, because a client tries another member only after a timeout. */
 const TIMEOUT_MS = 2000;
 const RETRY_MS = 200;
-/** A hub stops a little before its lease can expire, because the clocks of two machines run at different speeds. */
+/**
+ * How long a hub trusts its lease. It stops a little before the lease can expire, because the clocks of two machines
+ * run at different speeds.
+ */
 const VALID_MS = 1000 * LEASE_SECONDS - 500;
 
 /** The entry `<prefix>cluster/hubs/<id>`. */
@@ -52,7 +55,7 @@ export class Registration {
     return registration;
   }
 
-  /** This reads the clock, so it is right even in the first instant after the process was paused. */
+  /** Whether the lease still holds. This reads the clock, so it is right even just after the process was paused. */
   get isValid(): boolean {
     return performance.now() < this.#validUntilMs;
   }

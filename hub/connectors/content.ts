@@ -29,7 +29,7 @@ export const present = <Given extends object>(given: Given) =>
 /** Counts Unicode code points, so that an emoji such as 😀 is one character. */
 export const characters = (text: string): number => text.replace(/[\u{10000}-\u{10ffff}]/gu, " ").length;
 
-/** Throws, for example, "text has 5000 characters, but Telegram allows at most 4096. Shorten or split it". */
+/** Rejects a size above a channel's limit, with an error that names both. */
 export function checkLimit(channel: string, what: string, size: number, limit: number, unit = "characters"): void {
   if (size > limit)
     throw invalidArgument(`${what} has ${size} ${unit}, but ${channel} allows at most ${limit}. Shorten or split it`);
@@ -56,7 +56,9 @@ export function describeFile(file: Pick<MessageFile, "name" | "type" | "url">): 
   return { name, type, kind };
 }
 
-/** `mime` would take a name without a dot, such as "png", for an extension. */
+/**
+ * Returns the media type of a file name. `mime` alone would take a name without a dot, such as "png", for an extension.
+ */
 const typeOfName = (name: string): string | null => (name.includes(".") ? mime.getType(name) : null);
 
 function nameInUrl(url: string): string {

@@ -5,4 +5,5 @@ import { sandbox } from "./sandbox.ts";
 import { telegram } from "./telegram/telegram.ts";
 import { webhook } from "./webhook.ts";
 
+/** The connectors that every hub has. `--connectors` adds more. */
 export const BUILT_IN: readonly Connector[] = [telegram, whatsapp, messenger, instagram, sandbox, webhook];

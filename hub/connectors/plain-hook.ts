@@ -35,7 +35,7 @@ const PlainReceipt = Type.Object({
   error: optional(Failure),
 });
 
-/** Other languages often write null for a field without a value. */
+/** Removes the fields that are null, which other languages often write for a field without a value. */
 const withoutNulls = (item: unknown): object =>
   Object.fromEntries(Object.entries(fieldsOf(item)).filter(([, value]) => value !== null));
 

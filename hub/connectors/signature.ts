@@ -3,7 +3,10 @@ import type { Hook } from "./connector.ts";
 
 // Signatures as in Standard Webhooks 1.0. A secret is `whsec_` followed by its bytes in base64.
 
-/** The signature includes the current time, so each attempt needs new headers. Its `id` must stay the same. */
+/**
+ * Returns the headers that sign a webhook. The signature includes the current time, so each attempt needs new headers.
+ * Its `id` must stay the same.
+ */
 export function signedHeaders(secret: string, id: string, body: string): Record<string, string> {
   const now = new Date();
   return {

@@ -42,7 +42,7 @@ export interface Context {
   readonly http: HttpClient;
   readonly logger: Logger;
   readonly times: Times;
-  /** `rowFor`, for people of any hub. */
+  /** Runs `rowFor` at the hub that owns the person. */
   readonly findRow: ForPerson<Pointer, Row | undefined>;
   /** Resolves when the hubs have saved the rows that result from the changes so far. */
   readonly checkpointAll: () => Promise<unknown>;
@@ -52,13 +52,13 @@ export interface Context {
 
 export type Pointer = Pick<Task, "personId" | "position">;
 
-/** Leaves out the rest of a task, which need not travel to another hub. */
+/** Returns the fields of a task that locate its message. The rest need not travel to another hub. */
 export const pointerTo = ({ personId, position }: Pointer): Pointer => ({ personId, position });
 
 /** How long a request waits for the other hubs when it can do without them. */
 export const OTHER_HUBS_MS = 2000;
 
-/** Returns undefined if the task's message was deleted, or its person erased. */
+/** Returns the message that a task points to, or undefined if it was deleted or its person erased. */
 export async function rowFor(person: Person, { personId, position }: Pointer): Promise<Row | undefined> {
   const row = person.key?.id === personId ? await rowAt(person, position) : undefined;
   return row !== undefined && isLive(row) ? row : undefined;
@@ -70,5 +70,5 @@ export const retryAfter = (error: unknown, account?: ActiveAccount): Retry => {
   return { result: "retry", cause: "channel", detail: account?.redact(detail) ?? detail };
 };
 
-/** Sorts rows newest first, as part of a key. */
+/** Encodes a time for a key, so that the newest row sorts first. */
 export const newestFirst = (timeMs: number): string => String(10 ** 14 - timeMs).padStart(15, "0");

@@ -264,7 +264,7 @@ export class Delivery {
     }
   }
 
-  /** Returns the cause if the job failed. */
+  /** Runs a job. If it fails, this logs the error and returns its message. */
   async #logged(name: string, job: () => Promise<void>): Promise<string | undefined> {
     try {
       await job();

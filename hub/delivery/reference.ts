@@ -8,11 +8,13 @@ export interface Reference {
   readonly text: string;
 }
 
-/** The digest ties it to one history, because positions start again after an erasure. */
+/**
+ * Returns the reference of a message. Its digest ties it to one history, because positions restart after an erasure.
+ */
 export const referenceTo = (key: PersonKey, pseudonym: string, position: number): string =>
   `${pseudonym}.${position}.${key.hash(`reference ${position}`)}`;
 
-/** Returns undefined for data that another application has attached. */
+/** Parses a reference. Returns undefined for data that another application has attached. */
 export function parseReference(text = ""): Reference | undefined {
   const [, pseudonym, position] = /^([0-9a-f]{32})\.(\d{1,15})\.[\w-]{20}$/.exec(text) ?? [];
   return pseudonym === undefined ? undefined : { pseudonym, position: Number(position), text };

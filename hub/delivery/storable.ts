@@ -32,7 +32,7 @@ export const isName = (name: unknown): name is string =>
 export const isAddress = (account: ActiveAccount, address: unknown): address is string =>
   isName(address) && isName(personAt(account, address));
 
-/** Falls back to the current time if the channel's is missing or absurd. */
+/** Formats the time of an event. It falls back to the current time if the channel's is missing or out of range. */
 export const timeOf = (timeMs = NaN): string =>
   new Date(timeMs > 0 && timeMs < Date.UTC(9999) ? timeMs : Date.now()).toISOString();
 

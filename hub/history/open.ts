@@ -25,7 +25,10 @@ import { type OpenOptions, settingsOf } from "./model/options.ts";
 import { ParquetFiles } from "./parquet/files.ts";
 import { People } from "./partition/people.ts";
 
-/** Trimmed entries and erased keys stay in the store's memory until it compacts, so it does that early. */
+/**
+ * The settings of an embedded store. It compacts early, because trimmed entries and erased keys stay in its memory
+ * until then.
+ */
 export const STORE_SETTINGS = {
   quotaBytes: 8 * 1024 ** 3,
   autoCompaction: { mode: "periodic", retentionMs: 20_000 },
@@ -115,10 +118,16 @@ function openStore(dataDir: string | undefined, logger: Logger | undefined): Pro
   return Concord.open({ ...location, ...STORE_SETTINGS, ...(logger && { logger }) });
 }
 
-/** No other process can use a standalone store. Waiting for a lock there would only delay a start after a crash. */
+/**
+ * Returns whether a store is embedded and has one member. No other process can use such a store, so waiting for a lock
+ * there would only delay a start after a crash.
+ */
 const isStandalone = (store: KeyValueStore): boolean => store instanceof Concord && store.status().members.length === 1;
 
-/** Waits long enough for the lock of a process that was killed to expire, and for another hub to move the journal. */
+/**
+ * Takes the history's lock. It waits long enough for the lock of a process that was killed to expire, and for another
+ * hub to move the journal.
+ */
 function lockOf(store: KeyValueStore, prefix: string, isShared: boolean): ReturnType<KeyValueStore["lock"]> {
   const waitMs = isShared ? 60_000 : 1000 * (LEASE_SECONDS + 2);
   return store.lock(`${prefix}owner`, { ttlSeconds: LEASE_SECONDS, waitMs }).catch((cause: unknown) => {

@@ -31,7 +31,10 @@ export interface KafkaAccess {
 export type Metadata = metadataV12.MetadataResponse;
 export type Leader = Metadata["brokers"][number] & { readonly epoch: number };
 
-/** The client throws if any partition of a response has an error. The results of the others are still needed. */
+/**
+ * Returns a broker's response even if it has errors. The client throws if any partition has one, but the results of the
+ * others are still needed.
+ */
 export async function responseOf<T>(request: Promise<T>): Promise<T> {
   try {
     return await request;

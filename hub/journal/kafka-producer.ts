@@ -51,7 +51,10 @@ export class KafkaProducer {
     this.#client = client;
   }
 
-  /** Fails with `CONCORD_OUTCOME_UNKNOWN` if the record may be in the log, now or later. */
+  /**
+   * Writes a record after the earlier ones of its partition. It fails with `CONCORD_OUTCOME_UNKNOWN` if the record may
+   * be in the log, now or later.
+   */
   write(record: KafkaRecord): Promise<Written> {
     const deadline = performance.now() + OPERATION_MS;
     let state = this.#partitions.get(record.partition);

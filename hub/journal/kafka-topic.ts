@@ -86,7 +86,10 @@ export async function prepareTopic(
   const lacking = (permissions: string): ConcordError =>
     invalidConfiguration(`The Kafka user lacks ${permissions} on the topic ${name}. Grant it with kafka-acls.sh`);
 
-  /** Another hub may make the same change at the same time. `done` is Kafka's error code for that case. */
+  /**
+   * Sends a change of the topic. Another hub may make the same change at the same time. `done` is Kafka's error code
+   * for that case.
+   */
   async function change(what: string, done: string, send: () => Promise<unknown>): Promise<never> {
     try {
       await send();

@@ -44,14 +44,14 @@ function describe(error: unknown, table: ErrorTable) {
   return { code, meaning, detail: detail.join(": ").slice(0, 1000) };
 }
 
-/** The error of a receipt is final, even if the same code in a response would be retried. */
+/** Translates the error of a receipt. It is final, even if the same code in a response would be retried. */
 export function failureOf(error: unknown, table: ErrorTable): Failure {
   const { code, meaning, detail } = describe(error, table);
   const reason = meaning && "reason" in meaning ? meaning.reason : "channel";
   return { reason, ...(code && { code }), ...(detail && { detail }) };
 }
 
-/** Covers unlisted codes, and responses of a proxy in front of Meta. */
+/** Classifies an error by its HTTP status. This covers unlisted codes, and responses of a proxy in front of Meta. */
 function meaningOfStatus(status: number, error: unknown): Meaning {
   if (status === 401) return { cause: "attention" };
   if (status === 429) return { cause: "account" };
@@ -64,7 +64,7 @@ function nextStep(cause: Retry["cause"], code: string): string {
   return cause === "attention" ? "Check the account and its token in Meta's dashboard." : "The hub will retry.";
 }
 
-/** Returns undefined if the response is a success. */
+/** Classifies a failed response as a retry or a rejection. Returns undefined for a success. */
 export function problemOf(response: HttpResponse, table: ErrorTable): Retry | Rejected | undefined {
   const { status, json, headers } = response;
   const error = valueAt(json, "error") ?? undefined;

@@ -6,13 +6,13 @@ import { fieldsOf } from "../content.ts";
 export const valueAt = (value: unknown, ...path: string[]): unknown =>
   path.reduce((found, name) => fieldsOf(found)[name], value);
 
-/** Also reads an id that arrives as a JSON number. An empty string counts as absent. */
+/** Reads the text at a path, or an id that arrives as a JSON number. An empty string counts as absent. */
 export function textAt(value: unknown, ...path: string[]): string | undefined {
   const found = valueAt(value, ...path);
   return typeof found === "number" || (typeof found === "string" && found !== "") ? String(found) : undefined;
 }
 
-/** A single item in place of a list counts as a list of one. */
+/** Reads the list at a path. A single item in place of a list counts as a list of one. */
 export const listAt = (value: unknown, ...path: string[]): unknown[] => [valueAt(value, ...path) ?? []].flat();
 
 export const hasOnly = (value: unknown, names: readonly string[]): boolean =>

@@ -19,7 +19,10 @@ import { listAt, textAt, valueAt } from "./fields.ts";
 
 // The parts of Meta's Graph API that WhatsApp, Messenger and Instagram share.
 
-/** Meta names the last day of a version only later, but guarantees two years from its release. */
+/**
+ * The default version of the API, and the day from which it may stop working. Meta names the last day of a version only
+ * later, but guarantees two years from its release.
+ */
 const GRAPH_API = { version: "v27.0", ends: "2028-11-04" };
 
 export const graphId = (description: string) => Type.String({ pattern: "^[\\w-]+$", description });
@@ -39,13 +42,13 @@ export const graphSettings = (host: string) => ({
 
 export const bearer = ({ token }: GraphSettings) => ({ authorization: `Bearer ${token}` });
 
-/** A request with a body is a POST. */
+/** Builds an authenticated request to the Graph API: a POST if it has a body, and otherwise a GET. */
 export function graph(settings: GraphSettings, path: string, body?: Pick<HttpRequest, "json" | "form">): HttpRequest {
   return { method: body ? "POST" : "GET", url: `${settings.apiUrl}/${path}`, headers: bearer(settings), ...body };
 }
 
 const digestOf = (text: string) => createHash("sha256").update(text).digest();
-/** Comparing digests takes the same time for every length and content. */
+/** Compares two secrets by their digests, which takes the same time for every length and content. */
 const isSame = (given: string, expected: string) => timingSafeEqual(digestOf(given), digestOf(expected));
 
 export const graphMethods: Pick<Connector<GraphSettings>, "verify" | "challenge" | "apiEnds"> = {
@@ -68,7 +71,7 @@ export function readDelivery({ json, body }: Hook, readEntry: (entry: unknown) =
   return { events: orNotice(events, () => json ?? new TextDecoder().decode(body)) };
 }
 
-/** Meta rejects a text that has only white space. */
+/** Returns the text of a draft, unless it has only white space, which Meta rejects. */
 export const visibleText = ({ text }: Draft): string | undefined => (text?.trim() ? text : undefined);
 
 const isEmoji = (text: string): boolean =>
@@ -86,7 +89,7 @@ export function checkDraft(channel: string, { thread, reaction, native }: Draft)
     throw invalidArgument("native cannot change the recipient. Name the person in to");
 }
 
-/** The size of a linked file is known only if the caller gives it. */
+/** Rejects a file that the channel would not accept. The size of a linked file is known only if the caller gives it. */
 export function checkFile(channel: string, file: MessageFile, kind: string, limit: number): void {
   const what = `The ${kind} ${JSON.stringify(describeFile(file).name)}`;
   if (file.bytes === 0)
@@ -114,7 +117,10 @@ export const NO_ORIGINAL = {
   detail: "The message to react to was deleted, or never reached the channel.",
 } as const;
 
-/** Providers implement only a part of the API, so a check reports no other error than an invalid token. */
+/**
+ * Runs one request of an account's check. Providers implement only a part of the API, so a check reports no other error
+ * than an invalid token.
+ */
 export function* inspect(request: HttpRequest, errors: ErrorTable): Exchange<{ json: unknown; problem?: Retry }> {
   const response = yield request;
   const problem = problemOf(response, errors);

@@ -4,7 +4,10 @@ import { type Bot, call } from "./api.ts";
 
 const words = (text: string): string[] => text.split(/\s+/);
 
-/** Telegram leaves out reactions and changes of members unless they are named. */
+/**
+ * The kinds of update that the hub requests. Telegram leaves out reactions and changes of members unless they are
+ * named.
+ */
 export const UPDATE_TYPES = words(`message edited_message channel_post edited_channel_post callback_query
   message_reaction message_reaction_count my_chat_member chat_member chat_join_request business_connection
   business_message edited_business_message deleted_business_messages guest_message inline_query chosen_inline_result
@@ -83,11 +86,17 @@ function eventsOf(native: unknown): ChannelEvent[] {
   return [{ kind: "message", ...message, ...(id === "0" ? { key } : { channelId: id }), replyTo: quotedOf(item) }];
 }
 
-/** A reply outside a topic has a thread id too, which Telegram rejects when sending. */
+/**
+ * Returns the forum topic of a message. A reply outside a topic has a thread id too, which Telegram rejects when
+ * sending.
+ */
 const threadOf = (message: Fields): string | undefined =>
   message["is_topic_message"] === true ? idOf(message["message_thread_id"]) : undefined;
 
-/** Every message in a topic that is not a reply quotes the creation of the topic. */
+/**
+ * Returns the id of the message that this one replies to. In a topic, every message that is not a reply quotes the
+ * creation of the topic, which does not count.
+ */
 function quotedOf(message: Fields): string | undefined {
   const quoted = fieldsOf(message["reply_to_message"]);
   return quoted["forum_topic_created"] ? undefined : idOf(quoted["message_id"]);

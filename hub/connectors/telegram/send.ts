@@ -20,7 +20,7 @@ const NEEDS_DOCUMENT = /PHOTO_|IMAGE_PROCESS_FAILED|too big for a photo|VOICE_ME
 /** The fields of `native` that every part needs. The others go only to the last part, which has the text. */
 const FOR_ALL_PARTS = /^(disable_notification|protect_content|allow_paid_broadcast|\w+_(connection|thread|topic)_id)$/;
 
-/** The General topic of a forum has the number 1, but Telegram rejects that number. */
+/** Converts a thread to a topic id. The General topic of a forum has the number 1, but Telegram rejects that number. */
 export const topicOf = (thread: string | undefined): number | undefined =>
   thread === undefined || thread === "1" ? undefined : Number(thread);
 
@@ -49,7 +49,10 @@ export function* send(message: Outgoing, bot: Bot): Exchange<Sent | Retry | Reje
   }
 }
 
-/** The text comes last, so that the buttons are below it. If it fits, it is the caption of the last file. */
+/**
+ * Splits a message into its requests. The text comes last, so that the buttons are below it. If it fits, it is the
+ * caption of the last file.
+ */
 function partsOf({ text = "", files = [], location }: Outgoing): Part[] {
   const isCaption = files.length > 0 && location === undefined && characters(text) <= 1024;
   const displayed = isBlank(text) ? undefined : text;
@@ -67,7 +70,10 @@ function partsOf({ text = "", files = [], location }: Outgoing): Part[] {
   return parts;
 }
 
-/** A group that became a supergroup restarts its message ids, so an old id would name another message. */
+/**
+ * Returns Telegram's id of the quoted message, if it is in the same chat. A group that became a supergroup restarts its
+ * message ids, so an old id would name another message.
+ */
 function quotedId({ original }: Outgoing, chat: string): number | undefined {
   const isSameChat = [chat, original?.address].some((each) => each?.startsWith("@")) || original?.address === chat;
   return isSameChat && original?.channelId !== undefined ? Number(original.channelId) : undefined;

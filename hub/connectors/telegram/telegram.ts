@@ -14,6 +14,7 @@ function updatesIn(json: unknown): readonly unknown[] | undefined {
   return Array.isArray(result) ? result : undefined;
 }
 
+/** Connects a Telegram bot through the Bot API. It receives by webhook, or by polling if the hub has no public URL. */
 export const telegram: Connector<Bot["settings"]> = {
   name: "telegram",
   settings: Settings,
@@ -84,7 +85,10 @@ export const telegram: Connector<Bot["settings"]> = {
 
 const conflict = (detail: string): Retry => ({ result: "retry", cause: "attention", code: "409", detail });
 
-/** The path alone does not identify this hub's webhook: another hub can have an account with the same name. */
+/**
+ * Removes a webhook that prevents polling, if this hub has set it. The whole URL is compared, because another hub can
+ * have an account with the same name.
+ */
 function* removeOwnWebhook(bot: Bot, after: string): Exchange<Polled | Retry> {
   const url = textOf(resultOf(yield call(bot, "getWebhookInfo"))["url"]);
   if (url !== undefined && url === bot.settings.lastWebhook && isOk(yield call(bot, "deleteWebhook")))

@@ -12,11 +12,14 @@ const REACTIONS = new Set(
 );
 export const emojiOf = (reaction: string): string => reaction.replaceAll("\ufe0f", "");
 
-/** Telegram removes spaces and these invisible characters before it checks whether a text is empty. */
+/** Returns whether a text is empty for Telegram, which first removes spaces and these invisible characters. */
 export const isBlank = (text: string): boolean =>
   !/[^\s\p{Cc}\u180e\u200b-\u200f\u202a-\u202e\u2800\ufffc]/u.test(text);
 
-/** The limit applies after formatting is parsed. This removes all that may be markup, so it never counts too much. */
+/**
+ * Removes all that may be markup. Telegram's length limit applies after formatting is parsed, so the result never
+ * counts too much.
+ */
 const withoutMarkup = (text: string): string =>
   text.replace(/<[^<>]*>|\]\([^()]*\)|[[\]\\*_~`|>!]/g, "").replace(/&#?\w+;/g, "&");
 

@@ -35,7 +35,10 @@ export interface UpkeepOptions extends StorageOptions {
   readonly hooks: { ingest(account: ActiveAccount, received: Received): Promise<void> };
 }
 
-/** A cursor of one bot would skip the updates of another, so each is stored with its `source`. */
+/**
+ * The position of an account's poll. It is stored with its `source`, because the cursor of one bot would skip the
+ * updates of another.
+ */
 interface Cursor {
   readonly source: string;
   readonly after: string;
@@ -56,7 +59,10 @@ export class Upkeep implements Keeper {
   readonly #cursors: Table<Cursor>;
   readonly #owned = new Set<number>();
   readonly #runs = new Map<string, Run>();
-  /** A run begins when the previous one has ended, so an account never has two polls or two writers of its cursor. */
+  /**
+   * The end of each account's latest run. A run begins when the previous one has ended, so an account never has two
+   * polls or two writers of its cursor.
+   */
   readonly #ends = new Map<string, Promise<unknown>>();
   #isRunning = false;
 
@@ -150,7 +156,9 @@ export class Upkeep implements Keeper {
     }
   }
 
-  /** Like `#check`, it returns the time from its start to that of the next one. */
+  /**
+   * Polls once and stores the events. Returns the time from the start of this poll to that of the next, or a failure.
+   */
   async #poll(run: Run): Promise<number | Retry> {
     const [{ account }, { signal }] = [run, run.stop];
     const { name, connector, settings } = account;

@@ -9,6 +9,7 @@ export interface AddressOptions {
   readonly isOnLoopback: boolean;
 }
 
+/** A connection was not attempted, because its host has only private addresses that are not allowed. */
 export class PrivateAddressError extends Error {}
 
 const familyOf = (address: string): "ipv4" | "ipv6" => (isIP(address) === 4 ? "ipv4" : "ipv6");
@@ -60,7 +61,10 @@ export class AddressGuard {
     return !PRIVATE.check(host, family) && (family === "ipv4" || GLOBAL_IPV6.check(host, family));
   }
 
-  /** The socket connects to exactly the addresses that were checked, so a DNS record that changes cannot bypass it. */
+  /**
+   * Resolves a host name to its allowed addresses. The socket connects to exactly the addresses that were checked, so a
+   * DNS record that changes cannot bypass the check.
+   */
   readonly lookup: LookupFunction = (hostname, options, callback) => {
     lookup(hostname, { ...options, all: true }, (error, found) => {
       if (error !== null) {

@@ -53,7 +53,10 @@ export class HttpClient {
     return step.value;
   }
 
-  /** The timeout covers the whole call, apart from an upload that makes progress. A very long body is truncated. */
+  /**
+   * Makes a request and reads the response into memory. The timeout covers the whole call, apart from an upload that
+   * makes progress. A very long body is truncated.
+   */
   async request(request: HttpRequest, context: CallContext): Promise<HttpResponse> {
     const agent = await (this.#agent ??= agentOf(this.#guard));
     const call = new Call(request, context, false);
@@ -84,7 +87,7 @@ export class HttpClient {
   }
 }
 
-/** Undici is loaded for the first request, so that a hub starts sooner. */
+/** Creates the connection pool. Undici is loaded only for the first request, so that a hub starts sooner. */
 async function agentOf(guard: AddressGuard): Promise<Agent> {
   const undici = await import("undici");
   const connect = undici.buildConnector({ lookup: guard.lookup, allowH2: false });
@@ -172,7 +175,7 @@ class Call implements Dispatcher.DispatchHandler {
     }
   }
 
-  /** A short body is still read to its end, which keeps the connection. */
+  /** Discards the response's body. A short one is still read to its end, which keeps the connection. */
   discard(): void {
     this.#isStreamed = false;
     this.#controller?.resume();
@@ -238,7 +241,7 @@ class Call implements Dispatcher.DispatchHandler {
     this.#wake();
   }
 
-  /** Some servers reject a chunked upload, so this also sets its length in `headers`. */
+  /** Encodes a form as a stream. Some servers reject a chunked upload, so this also sets its length in `headers`. */
   async #multipart(form: NonNullable<HttpRequest["form"]>, headers: Record<string, string>): Promise<Readable> {
     const { openFile } = this.#context;
     const boundary = randomUUID();

@@ -36,7 +36,10 @@ export class Paces {
     this.#reserve = hubs.atOwner("pace", grant, { isRepeatable: true });
   }
 
-  /** Returns undefined for a hub that runs alone, because its queue's own rate limit is then enough. */
+  /**
+   * Returns an account's shared send rate. A hub that runs alone has none, because its queue's own rate limit is
+   * enough.
+   */
   of(account: string): SharedPace | undefined {
     if (!this.#hubs.isShared) return undefined;
     const partition = this.#hubs.partitionOfName(account);

@@ -46,7 +46,7 @@ export class Queues {
     this.#backlogs.find(task.pseudonym)?.finish(task);
   }
 
-  /** See `Queue.evict`. */
+  /** Runs `Queue.evict` on every queue. */
   async evict(matches: (task: Task) => boolean, finished: (task: Task) => void): Promise<void> {
     await Promise.all([...this.#queues.values()].map((queue) => queue.evict(matches, finished)));
   }
@@ -76,7 +76,7 @@ export class Queues {
     return queue;
   }
 
-  /** Unlike `get`, this creates no queue. */
+  /** Returns a queue if it exists. Unlike `get`, this creates none. */
   find(key: string): Queue | undefined {
     return this.#queues.get(key);
   }
@@ -91,7 +91,10 @@ export class Queues {
     await Promise.all([...this.#queues.values()].map((queue) => queue.stop()));
   }
 
-  /** The hub's own storage has failed, so this does not count against the channel or endpoint. */
+  /**
+   * Turns an error of a task into a retry. The hub's own storage has failed, so it does not count against the channel
+   * or endpoint.
+   */
   #retry(queue: string, error: unknown): Outcome {
     if (error instanceof InvariantError) throw error;
     const code = ConcordError.is(error) ? error.code : "CONCORD_INTERNAL";

@@ -208,7 +208,10 @@ export class Conversation {
     };
   }
 
-  /** The address is part of the id, because Telegram restarts a group's message ids when the group moves. */
+  /**
+   * Derives a message's id from the event's key, so that a repeated event gets the same id. The address is part of it,
+   * because Telegram restarts a group's message ids when the group moves.
+   */
   async #idFor(address: string, key: string = randomUUID()): Promise<string> {
     const personKey = await keyForWriting(this.#person, this.#name);
     return `ms_${personKey.hash(JSON.stringify(["channel", this.#account.name, address, key]))}`;

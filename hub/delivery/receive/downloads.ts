@@ -119,7 +119,10 @@ function linkFailure(status: number, failures: number): Retry | Rejected {
   return { result: "rejected", reason: "channel", ...cause };
 }
 
-/** People name files freely, and many files come without a name or a type. */
+/**
+ * Chooses a valid name and media type for a received file. People name files freely, and many files come without a name
+ * or a type.
+ */
 function describe(file: MessageFile, located: Located, contentType: string | undefined): UploadOptions {
   const given = (file.name ?? located.name ?? "").replace(/\p{Cc}/gu, " ").trim();
   const types = [file.type, located.type, contentType, mime.getType(given)];

@@ -135,7 +135,10 @@ export class Inbox {
       if (kind !== "receipt") DELIVERIES.publish({ ...report, durationMs: performance.now() - startedMs });
   }
 
-  /** One callback URL serves all accounts of an app. An account gets only events that its own secret has signed. */
+  /**
+   * Finds the account that an event is for. One callback URL serves all accounts of an app. An account gets only events
+   * that its own secret has signed.
+   */
   #ownerOf(account: ActiveAccount, id: string | undefined, hook: Hook): ActiveAccount | undefined {
     const { connector } = account;
     if ((connector.idOf?.(account.settings) ?? id) === id) return account;
@@ -232,7 +235,10 @@ export class Inbox {
     return calls.length > 0 && !isDeferrable(event) ? [] : calls;
   }
 
-  /** The channel may wait for our 200 before it responds to the send, so the event waits in a queue instead. */
+  /**
+   * Creates the task that applies an event after the running send. The hook itself must not wait, because the channel
+   * may wait for our 200 before it responds to the send.
+   */
   #deferred(account: string, pseudonym: string, event: ChannelEvent): Task {
     const payload = encrypt(this.#key, "event", JSON.stringify(event));
     const createdMs = Date.now();
@@ -252,7 +258,10 @@ export class Inbox {
   }
 }
 
-/** Only the response reveals an alias. Until then, a receipt can be for anyone, and a reply from a similar number. */
+/**
+ * Returns whether an event may be about a running send to another address. Only the response to a send reveals an
+ * alias. Until then, a receipt can be for anyone, and a reply can come from a similar number.
+ */
 const mayConcernOthers = (event: ChannelEvent): boolean =>
   event.kind === "message" || (event.kind === "receipt" && event.upToMs === undefined);
 
@@ -275,7 +284,7 @@ function forAccount(event: ChannelEvent, problem?: string): ChannelEvent {
   return { ...noticeOf(native), problem, channelId };
 }
 
-/** An authentic delivery is kept even if the connector cannot read it. */
+/** Translates an authentic hook into events. If the connector cannot read it, it is kept as a notice. */
 function translated(account: ActiveAccount, hook: Hook): Received {
   try {
     const received = account.connector.receive(hook, account);

@@ -150,7 +150,10 @@ export abstract class Registry<Row extends Managed, Entry, Info> {
     }
   }
 
-  /** Names are part of URLs, people's names, permissions and metrics, so they contain nothing that needs escaping. */
+  /**
+   * Validates a name and its settings. Names are part of URLs, people's names, permissions and metrics, so they contain
+   * nothing that needs escaping.
+   */
   #checkedRow(name: string, body: unknown, old: Row | undefined, managed: boolean): Row {
     if (!/^[a-z\d][\w.-]{0,63}$/i.test(name))
       throw invalidArgument(

@@ -24,7 +24,7 @@ export const URL_FIELDS = ["apiUrl", "url"];
 export const fieldsOf = (schema: TSchema): Readonly<Record<string, Field>> =>
   (schema as { readonly properties?: Record<string, Field> }).properties ?? {};
 
-/** A setting that becomes undefined is left out. */
+/** Maps each setting to a new value, and leaves out those that become undefined. */
 export const mapSettings = (settings: Settings, map: (value: unknown, name: string) => unknown): Settings =>
   Object.fromEntries(
     Object.entries(settings)
@@ -118,7 +118,7 @@ export function redactor(schema: TSchema, versions: readonly Settings[], more: s
   return (text) => forms.reduce((rest, secret) => rest.replaceAll(secret, HIDDEN), text);
 }
 
-/** A user name without a password is usually an API key, so it is hidden instead. */
+/** Hides the password in a URL. A user name without a password is usually an API key, so it is hidden instead. */
 function withoutPassword(text: string): string {
   const url = URL.parse(text);
   if (url === null || url.username + url.password === "") return text;

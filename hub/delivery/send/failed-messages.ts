@@ -19,7 +19,10 @@ export function noteFailure(context: Context, item: FeedItem): void {
     ?.put(prefixOf(context, message.conversation) + key, encodeTask(taskFor("", item)));
 }
 
-/** Leaves out messages that have been delivered or deleted since, so a page can be shorter than its limit. */
+/**
+ * Returns a page of an account's failed messages. Those that have been delivered or deleted since are left out, so a
+ * page can be shorter than its limit.
+ */
 export async function listFailed(context: Context, account: string, options: PageOptions): Promise<Page<Message>> {
   const { items, cursor } = await pageOfRows(context, prefixOf(context, account), options);
   const messages = await mapInParallel(items.map(decodeTask), async (task) => {

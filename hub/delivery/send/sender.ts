@@ -137,7 +137,10 @@ export class Sender {
     }
   }
 
-  /** This comes before the status, so that a reply to a sent message always finds its history. */
+  /**
+   * Records the addresses that the response to a send revealed. This comes before the status is stored, so that a reply
+   * to a sent message always finds its history.
+   */
   async #learn(account: ActiveAccount, { person, address }: Outgoing, { aliases = [], movedTo }: Sent): Promise<void> {
     const { directory } = this.#context;
     const valid = aliases.filter((alias) => isAddress(account, alias));
@@ -145,7 +148,10 @@ export class Sender {
     if (isAddress(account, movedTo)) await directory.move(account, person, address, movedTo);
   }
 
-  /** The channel has the message now. Giving up on recording that would send it a second time. */
+  /**
+   * Repeats a write until it succeeds or the hub stops. The channel already has the message, so giving up on recording
+   * that would send it a second time.
+   */
   async #persistently<Result>(write: () => Promise<Result>): Promise<Result> {
     const { times, signal } = this.#context;
     for (;;) {
@@ -183,7 +189,10 @@ async function recordProgress(person: Person, news: News): Promise<Message | und
   return row && commitProgress(person, row, news.progress);
 }
 
-/** Returns undefined unless the message still has to be sent. This check makes it safe to repeat a task. */
+/**
+ * Loads a task's message for its connector, or returns undefined if it no longer has to be sent. This check makes it
+ * safe to repeat a task.
+ */
 async function outgoingFor(person: Person, task: Task): Promise<Outgoing | undefined> {
   const row = await rowFor(person, task);
   if (row?.status !== "accepted") return undefined;

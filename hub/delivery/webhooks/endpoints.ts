@@ -53,7 +53,7 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
     return endpoints;
   }
 
-  /** Only the response of the request that creates a secret contains it. */
+  /** Saves an endpoint. If this creates a secret, the result contains it, and no later response does. */
   override async put(name: string, body: unknown): Promise<EndpointInfo> {
     const { old, row } = await this.save(name, body);
     const isCreated = row.secret !== old?.secret && typeof (body as EndpointRequest).secret !== "string";

@@ -197,7 +197,7 @@ export class Webhooks {
     }
   }
 
-  /** Returns undefined if the person was erased. */
+  /** Decrypts the event of a task. Returns undefined if the person was erased. */
   async #eventOf(task: Task, payload = task.payload): Promise<MessageEvent | undefined> {
     const key = await this.#context.engine.keyOf(task.pseudonym);
     const change = key?.id === task.personId && payload !== undefined ? changeIn(key, payload) : undefined;
@@ -210,5 +210,5 @@ export class Webhooks {
   }
 }
 
-/** The id is the same for every attempt and every endpoint. */
+/** Returns an event's `webhook-id`, which is the same for every attempt and every endpoint. */
 const idOf = ({ personId, order }: Task): string => `evt_${personId}_${order}`;

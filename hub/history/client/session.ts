@@ -89,7 +89,10 @@ export class HistorySession {
 
 const jsonBytes = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
 
-/** The item's own `id` is not used as the message's id, because providers repeat ids. */
+/**
+ * Converts an item of the SDK to a message. The item's `id` is not used as the message's id, because providers repeat
+ * ids.
+ */
 function toMessage(item: object): NewMessage {
   const { type, role, content, output, name, arguments: input } = item as Record<string, unknown>;
   const isResult = /_(result|output)$/.test(String(type));
@@ -110,7 +113,10 @@ function textOf(value: unknown): string {
   return [text, refusal, transcript, stdout].find((part) => typeof part === "string") ?? "";
 }
 
-/** Other messages become items by their text. A tool result of another framework has no call here, so it is skipped. */
+/**
+ * Converts a message to an item of the SDK. One that no session wrote is converted by its text. A tool result of
+ * another framework has no call here, so it is skipped.
+ */
 function toItem({ content, role, status, text = typeof content === "string" ? content : undefined }: Message): unknown {
   if (typeof content === "object" && content !== null && "agentItem" in content) return content.agentItem;
   if (text === undefined || role === "tool") return undefined;

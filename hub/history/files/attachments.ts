@@ -57,7 +57,11 @@ export class Attachments {
     return info;
   }
 
-  /** @throws ConcordError `CONCORD_NOT_FOUND` */
+  /**
+   * Reads the description of an attachment.
+   *
+   * @throws ConcordError `CONCORD_NOT_FOUND`
+   */
   async find(key: PersonKey | undefined, id: string): Promise<Attachment> {
     if (key === undefined || !ID.test(id)) throw unknownFile(id);
     const path = pathOf(key, id) + INFO;
@@ -69,7 +73,7 @@ export class Attachments {
     throw new ConcordError("CONCORD_STORAGE_DAMAGED", `The file "${this.#folder.name}${path}" is damaged. Restore it`);
   }
 
-  /** The content is opened when it is first read. */
+  /** Yields the decrypted content of an attachment. The file is opened when it is first read. */
   async *read(key: PersonKey, id: string): AsyncGenerator<Uint8Array> {
     const location = this.#folder.location(pathOf(key, id));
     try {
@@ -89,7 +93,7 @@ export class Attachments {
     }
   }
 
-  /** The description goes last, so that an interrupted removal can be repeated. */
+  /** Removes an attachment. The description goes last, so that an interrupted removal can be repeated. */
   async remove(key: PersonKey, id: string): Promise<void> {
     await this.#folder.location(pathOf(key, id)).remove();
     await this.#folder.location(pathOf(key, id) + INFO).remove();

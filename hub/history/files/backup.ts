@@ -50,7 +50,7 @@ export async function backUp(people: People, given: string): Promise<BackupRepor
   return report;
 }
 
-/** Returns false if the person was erased meanwhile. */
+/** Copies one person's files to the backup. Returns false if the person was erased meanwhile. */
 async function copyPerson(person: Person, folder: Folder, copy: (path: string) => Promise<void>): Promise<boolean> {
   const { key } = person;
   if (key === undefined) return false;

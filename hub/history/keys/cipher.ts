@@ -26,7 +26,7 @@ export function encrypt(key: KeyObject, purpose: string, text: string): Buffer {
   return Buffer.concat([nonce, cipher.update(text, "utf8"), cipher.final(), cipher.getAuthTag()]);
 }
 
-/** Returns undefined if the value was changed, or was encrypted with another key or purpose. */
+/** Decrypts a value. Returns undefined if it was changed, or was encrypted with another key or purpose. */
 export function decrypt(key: KeyObject, purpose: string, bytes: Uint8Array): string | undefined {
   if (bytes.length < NONCE_BYTES + TAG_BYTES) return undefined;
   const cipher = createDecipheriv(CIPHER, key, bytes.subarray(0, NONCE_BYTES), { authTagLength: TAG_BYTES });

@@ -65,7 +65,10 @@ export function saveIdentity(parts: IdentityStore, identity: Identity): Promise<
   return writeAsStarter(parts, [op.put(`${parts.prefix}identity`, JSON.stringify(identity))]);
 }
 
-/** A process that stalls during its start loses the lock, and must not overwrite what the next one has written. */
+/**
+ * Writes to the store only while this process has the start lock. A process that stalls during its start loses the
+ * lock, and must not overwrite what the next one has written.
+ */
 export async function writeAsStarter({ store, conditions }: IdentityStore, then: PutOperation[]): Promise<void> {
   if (!(await store.txn({ if: conditions, then })).succeeded)
     throw new ConcordError(

@@ -75,7 +75,7 @@ export class Keys {
     return new PersonKey(JSON.parse(json) as StoredKey);
   }
 
-  /** Returns the existing key if there is one, as there can be after an attempt with an unknown outcome. */
+  /** Creates a person's key, or returns the existing one, which an attempt with an unknown outcome may have left. */
   async create(name: string): Promise<PersonKey> {
     const pseudonym = this.pseudonymOf(name);
     const row = this.#prefix + pseudonym;
@@ -86,7 +86,11 @@ export class Keys {
     return succeeded ? new PersonKey(stored) : ((await this.find(pseudonym)) ?? this.create(name));
   }
 
-  /** @param reminder - is stored in the same transaction, so that the person's files are removed even after a crash */
+  /**
+   * Deletes a person's key.
+   *
+   * @param reminder - is stored in the same transaction, so that the person's files are removed even after a crash
+   */
   async delete(claim: Claim, pseudonym: string, reminder: PutOperation): Promise<void> {
     await writeAsOwner(this.#store, claim, [op.delete({ key: this.#prefix + pseudonym }), reminder]);
   }

@@ -27,7 +27,11 @@ export function checked<Schema extends TSchema>(what: string, schema: Schema, va
 
 export const checkedMessages = (messages: unknown): CheckedMessage[] => checkedBatch(messages, checkedMessage);
 
-/** @param check - gets a copy of each message */
+/**
+ * Validates a batch of messages.
+ *
+ * @param check - gets a copy of each message
+ */
 export function checkedBatch<Checked>(
   messages: unknown,
   check: (what: string, message: unknown) => Checked,
@@ -64,7 +68,10 @@ export function checkedUpload(given: unknown): Static<typeof UploadOptions> {
   return options;
 }
 
-/** Only what the caller wrote counts, so that an exported message can always be imported again. */
+/**
+ * Rejects a message that is too large. Only what the caller wrote counts, so that an exported message can always be
+ * imported again.
+ */
 export function checkSize(what: string, message: SizedFields): void {
   const { text, sender, content, metadata, files, choices, location, template, reaction, native } = message;
   const metadataBytes = metadata === undefined ? 0 : Buffer.byteLength(JSON.stringify(metadata));
@@ -103,7 +110,7 @@ function checkedMessage(what: string, given: unknown): CheckedMessage {
   return message;
 }
 
-/** Many clients send null or an empty list for a field that they do not use. In `content`, both are values. */
+/** Removes the null and empty lists that many clients send for unused fields. In `content`, both are values. */
 function withoutEmptyFields(schema: TObject, message: unknown): unknown {
   if (typeof message !== "object" || message === null || Array.isArray(message)) return message;
   const isEmpty = (field: string, value: unknown): boolean =>

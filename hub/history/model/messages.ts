@@ -35,7 +35,10 @@ export function canonicalText(input: MessageInput): string {
   );
 }
 
-/** Keeps what followers need to remove their copy, and the ids that keep a channel from delivering it again. */
+/**
+ * Returns what remains of a deleted message: what followers need to remove their copy, and the ids that keep a channel
+ * from delivering it again.
+ */
 export function deletedMessage(old: Message, changed: number): Message {
   const { id, person, conversation, position, time, channelId, channelIds } = old;
   const ids = { ...(channelId !== undefined && { channelId }), ...(channelIds && { channelIds }) };
@@ -43,7 +46,7 @@ export function deletedMessage(old: Message, changed: number): Message {
 }
 
 /**
- * Returns undefined if the patch changes nothing, as a repeated one does.
+ * Applies a patch to a message. Returns undefined if the patch changes nothing, as a repeated one does.
  *
  * @throws ConcordError `CONCORD_CONDITION_FAILED`, `CONCORD_REQUEST_TOO_LARGE`
  */
@@ -71,7 +74,7 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   return { message: { ...message, changed }, delta: isOnlyDelta ? delta : undefined };
 }
 
-/** Returns undefined if the text already has this delta at its offset. */
+/** Checks a delta against its offset. Returns undefined for a retry, whose text is already at that offset. */
 function newDelta({ text: old = "" }: Message, text: string, offset: number | undefined): Delta | undefined {
   const length = Buffer.byteLength(old);
   if (offset === undefined || offset === length) return { offset: length, text };

@@ -14,7 +14,7 @@ const PAGE_ROWS = 100;
 const TXN_BYTES = 800 * 1024;
 const BATCH_FILES = 64;
 
-/** Entries with a lease are left out, because they belong to a running process. */
+/** Yields the entries below a prefix. Those with a lease are left out, because they belong to a running process. */
 async function* rowsBelow(store: KeyValueStore, prefix: string, except: string): AsyncGenerator<Row> {
   for (let from: string | undefined = prefix; from !== undefined;) {
     const { rows } = await store.page({ from, to: `${prefix}\x7f` }, { limit: PAGE_ROWS });
@@ -31,7 +31,10 @@ export async function digestOfRows(store: KeyValueStore, prefix: string, except:
   return hash.digest("hex");
 }
 
-/** Returns the number of entries. Nothing is written once the target has an identity, because hubs may then use it. */
+/**
+ * Copies the entries below a prefix to another store, and returns their number. Nothing is written once the target has
+ * an identity, because hubs may then use it.
+ */
 export async function copyRows(
   from: KeyValueStore,
   to: KeyValueStore,
@@ -84,7 +87,9 @@ export async function copyFiles(
   return total;
 }
 
-/** Unlike `Folder.list`, this does not hold all names in memory. */
+/**
+ * Yields the path of each complete file below a folder. Unlike `Folder.list`, this does not hold all names in memory.
+ */
 async function* filesBelow(root: string, below: string): AsyncGenerator<string> {
   for await (const entry of await opendir(root + below))
     if (entry.isDirectory()) yield* filesBelow(root, `${below}${entry.name}/`);

@@ -79,7 +79,10 @@ export async function openJournal(
   return opened;
 }
 
-/** The journal can move while a hub has no lease. That hub must not register again, because it has the old one. */
+/**
+ * Throws if the history has another journal by now. The journal can move while a hub has no lease. That hub must not
+ * register again, because it has the old one.
+ */
 export async function checkSameJournal(
   { store, journalPrefix, partitions }: Partitioned,
   prefix: string,
@@ -94,7 +97,7 @@ export async function checkSameJournal(
 const prefixOf = (prefix: string, generation: number): string =>
   generation === 0 ? prefix : `${prefix}journals/${generation}/`;
 
-/** Waits long enough for the registration of a hub that was killed to expire. */
+/** Throws if other hubs are running, after waiting long enough for the registration of a killed hub to expire. */
 async function waitUntilAlone({ store, prefix }: JournalParts, difference: string): Promise<void> {
   for (let leftMs = 1000 * (LEASE_SECONDS + 2); ; leftMs -= POLL_MS) {
     const { length } = await registeredHubs(store, prefix);

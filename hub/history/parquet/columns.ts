@@ -29,7 +29,10 @@ export function contentColumns(messages: readonly Message[]): ColumnSource[] {
   ];
 }
 
-/** DuckDB reads a timestamp as an instant only if its logical type says UTC, which the writer leaves out. */
+/**
+ * Returns the Parquet schema of these columns. DuckDB reads a timestamp as an instant only if its logical type says
+ * UTC, which the writer leaves out.
+ */
 export function schemaOf(columnData: ColumnSource[]): SchemaElement[] {
   const logical_type = { type: "TIMESTAMP", isAdjustedToUTC: true, unit: "MILLIS" } as const;
   return schemaFromColumnData({ columnData }).map((each) => (each.name === "time" ? { ...each, logical_type } : each));
@@ -50,5 +53,8 @@ function columnsOf(messages: readonly Message[]) {
   });
 }
 
-/** The library copies ordinary objects before it encodes them, which drops a field named `__proto__`. */
+/**
+ * Wraps a value so that it is encoded unchanged. The Parquet library copies ordinary objects first, which drops a field
+ * named `__proto__`.
+ */
 const verbatim = (value: unknown): object => ({ __proto__: null, toJSON: () => value });

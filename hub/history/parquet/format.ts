@@ -14,10 +14,13 @@ export const CHECKSUM_DIGITS = 8;
 /** The footer is followed by its length and by "PAR1". */
 const TRAILER_BYTES = 8;
 
-/** The summary is bound to the file's name, so a file that was renamed or swapped is detected. */
+/** The purpose with which a summary is encrypted. It has the file's name, so a renamed or swapped file is detected. */
 export const summaryPurpose = (name: string): string => `summary ${name}`;
 
-/** Parquet's own checksums are optional and cover only pages, so ours covers the whole file except its own digits. */
+/**
+ * Computes a file's checksum, and finds where the footer stores it. It covers the whole file except its own digits,
+ * because Parquet's checksums are optional and cover only pages.
+ */
 export function checksumOf(file: Buffer): { readonly at: number; readonly digits: string } {
   // In Thrift's encoding, a byte for the field and a byte for the length separate a key from a short value.
   const at = file.lastIndexOf(FOOTER.checksum) + FOOTER.checksum.length + 2;
@@ -125,7 +128,7 @@ class FileRow implements Row {
   }
 }
 
-/** Unlike the library's decoder, this keeps a byte order mark at the start of a name. */
+/** Decodes UTF-8. Unlike the library's decoder, this keeps a byte order mark at the start of a name. */
 function textOf(bytes: Uint8Array | undefined): string | undefined {
   return bytes && Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
 }

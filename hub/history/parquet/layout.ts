@@ -56,7 +56,7 @@ export function resolveFiles(
   return { files: withMissingFiles(files), leftovers: all.filter((file) => !live.has(file) && !file.isLost) };
 }
 
-/** The files must not overlap each other. */
+/** Returns whether the files cover the whole range. They must not overlap each other. */
 function covers(files: readonly Range[], range: Range): boolean {
   const shared = (file: Range): number => Math.min(range.last, file.last) - Math.max(range.first, file.first) + 1;
   return files.reduce((sum, file) => sum + Math.max(0, shared(file)), 0) >= length(range);
@@ -74,7 +74,9 @@ function counting(newestFirst: readonly StoredFile[]): Set<StoredFile> {
   return live;
 }
 
-/** A gap means that a file was removed. Listing it anyway makes reads fail, where they would look complete. */
+/**
+ * Lists a file for each gap. A gap means that a file was removed, and reads must then fail instead of looking complete.
+ */
 function withMissingFiles(files: readonly StoredFile[]): StoredFile[] {
   return files.flatMap((file, at) => {
     const gap = { first: (files[at - 1]?.last ?? 0) + 1, last: file.first - 1 };
@@ -82,7 +84,7 @@ function withMissingFiles(files: readonly StoredFile[]): StoredFile[] {
   });
 }
 
-/** Returns undefined for a position after the last file. */
+/** Returns the file that covers a position, or undefined for a position after the last file. */
 export function fileAt(files: readonly StoredFile[], position: number): StoredFile | undefined {
   return files[firstIndex(files.length, (at) => (files[at]?.last ?? 0) >= position)];
 }

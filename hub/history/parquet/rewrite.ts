@@ -26,6 +26,7 @@ export interface Rewritten {
   readonly expired: number;
 }
 
+/** Encodes the files that replace a range of a history. It runs in the worker thread. */
 export async function rewrite(job: Rewrite): Promise<Rewritten> {
   const byPosition = new Map<number, Row>();
   for (const { name, bytes } of job.inputs) {

@@ -18,6 +18,7 @@ import type {
 
 export const DEFAULT_LIMIT = 50;
 
+/** Returns a page of a person's messages, newest first. */
 export async function listMessages(person: Person, options: ListOptions): Promise<MessagePage> {
   const { conversation, cursor, limit = DEFAULT_LIMIT, wholeTurns = false } = options;
   const { changed } = person.tail;

@@ -71,7 +71,7 @@ function arrowEncoder(columns: readonly Column[]): Encoder {
   };
 }
 
-/** Rows are objects, so a repeated name gets a suffix: `id`, `id_1`. */
+/** Makes column names unique, because rows are objects. A repeated name gets a suffix: `id`, `id_1`. */
 function uniqueNames(names: readonly string[]): string[] {
   const taken = new Set(names);
   const suffixes = new Map<string, number>();

@@ -74,7 +74,7 @@ export function conversionOf(type: duckdb.DuckDBType): Conversion {
   }
 }
 
-/** The caller knows the class of the values from their type. The converters are never called with null. */
+/** Builds a `Conversion` that passes null through. The caller knows the class of the other values from their type. */
 function conversion<Value>(
   arrowType: arrow.DataType,
   toJson: (value: Value) => unknown,
@@ -97,7 +97,9 @@ function map(keys: Conversion, values: Conversion): Conversion {
   );
 }
 
-/** The fields of a tuple such as `(1, 'a')` have no names, so they are numbered from 1. */
+/**
+ * Converts a struct or a tuple. The fields of a tuple such as `(1, 'a')` have no names, so they are numbered from 1.
+ */
 function struct({ entryTypes, entryNames }: duckdb.DuckDBStructType): Conversion {
   const fields = entryTypes.map((type, index) => ({
     name: entryNames[index] || `${index + 1}`,
@@ -118,7 +120,9 @@ function integer(value: bigint | number): number | string {
   return value >= -(2 ** 53) && value <= 2 ** 53 ? Number(value) : String(value);
 }
 
-/** A JSON number keeps 15 digits exactly. */
+/**
+ * Converts a decimal to a JSON number, or to a string if it has more than the 15 digits that a number keeps exactly.
+ */
 function decimal(value: duckdb.DuckDBDecimalValue): number | string {
   if (value.scale === 0) return integer(value.value);
   const text = value.toString();

@@ -30,6 +30,7 @@ const CHATS = ["$", "$.chats.list.*", "$.left_chats.list.*"];
 const MESSAGES = CHATS.map((chat) => `${chat}.messages.*`);
 const HEAD_CHARACTERS = 64 * 1024;
 
+/** Detects a file's format from its content, or throws an error that says what to import instead. */
 export async function detect(file: SourceFile, source: Source): Promise<ImportFormat> {
   let head = "";
   for await (const { text } of readText(file)) if ((head += text).length >= HEAD_CHARACTERS) break;

@@ -23,9 +23,10 @@ export interface ImportCounts {
   readonly notes: string[];
 }
 
-/** Causes quote the file, and end up in terminals. */
+/** Shortens a text and replaces its control characters, because causes quote the file and end up in terminals. */
 const printable = (text: string): string => truncateText(text, 400).replace(/[\p{Cc}\p{Cs}]/gu, "\ufffd");
 
+/** Collects the counts, problems and notes of one import. */
 export class Tally {
   readonly counts: ImportCounts = { added: 0, known: 0, skipped: 0, problems: [], unlisted: 0, notes: [] };
   readonly #causes = new Map<string, number>();

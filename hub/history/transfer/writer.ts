@@ -24,7 +24,10 @@ const hasCode = (error: unknown, ...codes: ErrorCode[]): error is ConcordError =
 const isBadInput = (error: unknown): error is ConcordError =>
   hasCode(error, "CONCORD_INVALID_ARGUMENT", "CONCORD_REQUEST_TOO_LARGE", "CONCORD_NOT_FOUND");
 
-/** An import easily reaches a rate limit, so it waits longer than a client does by itself. */
+/**
+ * Retries a request while the hub is busy. An import easily reaches a rate limit, so it waits longer than a client does
+ * by itself.
+ */
 async function withBackoff<Result>(request: () => Promise<Result>): Promise<Result> {
   for (let pauseMs = 250; ; pauseMs *= 2) {
     try {
@@ -138,7 +141,9 @@ export class Writer {
     return { where, message: files.length > 0 ? { ...message, files } : message };
   }
 
-  /** A batch is stored completely or not at all, so the messages of a rejected one are retried one by one. */
+  /**
+   * Appends a batch. It is stored completely or not at all, so the messages of a rejected one are retried one by one.
+   */
   async #append(batch: readonly Draft[]): Promise<void> {
     try {
       const input = batch.map(({ message }) => message);

@@ -79,7 +79,10 @@ function readItem(item: unknown, accountId: string | undefined, platform: Platfo
   return [...ids.map((id) => ({ ...receipt, channelId: id })), ...(upToMs ? [{ ...receipt, upToMs }] : [])];
 }
 
-/** The deletion of a message does not reach a notice, so on Instagram a notice keeps only the message's id. */
+/**
+ * Turns an item that is not translated into a notice. The deletion of a message does not reach a notice, so on
+ * Instagram a notice keeps only the message's id.
+ */
 function noticeOf(list: string, item: unknown, accountId: string | undefined, platform: Platform): Notice {
   const { address, timeMs } = partiesOf(item, accountId);
   const { message, message_edit: edit } = fieldsOf(item);

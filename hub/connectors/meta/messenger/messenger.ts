@@ -103,6 +103,7 @@ function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (sett
 
 type MessengerSettings = GraphSettings & { readonly pageId: string };
 
+/** Connects a Facebook Page through Messenger. */
 export const messenger: Connector<MessengerSettings> = {
   ...sendApi("Messenger", ({ pageId }: MessengerSettings) => pageId),
   settings: Type.Object({ pageId: graphId("The id of the Page."), ...graphSettings("graph.facebook.com") }, CLOSED),
@@ -120,6 +121,7 @@ export const messenger: Connector<MessengerSettings> = {
 
 type InstagramSettings = GraphSettings & { readonly userId: string };
 
+/** Connects the direct messages of an Instagram account. */
 export const instagram: Connector<InstagramSettings> = {
   ...sendApi("Instagram", ({ userId }: InstagramSettings) => userId),
   settings: Type.Object(

@@ -1,6 +1,6 @@
 import { invalidArgument } from "../../../../common/errors.ts";
 
-/** A business-scoped user id, which stands for a person who hides their number. */
+/** Returns whether an address is a business-scoped user id, which stands for a person who hides their number. */
 export const isUserId = (address: string): boolean => /^[A-Z]{2}\.(ENT\.)?[A-Za-z\d]{1,128}$/.test(address);
 
 export const isGroup = (address: string): boolean => /^(\d[\d-]*@g\.us|[A-Za-z][\w+/-]{30,}={0,2})$/.test(address);
@@ -10,7 +10,9 @@ const SCHEME = /^(?:tel|whatsapp):\s*/i;
 const SEPARATORS = /[\s\p{Pd}−./()]/gu;
 const DIGIT = /\p{Nd}/u;
 
-/** Unicode stores the digits of every script in runs of ten, from zero to nine. */
+/**
+ * Converts a digit of any script to ASCII. Unicode stores the digits of every script in runs of ten, from zero to nine.
+ */
 function asciiDigit(digit: string): string {
   const point = digit.codePointAt(0) ?? 0;
   let offset = 0;

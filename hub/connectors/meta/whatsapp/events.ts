@@ -64,7 +64,10 @@ function contentOf(message: unknown): Pick<MessageReceived, "text" | "files" | "
   return { text: textAt(body, type === "text" ? "body" : "text") };
 }
 
-/** A change of the user id names the old one only in its sentence, which begins with a name that the person chose. */
+/**
+ * Reads a system message about a changed number or user id. The old user id appears only in the message's sentence,
+ * which begins with a name that the person chose.
+ */
 function readSystem(item: unknown, change: Change): ChannelEvent[] | undefined {
   const inSentence = / from (\S+) to \S+$/.exec(textAt(item, "system", "body") ?? "")?.[1];
   const address = textAt(item, "from") ?? textAt(item, "from_user_id") ?? inSentence;

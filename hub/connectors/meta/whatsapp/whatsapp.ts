@@ -36,17 +36,23 @@ function uploadOf(fileId: string, file: MessageFile, settings: Settings) {
   return upload(graph(settings, `${settings.phoneNumberId}/media`, { form }), "id", WHATSAPP_ERRORS);
 }
 
-/** An alias joins two histories, so it is taken only from a contact that the response ties to this address. */
+/**
+ * Returns the recipient's other addresses in the response to a send. An alias joins two histories, so it is taken only
+ * from a contact that the response ties to this address.
+ */
 function aliasesIn(response: unknown, address: string): string[] {
   const contact = listAt(response, "contacts").find((each) => textAt(each, "input")?.replace("+", "") === address);
   const ids = isGroup(address) ? [] : [textAt(contact, "wa_id"), textAt(contact, "user_id")];
   return ids.filter((id) => id !== undefined).filter((id) => id !== address);
 }
 
-/** The token goes only to the host that has it already, or over TLS to Meta. */
+/**
+ * Returns whether a download may carry the token. It goes only to the host that has it already, or over TLS to Meta.
+ */
 const mayGetToken = ({ protocol, hostname }: URL, api: URL): boolean =>
   (hostname === api.hostname && protocol === api.protocol) || (protocol === "https:" && MEDIA_HOSTS.test(hostname));
 
+/** Connects a business phone number through WhatsApp's Cloud API. */
 export const whatsapp: Connector<Settings> = {
   name: "whatsapp",
   settings: Type.Object(

@@ -24,7 +24,9 @@ export const textOf = (value: unknown): string | undefined =>
   typeof value === "number" || (typeof value === "string" && value !== "") ? String(value) : undefined;
 export const skip = (where: string, cause: string, skipped = 1): Item => ({ where, cause, skipped });
 
-/** A title is repeated in every message of its chat, so a broken one must not make them all invalid. */
+/**
+ * Shortens and repairs a chat's title. It is repeated in every message, so a broken one must not make them all invalid.
+ */
 export const titleOf = (value: unknown): string | undefined =>
   textOf(value)
     ?.slice(0, 1000)
@@ -44,7 +46,7 @@ export const referencesOf = (files: readonly Fields[]): FileReference[] =>
       present({ id, url: id === undefined ? url : undefined, name, type, bytes }),
     );
 
-/** Integers beyond 2^53 become strings, because a number would round them. */
+/** Parses a JSON number. Integers beyond 2^53 become strings, because a number would round them. */
 export const exactNumber = (source: string): number | string =>
   /^-?\d+$/.test(source) && !Number.isSafeInteger(Number(source)) ? source : Number(source);
 
@@ -54,8 +56,8 @@ const sortFields = (_key: string, value: unknown): unknown =>
 export type Digest = (...parts: unknown[]) => string;
 
 /**
- * Stored ids are derived from this, so any change to it makes a repeated import add duplicates. Ids are not encrypted.
- * Without the secret salt, whoever has the files could confirm a guessed message or chat.
+ * Returns the keyed hash from which an import derives ids. Any change to it makes a repeated import add duplicates. Ids
+ * are not encrypted, so without the secret salt, whoever has the files could confirm a guessed message or chat.
  */
 export const digestWith =
   (salt: string): Digest =>

@@ -12,7 +12,10 @@ import {
 } from "./draft.ts";
 import { isoOf, readTime } from "./time.ts";
 
-/** Facebook escapes each byte of UTF-8 as a character of its own, so that "é" arrives as "Ã©". */
+/**
+ * Repairs the encoding of every string in a value. Facebook escapes each byte of UTF-8 as a character of its own, so
+ * that "é" arrives as "Ã©".
+ */
 function repair(value: unknown): Fields {
   const repairText = (_key: string, text: unknown): unknown => {
     if (typeof text !== "string" || /[\u0100-\uffff]/.test(text)) return text;

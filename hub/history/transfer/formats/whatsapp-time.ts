@@ -17,7 +17,7 @@ const DATE = String.raw`(?<a>\d{1,4})(?<mark>[./-]) ?(?<b>\d{1,2})\k<mark> ?(?<c
 const TIME = String.raw`(?<before>\D{0,20}?)(?<hour>\d{1,2})(?:[:.]| ?h ?)(?<minute>\d\d)(?:[:.](?<second>\d\d))?(?<after>\D{0,20}?)`;
 const [DATE_FIRST, TIME_FIRST] = [new RegExp(`^${DATE} ${TIME}$`), new RegExp(`^${TIME} ${DATE}$`)];
 
-/** Unicode keeps the digits of every script in runs of ten. */
+/** Converts a digit of any script to ASCII. Unicode keeps the digits of every script in runs of ten. */
 function asciiDigit(digit: string): string {
   let value = 0;
   while (/\p{Nd}/u.test(String.fromCodePoint((digit.codePointAt(0) ?? 0) - value - 1))) value += 1;
