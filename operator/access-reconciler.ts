@@ -93,7 +93,11 @@ export class AccessReconciler {
     this.#parts = parts;
   }
 
-  /** @param key - the cluster's key */
+  /**
+   * Reconciles the tenants and users of one cluster.
+   *
+   * @param key - the cluster's key
+   */
   async reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
     const { namespace, name } = splitKey(key);
     const { caches } = this.#parts;
@@ -222,7 +226,11 @@ export class AccessReconciler {
     return CONFLICT;
   }
 
-  /** @param why - the reason why the cluster cannot be reconciled */
+  /**
+   * Reports an outcome in the status of every tenant and user.
+   *
+   * @param why - the reason why the cluster cannot be reconciled
+   */
   async #reportAll(objects: AccessObjects, why: Outcome, signal: AbortSignal): Promise<Outcome[]> {
     const results = [why];
     for (const tenant of objects.tenants ?? []) results.push(await this.#reportTenant(tenant, why, signal));
@@ -250,7 +258,11 @@ export class AccessReconciler {
     return reported;
   }
 
-  /** @returns the result, or the reason why the status was not written */
+  /**
+   * Writes the status of a user or tenant if it has changed.
+   *
+   * @returns the result, or the reason why the status was not written
+   */
   async #report(
     kind: string,
     info: UserState | TenantInfo,
@@ -271,7 +283,10 @@ export class AccessReconciler {
     return result;
   }
 
-  /** A failure for one object must not block the others. Only errors that end the whole reconcile are rethrown. */
+  /**
+   * Logs an unexpected error and turns it into an outcome, because a failure for one object must not block the others.
+   * Only errors that end the whole reconcile are rethrown.
+   */
   #unexpected(error: unknown, signal: AbortSignal): Outcome {
     if (signal.aborted || error instanceof NotLeaderError) throw error;
     this.#parts.log.warn({ err: error }, "User or tenant request failed");
@@ -288,11 +303,18 @@ const objectOf = (
   metadata: { name, namespace, uid, resourceVersion },
 });
 
-/** While tenants cannot be listed, their users neither gain nor lose access. */
+/**
+ * Returns the reason why a user cannot be reconciled, if there is one. While tenants cannot be listed, their users
+ * neither gain nor lose access.
+ */
 const obstacleOf = (user: UserState, { tenants }: AccessObjects): Outcome | undefined =>
   tenants === undefined && user.spec.tenant !== undefined ? TENANTS_UNLISTED : exclusion(user, tenants ?? []);
 
-/** @returns the cluster's tenants after the removal */
+/**
+ * Removes the tenants that are no longer desired.
+ *
+ * @returns the cluster's tenants after the removal
+ */
 async function removeTenants(open: OpenCluster, desired: AccessObjects["tenants"]): Promise<ObservedTenants> {
   const seen = await observeTenants(open);
   const former = desired === undefined ? [] : formerTenants(desired, seen);
@@ -301,6 +323,8 @@ async function removeTenants(open: OpenCluster, desired: AccessObjects["tenants"
 }
 
 /**
+ * Plans and executes the actions for one tenant until it has an outcome.
+ *
  * @param before - enough to see that nothing needs doing. Actions need a fresh observation, because an earlier tenant
  * in this reconcile may have taken the prefix.
  */
@@ -322,7 +346,7 @@ function nextRequeue(results: readonly (Outcome | undefined)[]): ReconcileResult
   return { requeueAfterMs: Math.max(1, Math.min(RESYNC_MS, ...waits)) };
 }
 
-/** Returns undefined for an unexpected error. */
+/** Translates the error of a request into an outcome. Returns undefined for an unexpected error. */
 function outcomeOfFailure(error: unknown): Outcome | undefined {
   if ([isConflict, isAlreadyExists, isNotFound, isNamespaceTerminating].some((test) => test(error))) return CONFLICT;
   if (isRejected(error))

@@ -182,14 +182,17 @@ async function createOnce(client: RestClient, object: KubernetesObject, signal: 
   });
 }
 
-/** The finalizer is added only now, because it would block deletion whenever the operator is not running. */
+/**
+ * Deletes a ConcordBackup together with its data. The finalizer is added only now, because it would block deletion
+ * whenever the operator is not running.
+ */
 async function removeWithData(client: RestClient, object: Backup, signal: AbortSignal): Promise<void> {
   const { name, namespace, uid } = object.metadata;
   if (object.metadata.finalizers?.includes(FINALIZER) !== true) await setFinalizer(client, object, true, signal);
   await client.delete(RESOURCES.concordBackups, namespace, name, { uid, signal });
 }
 
-/** The patch fails if the object was modified concurrently. */
+/** Adds or removes the finalizer. The patch fails if the object was modified concurrently. */
 async function setFinalizer(client: RestClient, object: Backup, present: boolean, signal: AbortSignal): Promise<void> {
   const { name, namespace, resourceVersion, finalizers = [] } = object.metadata;
   const others = finalizers.filter((each) => each !== FINALIZER);

@@ -166,7 +166,10 @@ export class ClusterReconciler {
   }
 }
 
-/** The plan was stale or its outcome is unknown. This is not a failure, and a new observation resolves it. */
+/**
+ * Returns whether an error means that the plan was stale or that its outcome is unknown. That is not a failure, and a
+ * new observation resolves it.
+ */
 function shouldRequeue(error: unknown): boolean {
   if (error instanceof StaleObservationError || isConflict(error)) return true;
   return ConcordError.is(error) && (error.retryable || error.outcome === "unknown");

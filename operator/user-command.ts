@@ -20,7 +20,11 @@ export async function runUserCommand(stderr: (text: string) => unknown, run: () 
   }
 }
 
-/** @throws ConcordError `CONCORD_USAGE` */
+/**
+ * Connects to the API server with the user's kubeconfig.
+ *
+ * @throws ConcordError `CONCORD_USAGE`
+ */
 export function connectAsUser(choice: KubeconfigChoice): Connection {
   try {
     return Connection.fromDefault(choice, true);

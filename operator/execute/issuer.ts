@@ -51,8 +51,9 @@ export async function copyIssuer(
 }
 
 /**
- * An API server can have several `--service-account-issuer` values while that setting changes, but discovery shows only
- * the first. Pods keep their tokens until the kubelet renews them. Those still need a signature by a current key.
+ * Returns the earlier issuer URLs that stay accepted. An API server can have several `--service-account-issuer` values
+ * while that setting changes, but discovery shows only the first. Pods keep their tokens until the kubelet renews them.
+ * Those still need a signature by a current key.
  */
 function formerUrls(stored: IssuerRequest | undefined, url: string): string[] {
   const known = stored === undefined ? [] : [stored.url, ...(stored.otherUrls ?? [])];

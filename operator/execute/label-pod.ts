@@ -2,7 +2,9 @@ import type { LabelPodAction } from "../plan/actions.ts";
 import { RESOURCES } from "../runtime/kubernetes-object.ts";
 import { type ActionContext, expectWrite } from "./context.ts";
 
-/** The UID acts as a precondition, because the API server rejects a patch that would change it. */
+/**
+ * Sets labels on a pod. The UID acts as a precondition, because the API server rejects a patch that would change it.
+ */
 export async function executeLabelPod(context: ActionContext, action: LabelPodAction): Promise<void> {
   const patch = { metadata: { uid: action.podUid, labels: action.labels } };
   const { namespace } = context.cluster;

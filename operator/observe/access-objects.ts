@@ -15,7 +15,11 @@ export interface AccessObjects {
   readonly mayBeHidden: (username: string) => boolean;
 }
 
-/** @param key - the cluster's key */
+/**
+ * Returns the cached users and tenants that name a cluster.
+ *
+ * @param key - the cluster's key
+ */
 export function accessObjects(caches: Caches, key: string): AccessObjects {
   const { namespace } = splitKey(key);
   const found = caches.naming(key);

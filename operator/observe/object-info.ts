@@ -69,7 +69,11 @@ export function statefulSetInfo(object: StatefulSetObject, lastApplied: LastAppl
 /** A driver that supports online expansion resizes the file system within seconds of the volume. */
 const RESIZE_MS_MAX = 60_000;
 
-/** @param now Unix milliseconds */
+/**
+ * Extracts what the plan needs to know about a PVC.
+ *
+ * @param now - Unix milliseconds
+ */
 export function volumeClaimInfo(object: VolumeClaimObject, lastApplied: LastApplied, now: number): VolumeClaimInfo {
   const resize = object.status?.conditions?.find(
     ({ type, status }) => type === "FileSystemResizePending" && status === "True",
@@ -116,7 +120,11 @@ export function secretInfo(object: SecretObject, authorities: readonly CaKey[], 
 /** The time beyond the grace period that a healthy kubelet needs to terminate a pod and report it. */
 const POD_END_MS_MAX = 30_000;
 
-/** @param now Unix milliseconds */
+/**
+ * Extracts what the plan needs to know about a pod.
+ *
+ * @param now - Unix milliseconds
+ */
 export function podInfo(pod: PodObject, now: number): PodInfo {
   const { metadata, status } = pod;
   const container = status?.containerStatuses?.find(({ name }) => name === CONTAINER_NAME);
@@ -155,7 +163,9 @@ function lastTermination(container: ContainerStatus | undefined): PodInfo["lastT
   return { exitCode: terminated.exitCode, reason: terminated.reason ?? "", code, message };
 }
 
-/** A member writes `{"code": …, "message": …}` before it exits deliberately. */
+/**
+ * Parses a container's termination message. A member writes `{"code": …, "message": …}` before it exits deliberately.
+ */
 function terminationMessage(text: string): { readonly code: string; readonly message: string } {
   try {
     const parsed = JSON.parse(text) as { readonly code?: unknown; readonly message?: unknown } | null;

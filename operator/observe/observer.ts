@@ -90,7 +90,11 @@ export class Observer {
     this.#shipperClient = new ShipperClient(parts.client, this.#incidents);
   }
 
-  /** @throws ApiError if a read from the API server fails */
+  /**
+   * Collects the state of a cluster from the caches, the API server and its members.
+   *
+   * @throws ApiError if a read from the API server fails
+   */
   async observe(cluster: Cluster, signal: AbortSignal): Promise<Observed> {
     const { caches, memberClients, expectations, lastApplied, settings } = this.#parts;
     // Expectations are checked first, because caches that are read later can only be newer. In the reverse order, an
@@ -208,7 +212,10 @@ export class Observer {
     return observeJob(this.#jobSources, job, signal);
   }
 
-  /** Hashing scans all of a member's data, so it is requested only for an operation. */
+  /**
+   * Collects the members' hashes for a consistency check. Hashing scans all of a member's data, so only that operation
+   * requests it.
+   */
   async #hashes(
     cluster: ClusterName,
     pods: readonly PodObject[],
@@ -278,7 +285,10 @@ export class Observer {
     return cache.get(namespace, name, signal);
   }
 
-  /** Missing Secrets bypass the cache on every reconcile, because they are probably about to be created. */
+  /**
+   * Reads the Secrets that the user provides. Missing ones bypass the cache on every reconcile, because they are
+   * probably about to be created.
+   */
   async #givenSecrets(
     { namespace, ...cluster }: ClusterName,
     spec: ClusterInfo["spec"],

@@ -20,8 +20,8 @@ const TOO_OLD =
 export const accessStatus = ({ auth }: MemberReport): AccessStatus => ({ mode: SPEC_MODE[auth?.mode ?? "off"] });
 
 /**
- * Members of the first release close connections whose certificate has the `backup` role. Such a member can come back
- * at any time until the machine version is raised.
+ * Returns whether certificates may have the `backup` role. Members of the first release close connections with that
+ * role, and such a member can come back at any time until the machine version is raised.
  */
 export const supportsBackupRole = ({ status }: ClusterInfo): boolean => (status.machineVersion ?? 0) >= ACCESS_VERSION;
 

@@ -157,7 +157,7 @@ function dueRun({ schedule, runs }: ObservedSchedule): number | undefined {
   return runs.last !== undefined && runs.last > (before ?? createdAt) ? runs.last : undefined;
 }
 
-/** The name is derived from the time of the run, so a retry cannot create a second backup. */
+/** Names a scheduled backup after the time of its run, so that a retry cannot create a second backup. */
 const backupName = ({ name }: ScheduleInfo, run: number): string => `${name}-${Math.floor(run / MINUTE_MS)}`;
 
 function backupOf(schedule: ScheduleInfo, run: number): KubernetesObject {

@@ -125,7 +125,10 @@ function failed(backup: BackupInfo, why: string, now: number): BackupPlan {
   };
 }
 
-/** Any attempt may have left data, even a failed one, so the data is deleted whenever an attempt was started. */
+/**
+ * Plans the deletion of a backup's data. Any attempt may have left data, even a failed one, so the data is deleted
+ * whenever an attempt was started.
+ */
 function planDeletion({ backup, deletion, defaultImage, assignsUserIds }: ObservedBackup): BackupPlan {
   const { location, clusterID } = backup.status;
   const rest: BackupPlan = { status: backup.status, action: undefined, requeueAfterMs: undefined, events: [] };
@@ -172,7 +175,10 @@ function savingJob(
   });
 }
 
-/** Older operators used one location for all clusters of the same name, so there the Job checks the cluster ID. */
+/**
+ * Builds the Job that deletes a backup's data. Older operators used one location for all clusters of the same name, so
+ * there the Job checks the cluster ID.
+ */
 const deletionJob = (backup: BackupInfo, location: string, image: JobImage): KubernetesObject =>
   buildSnapshotJob({
     ...jobOf(backup, deletionJobName(backup), image),

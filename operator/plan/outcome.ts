@@ -33,7 +33,11 @@ export interface OutcomeStatus {
   readonly conditions?: Condition[];
 }
 
-/** @param others - conditions in addition to Ready and Stalled */
+/**
+ * Returns the status of a user or tenant after an outcome.
+ *
+ * @param others - conditions in addition to Ready and Stalled
+ */
 export function statusAfter<Status extends OutcomeStatus>(
   { generation, status }: { readonly generation: number; readonly status: Status },
   { state, reason, message }: Outcome,

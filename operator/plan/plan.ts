@@ -118,7 +118,11 @@ const rejectionOf = (action: Action): Rejection | undefined => (action.type === 
 /** While one of these invariants is violated, ownership is uncertain, so nothing is changed. */
 const FREEZING: ReadonlySet<string> = new Set(["OneClusterId", "OwnObjectsOnly"]);
 
-/** @param requested - an operation's step; if it is an action, it takes priority over steps that only wait */
+/**
+ * Chooses the one step that this reconcile takes.
+ *
+ * @param requested - an operation's step; if it is an action, it takes priority over steps that only wait
+ */
 function nextStep(view: View, requested: Step | undefined): Step | undefined {
   const unsafe = foreignObject(view) ?? foreignMember(view) ?? retireFormerStep(view);
   if (unsafe !== undefined) return unsafe;

@@ -160,7 +160,7 @@ const raiseMachineVersion: Task<"raiseMachineVersion"> = (view, leader, _desired
   return step(act(REASON, `Raising the machine version to ${newest}`, { type: "raiseVersion", leader: leader.target }));
 };
 
-/** `ca.ts` performs the rotation, and completes it even if this operation is deleted midway. */
+/** Tracks a CA rotation. `ca.ts` performs it, and completes it even if this operation is deleted midway. */
 function rotateCA(view: View, { authorities }: ConcordOperationStatus): TaskPlan {
   const { cluster } = view.observed;
   const present = (["client", "peer"] as const).map((ca) => secretOf(view, caSecretName(cluster, ca)));

@@ -117,7 +117,10 @@ const subjectsOf = ({ namespace, spec }: UserState): string[] =>
 const hasToken = ({ spec }: UserState): boolean => spec.token?.enabled !== false;
 export const hasServiceAccounts = ({ spec }: UserState): boolean => (spec.serviceAccounts ?? []).length > 0;
 
-/** The Secret still provides the address and CA bundle, which a pod in another namespace cannot get elsewhere. */
+/**
+ * Plans the Secret of a user without a token. It still provides the address and CA bundle, which a pod in another
+ * namespace cannot get elsewhere.
+ */
 function planNoToken(observed: ObservedUser): UserAction | UserOutcome {
   const { secret } = observed;
   if (secret?.isCurrent !== true || (secret.token ?? secret.previous) !== undefined)

@@ -11,7 +11,7 @@ export interface EventObject extends KubernetesObject {
   readonly involvedObject?: { readonly kind?: string; readonly name?: string };
 }
 
-/** The line starts with the time, so that sorting the lines orders the Events. */
+/** Formats an Event as one line. It starts with the time, so that sorting the lines orders the Events. */
 export function eventLine(event: EventObject): string {
   const { series, type = "", reason = "", message = "", involvedObject } = event;
   const time = series?.lastObservedTime ?? event.lastTimestamp ?? event.eventTime ?? "";

@@ -112,7 +112,7 @@ function storageAccess(destination: BackupDestination | undefined): Access {
 
 const KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"] as const;
 
-/** The session token is optional, because only temporary credentials have one. */
+/** Reads an AWS variable from a Secret. The session token is optional, because only temporary credentials have one. */
 const fromSecret = (name: string, key: (typeof KEYS)[number]): Record<string, unknown> => ({
   name: key,
   valueFrom: { secretKeyRef: { name, key, ...(key === "AWS_SESSION_TOKEN" ? { optional: true } : {}) } },

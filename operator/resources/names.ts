@@ -13,7 +13,7 @@ export interface ClusterName {
   readonly uid: string;
 }
 
-/** Also the name of the StatefulSet. */
+/** The name of a member, and of its StatefulSet. */
 export const memberName = (cluster: ClusterName, serial: number): string => `${cluster.name}-m${serial}`;
 
 /** Returns the serial in a member's name, or undefined if the name does not belong to this cluster. */

@@ -21,7 +21,11 @@ interface Pending extends PendingExpectation {
 export class Expectations {
   readonly #pending = new Map<string, Pending[]>();
 
-  /** @param owner key of the cluster on whose behalf the object was written */
+  /**
+   * Records that the cache has yet to show a written object.
+   *
+   * @param owner - key of the cluster on whose behalf the object was written
+   */
   expectWrite(owner: string, store: AnyStore, written: KubernetesObject): void {
     const version = written.metadata.resourceVersion;
     if (version === undefined) return;

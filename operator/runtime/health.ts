@@ -25,7 +25,11 @@ export class HealthServer {
     this.#server.maxConnections = 64;
   }
 
-  /** @throws TypeError when the address is not `host:port`, Error when it cannot be listened on */
+  /**
+   * Starts listening.
+   *
+   * @throws TypeError when the address is not `host:port`, Error when it cannot be listened on
+   */
   async open(): Promise<void> {
     const { host, port } = parseAddress(this.#options.address);
     // Express is imported lazily, so that commands without a server do not load it.

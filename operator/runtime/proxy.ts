@@ -19,7 +19,7 @@ export function proxyFor({ server, proxyUrl = "" }: Cluster, env: NodeJS.Process
   return proxy === undefined ? undefined : validProxy(proxy, name);
 }
 
-/** The error omits the value, which may contain a password. */
+/** Validates and normalizes the URL of a proxy. The error omits the value, which may contain a password. */
 function validProxy(text: string, setting: string): string {
   const url = URL.parse(text.includes("://") ? text : `http://${text}`);
   if (url === null || !/^(https?|socks5h?):$/.test(url.protocol))

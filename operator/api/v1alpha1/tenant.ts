@@ -10,7 +10,11 @@ const UNITS: Readonly<Record<string, number>> = { k: 1e3, M: 1e6, G: 1e9, Ki: 2 
 /** The number of digits is limited so that every size is a safe integer. */
 const SIZE = `^([1-9][0-9]{0,14}|[1-9][0-9]{0,5}(${Object.keys(UNITS).join("|")}))$`;
 
-/** @param size - a value that the schema accepts for `limits.bytes` */
+/**
+ * Converts a size to bytes.
+ *
+ * @param size - a value that the schema accepts for `limits.bytes`
+ */
 export const bytesOf = (size: number | string): number =>
   typeof size === "number" ? size : Number.parseInt(size, 10) * (UNITS[size.replace(/^\d+/, "")] ?? 1);
 

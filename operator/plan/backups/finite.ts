@@ -54,7 +54,8 @@ export function finiteStatus<Status extends FiniteStatus>(
 }
 
 /**
- * Succeeded is for users, and the other conditions are for kstatus. A failure is Stalled, since waiting cannot fix it.
+ * Returns the conditions for an outcome. Succeeded is for users, and the other conditions are for kstatus. A failure is
+ * Stalled, since waiting cannot fix it.
  */
 function outcomeConditions(
   { succeeded, reason, message }: Outcome,

@@ -18,7 +18,8 @@ export function isOutdatedJob(observed: Observed, job: JobInfo | undefined): job
 }
 
 /**
- * An outdated Job and its pods must be gone before the next starts, because the first to finish bootstraps the cluster.
+ * Deletes a Job of an earlier `bootstrap.restore`. It and its pods must be gone before the next Job starts, because the
+ * first to finish bootstraps the cluster.
  */
 export function outdatedJobStep(observed: Observed, jobs: readonly (JobInfo | undefined)[]): Step | undefined {
   const former = jobs.find((job) => isOutdatedJob(observed, job));

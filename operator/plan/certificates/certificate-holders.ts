@@ -25,7 +25,11 @@ export interface Holder {
   readonly trust: readonly TrustRequest[];
 }
 
-/** @param serverSecret - the user-provided Secret with the server certificate */
+/**
+ * Describes a member's Secret and the certificates in it.
+ *
+ * @param serverSecret - the user-provided Secret with the server certificate
+ */
 export function memberHolder(view: View, member: string, serverSecret: string | undefined): Holder {
   const cluster = view.observed.cluster;
   const domain = view.observed.settings.clusterDomain;

@@ -28,8 +28,8 @@ export const clientCopies = (
   }));
 
 /**
- * Both sides must opt in: the cluster names the Secret, and the Secret names the cluster. Otherwise, anyone who can
- * create a ConcordCluster could write to any namespace.
+ * Plans the copies of the client certificate. Both sides must opt in: the cluster names the Secret, and the Secret
+ * names the cluster. Otherwise, anyone who can create a ConcordCluster could write to any namespace.
  */
 export function planClientCopies(view: View, now: number): ClientCopiesPlan {
   const { cluster, clientCopies: copies } = view.observed;

@@ -33,8 +33,9 @@ export function removeStep(
 }
 
 /**
- * A stopping member first redirects its clients, whereas requests that it has forwarded to the leader would get no
- * response after its removal. A member that quorum depends on is removed while it is still running.
+ * Returns whether a member must be stopped before it is removed. A stopping member first redirects its clients, whereas
+ * requests that it has forwarded to the leader would get no response after its removal. A member that quorum depends on
+ * is removed while it is still running.
  */
 function mustStopFirst(view: View, leader: ConfirmedLeader, member: MemberView): boolean {
   const { pod, statefulSet } = member;

@@ -129,7 +129,10 @@ export function rolloutStep(view: View, leader: ConfirmedLeader): Step | undefin
   return restart(member, why);
 }
 
-/** Members reload their configuration once the kubelet has updated the file, which takes a minute or two. */
+/**
+ * Waits for members to reload their configuration. They do so once the kubelet has updated the file, which takes a
+ * minute or two.
+ */
 export function reloadStep(view: View): Step | undefined {
   const behind = view.members.filter(
     ({ pod, report }) =>

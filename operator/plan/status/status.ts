@@ -139,7 +139,10 @@ function memberEntry(view: View, member: MemberView, step: Step | undefined): Me
   }) as MemberStatusEntry;
 }
 
-/** Without a confirmed leader, the last known roles are kept, since one missed observation is not a transition. */
+/**
+ * Returns a member's role. Without a confirmed leader, the last known roles are kept, since one missed observation is
+ * not a transition.
+ */
 function roleOf(view: View, member: MemberView): MemberStatusEntry["role"] {
   if (view.leader === undefined) return member.recorded?.role ?? "None";
   if (member.configured === undefined) return "None";
@@ -162,7 +165,10 @@ function stateOf(view: View, member: MemberView, step: Step | undefined): Member
   return isHealthy(view, member) ? "CatchingUp" : "Unreachable";
 }
 
-/** Health comes from the readiness probe (a linearizable read), so it does not flap with the operator's polling. */
+/**
+ * Counts the voters and the healthy ones. Health comes from the readiness probe (a linearizable read), so it does not
+ * flap with the operator's polling.
+ */
 function quorumOf(view: View, members: readonly MemberStatusEntry[]): { voters: number; healthy: number } {
   const voters = members.filter((member) => member.role === "Leader" || member.role === "Follower");
   return {
@@ -195,7 +201,7 @@ export function withTransitionTimes(
   });
 }
 
-/** Any visible progress, and any edit of the spec, resets the deadline. */
+/** Returns the progress deadline. Any visible progress, and any edit of the spec, resets it. */
 function deadline(view: View, previous: ConcordClusterStatus, conditions: readonly Condition[], now: number): string {
   const before = conditionOf(previous.conditions, "Progressing");
   const after = conditionOf(conditions, "Progressing");
