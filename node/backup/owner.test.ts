@@ -1,13 +1,4 @@
-import {
-  chmodSync,
-  copyFileSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  utimesSync,
-  writeFileSync,
-} from "node:fs";
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -82,45 +73,35 @@ function fail(requests: RegExp, response = failure(403, "AccessDenied")): void {
 
 describe("an object that cannot be read", () => {
   test.each([
-    ["write-only credentials", /^(GET|HEAD)/, failure(403, "AccessDenied"), "honored"],
-    ["credentials that can only list and write", /^(GET|HEAD) b/, failure(403, "AccessDenied"), "ignored"],
-    ["no permission to decrypt", /^GET/, failure(403, "AccessDenied"), "rejected"],
-  ] as const)("with %s is kept, and new names can be saved", async (_, requests, response, conditions) => {
-    bucket.conditions = conditions;
-    fail(requests, response);
+    ["write-only credentials", /^(GET|HEAD)/, "AccessDenied", 1],
+    ["write-only credentials and a multipart upload", /^(GET|HEAD)/, "AccessDenied", LARGE],
+    ["credentials that can only list and write", /^(GET|HEAD) b/, "AccessDenied", 1],
+    ["no permission to decrypt", /^GET/, "AccessDenied", 1],
+    ["an archive storage class", /^GET/, "InvalidObjectState", 1],
+  ])("with %s is replaced with a warning, but not deleted", async (_, requests, code, bytes) => {
     await save(OBJECT, backupOf(EAST));
-    await expect(save(OBJECT, backupOf(WEST))).rejects.toThrow(/^Nothing was saved or replaced: .*403.*--overwrite$/);
+    fail(requests, failure(403, code));
     await expect(removeOf(await locationOf(OBJECT, bucket.env), WEST)).rejects.toThrow("403");
-    expect(bucket.objects.get("b")).toEqual(backupOf(EAST));
-    await save(OBJECT, backupOf(WEST), { overwrite: true });
-    expect(bucket.objects.get("b")).toEqual(backupOf(WEST));
+    const warn = vi.fn();
+    await save(OBJECT, backupOf(EAST, 2), { warn, overwrite: true });
+    await save(OBJECT, backupOf(WEST, bytes), { warn });
+    expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("saved without checking"));
+    expect(backupOf(WEST, bytes).equals(bucket.objects.get("b")!)).toBe(true);
   });
 
-  test.each([
-    [403, "InvalidObjectState"],
-    [400, "InvalidRequest"],
-  ])("is kept after status %i %s", async (status, code) => {
+  test("for a reason other than permissions is kept", async () => {
     bucket.conditions = "ignored";
     bucket.objects.set("b", backupOf(EAST));
-    fail(/^(GET|HEAD)/, failure(status, code));
+    fail(/^(GET|HEAD)/, failure(400, "InvalidRequest"));
     await expect(save(OBJECT, backupOf(WEST))).rejects.toThrow("Nothing was saved or replaced");
     expect(bucket.objects.get("b")).toEqual(backupOf(EAST));
   });
 
-  test("is kept by a multipart upload with write-only credentials", async () => {
-    bucket.objects.set("b", backupOf(EAST));
-    fail(/^(GET|HEAD)/);
-    await expect(save(OBJECT, backupOf(WEST, LARGE))).rejects.toThrow("Nothing was saved or replaced");
-    expect([bucket.objects.get("b"), bucket.uploads.size]).toEqual([backupOf(EAST), 0]);
-  });
-
-  test("is saved with a warning when neither the credentials nor the service can check", async () => {
-    bucket.conditions = "rejected";
-    fail(/^(GET|HEAD)/);
+  test("causes no warning if the write is denied too", async () => {
+    fail(/./);
     const warn = vi.fn();
-    await save(OBJECT, backupOf(EAST), { warn });
-    expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("allow s3:ListBucket"));
-    expect(bucket.objects.get("b")).toEqual(backupOf(EAST));
+    await expect(save(OBJECT, backupOf(EAST), { warn })).rejects.toThrow("Cannot write");
+    expect(warn).not.toHaveBeenCalled();
   });
 
   test("counts as unencrypted for a shipper only if a retry cannot help", async () => {
@@ -139,12 +120,11 @@ describe("an object that cannot be read", () => {
   });
 });
 
-test.skipIf(process.getuid?.() === 0)("a file that cannot be read is kept", async () => {
-  const file = join(directory, "b");
+test.skipIf(process.getuid?.() === 0)("a file that may not be read is replaced with a warning", async () => {
+  const [file, warn] = [join(directory, "b"), vi.fn()];
   writeFileSync(file, backupOf(EAST), { mode: 0o200 });
-  await expect(save(file, backupOf(WEST))).rejects.toThrow(/^Nothing was saved or replaced: .*EACCES/);
-  chmodSync(file, 0o600);
-  expect(await ownerOf(file)).toBe(EAST);
+  await save(file, backupOf(WEST), { warn });
+  expect([await ownerOf(file), warn.mock.calls.length]).toEqual([WEST, 1]);
 });
 
 describe("when two clusters save to the same name", () => {
@@ -204,11 +184,12 @@ test.each([
   expect(await ownerOf(OBJECT)).toBe(EAST);
 });
 
-test("write-only credentials report an unknown outcome when the response is lost", async () => {
+test("a save with write-only credentials succeeds when the response is lost", async () => {
   let count = 0;
   fail(/^(GET|HEAD)/);
   bucket.breaks = (request, isDone) => isDone && request === "PUT b" && (count += 1) === 1;
-  await expect(save(OBJECT, backupOf(EAST))).rejects.toThrow("may be this backup");
+  await save(OBJECT, backupOf(EAST), { warn: () => undefined });
+  expect(bucket.objects.get("b")).toEqual(backupOf(EAST));
 });
 
 test("flags that select from a continuous backup are not silently ignored for other sources", async () => {

@@ -49,17 +49,34 @@ export interface Replacing {
 const ADVICE = "Choose another name, or replace it with --overwrite";
 
 /**
- * Lets a save replace only a backup of the same cluster, or of one that it was restored from. Any other backup may be
- * all that is left of its cluster, and so may a file that cannot be read.
+ * Writes a backup, and replaces only one of the same cluster, or of one that it was restored from. Any other backup may
+ * be all that is left of its cluster. Credentials that may not read cannot check this, so they write with a warning.
  *
  * @param saved - the state that is being saved, or only the id of a cluster that is not Concord's
  */
-export function replacementGuard(
+export async function writeBackup(
   location: BackupLocation,
+  bytes: AsyncIterable<Uint8Array>,
   saved: SnapshotState | string,
   { overwrite = false, warn = (message) => process.emitWarning(message) }: Replacing = {},
-): Guard | undefined {
-  if (overwrite) return undefined;
+): Promise<void> {
+  if (overwrite) return location.write(bytes);
+  if (!(await stateAt(location).then(() => false, isForbidden)))
+    return location.write(bytes, replacementGuard(location, saved));
+  await location.write(bytes);
+  warn(
+    `"${location.name}" was saved without checking for another cluster's backup, because reading it is not permitted. ` +
+      "Allow reading it (in a bucket: s3:GetObject and s3:ListBucket), or pass --overwrite to skip the check",
+  );
+}
+
+/** Whether a read failed for lack of permission. S3 also responds with 403 for an archived object. */
+function isForbidden(error: unknown): boolean {
+  const { status, code } = (ConcordError.is(error) ? (error.cause ?? {}) : {}) as Readonly<Record<string, unknown>>;
+  return status === 403 || code === "EACCES";
+}
+
+function replacementGuard(location: BackupLocation, saved: SnapshotState | string): Guard {
   const { name } = location;
   const clusterId = typeof saved === "string" ? saved : saved.clusterId;
   return {
@@ -74,11 +91,6 @@ export function replacementGuard(
       const message = `Cannot overwrite "${name}": it is a backup of cluster ${existing.clusterId}, not ${clusterId}. ${ADVICE}`;
       throw new ConcordError("CONCORD_FILE_FAILED", message);
     },
-    skipped: () =>
-      warn(
-        `"${name}" is saved without checking for another cluster's backup, because the service has no conditional writes ` +
-          "and the credentials can neither read nor list: allow s3:ListBucket",
-      ),
   };
 }
 

@@ -1,6 +1,6 @@
 import { ConcordError } from "../../common/errors.ts";
 import type { SavedBackup } from "../contract/saved-backup.ts";
-import { replacementGuard, type Replacing } from "./owner.ts";
+import { type Replacing, writeBackup } from "./owner.ts";
 import { packed } from "../../common/objects/packing.ts";
 import type { BackupLocation } from "../../common/objects/location.ts";
 import { Measured, SnapshotCheck, type SnapshotState } from "./snapshot-file.ts";
@@ -46,7 +46,7 @@ export async function saveSnapshot(
     const { name } = location;
     const snapshot = concatenated(head, chunks);
     const stored = new Measured(packed(location, snapshot));
-    await location.write(stored, replacementGuard(location, state, options));
+    await writeBackup(location, stored, state, options);
     // If the reader stopped early, the backup is incomplete too.
     check.finish();
     return { file: name, ...stored.measure(), clusterId, revision };

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { replacementGuard, type Replacing } from "../backup/owner.ts";
+import { type Replacing, writeBackup } from "../backup/owner.ts";
 import { packed } from "../../common/objects/packing.ts";
 import type { BackupLocation } from "../../common/objects/location.ts";
 import { Measured } from "../backup/snapshot-file.ts";
@@ -54,7 +54,7 @@ export async function migrate(
   location: BackupLocation,
   options: MigrationOptions,
 ): Promise<Migrated> {
-  const guard = replacementGuard(location, (await source.now()).clusterId, options);
+  const sourceId = (await source.now()).clusterId;
   let info: Omit<Migrated, "file" | "bytes" | "sha256"> | undefined;
   async function* backup(): AsyncGenerator<Uint8Array> {
     const { clusterId, store, longestBytes } = await imported(source, options);
@@ -66,7 +66,7 @@ export async function migrate(
   }
   // The location is opened first, so that hours of following changes cannot end at an unwritable destination.
   const stored = new Measured(packed(location, backup()));
-  await location.write(stored, guard);
+  await writeBackup(location, stored, sourceId, options);
   if (info === undefined)
     throw new ConcordError("CONCORD_INTERNAL", `Writing "${location.name}" ended before the backup was complete`);
   return { file: location.name, ...stored.measure(), ...info };
