@@ -225,8 +225,11 @@ export function processIo(env: CommandIo["env"]): StreamingIo {
       return Buffer.concat(chunks, length);
     },
     terminal: () => (process.stdin.isTTY ? process.stdin : undefined),
-    wasTyped: async () =>
-      process.stdin.isTTY && process.stderr.isTTY && (await import("./typed-command.ts")).wasTyped(env),
+    wasTyped: async () => {
+      if (!process.stdin.isTTY || !process.stderr.isTTY) return false;
+      const { hasWaitingInput, wasTyped } = await import("./typed-command.ts");
+      return wasTyped(env) && !(await hasWaitingInput());
+    },
     interrupted: stopSignals(),
   };
 }

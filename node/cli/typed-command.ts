@@ -3,7 +3,10 @@
  * because scripts, `make`, `xargs` and some CI systems pass theirs on, and a prompt would stop them.
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, openSync, readFileSync } from "node:fs";
+import type { SocketConstructorOpts } from "node:net";
+import { setImmediate } from "node:timers/promises";
+import { ReadStream } from "node:tty";
 import type { CommandIo } from "./context.ts";
 
 export interface ProcessInfo {
@@ -39,6 +42,28 @@ export function wasTyped(env: CommandIo["env"], ownPid = process.pid, infoOf = p
     pid = info.parent;
   }
   return false;
+}
+
+/**
+ * Whether unread input is waiting in the terminal. It shows that a script is being fed to an interactive shell, as by
+ * `ssh -tt host <script`, and a prompt would take the script's next command as its answer.
+ */
+export async function hasWaitingInput(): Promise<boolean> {
+  // The input must stay for the shell. With an empty buffer, libuv reports ENOBUFS instead of reading it.
+  const options: SocketConstructorOpts = { onread: { buffer: Buffer.alloc(0), callback: () => true } };
+  let terminal: ReadStream;
+  try {
+    terminal = new ReadStream(openSync("/dev/tty", "r"), options);
+  } catch {
+    return false;
+  }
+  let isWaiting = false;
+  terminal.on("error", () => (isWaiting = true)).resume();
+  // The event loop polls the terminal between two immediates.
+  await setImmediate();
+  await setImmediate();
+  terminal.destroy();
+  return isWaiting;
 }
 
 /** Returns undefined if the process has exited or is hidden, or if the system has neither `/proc` nor `ps`. */
