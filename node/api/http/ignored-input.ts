@@ -2,7 +2,7 @@
  * Handles bodies and headers that an endpoint has no use for. A request is rejected if ignoring them would change other
  * data than its sender meant. Otherwise it succeeds with a `Warning` header, because existing programs send them.
  */
-import { invalidArgument } from "../../../common/errors.ts";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type Exchange, printable } from "./exchange.ts";
 
@@ -11,9 +11,12 @@ const INSPECTED_BYTES_MAX = 64 * 1024;
 const BLANK_BODY = /^\s*(\{\s*\}|null|""|)\s*$/;
 /** Without one of these parameters, a request reaches more keys than it was meant to. */
 const FILTERS = ["where", "until"];
-/** Fields with which a body tries to select keys or to set a condition: list items, JSON Pointers and common names. */
-const SELECTING_FIELD =
-  /^(\d+|\/.*|keys|keyText|items|value|valueText|version|(mod|create)?Revision|compare|filter|and|or|not|(if|prev)[A-Z].*)$/i;
+/** Fields with which a body tries to set a condition: JSON Pointers and common names. */
+const CONDITION_FIELD = /^(\/.*|compare|if[A-Z_-].*|If[A-Z-].*|prev(Value|Index|Exist|Revision|Version))$/;
+/** Fields with which a body tries to select some of many keys. For a single key, they only describe it. */
+const SELECTING_FIELD = /^(\d+|keys|keyText|items|value|valueText|version|(mod|create)?Revision|filter|and|or|not)$/i;
+const UNINSPECTED = ["CONCORD_REQUEST_TOO_LARGE", "CONCORD_UNSUPPORTED_MEDIA_TYPE"];
+const PATCH_TYPE = /^application\/(json|merge)-patch\+json/i;
 const CHECKED_HEADERS: ReadonlySet<string> = new Set([
   "if-match",
   "if-none-match",
@@ -62,32 +65,63 @@ export function checkUnusedHeaders(endpoint: Endpoint, exchange: Exchange): void
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a body that asks for something that the URL does not. */
 export async function checkUnusedBody(endpoint: Endpoint, exchange: Exchange, url: UrlParameters): Promise<void> {
   const { method, query } = endpoint;
+  const { headers } = exchange.request;
   if (method === "PATCH" || method === "DELETE" || "where" in query) {
-    const text = (await exchange.body(INSPECTED_BYTES_MAX)).toString("utf8");
-    if (BLANK_BODY.test(text)) return;
-    const added = fieldsOf(text).flatMap(([name, value]) => (String(url[name]) === value ? [] : name));
-    if (method === "PATCH" && added.length > 0)
+    const text = await inspectedBody(endpoint, exchange);
+    if (text !== undefined && BLANK_BODY.test(text)) return;
+    if (method !== "PATCH") checkSelection(endpoint, text ?? "", url);
+    else if (PATCH_TYPE.test(headers["content-type"] ?? ""))
       throw invalidArgument(
-        "PATCH only sets the TTL of a key and cannot apply a body. To change fields and the TTL, send a merge patch to " +
+        "PATCH only sets the TTL of a key and cannot apply a patch. To change fields and the TTL, send a merge patch to " +
           "POST /api/v1/merge/{key}?ttlSeconds=…",
-      );
-    // curl puts `--data-urlencode where=…` into the body unless it is given `-G`.
-    const parameter =
-      FILTERS.find((name) => name in query && text.includes(name)) ??
-      added.find((name) => method !== "GET" && Object.hasOwn(query, name));
-    if (parameter !== undefined)
-      throw invalidArgument(`The body contains "${parameter}", which belongs in the query string: ?${parameter}=…`);
-    const selectsKeys = method !== "GET" && "where" in query;
-    const field = added.find((name) => /^dry_?run$/i.test(name) || (selectsKeys && SELECTING_FIELD.test(name)));
-    if (field !== undefined)
-      throw invalidArgument(
-        `${nameOf(endpoint)} does not accept a body and would ignore "${printable(field)}". ${adviceFor(endpoint)}`,
       );
   }
   // Other bodies are not read, so only their length can show that they are more than `{}`.
-  else if (Number(exchange.request.headers["content-length"] ?? 0) <= "{}".length) return;
-  exchange.warn("The request body was ignored: this endpoint does not accept one");
+  else if (Number(headers["content-length"] ?? 0) <= "{}".length) return;
+  const advice = method === "PATCH" ? ". To change fields, use POST /api/v1/merge/{key}" : "";
+  exchange.warn(`The request body was ignored: this endpoint does not accept one${advice}`);
 }
+
+/** Returns undefined for a large or compressed body, unless it could be a list of the keys to change. */
+async function inspectedBody(endpoint: Endpoint, exchange: Exchange): Promise<string | undefined> {
+  try {
+    return (await exchange.body(INSPECTED_BYTES_MAX)).toString("utf8");
+  } catch (error) {
+    if (changesManyKeys(endpoint) || !ConcordError.is(error) || !UNINSPECTED.includes(error.code)) throw error;
+    return undefined;
+  }
+}
+
+/** Rejects a body with a filter, a condition or a dry run, without which the request would do more than was meant. */
+function checkSelection(endpoint: Endpoint, body: string, url: UrlParameters): void {
+  const { method, query } = endpoint;
+  const added = fieldsOf(body).filter(([name, value]) => String(url[name]) !== value);
+  // curl puts `--data-urlencode where=…` into the body unless it is given `-G`.
+  const parameter =
+    FILTERS.find((name) => name in query && url[name] === undefined && namesField(body, name)) ??
+    added.find(([name]) => method !== "GET" && Object.hasOwn(query, name))?.[0];
+  if (parameter !== undefined)
+    throw invalidArgument(`The body contains "${parameter}", which belongs in the query string: ?${parameter}=…`);
+  if (method === "GET") return;
+  const [field] =
+    added.find(
+      ([name, value]) =>
+        (/^dry_?run$/i.test(name) && value !== "false") ||
+        ("where" in query && CONDITION_FIELD.test(name)) ||
+        (changesManyKeys(endpoint) && SELECTING_FIELD.test(name)),
+    ) ?? [];
+  if (field !== undefined)
+    throw invalidArgument(
+      `${nameOf(endpoint)} does not accept a body and would ignore "${printable(field)}". ${adviceFor(endpoint)}`,
+    );
+}
+
+const changesManyKeys = ({ method, path, query }: Endpoint): boolean =>
+  method !== "GET" && "where" in query && !path.endsWith("{key}");
+
+/** Finds the name of a field at any depth of JSON, in a form or in a multipart body, but not a word in a value. */
+const namesField = (body: string, name: string): boolean =>
+  new RegExp(`["']${name}["']\\s*:|(^|[?&])${name}=|name="${name}"`).test(body);
 
 /** Reads a JSON object, a JSON array or a form. Any other text becomes one field without a value. */
 function fieldsOf(body: string): (readonly [name: string, value: string])[] {
@@ -98,7 +132,7 @@ function fieldsOf(body: string): (readonly [name: string, value: string])[] {
     return [...new URLSearchParams(body)];
   }
   if (typeof json !== "object" || json === null) return [["", ""]];
-  return Object.entries(json).map(([name, value]) => [name, typeof value === "object" ? "" : String(value)]);
+  return Object.entries(json).map(([name, value]) => [name, typeof value === "string" ? value : JSON.stringify(value)]);
 }
 
 /** Upload tools also send Content-Range with a complete file. */

@@ -30,9 +30,9 @@ afterAll(async () => {
 });
 
 test.each<[string, string, Call["headers"], string]>([
-  ["PATCH /kv/a?ttlSeconds=600", '{"n":2}', {}, "POST /api/v1/merge/"],
-  ["PATCH /kv/a?ttlSeconds=600", "text", { "transfer-encoding": "chunked" }, "cannot apply a body"],
-  ["PATCH /kv/a?ttlSeconds=600", '{"ttlSeconds":5}', {}, "cannot apply a body"],
+  ["PATCH /kv/a?ttlSeconds=600", '{"n":2}', { "content-type": "application/merge-patch+json" }, "POST /api/v1/merge/"],
+  ["DELETE /kv?prefix=", '{"params":{"where":{"/n":2}}}', {}, "?where="],
+  ["DELETE /kv?prefix=", "x", { "content-encoding": "gzip" }, "content encoding"],
   ["DELETE /kv?prefix=", '{"keys":["b"]}', {}, "would ignore"],
   ["DELETE /kv?prefix=", '["b"]', {}, "would ignore"],
   ["DELETE /kv?prefix=", '{"/n":2}', {}, "would ignore"],
@@ -59,6 +59,12 @@ test.each<[string, string, Call["headers"], string]>([
 test.each<[string, string, Call["headers"], string | undefined]>([
   ["PATCH /kv/a?ttlSeconds=0", "{}", {}, undefined],
   ["PATCH /kv/a?ttlSeconds=0", '{"ttlSeconds":0}', {}, "body was ignored"],
+  ["PATCH /kv/a?ttlSeconds=0", '{"worker":"n7"}', {}, "use POST /api/v1/merge/"],
+  ["PATCH /kv/a?ttlSeconds=0", "n7", { "transfer-encoding": "chunked" }, "body was ignored"],
+  ["PATCH /kv/a?ttlSeconds=0", "x", { "content-encoding": "gzip" }, "body was ignored"],
+  ["DELETE /kv/b", '{"version":"1.4","value":2,"dryRun":false}', {}, "body was ignored"],
+  ["DELETE /kv?prefix=b", '{"reason":"used nowhere","iface":"eth0","preview":1}', {}, "body was ignored"],
+  ['DELETE /kv?prefix=b&where={"/n":2}', '{"where":{"/n":2}}', {}, "body was ignored"],
   ["DELETE /kv/b", '{"key":"b","reason":"cleanup"}', {}, "body was ignored"],
   [`POST /leases/${LEASE}/keepalive`, "{}", {}, undefined],
   [`POST /leases/${LEASE}/keepalive`, '{"ttlSeconds":60}', {}, "body was ignored"],
@@ -82,4 +88,11 @@ test.each<[string, string, Call["headers"], string | undefined]>([
     status: 200,
     warning: warning && (expect.stringContaining(warning) as string),
   });
+});
+
+test("a body that is too large to inspect is ignored for one key, and rejected for many", async () => {
+  const body = JSON.stringify({ keys: Array.from({ length: 20_000 }, String) });
+  expect(await send("PATCH /kv/a?ttlSeconds=0", body)).toMatchObject({ status: 200 });
+  expect(await send("DELETE /kv/b", body)).toMatchObject({ status: 200 });
+  expect(await send("DELETE /kv?prefix=", body)).toMatchObject({ status: 413 });
 });
