@@ -16,10 +16,12 @@ import { VERSION_OVERHEAD_BYTES } from "./sizes.ts";
 import type { Store, View } from "./store.ts";
 import { KeyCursor } from "./tables/tree-node.ts";
 
-/** Keys that a write may visit in addition to two passes over the whole store. */
-export const REPEATED_VISITS_MAX = 20_000;
-/** Sorting a key takes about as long as returning this many. */
-const SORTED_VISITS = 2;
+/** Keys that a write may visit in addition to its passes over the whole store. They take about a quarter of a second. */
+export const REPEATED_VISITS_MAX = 2_000_000;
+/** Sorting a key takes about as long as scanning this many. */
+export const SORTED_VISITS = 8;
+/** A write may scan the whole store this often, which allows it to sort every key twice. */
+export const STORE_PASSES_MAX = 2 * SORTED_VISITS;
 
 /** The estimated cost of applying a write, along its most expensive branches. */
 export interface WriteCost {
@@ -39,7 +41,10 @@ export class WriteCosts {
   }
 
   get max(): WriteCost {
-    return { visits: REPEATED_VISITS_MAX + 2 * this.#store.keys.count, replyBytes: replyBytesMax(this.#store) };
+    return {
+      visits: REPEATED_VISITS_MAX + STORE_PASSES_MAX * this.#store.keys.count,
+      replyBytes: replyBytesMax(this.#store),
+    };
   }
 
   /** Listing the keys of a lease goes through the log, and sorts them. */

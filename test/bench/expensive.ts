@@ -74,7 +74,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "a write with most keys": (api, url) =>
     sender(api, url, withWrite(nested(api === "REST" ? [118] : [2], () => list("small/")))),
   "a write with most sorting": (api, url) =>
-    sender(api, url, withWrite(nested([1], () => list("small/", { sortTarget: "value", limit: 1 })))),
+    sender(api, url, withWrite(nested([6], () => list("small/", { sortTarget: "value", limit: 1 })))),
   "100 reads of 1.4 MB at once": (api, url) => sender(api, url, txn([get("large")]), 100),
   "100 gzip messages of 2 MB": (api, url) => {
     const unknownFields = Buffer.alloc(2_000_000, Buffer.of(0x78, 0));

@@ -44,6 +44,11 @@ describe("a member", () => {
       expect(await outcomeOf(nested([23, 23, 23], () => get("k")))).toMatch(/more than (32768 fields|8192 operations)/);
     });
 
+    test("applies a write that sorts a prefix many times", async () => {
+      const sorts = nested([30], () => list("small/", { sortTarget: "value", limit: 1 }));
+      expect(await outcomeOf(withWrite(sorts))).toBe("ok");
+    });
+
     test("rejects reads that repeat a large value too often", async () => {
       expect(await outcomeOf(nested([60, 60], () => get("large")))).toMatch(/would exceed \d+ bytes; read fewer/);
     });
@@ -51,7 +56,7 @@ describe("a member", () => {
     test("rejects a write that returns or scans too many keys, and changes nothing", async () => {
       const before = await revision();
       const rereads = txn([put("new", randomBytes(100_000)), nested([40, 40], () => get("new"))]);
-      const sorts = nested([10, 10], () => list("small/", { sortTarget: "value", limit: 1 }));
+      const sorts = nested([20, 20], () => list("small/", { sortTarget: "value", limit: 1 }));
       expect(await outcomeOf(withWrite(nested([60, 60], () => get("large"))))).toMatch(/would exceed/);
       expect(await outcomeOf(rereads)).toMatch(/would exceed/);
       expect(await outcomeOf(withWrite(sorts))).toMatch(/cover more than \d+ keys in total/);
