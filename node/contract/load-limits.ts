@@ -8,6 +8,8 @@ export const UPLOAD_POOL_BYTES = 128 * MIB;
 export const REQUEST_POOL_BYTES = 6 * MIB;
 /** Estimated memory of the rows in all responses that are being built or sent. */
 export const RESPONSE_POOL_BYTES = 32 * MIB;
+/** Estimated memory of the responses that have left the pool above, because their clients read them slowly. */
+export const SLOW_RESPONSES_BYTES = 512 * MIB;
 /** A member with little memory still allows a response of this size, when it is the only one. */
 export const RESPONSE_BYTES_LEAST = 128 * MIB;
 

@@ -110,6 +110,7 @@ export class ConcordNode implements NodeApi {
     const outcome = await this.#write(command, options, beganAt, (replica, leftMs, done) =>
       replica.propose(proposed, leftMs, done, originOf(options)),
     );
+    options.memory?.applied();
     if (!outcome.ok) return requireSpace(outcome, () => this.info());
     try {
       const reply = this.#values.plain(outcome.reply);

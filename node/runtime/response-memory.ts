@@ -1,4 +1,5 @@
 import { ConcordError } from "../../common/errors.ts";
+import { RESPONSE_POOL_BYTES } from "../contract/load-limits.ts";
 import type { Operation } from "../contract/operations.ts";
 import type { Command, ReadOperation } from "../machine/commands.ts";
 import type { Machine, ReadResult } from "../machine/machine.ts";
@@ -24,6 +25,8 @@ export interface ResponseMemory {
   reserve(bytes: number): Promise<void>;
   /** Reports the size of the finished response, which stays reserved until it is sent. */
   settle(bytes: number): void;
+  /** Reports that a write has been applied, so that what it reserved now waits only for the client. */
+  applied(): void;
   /** Runs `prepare` after that of the client's earlier writes, so that writes are proposed in arrival order. */
   inOrder(prepare: () => Promise<void> | undefined): Promise<void> | undefined;
 }
@@ -122,10 +125,9 @@ export function admitWrite(host: Host, command: Command, options: MemoryOptions)
 }
 
 function reserveForWrite(memory: ResponseMemory, { visits, replyBytes }: WriteCost): Promise<void> | undefined {
-  const bytes = WRITE_WEIGHT * Math.max(replyBytes, ROW_BYTES * visits);
-  if (!memory.tryReserve(bytes)) return memory.reserve(bytes).then(() => memory.settle(bytes));
-  memory.settle(bytes);
-  return undefined;
+  // Scanned keys take no memory in the response. They count only so that long scans run one at a time.
+  const bytes = Math.max(WRITE_WEIGHT * replyBytes, Math.min(WRITE_WEIGHT * ROW_BYTES * visits, RESPONSE_POOL_BYTES));
+  return memory.tryReserve(bytes) ? undefined : memory.reserve(bytes);
 }
 
 /** Waits for memory and a time slice before a list of `count` small items is built in one step. */

@@ -14,12 +14,13 @@ import {
   REQUEST_POOL_BYTES,
   RESPONSE_BYTES_LEAST,
   RESPONSE_POOL_BYTES,
+  SLOW_RESPONSES_BYTES,
   UPLOAD_POOL_BYTES,
 } from "../../node/contract/load-limits.ts";
 import { TXN_PARTS_MAX } from "../../node/contract/wire/operations.ts";
 import { REPEATED_BYTES_MAX, ROW_BYTES } from "../../node/machine/reply-meter.ts";
 import { REPEATED_VISITS_MAX, SORTED_VISITS, STORE_PASSES_MAX } from "../../node/machine/write-cost.ts";
-import { STALL_MS } from "../../node/service/load/load.ts";
+import { STALL_MS } from "../../node/service/load/slow-readers.ts";
 import { ACCESS_LIMITS } from "../../node/machine/access/shape.ts";
 import { LIMIT_CEILINGS } from "../../node/machine/limits.ts";
 import { LEASES_MAX } from "../../node/machine/tables/leases.ts";
@@ -244,8 +245,16 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
         what: "Responses that are being built or sent",
         bound: `${RESPONSE_POOL_BYTES / MIB} MiB`,
         beyond:
-          "Further large responses wait, and connections are served in turn. A larger response runs alone. While another client " +
-          `waits, a connection that reads less than 256 KiB of its responses in ${STALL_MS / 1000} seconds is closed.`,
+          "Further large responses wait, and connections are served in turn. A larger response runs alone. While others " +
+          "wait, a response that takes half a second to send counts towards the next limit instead.",
+        metrics: [LOAD],
+      },
+      {
+        what: "Responses whose clients read slowly or pause",
+        bound: `a quarter of the member's free memory, and at most ${SLOW_RESPONSES_BYTES / MIB} MiB`,
+        beyond:
+          "While another client waits, connections that read less than 256 KiB of their responses in " +
+          `${STALL_MS / 1000} seconds are closed, oldest first, until the rest fit.`,
         metrics: [LOAD],
       },
     ],

@@ -1,9 +1,10 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Prng } from "../../../test/support/prng.ts";
 import type { ConcordError } from "../../../common/errors.ts";
-import { RESPONSE_POOL_BYTES, UPLOAD_POOL_BYTES } from "../../contract/load-limits.ts";
-import { Load, STALL_MS } from "./load.ts";
+import { RESPONSE_POOL_BYTES, SLOW_RESPONSES_BYTES, UPLOAD_POOL_BYTES } from "../../contract/load-limits.ts";
+import { Load } from "./load.ts";
 import { Pool, type Reservation } from "./pool.ts";
+import { STALL_MS } from "./slow-readers.ts";
 
 afterEach(() => vi.useRealTimers());
 
@@ -103,9 +104,50 @@ test("uploads that arrive in one iteration of the event loop continue one after 
   await fourth!;
 });
 
-test("a client that does not read its response is disconnected only while another one waits for the memory", () => {
+test("a client that pauses keeps its response, and delays neither other clients nor its own requests", () => {
   vi.useFakeTimers();
   const load = new Load(2 ** 40);
+  const paused = client();
+  const requests = [paused, paused, client()].map((each) => load.begin(each));
+  for (const request of requests) {
+    void request.reserve(RESPONSE_POOL_BYTES);
+    vi.advanceTimersByTime(500);
+    expect(load.responses.waitingClients).toEqual([]);
+    request.settle(RESPONSE_POOL_BYTES);
+  }
+  vi.advanceTimersByTime(10 * STALL_MS);
+  expect([paused.isConnected, requests[0]!.isResponseLarge]).toEqual([true, true]);
+  expect(load.usedBytes).toBe(3 * RESPONSE_POOL_BYTES);
+  for (const request of requests) request.close();
+  expect(load.usedBytes).toBe(0);
+});
+
+test("a write keeps its place in the pool until it is applied", () => {
+  vi.useFakeTimers();
+  const load = new Load(2 ** 40);
+  const write = load.begin(client());
+  write.tryReserve(RESPONSE_POOL_BYTES);
+  void load.begin(client()).reserve(RESPONSE_POOL_BYTES);
+  vi.advanceTimersByTime(2 * STALL_MS);
+  expect(load.responses.waitingClients).toHaveLength(1);
+  write.applied();
+  vi.advanceTimersByTime(500);
+  expect(load.responses.waitingClients).toEqual([]);
+});
+
+test("when paused responses exceed their limit, the oldest client is disconnected", () => {
+  vi.useFakeTimers();
+  const load = new Load(2 ** 40);
+  const clients = [client(), client(), client()];
+  for (const each of clients) load.begin(each).settle(SLOW_RESPONSES_BYTES / 2);
+  void load.begin(client()).reserve(RESPONSE_POOL_BYTES);
+  vi.advanceTimersByTime(STALL_MS + 1000);
+  expect(clients.map(({ isConnected }) => isConnected)).toEqual([false, true, true]);
+});
+
+test("without free memory, a client that does not read is disconnected, but only while another one waits", () => {
+  vi.useFakeTimers();
+  const load = new Load(1);
   const [stalled, reading] = [client(), client()];
   for (const each of [stalled, reading]) load.begin(each).settle(RESPONSE_POOL_BYTES / 2);
   const pass = (): void => {

@@ -4,11 +4,13 @@ import {
   RESPONSE_BYTES_LEAST,
   RESPONSE_POOL_BYTES,
   REQUEST_POOL_BYTES,
+  SLOW_RESPONSES_BYTES,
   UPLOAD_POOL_BYTES,
 } from "../../contract/load-limits.ts";
 import type { ResponseMemory } from "../../runtime/response-memory.ts";
 import { Pacer } from "./pacer.ts";
 import { Pool, type Reservation } from "./pool.ts";
+import { type Client, type ResponseReservation, SlowReaders } from "./slow-readers.ts";
 import { type Upload, Uploads } from "./uploads.ts";
 
 /** Requests and responses up to this size are not counted, which keeps ordinary ones on the fast path. */
@@ -24,59 +26,42 @@ const MESSAGE_BYTES = 256;
 const INTAKE_BYTES = 2 * 1024 * 1024;
 /** A request that takes longer is waiting, for example for a lock, and no longer keeps others from being decoded. */
 const DECODED_MS_MAX = 1_000;
-/** While others wait for memory, a client must read `STALL_BYTES` of its responses in this time. */
-export const STALL_MS = 5_000;
-const STALL_BYTES = 256 * 1024;
-const STALL_CHECK_MS = 1_000;
 /** The rows of a response and their encoded form are in memory together, beside the store. */
 const RESPONSE_SHARE_OF_MEMORY = 1 / 4;
-/** An upload is copied several times on its way into the log and the store. */
-const UPLOAD_SHARE_OF_FREE_MEMORY = 1 / 4;
+/** Uploads and slow responses each get this share, because their bytes are in memory in several copies. */
+const SHARE_OF_FREE_MEMORY = 1 / 4;
 
 /** JSON is encoded one value at a time, so a response holds up to this much twice more: as a string and as bytes. */
 const JSON_PIECE_BYTES = 2 * 1024 * 1024;
 
+export type { Client };
+
 type Format = "binary" | "json";
-
-/** A client's connection. */
-export interface Client {
-  /** Bytes that the client has accepted so far. */
-  sentBytes(): number;
-  disconnect(): void;
-}
-
-interface ResponseReservation extends Reservation {
-  readonly client: Client;
-  /** The response exists, and waits only for its client. */
-  isSending: boolean;
-}
 
 /** Bounds the memory and processor time that the requests of all clients take together, on every network API. */
 export class Load {
   readonly uploads: Uploads;
   readonly requests = new Pool(REQUEST_POOL_BYTES);
   readonly responses = new Pool<ResponseReservation>(RESPONSE_POOL_BYTES);
+  readonly slowReaders: SlowReaders;
   readonly pacer = new Pacer();
   /**
    * For each client with a write waiting to be proposed, a promise that settles when its latest write stops waiting.
    */
   readonly waitingWrites = new Map<Client, Promise<unknown>>();
   readonly responseBytesMax: number;
-  #progress = new Map<Client, { readonly sentBytes: number; readonly stalledMs: number }>();
-  #stallCheck: NodeJS.Timeout | undefined;
   #intakeBytes = 0;
 
   /** @param memoryBytes - memory available to the process */
   constructor(memoryBytes = availableMemory()) {
-    this.uploads = new Uploads(() => {
-      const share = Math.floor((memoryBytes - process.memoryUsage.rss()) * UPLOAD_SHARE_OF_FREE_MEMORY);
-      return Math.min(UPLOAD_POOL_BYTES, Math.max(REQUEST_POOL_BYTES, share));
-    });
+    const freeShare = (): number => Math.floor((memoryBytes - process.memoryUsage.rss()) * SHARE_OF_FREE_MEMORY);
+    this.uploads = new Uploads(() => Math.min(UPLOAD_POOL_BYTES, Math.max(REQUEST_POOL_BYTES, freeShare())));
+    this.slowReaders = new SlowReaders(this.responses, () => Math.min(SLOW_RESPONSES_BYTES, freeShare()));
     this.responseBytesMax = Math.max(RESPONSE_BYTES_LEAST, Math.floor(memoryBytes * RESPONSE_SHARE_OF_MEMORY));
   }
 
   get usedBytes(): number {
-    return this.uploads.used + this.requests.used + this.responses.used;
+    return this.uploads.used + this.requests.used + this.responses.used + this.slowReaders.used;
   }
 
   /** The caller closes the result when the response is sent or the client is gone. */
@@ -93,33 +78,6 @@ export class Load {
     if (this.#intakeBytes === 0) setImmediate(() => (this.#intakeBytes = 0));
     this.#intakeBytes += bytes;
     return this.#intakeBytes > INTAKE_BYTES;
-  }
-
-  /** Checks for stalled readers for as long as a request waits for response memory. */
-  watchReaders(): void {
-    this.#stallCheck ??= setInterval(() => this.#disconnectStalled(), STALL_CHECK_MS).unref();
-  }
-
-  /** Time is counted in checks, so that a pause of the process counts only once. */
-  #disconnectStalled(): void {
-    const waiting = this.responses.waitingClients;
-    const before = this.#progress;
-    this.#progress = new Map();
-    if (waiting.length === 0) {
-      clearInterval(this.#stallCheck);
-      this.#stallCheck = undefined;
-    }
-    for (const { client, isSending } of [...this.responses.holders]) {
-      if (!isSending || this.#progress.has(client) || waiting.every((other) => other === client)) continue;
-      const sentBytes = client.sentBytes();
-      const last = before.get(client);
-      const isStalled = last !== undefined && sentBytes - last.sentBytes < STALL_BYTES;
-      const progress = isStalled
-        ? { ...last, stalledMs: last.stalledMs + STALL_CHECK_MS }
-        : { sentBytes, stalledMs: 0 };
-      this.#progress.set(client, progress);
-      if (progress.stalledMs >= STALL_MS) client.disconnect();
-    }
   }
 }
 
@@ -152,7 +110,8 @@ export class RequestLoad implements ResponseMemory {
 
   /** Whether the response is large enough to be encoded in steps, each after a `turn`. */
   get isResponseLarge(): boolean {
-    return (this.#response?.bytes ?? 0) + (this.#request?.bytes ?? 0) > PACED_BYTES;
+    const responseBytes = this.#response === undefined ? 0 : this.#load.slowReaders.bytesOf(this.#response);
+    return responseBytes + (this.#request?.bytes ?? 0) > PACED_BYTES;
   }
 
   /**
@@ -238,7 +197,7 @@ export class RequestLoad implements ResponseMemory {
 
   async reserve(bytes: number): Promise<void> {
     this.#checkOpen();
-    this.#load.watchReaders();
+    this.#load.slowReaders.watch();
     await this.#load.responses.reserve(this.#responseReservation(), this.#costOf(bytes));
     await this.turn();
     this.#checkOpen();
@@ -247,8 +206,12 @@ export class RequestLoad implements ResponseMemory {
   settle(bytes: number): void {
     if (this.#isClosed || (this.#response === undefined && bytes <= FREE_BYTES)) return;
     const response = this.#responseReservation();
-    response.isSending = true;
+    response.state = "sending";
     this.#load.responses.resize(response, this.#costOf(bytes));
+  }
+
+  applied(): void {
+    if (this.#response !== undefined) this.#response.state = "sending";
   }
 
   inOrder(prepare: () => Promise<void> | undefined): Promise<void> | undefined {
@@ -267,7 +230,9 @@ export class RequestLoad implements ResponseMemory {
   close(): void {
     this.#isClosed = true;
     this.handled();
-    if (this.#response !== undefined) this.#load.responses.release(this.#response);
+    if (this.#response === undefined) return;
+    this.#load.slowReaders.release(this.#response);
+    this.#load.responses.release(this.#response);
   }
 
   /** Counting the fields of a large request is a step of its own. */
@@ -303,8 +268,9 @@ export class RequestLoad implements ResponseMemory {
   }
 
   #responseReservation(): ResponseReservation {
-    this.#response ??= { client: this.#client, bytes: 0, isSending: false };
-    this.#response.isSending = false;
+    this.#response ??= { client: this.#client, bytes: 0, state: "building" };
+    this.#response.state = "building";
+    this.#load.slowReaders.release(this.#response);
     return this.#response;
   }
 
