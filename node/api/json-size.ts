@@ -27,6 +27,22 @@ export function measureJson(json: Buffer, valuesMax: number): JsonSize {
   return { values, names, depth };
 }
 
+/** Whether one object in the JSON has more than `namesMax` field names. */
+export function hasWideObject(json: Buffer, namesMax: number): boolean {
+  const outer: number[] = [];
+  let names = 0;
+  for (let at = 0; at < json.length && names <= namesMax; at += 1) {
+    const byte = json[at];
+    if (byte === BYTE.quote) at = stringEnd(json, at + 1);
+    else if (byte === BYTE.colon) names += 1;
+    else if (byte === BYTE.brace) {
+      outer.push(names);
+      names = 0;
+    } else if (byte === BYTE.brace + CLOSING) names = outer.pop() ?? 0;
+  }
+  return names > namesMax;
+}
+
 function stringEnd(json: Buffer, from: number): number {
   let at = from;
   while (at < json.length && json[at] !== BYTE.quote) at += json[at] === BYTE.backslash ? 2 : 1;

@@ -13,14 +13,16 @@ export const SLOW_RESPONSES_BYTES = 512 * MIB;
 /** A member with little memory still allows a response of this size, when it is the only one. */
 export const RESPONSE_BYTES_LEAST = 128 * MIB;
 
-/** Maximum fields in a protobuf message, or values in a JSON body. A transaction of 500 puts has about 2,000. */
-export const FIELDS_MAX = 32_768;
-/** Each unit of `--max-txn-ops` allows a compare and two operations, with up to eight fields each. */
-const FIELDS_PER_OPERATION = 24;
+/** The lowest limit on the fields in a protobuf message, or the values in a JSON body. A put has about four. */
+export const FIELDS_LEAST = 262_144;
+/** Only a request of nearly empty operations has fewer bytes per field. */
+export const BYTES_PER_FIELD = 6;
+/** Maximum fields of one object in a REST body. No schema has nearly as many, and validating unknown ones is slow. */
+export const OBJECT_FIELDS_MAX = 4096;
 
-/** Returns the field limit of the etcd API, which grows with `--max-txn-ops`. */
-export function etcdFieldsMax(maxTxnOps: number): number {
-  return Math.max(FIELDS_MAX, FIELDS_PER_OPERATION * maxTxnOps);
+/** Returns the field limit. It grows with the request size, so that real operations reach that limit first. */
+export function fieldsMaxFor(maxRequestBytes: number): number {
+  return Math.max(FIELDS_LEAST, Math.ceil(maxRequestBytes / BYTES_PER_FIELD));
 }
 
 export function tooManyFields(fieldsMax: number): ConcordError {

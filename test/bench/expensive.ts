@@ -44,11 +44,11 @@ const CASES: Readonly<Record<string, Case>> = {
         );
   },
   "most puts": (api, url) => {
-    const widths = { gRPC: [19, 20, 21], gateway: [19, 20, 20], REST: [80, 80], session: [90, 90] }[api];
+    const widths = { gRPC: [40, 40, 40], gateway: [35, 35, 35], REST: [35, 35, 35], session: [90, 90] }[api];
     return sender(
       api,
       url,
-      nested(widths, (at) => put(`many/${at}`, "v".repeat(100))),
+      nested(widths, (at) => put(`many/${at}`, "v")),
     );
   },
   "4,096 reads of 1.4 MB": (api, url) =>

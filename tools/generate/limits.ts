@@ -10,7 +10,9 @@ import {
   SEPARATOR_BYTES_MAX,
 } from "../../node/contract/rest-limits.ts";
 import {
-  FIELDS_MAX,
+  BYTES_PER_FIELD,
+  FIELDS_LEAST,
+  OBJECT_FIELDS_MAX,
   REQUEST_POOL_BYTES,
   RESPONSE_BYTES_LEAST,
   RESPONSE_POOL_BYTES,
@@ -131,10 +133,10 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
       },
       {
         what: "Fields per request",
-        bound: `${FIELDS_MAX}, counting list items and nested fields`,
+        bound: `${FIELDS_LEAST}, or one per ${BYTES_PER_FIELD} bytes of \`--max-request-bytes\` if that is more`,
         beyond:
-          "Rejected with `CONCORD_REQUEST_TOO_LARGE`. A transaction of 500 puts has about 2,000. On etcd's API the limit " +
-          `is at least 24 times \`--max-txn-ops\`. In a session, a transaction has at most ${TXN_PARTS_MAX} operations.`,
+          "Rejected with `CONCORD_REQUEST_TOO_LARGE`. List items and nested fields count, so a put has about four. " +
+          `In a session, a transaction has at most ${TXN_PARTS_MAX} operations. Over REST, one JSON object has at most ${OBJECT_FIELDS_MAX} fields.`,
         metrics: [REQUESTS],
       },
       {

@@ -1,4 +1,4 @@
-import { etcdFieldsMax, tooManyFields } from "../../contract/load-limits.ts";
+import { fieldsMaxFor, tooManyFields } from "../../contract/load-limits.ts";
 import { countFields } from "./field-count.ts";
 import { frameInSteps } from "./large-response.ts";
 import type { MethodDefinition } from "./method-definition.ts";
@@ -23,14 +23,17 @@ type Definition = MethodDefinition;
  * Returns the codec of a method in rpc.proto. Put and Range are hot paths with handwritten codecs, which are equivalent
  * to the generic ones but much faster, and fall back to them for unusual requests.
  */
-export function codecOf(definition: Definition, limits: { readonly maxTxnOps: number } = { maxTxnOps: 0 }): Codec {
+export function codecOf(
+  definition: Definition,
+  limits: { readonly maxRequestBytes: number } = { maxRequestBytes: 0 },
+): Codec {
   const uncountedBytes = FLAT.includes(definition.requestType.name) ? SMALL_MESSAGE_BYTES : UNCOUNTED_BYTES;
   return {
     ...messageCodec(definition),
-    fieldsMax: () => etcdFieldsMax(limits.maxTxnOps),
+    fieldsMax: () => fieldsMaxFor(limits.maxRequestBytes),
     countFields: (bytes) => {
       if (bytes.length <= uncountedBytes) return 0;
-      const fieldsMax = etcdFieldsMax(limits.maxTxnOps);
+      const fieldsMax = fieldsMaxFor(limits.maxRequestBytes);
       const count = countFields(definition.requestType, bytes, fieldsMax);
       if (count > fieldsMax) throw tooManyFields(fieldsMax);
       return count;

@@ -17,7 +17,7 @@ import { UNSCREENED_BYTES_MAX } from "../screening.ts";
 import { RESPONSE_HEADERS, errorBody, httpStatus } from "./response.ts";
 import { decodeMessage } from "./decode.ts";
 import { piecesOf, fullMessage } from "./encode.ts";
-import { parseJson } from "./json.ts";
+import { type JsonValue, parseJson } from "./json.ts";
 import { utf8Text } from "./json-splitter.ts";
 import { gatewayRoute, type GatewayRoute } from "./routes.ts";
 import { GatewayStream } from "./stream.ts";
@@ -96,7 +96,11 @@ export class Gateway {
     if (body.length > UNSCREENED_BYTES_MAX) await method.screen?.(info);
     const admitted = admitJson(body, info.load);
     if (admitted !== undefined) await admitted;
-    const request = this.#read(route, method.codec, utf8Text(body));
+    const text = utf8Text(body);
+    const request =
+      admitted === undefined
+        ? this.#read(route, method.codec, text)
+        : await this.#readInStages(route, method.codec, text, info.load);
     // Converting a large request takes as long as handling it, so yield between the two.
     if (admitted !== undefined) await info.load.turn();
     const response = await beforeDeadline(() => method.handle(request, info), info.deadlineAt);
@@ -136,13 +140,36 @@ export class Gateway {
     return JSON_EXPANSION * this.#options.messageBytesMax();
   }
 
-  /** An empty body is an empty message. */
   #read<Request>(route: GatewayRoute, codec: MethodCodec<Request, unknown>, text: string): Request {
-    const json = parseJson(text.trim() === "" ? "{}" : text, codec.fieldsMax?.());
-    const bytes = route.serialize(decodeMessage(route.request, json));
-    if (bytes.length > this.#options.messageBytesMax()) throw new ConcordError("CONCORD_REQUEST_TOO_LARGE");
+    return codec.decode(this.#serialize(route, decodeMessage(route.request, parseBody(text, codec))));
+  }
+
+  /** Like `#read`, but other clients are served between the stages of a request with many fields. */
+  async #readInStages<Request>(
+    route: GatewayRoute,
+    codec: MethodCodec<Request, unknown>,
+    text: string,
+    load: CallInfo["load"],
+  ): Promise<Request> {
+    const json = parseBody(text, codec);
+    await load.nextStage();
+    const message = decodeMessage(route.request, json);
+    await load.nextStage();
+    const bytes = this.#serialize(route, message);
+    await load.nextStage();
     return codec.decode(bytes);
   }
+
+  #serialize(route: GatewayRoute, message: object): Buffer {
+    const bytes = route.serialize(message);
+    if (bytes.length > this.#options.messageBytesMax()) throw new ConcordError("CONCORD_REQUEST_TOO_LARGE");
+    return bytes;
+  }
+}
+
+/** An empty body is an empty message. */
+function parseBody(text: string, codec: MethodCodec<unknown, unknown>): JsonValue {
+  return parseJson(text.trim() === "" ? "{}" : text, codec.fieldsMax?.());
 }
 
 /** Sends an error response, or aborts the response if it has already begun. */

@@ -1,5 +1,5 @@
 import { invalidArgument } from "../../../common/errors.ts";
-import { FIELDS_MAX, tooManyFields } from "../../contract/load-limits.ts";
+import { FIELDS_LEAST, tooManyFields } from "../../contract/load-limits.ts";
 import { printable } from "../http/exchange.ts";
 
 /**
@@ -33,7 +33,7 @@ export const JSON_NESTING_MAX = 128;
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a text that is not one JSON value, and
  *   `CONCORD_REQUEST_TOO_LARGE` for one with more than `valuesMax` values
  */
-export function parseJson(text: string, valuesMax = FIELDS_MAX): JsonValue {
+export function parseJson(text: string, valuesMax = FIELDS_LEAST): JsonValue {
   const reader = new Reader(text, valuesMax);
   const value = reader.value(0);
   reader.end();

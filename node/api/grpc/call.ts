@@ -282,7 +282,7 @@ export class UnaryCall<Request, Response> extends Call {
 
   #handle(message: Buffer): Eventually<Response | undefined> {
     const request = decode(this.#method.codec.decode, message);
-    if (request !== undefined) return this.#method.handle(request.message, this);
+    if (request !== undefined) return after(this.load.nextStage(), () => this.#method.handle(request.message, this));
     this.conclude(UNREADABLE);
     return undefined;
   }

@@ -1,6 +1,7 @@
 import { type Static, type TSchema, Type } from "typebox";
 import type { MemberStatus } from "../../contract/admin.ts";
 import type { ConcordError, ErrorCode } from "../../../common/errors.ts";
+import { fieldsMaxFor } from "../../contract/load-limits.ts";
 import { jsonBytesMax, requestTooLarge } from "../../contract/rest-limits.ts";
 import type { Configuration } from "../../config/configuration.ts";
 import type { ConsoleContext } from "./console.ts";
@@ -165,7 +166,7 @@ export function jsonBody<S extends TSchema>(schema: S, size: "small" | "value" =
       const tooLarge = (): ConcordError => requestTooLarge("The data in the request", maxRequestBytes);
       const body =
         size === "small" ? exchange.jsonBytes() : exchange.jsonBytes(jsonBytesMax(maxRequestBytes), tooLarge);
-      const parsed = readJson(schema, await body);
+      const parsed = readJson(schema, await body, fieldsMaxFor(maxRequestBytes));
       const warning = mistakenBase64(parsed);
       if (warning !== undefined) exchange.warn(warning);
       return parsed;

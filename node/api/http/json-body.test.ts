@@ -41,9 +41,14 @@ describe("validation of a large body", () => {
     expect(rejection(JSON.stringify(value))).toBe(mismatch && `The body is not as expected: ${mismatch}`);
   });
 
+  test("an object with thousands of fields is rejected before it is validated", () => {
+    const wide = Object.fromEntries(Array.from({ length: 5000 }, (_, at) => [`field${at}`, {}]));
+    expect(rejection(JSON.stringify({ success: [wide] }))).toMatch(/object in the body has more than 4096 fields/);
+  });
+
   test("values are counted before parsing, and punctuation in strings does not count", () => {
-    expect(rejection(JSON.stringify({ success: times(50_000, GET) }))).toMatch(/more than 32768 fields/);
-    const valueText = '{[,"\\'.repeat(50_000);
+    expect(rejection(JSON.stringify({ success: times(100_000, GET) }))).toMatch(/more than 262144 fields/);
+    const valueText = '{[,"\\'.repeat(100_000);
     expect(rejection(JSON.stringify({ success: [{ put: { keyText: "k", valueText } }] }))).toBeUndefined();
   });
 });

@@ -1,11 +1,11 @@
 import { isUtf8 } from "node:buffer";
 import type { Static, TSchema } from "typebox";
 import { invalidArgument } from "../../../common/errors.ts";
-import { FIELDS_MAX, tooManyFields } from "../../contract/load-limits.ts";
+import { FIELDS_LEAST, OBJECT_FIELDS_MAX, tooManyFields } from "../../contract/load-limits.ts";
 import { parseJson } from "../../../common/text/json-text.ts";
 import { format } from "../../client/store/checks.ts";
 import { decodeText } from "../../../common/text/file-text.ts";
-import { measureJson } from "../json-size.ts";
+import { hasWideObject, measureJson } from "../json-size.ts";
 import { printable } from "./exchange.ts";
 import { conflictingField } from "./repeated-field.ts";
 import { firstMismatch, matches, type Mismatch } from "../../../common/schema-check.ts";
@@ -19,10 +19,10 @@ const UTF8_MARK = Buffer.from("\ufeff");
  *
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the field, its value, and what was expected.
  */
-export function readJson<T extends TSchema>(schema: T, body: Buffer): Static<T> {
+export function readJson<T extends TSchema>(schema: T, body: Buffer, fieldsMax = FIELDS_LEAST): Static<T> {
   return checked(
     schema,
-    parse(body, (text) => parseJson(text, "The body", "CONCORD_INVALID_ARGUMENT")),
+    parse(body, (text) => parseJson(text, "The body", "CONCORD_INVALID_ARGUMENT"), fieldsMax),
     format,
   );
 }
@@ -39,13 +39,15 @@ export function readSecretJson<T extends TSchema>(schema: T, body: Buffer): Stat
   return checked(schema, parsed, (value) => (typeof value === "object" ? format(value) : `a ${typeof value}`));
 }
 
-function parse(body: Buffer, parseText: (text: string) => unknown): unknown {
+function parse(body: Buffer, parseText: (text: string) => unknown, fieldsMax = FIELDS_LEAST): unknown {
   const text = utf8Of(body);
   // Validating or walking the value is recursive, so the depth is checked first.
-  const { values, names, depth } = measureJson(body, FIELDS_MAX);
+  const { values, names, depth } = measureJson(body, fieldsMax);
   if (depth > JSON_NESTING_MAX)
     throw invalidArgument(`The body is nested too deeply; the limit is ${JSON_NESTING_MAX} levels`);
-  if (values > FIELDS_MAX) throw tooManyFields(FIELDS_MAX);
+  if (values > fieldsMax) throw tooManyFields(fieldsMax);
+  if (names > OBJECT_FIELDS_MAX && hasWideObject(body, OBJECT_FIELDS_MAX))
+    throw invalidArgument(`An object in the body has more than ${OBJECT_FIELDS_MAX} fields; remove the unknown ones`);
   const parsed = parseText(text);
   const conflict = conflictingField(text, parsed, names);
   if (conflict === undefined) return parsed;

@@ -8,7 +8,7 @@ import { JsonObject, type JsonValue, parseJson } from "../gateway/json.ts";
  * @param names - how many field names the text has
  */
 export function conflictingField(text: string, parsed: unknown, names: number): string | undefined {
-  return countNames(parsed) === names ? undefined : findConflict(parseJson(text), "");
+  return countNames(parsed) === names ? undefined : findConflict(parseJson(text, Infinity), "");
 }
 
 function countNames(value: unknown): number {

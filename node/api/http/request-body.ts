@@ -1,5 +1,5 @@
 import type { ConcordError } from "../../../common/errors.ts";
-import { FIELDS_MAX } from "../../contract/load-limits.ts";
+import { FIELDS_LEAST } from "../../contract/load-limits.ts";
 import type { RequestLoad } from "../../service/load/load.ts";
 import { measureJson } from "../json-size.ts";
 import type { HttpRequest } from "./messages.ts";
@@ -54,5 +54,5 @@ export function readBody(
 
 /** Waits until the member has the time and memory to parse this JSON. Returns undefined if it need not wait. */
 export function admitJson(json: Buffer, load: RequestLoad): Promise<void> | undefined {
-  return load.admit(json.length, () => measureJson(json, FIELDS_MAX).values);
+  return load.admit(json.length, () => measureJson(json, FIELDS_LEAST).values);
 }

@@ -56,7 +56,10 @@ const runTxn = endpoint({
   async handle(exchange, { query, body }) {
     const { level, options } = readMode(query);
     const request: TxnRequest = await body();
+    const parsed = exchange.load.nextStage();
+    if (parsed !== undefined) await parsed;
     const txn = txnOperation("", request);
+    if (parsed !== undefined) await exchange.load.nextStage();
     const { kv } = exchange.services;
     const all = { ...options, ...exchange.writeOptions(), compress: query.compress };
     const { revision, reply } = exchange.read(exchange.written(await kv.txn(exchange.principal(), txn, level, all)));

@@ -19,6 +19,8 @@ const FREE_BYTES = 4096;
 const OBJECT_BYTES = 128;
 /** Work on fewer bytes than this takes about a millisecond, and does not wait for a turn. */
 const PACED_BYTES = 256 * 1024;
+/** A request with more fields takes tens of milliseconds for each stage of decoding. */
+const STAGED_FIELDS = 32_768;
 /** A stream may hand over about 128 small messages, or one large one, before other clients get a turn. */
 const STREAM_SHARE_BYTES = 32 * 1024;
 const MESSAGE_BYTES = 256;
@@ -90,6 +92,7 @@ export class RequestLoad implements ResponseMemory {
   #request: Reservation | undefined;
   #response: ResponseReservation | undefined;
   #decodedTimer: NodeJS.Timeout | undefined;
+  #fields = 0;
   #streamedBytes = 0;
   #isPaused = false;
   #isClosed = false;
@@ -111,7 +114,7 @@ export class RequestLoad implements ResponseMemory {
   /** Whether the response is large enough to be encoded in steps, each after a `turn`. */
   get isResponseLarge(): boolean {
     const responseBytes = this.#response === undefined ? 0 : this.#load.slowReaders.bytesOf(this.#response);
-    return responseBytes + (this.#request?.bytes ?? 0) > PACED_BYTES;
+    return responseBytes + (this.#request?.bytes ?? 0) > PACED_BYTES || this.#fields > STAGED_FIELDS;
   }
 
   /**
@@ -142,13 +145,19 @@ export class RequestLoad implements ResponseMemory {
    */
   admit(bytes: number, countFields: () => number = () => 0): Promise<void> | undefined {
     if (bytes > PACED_BYTES) return this.#admitLarge(bytes, countFields);
-    const cost = bytes + OBJECT_BYTES * countFields();
+    this.#fields = countFields();
+    const cost = bytes + OBJECT_BYTES * this.#fields;
     if (cost <= FREE_BYTES) return undefined;
     if (cost <= PACED_BYTES && this.#load.requests.tryReserve(this.#requestReservation(), cost)) {
       this.#expireRequest();
       return undefined;
     }
     return this.#admit(cost);
+  }
+
+  /** Returns a turn to wait for between two stages of decoding, if the admitted request has many fields. */
+  nextStage(): Promise<void> | undefined {
+    return this.#fields > STAGED_FIELDS ? this.turn() : undefined;
   }
 
   /** Releases the request's own memory, once nothing refers to it. A stream then counts its next message. */
@@ -238,7 +247,8 @@ export class RequestLoad implements ResponseMemory {
   /** Counting the fields of a large request is a step of its own. */
   async #admitLarge(bytes: number, countFields: () => number): Promise<void> {
     await this.turn();
-    await this.#admit(bytes + OBJECT_BYTES * countFields());
+    this.#fields = countFields();
+    await this.#admit(bytes + OBJECT_BYTES * this.#fields);
   }
 
   async #admit(cost: number): Promise<void> {
