@@ -4,7 +4,7 @@ import type { Client } from "../client/connect.ts";
 import type { Selection } from "../client/store/operations.ts";
 import type { Path } from "../client/store/where.ts";
 import { ConcordError } from "../../common/errors.ts";
-import { counted, quotedText } from "../contract/text.ts";
+import { counted, endsInsideName, quotedText } from "../contract/text.ts";
 import { parseJson } from "../../common/text/json-text.ts";
 import { type ClientOptions, type CommandIo, withStore } from "./context.ts";
 
@@ -76,6 +76,30 @@ export async function warnIfNotJson(
   io.stderr(
     `Warning: The paths in --where match only JSON, and the value of ${quotedText(row.key)} is not JSON. ` +
       `To search text, use {"value": {"contains": "..."}}\n`,
+  );
+}
+
+/**
+ * Warns if a command has changed keys under a prefix that names a folder but lacks its slash.
+ *
+ * @param revision - the revision before the change
+ */
+export async function warnOfNeighbors(
+  io: CommandIo,
+  options: ClientOptions,
+  selection: Selection,
+  revision: number,
+): Promise<void> {
+  const prefix = "prefix" in selection ? selection.prefix : undefined;
+  if (typeof prefix !== "string" || !endsInsideName(prefix)) return;
+  const neighbors = await forHint(options, async (store) => {
+    const inside = await store.count({ prefix: `${prefix}/` }, { revision });
+    return inside === 0 ? 0 : (await store.count(selection, { revision })) - inside;
+  });
+  if (neighbors === undefined || neighbors === 0) return;
+  io.stderr(
+    `Warning: The prefix ${quotedText(prefix)} also matched ${counted(neighbors, "key")} outside ` +
+      `${quotedText(`${prefix}/`)}. To select only that folder, end the prefix with a slash\n`,
   );
 }
 

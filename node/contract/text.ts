@@ -37,3 +37,6 @@ export function roughly(ms: number): string {
   const [count, unit] = ms < 2 * DAY_MS ? [Math.round(ms / HOUR_MS), "hour"] : [Math.round(ms / DAY_MS), "day"];
   return count <= 1 ? "an hour" : `${count} ${unit}s`;
 }
+
+/** Whether a prefix ends with a letter or a digit, so that it also selects longer names. */
+export const endsInsideName = (prefix: string): boolean => /[\p{L}\p{M}\p{N}]$/u.test(prefix);

@@ -8,7 +8,7 @@ import { addWriteOptions, CONDITIONS, write, type WriteFlags } from "../conditio
 import { addConfirmOptions, confirm, type ConfirmFlags, LISTED_MAX, type Plan, unlessDenied } from "../confirm.ts";
 import { addClientOptions, type CommandIo, withStore } from "../context.ts";
 import { examples, print, formatLine } from "../output.ts";
-import { reportSkipped, selectionOf, toOption, warnIfNotJson, whereOption } from "../row-flags.ts";
+import { reportSkipped, selectionOf, toOption, warnIfNotJson, warnOfNeighbors, whereOption } from "../row-flags.ts";
 import { revertCommand } from "../undo-command.ts";
 import { listing } from "./read.ts";
 
@@ -56,6 +56,7 @@ async function del(key: string, options: DeleteFlags, io: CommandIo): Promise<vo
   print(io, options.output, result, () => `OK, ${deleted} deleted, revision ${revision}\n`);
   if (listed !== undefined && listed.count !== deleted)
     io.stderr(`Warning: ${deleted} of the ${listed.count} listed keys were deleted. Another client changed the rest\n`);
+  if (deleted > 0) await warnOfNeighbors(io, options, selection, before);
   if (deleted === 0) await warnIfNotJson(io, options, selection);
   else if (options.output === "text" && (!isOneKey || (await io.wasTyped?.()) === true))
     io.stderr(`To undo: ${revertCommand(io, options, selection, { before, until: revision })}\n`);

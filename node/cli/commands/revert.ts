@@ -11,7 +11,7 @@ import { addClientOptions, type ClientOptions, type CommandIo, withStore } from 
 import { millisecondsOf } from "../flag-units.ts";
 import { examples, print, formatLine } from "../output.ts";
 import { revisionOf } from "../revision-argument.ts";
-import { exactOption, reportSkipped, type RowFlags, selectionOf, whereOption } from "../row-flags.ts";
+import { exactOption, reportSkipped, type RowFlags, selectionOf, warnOfNeighbors, whereOption } from "../row-flags.ts";
 import { revertCommand } from "../undo-command.ts";
 
 interface RevertFlags extends ClientOptions, RowFlags, ConfirmFlags {
@@ -67,6 +67,7 @@ async function revert(prefix: string, to: string, options: RevertFlags, io: Comm
     const [first, newest] = [done.revisions[0], done.revisions.at(-1)];
     if (plan !== undefined && plan.count !== done.reverted)
       io.stderr(`Warning: ${done.reverted} of the ${plan.count} listed keys were reverted. Check with concord diff\n`);
+    if (first !== undefined) await warnOfNeighbors(io, options, selection, first - 1);
     if (options.output === "json" || first === undefined || newest === undefined) return;
     io.stderr(listLines(await writtenKeys(store, selection, done, options), done.reverted));
     io.stderr(`To undo: ${revertCommand(io, options, selection, { before: first - 1, until: newest })}\n`);

@@ -12,6 +12,7 @@ import { counted } from "../../contract/text.ts";
 import { checkInput } from "../../transfer/check.ts";
 import { type Entry, formatKey, type Input, inputError, quote } from "../../transfer/entry.ts";
 import { readFolder, writeFolder } from "../../transfer/folder.ts";
+import { checkPrune, joinWarning } from "../../transfer/folder-prefix.ts";
 import { FILE_BYTES_MAX, type FileFormat, formatOfName, FORMATS, readFile, WRITERS } from "../../transfer/formats.ts";
 import { readExported } from "../../transfer/read-keys.ts";
 import { type ImportPlan, planImport, type Progress, runImport, type Step } from "../../transfer/steps.ts";
@@ -77,15 +78,12 @@ async function importKeys(path: string, options: ImportFlags, io: StreamingIo): 
   if (isPruning && input.entries.length === 0 && input.kind !== "export")
     throw inputError(quote(path), "it has no keys, so --prune would delete all. To do that, use concord del --prefix");
   const checked = checkInput(input, { prefix, stripPrefix, valueBytesMax });
-  if (input.kind === "config" && /[\p{L}\p{N}]$/u.test(options.prefix ?? ""))
-    warn(io, [
-      `--prefix ${quote(options.prefix ?? "")} is joined to the keys as it is. Did you mean to end it with /?`,
-    ]);
-  warn(io, checked.warnings);
+  const prefixes = { prefix: options.prefix ?? "", replaced: stripPrefix ?? input.prefix };
   await withSession(options, async (store) => {
     const plan = await planImport(store, checked, isPruning ? prefix : undefined);
-    warn(io, plan.warnings);
     const { steps } = plan;
+    const pruneWarning = checkPrune(prefixes, checked.entries, steps);
+    warn(io, [...joinWarning(input, prefixes), ...checked.warnings, ...plan.warnings, ...pruneWarning]);
     if (!(await confirm(io, options, () => confirmationOf(plan, options)))) return;
     const onProgress = ({ written }: Progress): void => io.progress(`${written} of ${steps.length} changes written`);
     const progress = await runImport(store, steps, { signal: io.interrupted(), onProgress }).finally(() =>

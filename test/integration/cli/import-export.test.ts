@@ -84,6 +84,42 @@ test("mistakes that would delete or misplace keys are rejected before the first 
   expect(await stored()).toEqual({ "app/a": "1" });
 });
 
+test("a prune with a prefix that lacks its slash is rejected, for every kind of input", async () => {
+  const before = { "app/web/port": "80", "app/webhooks/url": "x" };
+  await putAll(before);
+  const exported = async (format: string) => (await run(["export", "app/web/", "--format", format])).out;
+  for (const [text = "", ...flags] of [
+    [await exported("json")],
+    [await exported("consul"), "--strip-prefix", "app/web/"],
+    ["port: 80", "--yes"],
+  ])
+    expect(await importText(text, ["--prefix", "app/web", "--prune", ...flags])).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('Use --prefix "app/web/"'),
+    });
+  expect(await stored()).toEqual(before);
+  expect((await importText(await exported("json"), ["--prefix", "copy"])).err).toContain("end it with /?");
+  expect(await stored()).toEqual({ ...before, copyport: "80" });
+});
+
+test("a prefix is plain text, and commands warn if it selects the neighbors of a folder", async () => {
+  await putAll({ user1: "a", user2: "b", "env-db/host": "h", "web/port": "80" });
+  await importText("1: a", ["--prefix", "user", "--prune"]);
+  await importText("port: 1", ["--prefix", "env-", "--prune"]);
+  const exported = (await run(["export", "web"])).out;
+  expect((await importText(exported, ["--prefix", "web/", "--dry-run"])).err).toContain("two slashes");
+  await store.put("webhooks/url", "x");
+  expect((await importText(exported, ["--prefix", "web", "--prune"])).err).toContain('also deletes 1 key ("webhooks');
+  expect(await stored()).toEqual({ user1: "a", "env-port": "1", "web/port": "80" });
+
+  const { revision } = await store.put("webhooks/url", "x");
+  const warning = 'also matched 1 key outside "web/"';
+  await store.put("webhooks/url", "y");
+  expect((await run(["revert", "web", String(revision)])).err).toContain(warning);
+  expect((await run(["del", "web", "--prefix"])).err).toContain(warning);
+  expect((await run(["del", "user", "--prefix"])).err).not.toContain("Warning");
+});
+
 test.each(["a.json", "a.yaml", "a.env", "a/"])("--prefix replaces the prefix of the export %s", async (name) => {
   await putAll({ "app/db/host": "h", "app/": "top" });
   await run(["export", "app/", join(directory, name)]);
