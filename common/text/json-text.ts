@@ -24,6 +24,21 @@ export function parseJson(text: string, name: string, code: ErrorCode, searchedM
   }
 }
 
+export function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Whether a text is a JSON object or array. A value such as `42` or `true` may be meant as plain text. */
+export const isJsonDocument = (text: string): boolean => /^\s*[[{]/.test(text) && isJson(text);
+
+/** Whether a content type is `application/json` or ends with `+json`. Parameters are ignored. */
+export const isJsonType = (contentType = ""): boolean => /^[^;]*[/+]json\s*(;|$)/i.test(contentType);
+
 function describeError(text: string, at: number): string {
   const rest = text.slice(at);
   if (rest === "") return "unexpected end of input";

@@ -5,7 +5,7 @@ import type { Selection } from "../client/store/operations.ts";
 import type { Path } from "../client/store/where.ts";
 import { ConcordError } from "../../common/errors.ts";
 import { counted, endsInsideName, quotedText } from "../contract/text.ts";
-import { parseJson } from "../../common/text/json-text.ts";
+import { isJson, parseJson } from "../../common/text/json-text.ts";
 import { type ClientOptions, type CommandIo, withStore } from "./context.ts";
 
 export interface RowFlags {
@@ -101,15 +101,6 @@ export async function warnOfNeighbors(
     `Warning: The prefix ${quotedText(prefix)} also matched ${counted(neighbors, "key")} outside ` +
       `${quotedText(`${prefix}/`)}. To select only that folder, end the prefix with a slash\n`,
   );
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 /**

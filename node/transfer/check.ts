@@ -1,7 +1,7 @@
 /** Computes the final keys of an input, and validates as much as possible before the first write. */
 import { compareBytes, joinBytes, startsWith } from "../../common/bytes.ts";
 import { CONTENT_TYPE_MAX, KEY_BYTES_MAX } from "../contract/rest-limits.ts";
-import { type Entry, type Input, type InputEntry, inputError, NO_BYTES, quote, sizeError } from "./entry.ts";
+import { type Input, type InputEntry, inputError, type Locate, NO_BYTES, quote, sizeError } from "./entry.ts";
 import { isReserved, reservedWarning } from "./read-keys.ts";
 import { duplicateError } from "./tree.ts";
 
@@ -17,7 +17,8 @@ export interface Target {
 
 export interface Checked {
   /** The entries with their final keys, in key order. */
-  readonly entries: readonly Entry[];
+  readonly entries: readonly InputEntry[];
+  readonly locate: Locate;
   /** Whether an entry without a content type removes the stored one. Otherwise the stored one is kept. */
   readonly hasAllContentTypes: boolean;
   readonly warnings: readonly string[];
@@ -51,7 +52,7 @@ export function checkInput(input: Input, { prefix, stripPrefix, valueBytesMax }:
       throw duplicateError(key, at, previous.at, locate);
   }
   const warnings = [...(input.warnings ?? []), ...reservedWarning(reserved)];
-  return { entries, hasAllContentTypes: input.kind === "export", warnings };
+  return { entries, locate, hasAllContentTypes: input.kind === "export", warnings };
 }
 
 /** With --prune, this mistake would move every key from `app/` to `app/app/`. */

@@ -6,8 +6,9 @@ import type { KeyValueStore } from "../client/store/store.ts";
 import { ConcordError } from "../../common/errors.ts";
 import type { Operation } from "../contract/operations.ts";
 import { TXN_OPERATIONS_MAX } from "../contract/rest-limits.ts";
+import { brokenJsonWarnings, isBrokenJson } from "./broken-json.ts";
 import type { Checked } from "./check.ts";
-import { type Entry, quote } from "./entry.ts";
+import { type Entry, type InputEntry, quote } from "./entry.ts";
 import { isReserved, leaseWarning, scan } from "./read-keys.ts";
 
 /** A third of the default request limit, so that other clients' writes do not wait long behind a batch. */
@@ -44,22 +45,26 @@ export interface RunOptions {
  */
 export async function planImport(
   store: KeyValueStore,
-  { entries, hasAllContentTypes }: Checked,
+  { entries, locate, hasAllContentTypes }: Checked,
   prunedPrefix?: Uint8Array,
 ): Promise<ImportPlan> {
   const steps: Step[] = [];
+  const broken: InputEntry[] = [];
   await inBatches(entries, async (batch) => {
     const { replies } = await store.txn({ then: batch.map(({ key }) => op.get({ key })) });
-    for (const [index, { key, value, contentType: given }] of batch.entries()) {
+    for (const [index, entry] of batch.entries()) {
+      const { key, value, contentType: given } = entry;
       const reply = replies[index];
       const stored = reply?.type === "range" ? reply.rows[0] : undefined;
       const contentType = hasAllContentTypes ? given : (given ?? stored?.contentType);
+      if (isBrokenJson(value, contentType, stored?.value)) broken.push(entry);
       if (stored === undefined || stored.contentType !== contentType || compareBytes(stored.value, value) !== 0)
         steps.push({ action: stored === undefined ? "create" : "change", key, value, contentType });
     }
   });
   const unchanged = entries.length - steps.length;
-  if (prunedPrefix === undefined) return { steps, unchanged, warnings: [] };
+  const warnings = brokenJsonWarnings(broken, locate);
+  if (prunedPrefix === undefined) return { steps, unchanged, warnings };
   const imported = new Set(entries.map(({ key }) => toBase64(key)));
   const { rows } = await scan(store, [{ prefix: prunedPrefix }], { keysOnly: true });
   const leased: Uint8Array[] = [];
@@ -68,7 +73,7 @@ export async function planImport(
     if (lease === undefined) steps.push({ action: "delete", key, modRevision });
     else leased.push(key);
   }
-  return { steps, unchanged, warnings: leaseWarning(leased) };
+  return { steps, unchanged, warnings: [...warnings, ...leaseWarning(leased)] };
 }
 
 /** @throws ConcordError that reports how much was written. Its outcome is `failed` only if nothing was. */

@@ -8,7 +8,7 @@ import type { Row } from "../../client/store/row.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { quotedText } from "../../contract/text.ts";
 import { decodeText, variable } from "../../../common/text/file-text.ts";
-import { parseJson } from "../../../common/text/json-text.ts";
+import { isJsonDocument, isJsonType, parseJson } from "../../../common/text/json-text.ts";
 import { promptYesNo } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, readInput, withStore } from "../context.ts";
 import { examples, print, rowJson } from "../output.ts";
@@ -39,7 +39,7 @@ async function edit(key: string, options: EditFlags, io: CommandIo): Promise<voi
   const editor = editorOf(io);
   const row = await withStore(options, (store) => store.read(key));
   const original = row === undefined ? "" : textOf(row);
-  const isJson = options.json ?? (/^[^;]*[/+]json\s*(;|$)/i.test(row?.contentType ?? "") || isJsonDocument(original));
+  const isJson = options.json ?? (isJsonType(row?.contentType) || isJsonDocument(original));
   // Only the user can enter this directory, which matters because the value may be a secret.
   const directory = await mkdtemp(join(tmpdir(), "concord-edit-"));
   const draft = { path: join(directory, isJson ? "value.json" : "value.txt"), original, isJson };
@@ -70,15 +70,6 @@ function textOf(row: Row): string {
   if (valueText !== undefined && !valueText.includes("\0")) return valueText;
   const message = `The value of ${quotedText(row.key)} is not text. Use concord get --raw and concord put --file`;
   throw new ConcordError("CONCORD_USAGE", message);
-}
-
-/** A value such as `42` or `true` may be plain text that only happens to be valid JSON. */
-function isJsonDocument(text: string): boolean {
-  try {
-    return JSON.parse(text) instanceof Object;
-  } catch {
-    return false;
-  }
 }
 
 /** Reopens the editor until the text is valid or the user gives up. */

@@ -8,7 +8,7 @@ import { bytesOf } from "../../client/store/checks.ts";
 import { op } from "../../client/store/operations.ts";
 import { quotedText } from "../../contract/text.ts";
 import { decodeText } from "../../../common/text/file-text.ts";
-import { parseJson } from "../../../common/text/json-text.ts";
+import { isJson, isJsonType, parseJson } from "../../../common/text/json-text.ts";
 import { addIdempotencyOption, addWriteOptions, CONDITIONS, write, type WriteFlags } from "../conditional-write.ts";
 import {
   addClientOptions,
@@ -97,6 +97,10 @@ async function put(key: string, value: string | undefined, options: PutFlags, io
   const settings = { ...ttlOf(options), ...lease, ...(contentType === undefined ? {} : { contentType }) };
   const given = value ?? (await readValue(io, options.file));
   const bytes = json ? jsonText(given) : given;
+  if (!json && isJsonType(contentType) && !isJson(Buffer.from(given).toString()))
+    io.stderr(
+      `Warning: The value of ${quotedText(key)} is not JSON, although its content type is. Check it with --json\n`,
+    );
   const { where, idempotencyKey, compress } = options;
   const { revision } =
     where === undefined

@@ -30,7 +30,7 @@ const stored = async () => Object.fromEntries((await store.list({ prefix: "" }))
 const putAll = (values: Record<string, string>) =>
   store.txn({ then: Object.entries(values).map(([key, value]) => op.put(key, value)) });
 const numbered = (count: number) =>
-  Array.from({ length: count }, (_, n) => ({ key: Buffer.from(`k/${1000 + n}`), value: Buffer.from("v") }));
+  Array.from({ length: count }, (_, n) => ({ key: Buffer.from(`k/${1000 + n}`), value: Buffer.from("v"), at: n }));
 
 function file(name: string, text: string): string {
   const path = join(directory, name);
@@ -127,6 +127,22 @@ test.each(["a.json", "a.yaml", "a.env", "a/"])("--prefix replaces the prefix of 
   expect(await stored()).toEqual({ "app/db/host": "h", "app/": "top", "copy/db/host": "h", "copy/": "top" });
 });
 
+test("a value that should be JSON is imported with a warning if it is not", async () => {
+  await store.put("f/typed", '{"on":false}', { contentType: "application/json" });
+  await store.put("f/untyped", '{"on":false}');
+  await store.put("f/text", "[false");
+  const exported = (await run(["export", "f/", "--format", "yaml"])).out;
+  const importYaml = (text: string) => run(["import", file("f.yaml", text)]);
+  expect((await importYaml(exported)).err).toBe("");
+  const { status, err } = await importYaml(exported.replaceAll("false", "tru"));
+  expect(status).toBe(0);
+  expect(err.match(/(?<=line \d+: the value of )\S+(?= is not valid JSON)/g)).toEqual(['"f/typed"', '"f/untyped"']);
+  expect((await stored())["f/typed"]).toBe('{"on":tru}');
+  // The key keeps its content type if the input has none.
+  expect((await importText("typed: yes", ["--prefix", "f/", "--dry-run"])).err).toContain("not valid JSON");
+  expect((await run(["put", "k", "{", "--content-type", "application/ld+json"])).err).toContain("is not JSON");
+});
+
 test("leases, TTLs and Concord's own keys are reported, and a prune leaves leased keys alone", async () => {
   const lease = await store.lease(600);
   await store.put("a/lock", "", { lease: lease.id });
@@ -199,7 +215,7 @@ test("an export to a folder replaces only an earlier export, and neither command
 });
 
 test("an interrupted import reports what was written, and a second run writes the rest", async () => {
-  const input = { entries: numbered(700), hasAllContentTypes: true, warnings: [] };
+  const input = { entries: numbered(700), locate: String, hasAllContentTypes: true, warnings: [] };
   const stop = new AbortController();
   const options = { signal: stop.signal, onProgress: () => stop.abort() };
   const { steps } = await planImport(store, input);
@@ -214,7 +230,11 @@ test("an interrupted import reports what was written, and a second run writes th
 
 test("a key that changes after the plan is not pruned", async () => {
   await putAll({ "k/a": "1" });
-  const { steps } = await planImport(store, { entries: [], hasAllContentTypes: true, warnings: [] }, Buffer.from("k/"));
+  const { steps } = await planImport(
+    store,
+    { entries: [], locate: String, hasAllContentTypes: true, warnings: [] },
+    Buffer.from("k/"),
+  );
   await putAll({ "k/a": "2" });
   await expect(runImport(store, steps)).rejects.toThrow("Another client changed a key to be pruned");
   expect(await stored()).toEqual({ "k/a": "2" });

@@ -91,7 +91,8 @@ async function planOf(file: File, folder: Uint8Array, signal: AbortSignal): Prom
   const input = readDocument(parseJsonFile(text, name, locate), locate);
   const { valueBytesMax } = await call<StoreStatus>("GET", "api/v1/status", { signal });
   const checked = checkInput(input, { prefix: input.kind === "config" ? folder : undefined, valueBytesMax });
-  return { ...(await planImport(store(), checked)), warnings: checked.warnings };
+  const plan = await planImport(store(), checked);
+  return { ...plan, warnings: [...checked.warnings, ...plan.warnings] };
 }
 
 function ImportDialog({ plan, onClose }: { plan: ImportPlan; onClose: () => void }): VNode {
