@@ -5,8 +5,8 @@
  */
 import { Store } from "./api/embed/store.ts";
 import { type Assembled, openMember } from "./assembly.ts";
-import { ConcordError } from "../common/errors.ts";
 import { checkedShape } from "./api/embed/check-options.ts";
+import { Failure } from "./api/embed/failure.ts";
 import { checkOptions, type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./api/embed/options.ts";
 import { bootstrapList } from "./bootstrap-list.ts";
 import type { Listeners } from "./listeners.ts";
@@ -54,7 +54,7 @@ const POOL_BYTES = 64 * 1024;
 export class Concord extends Store {
   /**
    * Resolves with the cause if this member has to stop: a damaged or failed disk, its removal from the cluster, or a
-   * bug. It never rejects.
+   * bug. It never rejects. The store's live maps, watches, workers and locks report the cause too.
    */
   readonly failed: Promise<Error>;
   /** The URLs that this member serves for `listenClientUrls`, with the assigned port in place of port 0. */
@@ -63,7 +63,7 @@ export class Concord extends Store {
   private constructor(
     assembled: Assembled,
     { name, idempotency, limits, quotaBytes, pooledBuffers }: CheckedOptions,
-    failed: Promise<Error>,
+    { failed, failure }: Failure,
     listeners: Listeners | undefined,
   ) {
     const maxRequestBytes = limits.valueBytesMax;
@@ -71,6 +71,7 @@ export class Concord extends Store {
       services: new Services(assembled.node, { name, clusterUid: "", idempotency, maxRequestBytes }),
       limits: { quotaBytes, idempotencyBytesMax: idempotency.budgetBytes },
       peers: assembled.peerStatistics,
+      failure,
       arena: new ByteArena(pooledBuffers ? POOL_BYTES : 0),
       close: async () => {
         await assembled.node.handOver();
@@ -102,24 +103,19 @@ export class Concord extends Store {
   static async open(options: OpenOptions): Promise<Concord> {
     const given = checkedShape(options);
     const checked = checkOptions(given, await bootstrapList(given));
-    let fail: (error: Error) => void = () => undefined;
-    const failed = new Promise<Error>((resolve) => {
-      fail = resolve;
-    });
+    const ending = new Failure();
     const { listenClientUrls = [], auth = "off", logger = LOGGER_OFF } = given;
-    const assembled = await openMember({ ...checked, logger, onFatal: fail });
+    const assembled = await openMember({ ...checked, logger, onFatal: ending.fail });
     try {
       await Promise.race([
         assembled.node.ready({ timeoutMs: checked.readyTimeoutMs }),
-        failed.then((error) => {
-          throw ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL", error.message, { cause: error });
-        }),
+        ending.failed.then(() => ending.failure.throwIfAborted()),
       ]);
-      if (listenClientUrls.length === 0 && auth === "off") return new Concord(assembled, checked, failed, undefined);
+      if (listenClientUrls.length === 0 && auth === "off") return new Concord(assembled, checked, ending, undefined);
       // The servers are most of the package, so they are loaded only when needed.
       const { openListeners } = await import("./listeners.ts");
       const listeners = await openListeners(assembled, { ...checked, listenClientUrls, auth, logger });
-      return new Concord(assembled, checked, failed, listeners);
+      return new Concord(assembled, checked, ending, listeners);
     } catch (error) {
       await assembled.close();
       throw error;

@@ -12,14 +12,16 @@ export class LocalWatch implements BackendWatch {
   isPartial = false;
   readonly #watch: Watch;
   readonly #open: OpenRequest;
+  readonly #failure: AbortSignal | undefined;
   readonly #warnOfSkipped = watchWarning();
   #held: readonly Change[] = [];
   #wake: (() => void) | undefined;
   #over = false;
 
-  constructor(begin: (onWake: () => void) => Watch, startRevision: number, open: OpenRequest) {
+  constructor(begin: (onWake: () => void) => Watch, startRevision: number, open: OpenRequest, failure?: AbortSignal) {
     this.#watch = begin(() => this.#wake?.());
     this.#open = open;
+    this.#failure = failure;
     this.started = Promise.resolve(startRevision > 0 ? startRevision : this.#watch.startedAt + 1);
   }
 
@@ -38,6 +40,10 @@ export class LocalWatch implements BackendWatch {
       else break;
     }
     const { reason, compactRevision } = this.#watch.end;
+    if (reason === "stopped" && !this.#over && this.#failure?.aborted === true) {
+      this.#end(ERROR_TABLE.CONCORD_STOPPED.http);
+      this.#failure.throwIfAborted();
+    }
     if (reason !== "compacted") return undefined;
     this.#end(ERROR_TABLE.CONCORD_COMPACTED.http);
     throw new ConcordError("CONCORD_COMPACTED", undefined, { details: { compactRevision } });

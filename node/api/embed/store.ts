@@ -21,6 +21,7 @@ import {
 import { bound, lenientOptions } from "../../client/store/lenient.ts";
 import { OWNED, Row, utf8Of } from "../../client/store/row.ts";
 import { KeyValueStore } from "../../client/store/store.ts";
+import { warnOnce } from "../../client/store/warnings.ts";
 import type { SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
 import type { ByteArena } from "../../machine/tables/byte-arena.ts";
@@ -33,6 +34,7 @@ import type { PeerStatistics } from "../../transport/tcp/statistics.ts";
 import { VERSION } from "../../../common/package.ts";
 import { dispatch } from "../calls.ts";
 import { type Administration, administration } from "./administration.ts";
+import { withCause } from "./failure.ts";
 import { LocalWatch, rejectedWatch } from "./local-watch.ts";
 import type { EmbeddedMetrics } from "./metrics.ts";
 import { problemOf } from "../http/problem.ts";
@@ -66,6 +68,8 @@ export interface StoreParts {
   readonly peers: () => readonly PeerStatistics[];
   /** Allocates the rows that the program reads. The machine's own arena also holds responses for other clients. */
   readonly arena: ByteArena;
+  /** See `StoreBackend.failure`. */
+  readonly failure: AbortSignal;
   readonly close: () => Promise<void>;
 }
 
@@ -94,7 +98,9 @@ export class Store extends KeyValueStore {
     const request = this.#events.begin("embed", "get");
     try {
       const revision = options === undefined ? 0 : lenientOptions("get", options, GET_OPTIONS, GET_CONVERTERS).revision;
-      const { arena } = this.#parts;
+      const { arena, failure } = this.#parts;
+      if (failure.aborted)
+        warnOnce("get reads from a store that has failed, so its data is stale. Handle store.failed");
       // The row keeps these bytes as its key.
       const bytes = typeof key === "string" ? utf8Of(key, arena) : new Uint8Array(bytesOf(key));
       const result = this.#node.getLocal(bytes, checkedInteger("revision", revision ?? 0), arena);
@@ -193,12 +199,14 @@ export class Store extends KeyValueStore {
 /** A backend that calls the services of the member in this process. */
 class LocalBackend implements StoreBackend {
   readonly rows: typeof OWNED = OWNED;
+  readonly failure: AbortSignal;
   readonly #arena: ByteArena;
   readonly #services: Services;
   readonly #events: RequestEvents;
   readonly #close: () => Promise<void>;
 
-  constructor({ services, arena, close }: StoreParts, events: RequestEvents) {
+  constructor({ services, arena, failure, close }: StoreParts, events: RequestEvents) {
+    this.failure = failure;
     this.#arena = arena;
     this.#services = services;
     this.#events = events;
@@ -218,7 +226,7 @@ class LocalBackend implements StoreBackend {
       return response;
     } catch (error) {
       open.end(problemOf(error).status);
-      throw error;
+      throw withCause(error, this.failure);
     }
   }
 
@@ -226,7 +234,12 @@ class LocalBackend implements StoreBackend {
     const checked = checkedWatch(request);
     const open = this.#events.begin("embed", "watch", { kind: "serverStream" });
     try {
-      return new LocalWatch((onWake) => this.#services.watch.open(OWNER, checked, onWake), checked.startRevision, open);
+      return new LocalWatch(
+        (onWake) => this.#services.watch.open(OWNER, checked, onWake),
+        checked.startRevision,
+        open,
+        this.failure,
+      );
     } catch (error) {
       open.end(problemOf(error).status);
       if (ConcordError.is(error) && error.code === "CONCORD_INVALID_ARGUMENT") return rejectedWatch(error);

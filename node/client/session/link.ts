@@ -259,7 +259,11 @@ export class SessionLink {
   }
 }
 
-/** Replaces a timeout with the error that caused it, which is more informative. */
+/**
+ * Replaces a timeout with the error that caused it, which is more informative. A member's `CONCORD_STOPPED` is not
+ * passed on, because callers take that code to mean that the client is closed.
+ */
 function reasonOf(error: unknown, last: ConcordError | undefined): unknown {
-  return ConcordError.is(error) && error.code === "CONCORD_TIMEOUT" ? (last ?? error) : error;
+  const isTimeout = ConcordError.is(error) && error.code === "CONCORD_TIMEOUT";
+  return isTimeout && last !== undefined && last.code !== "CONCORD_STOPPED" ? last : error;
 }

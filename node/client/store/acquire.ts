@@ -83,8 +83,8 @@ class Held {
   /** Greater than that of every earlier holder. */
   readonly fencingToken: number;
   /**
-   * Resolves with the reason when the lease can no longer be renewed or the store is closed. Never resolves after you
-   * release or resign, or if you passed your own `lease`.
+   * Resolves with the reason when the lease can no longer be renewed or the store closes or fails. Never resolves after
+   * you release or resign, or if you passed your own `lease`.
    */
   readonly lost: Promise<Error>;
   readonly #stop = new AbortController();
@@ -271,7 +271,9 @@ export async function* observe(
   } catch (error) {
     // Like a watch, it ends without an error when the signal aborts or the store closes.
     const isClosed = ConcordError.is(error) && error.code === "CONCORD_STOPPED";
-    if (!isClosed && signal?.aborted !== true) throw error;
+    if (signal?.aborted === true) return undefined;
+    if (!isClosed) throw error;
+    backend.failure?.throwIfAborted();
   }
   return undefined;
 }

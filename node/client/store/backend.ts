@@ -52,6 +52,8 @@ export interface StoreBackend {
   readonly rows?: typeof OWNED;
   /** The number of restores of the cluster that a client has followed. */
   readonly restores?: number;
+  /** Aborts with the cause, a ConcordError, if an embedded store fails. Closing the store does not abort it. */
+  readonly failure?: AbortSignal;
   /** @throws ConcordError */
   dispatch(request: SessionRequest, options: BackendOptions): Promise<BackendResponse>;
   /** The watch starts before this returns, or at least before any later request. */

@@ -92,7 +92,10 @@ export async function* consume(
     // Closing the store ends its watches without an error.
     if (!is(lost.signal.reason, "CONCORD_STOPPED")) lost.signal.throwIfAborted();
   } catch (error) {
-    if (!requested.aborted) throw error;
+    if (requested.aborted) return;
+    // A failed store also loses the lock, but calling `consume` again would not help.
+    backend.failure?.throwIfAborted();
+    throw error;
   } finally {
     // If this fails, the lock expires with its lease.
     await lock?.release().catch(() => undefined);

@@ -83,11 +83,20 @@ export class Lease implements AsyncDisposable {
    * Keeps renewing the lease until the signal aborts, then resolves.
    *
    * @throws ConcordError `CONCORD_LEASE_NOT_FOUND` if the lease has ended, or the last error if renewals have failed
-   * for so long that it may have expired.
+   * for so long that it may have expired. If an embedded store fails, it throws the cause immediately.
    * @param onRenewed - called after each renewal.
    */
   async keepAlive(signal: AbortSignal, onRenewed: () => void = () => undefined): Promise<void> {
     const stop = signalOf(signal);
+    const { failure } = this.#backend;
+    // AbortSignal.any rejects a polyfill, which a caller may pass.
+    const isCombined = failure !== undefined && (stop === undefined || stop instanceof AbortSignal);
+    const ended = isCombined ? AbortSignal.any(stop === undefined ? [failure] : [stop, failure]) : stop;
+    await this.#renewUntil(ended, onRenewed);
+    if (stop?.aborted !== true) failure?.throwIfAborted();
+  }
+
+  async #renewUntil(stop: AbortSignal | undefined, onRenewed: () => void): Promise<void> {
     const periodMs = renewalPeriodMs(this.ttlSeconds);
     let renewedAt = performance.now();
     let waitMs = periodMs;

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,6 +19,15 @@ async function start(options: OpenOptions): Promise<Concord> {
   const store = await Concord.open(options);
   open.push(store);
   return store;
+}
+
+/** Returns three members, with the leader first. */
+async function startCluster(): Promise<[Concord, Concord, Concord]> {
+  const ports = [await freePort(), await freePort(), await freePort()];
+  const members = ports.map((port, at) => ({ name: `m${at}`, peerUrls: [`http://127.0.0.1:${port}`] }));
+  const stores = await Promise.all(members.map(({ name }) => start({ memory: true, name, cluster: { members } })));
+  const rank = (store: Concord): number => (store.status().role === "leader" ? 0 : 1);
+  return stores.sort((a, b) => rank(a) - rank(b)) as [Concord, Concord, Concord];
 }
 
 function temporaryDirectory(): string {
@@ -241,13 +251,40 @@ test("a key with a TTL expires as a delete unless it is touched", async () => {
   await expect(store.put("k", "v", { ttlMs: 0.5 })).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
 });
 
+test("everything that follows a store reports its failure", async () => {
+  const [leader, , store] = await startCluster();
+  const statuses: unknown[] = [];
+  const map = await store.live("flags/", { onStatus: (status, error) => statuses.push([status, error]) });
+  const lock = await store.lock("held");
+  const lease = await store.lease(600);
+  const consumer = store.consume("reader", { prefix: "flags/" });
+  await consumer.next();
+  const queue = store.queue("jobs/");
+  await queue.add(1);
+  const running = Promise.withResolvers<undefined>();
+  const ends = Promise.allSettled([
+    map.changes().next(),
+    store.watch({ prefix: "flags/" }).next(),
+    store.observe("nobody").next(),
+    consumer.next(),
+    lease.keepAlive(new AbortController().signal),
+    queue.work(({ signal }) => (running.resolve(undefined), once(signal, "abort")), { onError: () => undefined }),
+  ]);
+  await running.promise;
+  await leader.admin.remove(store.status().memberId);
+
+  const cause = await store.failed;
+  expect(cause).toMatchObject({ code: "CONCORD_MEMBER_REMOVED" });
+  expect(await ends).toEqual(Array(6).fill({ status: "rejected", reason: cause }));
+  expect([await lock.lost, map.error, statuses.at(-1)]).toEqual([cause, cause, ["failed", cause]]);
+  await expect(store.put("k", "v")).rejects.toMatchObject({ code: "CONCORD_STOPPED", cause });
+  await expect(store.watch({ key: "k" }).next()).rejects.toBe(cause);
+  await expect(store.observe("nobody").next()).rejects.toBe(cause);
+});
+
 test("three programs form one store", async () => {
-  const ports = [await freePort(), await freePort(), await freePort()];
-  const members = ports.map((port, at) => ({ name: `m${at}`, peerUrls: [`http://127.0.0.1:${port}`] }));
-  const stores = await Promise.all(
-    members.map(async ({ name }) => start({ memory: true, name, cluster: { members } })),
-  );
-  const [first, second, third] = stores as [Concord, Concord, Concord];
+  const stores = await startCluster();
+  const [first, second, third] = stores;
   await first.put("k", "from the first");
   expect((await second.read("k"))?.text()).toBe("from the first");
   await second.put("k", "from the second");
@@ -274,15 +311,15 @@ test("three programs form one store", async () => {
   ).rejects.toMatchObject({ code: "CONCORD_FUTURE_REVISION" });
 
   // The write is applied once, whichever member receives an attempt and whichever member leads.
-  const once = { idempotencyKey: Buffer.from("k1") };
-  const written = await first.put("once", "1", once);
-  expect(await Promise.all(stores.map(async (store) => store.put("once", "1", once)))).toEqual(
+  const keyed = { idempotencyKey: Buffer.from("k1") };
+  const written = await first.put("once", "1", keyed);
+  expect(await Promise.all(stores.map(async (store) => store.put("once", "1", keyed)))).toEqual(
     stores.map(() => written),
   );
   const leader = stores.find((store) => store.status().leaderId === store.status().memberId);
   await leader?.close();
   const rest = stores.filter((store) => store !== leader);
-  expect(await Promise.all(rest.map(async (store) => store.put("once", "1", once)))).toEqual(rest.map(() => written));
+  expect(await Promise.all(rest.map(async (store) => store.put("once", "1", keyed)))).toEqual(rest.map(() => written));
 
   // Without a quorum, local data is readable unless the read must be fresh.
   const [last, other] = rest as [Concord, Concord];
