@@ -1,9 +1,20 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { KeyRange } from "../../contract/operations.ts";
+import { abandonAfterAbort } from "./abandon.ts";
 import { send, changesOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { type LeaderSeen, leaders, rethrowWithElection } from "./leaders.ts";
-import { checkNotRestored, grantLease, type Lease } from "./lease.ts";
-import { type Bytes, bytesOf, isSignal, leaseIdOf, type Names, objectOf, textOf, unexpected } from "./checks.ts";
+import { checkNotRestored, grantLease, type Lease, revokeIfAlive } from "./lease.ts";
+import {
+  type Bytes,
+  bytesOf,
+  isSignal,
+  leaseIdOf,
+  type Names,
+  objectOf,
+  signalOf,
+  textOf,
+  unexpected,
+} from "./checks.ts";
 import { type Converters, ignored, lenientOptions, numeric } from "./lenient.ts";
 import type { QueueEntries } from "./queue-entries.ts";
 import { holderLabel } from "./program-name.ts";
@@ -113,12 +124,17 @@ class Held {
         });
   }
 
-  /** @param leave - releases the lock or leadership without revoking the caller's own lease */
-  protected async end(leave: () => Promise<unknown>): Promise<void> {
+  /**
+   * An aborted signal does not prevent the release, because programs pass the signal of their shutdown.
+   *
+   * @param leave - releases the lock or leadership without revoking the caller's own lease
+   */
+  protected async end(leave: () => Promise<unknown>, options: RequestOptions = {}): Promise<void> {
+    const signal = signalOf(options.signal);
     this.#forget();
     this.#stop.abort();
-    if (this.#ownLease) await this.lease[Symbol.asyncDispose]();
-    else await leave();
+    const leaving = this.#ownLease ? revokeIfAlive(this.lease, { timeoutMs: options.timeoutMs }) : leave();
+    await abandonAfterAbort(leaving, signal, "CONCORD_OUTCOME_UNKNOWN");
   }
 }
 
@@ -135,7 +151,7 @@ export class Lock extends Held implements AsyncDisposable {
   async release(options: RequestOptions = {}): Promise<void> {
     const { name, lease } = this;
     const settings = lenientOptions("release", options, REQUEST_OPTIONS);
-    await this.end(() => this.#backend.dispatch({ type: "unlock", name, lease: lease.id }, settings));
+    await this.end(() => this.#backend.dispatch({ type: "unlock", name, lease: lease.id }, settings), settings);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -169,7 +185,10 @@ export class Leadership extends Held implements AsyncDisposable {
   async resign(options: RequestOptions = {}): Promise<void> {
     const { name, lease, fencingToken } = this;
     const settings = lenientOptions("resign", options, REQUEST_OPTIONS);
-    await this.end(() => this.#backend.dispatch({ type: "resign", name, lease: lease.id, fencingToken }, settings));
+    await this.end(
+      () => this.#backend.dispatch({ type: "resign", name, lease: lease.id, fencingToken }, settings),
+      settings,
+    );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -201,9 +220,15 @@ export async function contend(
   textOf("name", name);
   if (!(typeof waitMs === "number" && waitMs >= 0)) throw unexpected("waitMs", waitMs, "0 or more");
   if (given !== undefined) leaseIdOf("lease.id", objectOf("lease", given, "a Lease").id);
+  checkNotCancelled(signal);
   const endsAt = performance.now() + waitMs;
   // Granted without the signal: if the caller aborts meanwhile, the lease is revoked below.
-  const lease = given ?? (await grantLease(backend, ttlSeconds));
+  const lease =
+    given ??
+    (await grantLease(backend, ttlSeconds).catch((error: unknown) => {
+      checkNotCancelled(signal);
+      throw error;
+    }));
   const { restores } = backend;
   const over = new AbortController();
   // If renewal fails, the wait fails too and reports the error.
@@ -221,9 +246,11 @@ export async function contend(
           signal,
           timeoutMs: stepMs + RESPONSE_MARGIN_MS,
         });
+        checkNotCancelled(signal);
         if (given === undefined) checkNotRestored(backend, restores);
         return { name, lease, ownLease: given === undefined, key: reply.key, fencingToken: reply.fencingToken };
       } catch (error) {
+        checkNotCancelled(signal);
         // A member of an earlier release rejects the label without doing anything, and the lock works without it.
         if (holder !== "" && ConcordError.is(error) && error.code === "CONCORD_UNIMPLEMENTED") {
           holder = "";
@@ -232,6 +259,7 @@ export async function contend(
         if (!keepPlace || !isTransient(error)) throw error;
         isStillQueued = true;
         if (!isHeld(error)) await pause(RETRY_MS, signal);
+        checkNotCancelled(signal);
       }
     }
   } catch (error) {
@@ -276,6 +304,11 @@ export async function* observe(
     backend.failure?.throwIfAborted();
   }
   return undefined;
+}
+
+/** Once the caller has aborted, the result of its last request no longer matters. */
+function checkNotCancelled(signal: AbortSignal | undefined): void {
+  if (signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED", undefined, { cause: signal.reason });
 }
 
 /** Whether the error may be transient. A closed store stays closed. */

@@ -1,6 +1,7 @@
 import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
 import { WATCH_LOCK_PREFIX } from "../../contract/reserved-keys.ts";
 import type { WatchRequest } from "../../contract/wire/types.ts";
+import { abandonAfterAbort } from "./abandon.ts";
 import { type BackendWatch, type StoreBackend, completeRevisions } from "./backend.ts";
 import { type Names, optionsOf, signalOf, checkedInteger } from "./checks.ts";
 import type { Lock, LockOptions } from "./acquire.ts";
@@ -98,14 +99,14 @@ export async function* consume(
     throw error;
   } finally {
     // If this fails, the lock expires with its lease.
-    await lock?.release().catch(() => undefined);
+    await lock?.release({ signal: requested }).catch(() => undefined);
   }
 }
 
 /** Watches from the saved position, and from the newest revision whenever the history is gone. */
 async function* resume(backend: StoreBackend, watched: Watched, position: SavedPosition, signal: AbortSignal): Batches {
   for (let isCompacted = false; ; isCompacted = true) {
-    const { saved, newest } = await position.load();
+    const { saved, newest } = await abandonAfterAbort(position.load(), signal);
     if (signal.aborted) return;
     const resync = isCompacted || saved === undefined;
     const watch = backend.watch({ ...watched, startRevision: (resync ? newest : saved) + 1 });
@@ -129,9 +130,10 @@ async function* resume(backend: StoreBackend, watched: Watched, position: SavedP
 }
 
 async function* follow(watch: BackendWatch, position: SavedPosition, signal: AbortSignal): Batches {
+  const pass = (revision: number): Promise<void> => abandonAfterAbort(position.pass(revision), signal);
   for (;;) {
     const next = completeRevisions(watch);
-    while (!(await settlesWithin(next, position.dueInMs))) await position.pass(await watch.progress());
+    while (!(await settlesWithin(next, position.dueInMs))) await pass(await watch.progress());
     const all = await next;
     const revision = all.at(-1)?.row.modRevision;
     if (revision === undefined || signal.aborted) return;
@@ -139,7 +141,7 @@ async function* follow(watch: BackendWatch, position: SavedPosition, signal: Abo
     const changes = all
       .map(({ row, previous, match }) => changeOf(row, previous, match))
       .filter(({ key }) => !position.isInOwnFolder(key));
-    if (changes.length === 0) await position.pass(revision);
+    if (changes.length === 0) await pass(revision);
     else yield { resync: false, revision, changes, done: position.give(revision) };
   }
 }

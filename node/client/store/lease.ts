@@ -143,10 +143,14 @@ export class Lease implements AsyncDisposable {
 
   /** Revokes the lease, unless it has already ended. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.revoke().catch((error: unknown) => {
-      if (!ConcordError.is(error) || error.code !== "CONCORD_LEASE_NOT_FOUND") throw error;
-    });
+    await revokeIfAlive(this);
   }
+}
+
+export async function revokeIfAlive(lease: Lease, options?: RequestOptions): Promise<void> {
+  await lease.revoke(options).catch((error: unknown) => {
+    if (!ConcordError.is(error) || error.code !== "CONCORD_LEASE_NOT_FOUND") throw error;
+  });
 }
 
 /** Grants a lease with a TTL of `ttlSeconds`. Each renewal restarts the TTL. */

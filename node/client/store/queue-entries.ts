@@ -1,5 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { pause } from "../../../common/timers.ts";
+import { abandonAfterAbort } from "./abandon.ts";
 
 /** The maximum time that closing a store waits for releases. After that, the leases are left to expire. */
 const RELEASE_TIMEOUT_MS = 2_000;
@@ -18,12 +19,12 @@ export class QueueEntries {
     const closing = this.#closing.signal;
     const waiting = wait(signal === undefined ? closing : AbortSignal.any([signal, closing]));
     this.#waits.add(waiting);
+    const forget = (): void => void this.#waits.delete(waiting);
+    waiting.then(forget, forget);
     try {
-      return await waiting;
+      return await abandonAfterAbort(waiting, signal);
     } catch (error) {
       throw closing.aborted ? new ConcordError("CONCORD_STOPPED", undefined, { cause: error }) : error;
-    } finally {
-      this.#waits.delete(waiting);
     }
   }
 

@@ -1,8 +1,10 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { Operation } from "../../contract/operations.ts";
 import { backoffMs } from "../../../common/timing.ts";
+import { abandonAfterAbort } from "./abandon.ts";
 import { type Names, optionsOf, signalOf, unexpected, checkedInteger } from "./checks.ts";
 import type { Lease } from "./lease.ts";
+import type { LiveMap } from "./live-map.ts";
 import { op, when } from "./operations.ts";
 import { type JobKeys, jobKeys, STATE } from "./queue-keys.ts";
 import { type ReadyJob, ReadyJobs } from "./ready-jobs.ts";
@@ -108,7 +110,8 @@ export class QueueWorker<T> {
 
   async run(): Promise<void> {
     const fail = (error: unknown): void => this.#failed.abort(error);
-    const state = await this.#store.live(this.#prefix + STATE, { relativeKeys: true });
+    const state = await this.#loadState();
+    if (state === undefined) return;
     const ready = new ReadyJobs(state);
     const following = ready
       .follow()
@@ -120,12 +123,29 @@ export class QueueWorker<T> {
     this.#failed.signal.throwIfAborted();
   }
 
+  /** Returns undefined if the worker is stopped first. Afterwards, the map must outlive the running jobs. */
+  async #loadState(): Promise<LiveMap | undefined> {
+    const loading = new AbortController();
+    const abort = (): void => loading.abort();
+    if (this.#stopping.aborted) return undefined;
+    this.#stopping.addEventListener("abort", abort);
+    try {
+      return await this.#store.live(this.#prefix + STATE, { relativeKeys: true, signal: loading.signal });
+    } catch (error) {
+      if (loading.signal.aborted) return undefined;
+      throw error;
+    } finally {
+      this.#stopping.removeEventListener("abort", abort);
+    }
+  }
+
   /** Runs one job at a time, through outages. */
   async #runSlot(ready: ReadyJobs): Promise<void> {
     while (!this.#stopping.aborted) {
       try {
-        await this.#runOnLease(ready, await this.#store.lease(this.#settings.ttlSeconds));
+        await this.#runOnLease(ready, await this.#unlessStopped(this.#store.lease(this.#settings.ttlSeconds)));
       } catch (error) {
+        if (ConcordError.is(error) && error.code === "CONCORD_CANCELLED") return;
         if (!isTransient(error)) throw error;
         // A store that was closed also fails requests, and that is not worth reporting.
         if (await pause(STORE_RETRY_MS, this.#stopping)) this.#settings.onError(error, undefined);
@@ -140,14 +160,18 @@ export class QueueWorker<T> {
     const stop = AbortSignal.any([ended.signal, this.#stopping]);
     try {
       for (let job = await ready.take(stop); job !== undefined; job = await ready.take(stop)) {
-        const claim = await this.#claim(ready, job, lease);
+        const claim = await this.#unlessStopped(this.#claim(ready, job, lease));
         if (claim !== undefined) await this.#attempt(claim, [ended.signal, this.#closed.signal]);
       }
     } finally {
       ended.abort();
       // If this fails, the lease expires by itself.
-      await lease.revoke().catch(() => undefined);
+      await this.#unlessStopped(lease.revoke()).catch(() => undefined);
     }
+  }
+
+  #unlessStopped<R>(work: Promise<R>): Promise<R> {
+    return abandonAfterAbort(work, this.#stopping);
   }
 
   /** The claim counts the attempt, so that a job that crashes its workers is not retried forever. */

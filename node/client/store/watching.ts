@@ -47,7 +47,11 @@ export function watching(backend: StoreBackend, selection: Selection, options: W
     ...(given.where === undefined ? {} : { where: whereText(given.where) }),
     ...(valueBytesMax === undefined ? {} : { valueBytesMax }),
   });
-  // Avoids an unhandled rejection if the caller never awaits `started`.
-  watch.started.catch(() => undefined);
+  // The caller may await `started` before it iterates, or never. In that case, this avoids an unhandled rejection.
+  const cancel = (): void => watch.cancel();
+  const forget = (): void => signal?.removeEventListener("abort", cancel);
+  watch.started.then(forget, forget);
+  if (signal?.aborted === true) cancel();
+  else signal?.addEventListener("abort", cancel);
   return Object.assign(changesOf(watch, signal, watchedChange), { started: watch.started });
 }

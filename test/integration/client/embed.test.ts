@@ -282,6 +282,33 @@ test("everything that follows a store reports its failure", async () => {
   await expect(store.observe("nobody").next()).rejects.toBe(cause);
 });
 
+test("an abort ends every wait, even without a quorum", async () => {
+  const [leader, other, store] = await startCluster();
+  const stop = new AbortController();
+  const { signal } = stop;
+  const lease = await leader.lease(600);
+  await leader.campaign("boss", "first", { lease });
+  const held = await store.lock("held");
+  const consumer = store.consume("reader", { prefix: "flags/" }, { signal });
+  await consumer.next();
+  const waits: Promise<unknown>[] = [store.campaign("boss", "second", { signal })];
+  const loops = [consumer.next(), store.queue("jobs/").work(() => undefined, { signal })];
+  await expect.poll(() => store.count({ prefix: "boss/" })).toBe(2);
+  await other.close();
+  await leader.close();
+  waits.push(store.lock("late", { waitMs: Infinity, signal }));
+  loops.push(store.queue("late/").work(() => undefined, { signal }));
+  const release = held.release({ signal, timeoutMs: 600_000 });
+
+  stop.abort();
+  const cancelled = { reason: { code: "CONCORD_CANCELLED" } };
+  expect(await Promise.allSettled([...waits, ...loops, release])).toMatchObject([
+    ...waits.map(() => cancelled),
+    ...loops.map(() => ({ status: "fulfilled" })),
+    { reason: { code: "CONCORD_OUTCOME_UNKNOWN" } },
+  ]);
+});
+
 test("three programs form one store", async () => {
   const stores = await startCluster();
   const [first, second, third] = stores;
