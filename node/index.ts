@@ -62,7 +62,7 @@ export class Concord extends Store {
 
   private constructor(
     assembled: Assembled,
-    { name, idempotency, limits, quotaBytes, pooledBuffers }: CheckedOptions,
+    { name, idempotency, limits, quotaBytes, pooledBuffers, advertisePeerUrls }: CheckedOptions,
     { failed, failure }: Failure,
     listeners: Listeners | undefined,
   ) {
@@ -71,6 +71,7 @@ export class Concord extends Store {
       services: new Services(assembled.node, { name, clusterUid: "", idempotency, maxRequestBytes }),
       limits: { quotaBytes, idempotencyBytesMax: idempotency.budgetBytes },
       peers: assembled.peerStatistics,
+      isStandalone: advertisePeerUrls.length === 0,
       failure,
       arena: new ByteArena(pooledBuffers ? POOL_BYTES : 0),
       close: async () => {

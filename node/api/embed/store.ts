@@ -37,6 +37,7 @@ import { type Administration, administration } from "./administration.ts";
 import { withCause } from "./failure.ts";
 import { LocalWatch, rejectedWatch } from "./local-watch.ts";
 import type { EmbeddedMetrics } from "./metrics.ts";
+import { isProposed, WriteRetries } from "./retries.ts";
 import { problemOf } from "../http/problem.ts";
 import { RequestEvents } from "../request-events.ts";
 
@@ -68,6 +69,8 @@ export interface StoreParts {
   readonly peers: () => readonly PeerStatistics[];
   /** Allocates the rows that the program reads. The machine's own arena also holds responses for other clients. */
   readonly arena: ByteArena;
+  /** A standalone store cannot lose a response or its leader, so its writes avoid the cost of deduplication. */
+  readonly isStandalone: boolean;
   /** See `StoreBackend.failure`. */
   readonly failure: AbortSignal;
   readonly close: () => Promise<void>;
@@ -202,10 +205,12 @@ class LocalBackend implements StoreBackend {
   readonly failure: AbortSignal;
   readonly #arena: ByteArena;
   readonly #services: Services;
+  readonly #retries: WriteRetries | undefined;
   readonly #events: RequestEvents;
   readonly #close: () => Promise<void>;
 
-  constructor({ services, arena, failure, close }: StoreParts, events: RequestEvents) {
+  constructor({ services, arena, isStandalone, failure, close }: StoreParts, events: RequestEvents) {
+    this.#retries = isStandalone ? undefined : new WriteRetries();
     this.failure = failure;
     this.#arena = arena;
     this.#services = services;
@@ -221,7 +226,12 @@ class LocalBackend implements StoreBackend {
         request.type === "range" || request.type === "query" ? { arena: this.#arena, ...checked } : checked;
       const signal = (): AbortSignal => settings.signal ?? new AbortController().signal;
       const context = { services: this.#services, principal: OWNER, version: VERSION, signal };
-      const response = await open.run(() => dispatch(checkedRequest(request), settings, context));
+      const valid = checkedRequest(request);
+      const response = await open.run(() =>
+        this.#retries !== undefined && isProposed(valid)
+          ? this.#retries.run(valid, settings, (attempt) => dispatch(valid, attempt, context))
+          : dispatch(valid, settings, context),
+      );
       open.end(STATUS_OK);
       return response;
     } catch (error) {

@@ -26,6 +26,12 @@ export const RETRY_ELSEWHERE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "CONCORD_UNREACHABLE",
 ]);
 
+/**
+ * Returns the minimum time that a retry needs for its response. A retry that is interrupted by the deadline would turn
+ * a certain failure into an unknown outcome.
+ */
+export const retryBudgetMs = (timeoutMs: number): number => Math.min(250, timeoutMs / 5);
+
 /** Tracks the outcome of a request across its retries. */
 export class Attempts implements Disposable {
   readonly #request: SessionRequest;
@@ -165,6 +171,6 @@ function writes(operation: Operation): boolean {
 }
 
 /** Whether a lost response leaves no lasting effect. An unnoticed lock or leadership expires with its lease. */
-function isRead(request: SessionRequest): boolean {
+export function isRead(request: SessionRequest): boolean {
   return !takesKey(request) && !["leaseKeepAlive", "unlock", "resign", "deleteWhere", "revert"].includes(request.type);
 }

@@ -4,11 +4,11 @@ import { isRejection, isAuthenticationFailure } from "../../../common/rejections
 import type { BackendOptions } from "../store/backend.ts";
 import { pause } from "../../../common/timers.ts";
 import type { ResponseMessage, SessionRequest } from "../../contract/wire/types.ts";
-import { RETRY_ANYWHERE, Attempts, RETRY_ELSEWHERE } from "./attempts.ts";
+import { RETRY_ANYWHERE, Attempts, RETRY_ELSEWHERE, retryBudgetMs } from "./attempts.ts";
 import { ClusterIdentity } from "./cluster-identity.ts";
 import { Deadline } from "./deadline.ts";
 import { errorOf, type MemberConnection } from "./member-connection.ts";
-import { WriteSession } from "./write-session.ts";
+import { writeSessions } from "./write-session.ts";
 
 export interface LinkOptions {
   /**
@@ -30,8 +30,6 @@ export interface LinkOptions {
 
 const BACKOFF_MS = 25;
 const CLUSTER_POLL_MS = 250;
-/** The minimum time that a retry needs for its response, capped at a fifth of a short timeout. */
-const RETRY_BUDGET_MIN_MS = 250;
 /** The maximum time that a member spends on a request. */
 const REQUEST_TIMEOUT_MAX_MS = 60_000;
 
@@ -46,8 +44,7 @@ export class SessionLink {
   #dialing: Promise<MemberConnection> | undefined;
   #waiting = 0;
   #next: number;
-  /** Usually one. A write that waits a long time does not block later ones: they use another session. */
-  readonly #writeSessions: WriteSession[] = [];
+  readonly #writeSession = writeSessions();
   /** The time of the last successful quorum request, and the time since which such requests have been failing. */
   #doneAt = 0;
   #stuckSince: number | undefined;
@@ -74,8 +71,7 @@ export class SessionLink {
     for (let failures = 0; ; failures += 1) {
       if (failures > 0) await this.#pause(deadline, failures, attempts, last);
       const connection = await (this.current ?? this.#connection(deadline, attempts, last));
-      // A retry that is interrupted by the deadline would turn a certain failure into an unknown outcome.
-      while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < Math.min(RETRY_BUDGET_MIN_MS, timeoutMs / 5))
+      while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < retryBudgetMs(timeoutMs))
         await this.#pause(deadline, 0, attempts, last);
       attempts.check(deadline, this.cluster.restores);
       const sent = connection.request(request, () => {
@@ -246,12 +242,6 @@ export class SessionLink {
       return;
     }
   }
-
-  readonly #writeSession = (): WriteSession => {
-    let session = this.#writeSessions.find(({ isFull }) => !isFull);
-    if (session === undefined) this.#writeSessions.push((session = new WriteSession()));
-    return session;
-  };
 
   #backoffMs(failures: number): number {
     const { backoffMaxMs, random } = this.#options;

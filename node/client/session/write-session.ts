@@ -39,3 +39,16 @@ export class WriteSession {
       this.#acknowledgedBelow += 1;
   }
 }
+
+/**
+ * Returns a function that picks the session for the next write. There is usually one. A write that waits a long time
+ * does not block later ones: they use another session.
+ */
+export function writeSessions(): () => WriteSession {
+  const sessions: WriteSession[] = [];
+  return () => {
+    let session = sessions.find(({ isFull }) => !isFull);
+    if (session === undefined) sessions.push((session = new WriteSession()));
+    return session;
+  };
+}

@@ -2,8 +2,10 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
-import { Concord, type OpenOptions, op, when } from "../../../node/index.ts";
+import { afterEach, describe, expect, onTestFinished, test } from "vitest";
+import { CHANNELS, Concord, type OpenOptions, op, when } from "../../../node/index.ts";
+import { RUNS_SLOW } from "../../support/depth.ts";
+import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
 import { NameServer } from "../../support/name-server.ts";
 
@@ -282,7 +284,7 @@ test("everything that follows a store reports its failure", async () => {
   await expect(store.observe("nobody").next()).rejects.toBe(cause);
 });
 
-test("an abort ends every wait, even without a quorum", async () => {
+test.runIf(RUNS_SLOW)("an abort ends every wait, even without a quorum", async () => {
   const [leader, other, store] = await startCluster();
   const stop = new AbortController();
   const { signal } = stop;
@@ -307,6 +309,32 @@ test("an abort ends every wait, even without a quorum", async () => {
     ...loops.map(() => ({ status: "fulfilled" })),
     { reason: { code: "CONCORD_OUTCOME_UNKNOWN" } },
   ]);
+});
+
+test("writes are applied once and succeed when the connections to the leader are lost", async () => {
+  const ports = [await freePort(), await freePort(), await freePort()];
+  const proxies = await Promise.all(ports.map((port) => FaultProxy.open(() => port)));
+  for (const proxy of proxies) onTestFinished(() => proxy.close());
+  const members = proxies.map(({ url }, at) => ({ name: `m${at}`, peerUrls: [url] }));
+  const stores = await Promise.all(
+    members.map(({ name }, at) =>
+      start({ memory: true, name, cluster: { members, listenPeerUrls: [`http://127.0.0.1:${ports[at]}`] } }),
+    ),
+  );
+  const follower = stores.find((store) => store.status().role !== "leader") as Concord;
+  // The leader has the writes when it proposes the first, and the follower has no response yet.
+  const cut = (): void => {
+    CHANNELS.proposed.unsubscribe(cut);
+    for (const proxy of proxies) proxy.cut();
+  };
+  CHANNELS.proposed.subscribe(cut);
+  const options = { timeoutMs: 60_000 };
+  const [lease, ...added] = await Promise.all([
+    follower.lease(60, options),
+    ...[1, 2, 3].map(() => follower.add("n", 1, options)),
+  ]);
+  expect(added.map(({ sum }) => Number(sum)).sort()).toEqual([1, 2, 3]);
+  expect([(await follower.read("n", options))?.text(), await follower.leases(options)]).toEqual(["3", [lease.id]]);
 });
 
 test("three programs form one store", async () => {
