@@ -13,16 +13,21 @@ export const SLOW_RESPONSES_BYTES = 512 * MIB;
 /** A member with little memory still allows a response of this size, when it is the only one. */
 export const RESPONSE_BYTES_LEAST = 128 * MIB;
 
-/** The lowest limit on the fields in a protobuf message, or the values in a JSON body. A put has about four. */
-export const FIELDS_LEAST = 262_144;
-/** Only a request of nearly empty operations has fewer bytes per field. */
-export const BYTES_PER_FIELD = 6;
+/**
+ * The lowest limit on the fields in a protobuf message, or the values in a JSON body. A put has about four. Every member
+ * decodes and checks a write in one step, so twice as many can delay the leader's heartbeats until there is an election.
+ */
+export const FIELDS_LEAST = 65_536;
+/** A higher `--max-request-bytes` allows one field for this many bytes. */
+export const BYTES_PER_FIELD = 24;
+/** Each unit of `--max-txn-ops` allows a compare and two operations, with up to eight fields each. */
+const FIELDS_PER_OPERATION = 24;
 /** Maximum fields of one object in a REST body. No schema has nearly as many, and validating unknown ones is slow. */
 export const OBJECT_FIELDS_MAX = 4096;
 
-/** Returns the field limit. It grows with the request size, so that real operations reach that limit first. */
-export function fieldsMaxFor(maxRequestBytes: number): number {
-  return Math.max(FIELDS_LEAST, Math.ceil(maxRequestBytes / BYTES_PER_FIELD));
+/** Returns the field limit, which grows with `--max-request-bytes`, and on etcd's API with `--max-txn-ops`. */
+export function fieldsMaxFor(maxRequestBytes: number, maxTxnOps = 0): number {
+  return Math.max(FIELDS_LEAST, Math.ceil(maxRequestBytes / BYTES_PER_FIELD), FIELDS_PER_OPERATION * maxTxnOps);
 }
 
 export function tooManyFields(fieldsMax: number): ConcordError {

@@ -44,7 +44,7 @@ const CASES: Readonly<Record<string, Case>> = {
         );
   },
   "most puts": (api, url) => {
-    const widths = { gRPC: [40, 40, 40], gateway: [35, 35, 35], REST: [35, 35, 35], session: [90, 90] }[api];
+    const widths = { gRPC: [25, 25, 25], gateway: [25, 25, 25], REST: [25, 25, 25], session: [90, 90] }[api];
     return sender(
       api,
       url,

@@ -10,7 +10,7 @@ import type { OperationReply } from "../../node/contract/operations.ts";
 import { encodeServerMessages } from "../../node/contract/wire/responses.ts";
 import { encodeResponseInSteps } from "../../node/contract/wire/large-responses.ts";
 import { SILENT_LOGGER } from "../../common/observability/log.ts";
-import { APIS, list, nested, post, sender, sendGrpc, times, txn, withWrite } from "../support/expensive-requests.ts";
+import { APIS, list, nested, sender, sendGrpc, times, txn, withWrite } from "../support/expensive-requests.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { get, put, SessionTester, utf8 } from "../support/session-tester.ts";
 
@@ -41,13 +41,7 @@ describe("a member", () => {
       (await sender(api, url, request)()).outcome;
 
     test("rejects a request with too many parts [C85]", async () => {
-      // In JSON, valid operations reach the size limit first.
-      const zeros = Buffer.from(JSON.stringify({ success: times(300_000, () => 0) }));
-      const outcome =
-        api === "REST" || api === "gateway"
-          ? (await post(url + (api === "REST" ? "/api/v1/txn" : "/v3/kv/txn"), zeros)).outcome
-          : await outcomeOf(nested(api === "session" ? [23, 23, 23] : [52, 52, 52], () => txn([])));
-      expect(outcome).toMatch(/more than (262144 fields|8192 operations)/);
+      expect(await outcomeOf(nested([29, 29, 29], () => get("k")))).toMatch(/more than (65536 fields|8192 operations)/);
     });
 
     test("applies thousands of nested puts at one revision", async () => {
@@ -94,9 +88,9 @@ describe("a member", () => {
   });
 
   test("counts the fields of a compressed message, and of a message in a stream", async () => {
-    const unknownFields = Buffer.alloc(600_000, Buffer.of(0x78, 0));
+    const unknownFields = Buffer.alloc(200_000, Buffer.of(0x78, 0));
     for (const path of ["/etcdserverpb.KV/Range", "/etcdserverpb.Watch/Watch"])
-      expect((await sendGrpc(url, path, unknownFields, { gzip: true })).outcome).toMatch(/more than 262144 fields/);
+      expect((await sendGrpc(url, path, unknownFields, { gzip: true })).outcome).toMatch(/more than 65536 fields/);
   });
 
   test("keeps the order of a session's writes when an earlier one must be estimated first", async () => {

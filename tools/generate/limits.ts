@@ -136,6 +136,7 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
         bound: `${FIELDS_LEAST}, or one per ${BYTES_PER_FIELD} bytes of \`--max-request-bytes\` if that is more`,
         beyond:
           "Rejected with `CONCORD_REQUEST_TOO_LARGE`. List items and nested fields count, so a put has about four. " +
+          "On etcd's API the limit is at least 24 times `--max-txn-ops`. " +
           `In a session, a transaction has at most ${TXN_PARTS_MAX} operations. Over REST, one JSON object has at most ${OBJECT_FIELDS_MAX} fields.`,
         metrics: [REQUESTS],
       },

@@ -25,15 +25,15 @@ type Definition = MethodDefinition;
  */
 export function codecOf(
   definition: Definition,
-  limits: { readonly maxRequestBytes: number } = { maxRequestBytes: 0 },
+  limits: { readonly maxRequestBytes: number; readonly maxTxnOps: number } = { maxRequestBytes: 0, maxTxnOps: 0 },
 ): Codec {
   const uncountedBytes = FLAT.includes(definition.requestType.name) ? SMALL_MESSAGE_BYTES : UNCOUNTED_BYTES;
   return {
     ...messageCodec(definition),
-    fieldsMax: () => fieldsMaxFor(limits.maxRequestBytes),
+    fieldsMax: () => fieldsMaxFor(limits.maxRequestBytes, limits.maxTxnOps),
     countFields: (bytes) => {
       if (bytes.length <= uncountedBytes) return 0;
-      const fieldsMax = fieldsMaxFor(limits.maxRequestBytes);
+      const fieldsMax = fieldsMaxFor(limits.maxRequestBytes, limits.maxTxnOps);
       const count = countFields(definition.requestType, bytes, fieldsMax);
       if (count > fieldsMax) throw tooManyFields(fieldsMax);
       return count;
