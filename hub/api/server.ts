@@ -160,7 +160,7 @@ class Router {
       this.app.all(path.replace(/\{(\w+)\}/g, ":$1"), (request, response) => this.#start(request, response, routes));
     this.app.use((request, response) => this.#start(request, response, notFound(request, response)));
     // The router fails only on a path that it cannot decode. Express recognizes this handler by its four parameters.
-    // eslint-disable-next-line @typescript-eslint/no-unused-vars -- see above
+    // oxlint-disable-next-line no-unused-vars -- see above
     this.app.use((_error: unknown, request: Request, response: Response, _next: NextFunction) =>
       this.#start(request, response, invalidEncoding()),
     );

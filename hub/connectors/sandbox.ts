@@ -7,7 +7,7 @@ export const sandbox: Connector = {
   name: "sandbox",
   settings: Type.Object({}),
   limits: UNPACED,
-  // eslint-disable-next-line require-yield -- The sandbox makes no requests.
+  // oxlint-disable-next-line require-yield -- The sandbox makes no requests.
   *send({ id, address }) {
     return address === "unreachable"
       ? { result: "rejected", reason: "unreachable", detail: 'The sandbox fails every message to "unreachable"' }

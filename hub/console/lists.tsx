@@ -15,7 +15,7 @@ import { call } from "./api.ts";
 export const REFRESH_MS = 3000;
 
 /** Shows one page of a list at a time, and keeps it up to date. Give it a `key` if its query can change. */
-// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- The caller knows the route's schema.
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- The caller knows the route's schema.
 export function Paged<Item>(props: {
   path: string;
   query?: Parameters;

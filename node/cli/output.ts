@@ -35,7 +35,7 @@ export function table(rows: readonly (readonly string[])[], widthMax = Infinity)
  */
 export function formatBytes(row: Partial<Row>, field: "key" | "value"): string {
   const text = field === "key" ? row.keyText : row.valueText;
-  // eslint-disable-next-line no-control-regex -- this detects them on purpose; CRLF is harmless
+  // oxlint-disable-next-line no-control-regex -- this detects them on purpose; CRLF is harmless
   if (text !== undefined && !/[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f-\u009f]|\r(?!\n)/.test(text)) return text;
   return `base64:${(field === "key" ? row.key : row.value) ?? ""}`;
 }

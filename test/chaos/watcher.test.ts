@@ -27,7 +27,7 @@ async function resultOn(messages: readonly WatchMessage[]): Promise<WatchResult>
   });
   const api = {
     name: "script",
-    // eslint-disable-next-line @typescript-eslint/require-await -- the interface is asynchronous
+    // oxlint-disable-next-line typescript/require-await -- the interface is asynchronous
     async *open(): AsyncGenerator<WatchMessage> {
       opened += 1;
       if (opened === 1) yield* messages;

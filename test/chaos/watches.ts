@@ -32,7 +32,7 @@ const FAULTS = {
 function report({ events, revisions, readers }: WatchRound, seconds: number): boolean {
   process.stdout.write(`${events} changes in ${revisions} txns, ${Math.round(seconds)} s\n`);
   let good = true;
-  for (const { api: api, slow, result } of readers) {
+  for (const { api, slow, result } of readers) {
     const faults = (Object.keys(FAULTS) as (keyof WatchFaults)[]).map((kind) => `${result[kind]} ${FAULTS[kind]}`);
     const kept = (Object.keys(FAULTS) as (keyof WatchFaults)[]).every((kind) => result[kind] === 0);
     good &&= kept;

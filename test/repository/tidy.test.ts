@@ -55,6 +55,7 @@ test("the top level has only the expected folders and files", () => {
     "package.json",
     "package-lock.json",
     "tsconfig.json",
+    "oxlint.config.ts",
     "Dockerfile",
     "README.md",
     "LICENSE",
@@ -205,7 +206,7 @@ test("no code has placeholders, focused tests or unexplained suppressions", () =
     /@ts-(?:ignore|nocheck)/,
     // This matches a type assertion, but not "the same as any other".
     /\bas an[y]\b(?! (?!as\b)[a-z])/,
-    /eslint-disable(?!.*--)/,
+    /(?:es|ox)lint-disable(?!.*--)/,
     /\b(?:it|test|describe)\.only\b/,
   ];
   const found = CODE.filter((path) => path !== "test/repository/tidy.test.ts").flatMap((path) =>
@@ -224,9 +225,9 @@ const TOOLS: Readonly<Record<string, string>> = {
   "@types/yauzl": "types of yauzl",
   "@vitest/coverage-v8": "measures the coverage of the hub",
   node: "runs the scripts on Node.js 24 whatever is installed",
-  typescript: "for ESLint, and for tests that parse TypeScript",
+  typescript: "for a generator and a test that parse TypeScript",
   "typescript-7": "builds and checks, in a fifth of the time",
-  eslint: "lints",
+  "oxlint-tsgolint": "runs the lint rules that need types",
   prettier: "formats",
   rolldown: "bundles the executable and the library",
   "swagger-ui-dist": "the build copies its files",

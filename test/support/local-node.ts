@@ -336,7 +336,7 @@ export class LocalNode implements NodeApi {
     }
   }
 
-  // eslint-disable-next-line @typescript-eslint/require-await -- the interface is asynchronous
+  // oxlint-disable-next-line typescript/require-await -- the interface is asynchronous
   async *snapshot(): AsyncIterable<Uint8Array> {
     for (const chunks of snapshotChunks(this.machine, 2)) yield* chunks;
   }

@@ -37,7 +37,7 @@ export function checkHelm(): void {
   );
 }
 
-// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- the caller knows what kubectl prints
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller knows what kubectl prints
 export function list<T = Resource>(context: string, ...args: string[]): readonly T[] {
   return (JSON.parse(read(kubectl(context, "get", ...args, "--output=json"), REQUEST_MS)) as { items: T[] }).items;
 }

@@ -58,7 +58,7 @@ export async function waitUntilReady({ context, namespace, names, image }: Targe
 }
 
 /** kubectl prints a single object by itself, and several as a list. */
-// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- the caller knows what kubectl prints
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller knows what kubectl prints
 function poll<T>(command: Command): readonly T[] {
   const { stdout, error } = attemptSilently(command, REQUEST_MS);
   if (error !== undefined) throw new Failure(`kubectl failed: ${error}\nRun the command again to keep waiting.`);

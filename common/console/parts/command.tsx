@@ -12,7 +12,7 @@ async function copy(text: string): Promise<void> {
     event.preventDefault();
   };
   document.addEventListener("copy", fill);
-  // eslint-disable-next-line @typescript-eslint/no-deprecated -- the only way to copy on such pages
+  // oxlint-disable-next-line typescript/no-deprecated -- the only way to copy on such pages
   const isDone = document.execCommand("copy");
   document.removeEventListener("copy", fill);
   if (!isDone) throw new Error("The browser denied access to the clipboard");

@@ -98,7 +98,6 @@ export class Stream {
     const metadata = this.metadata.clone();
     const trailers = { "concord-code": problem.code, "concord-outcome": problem.outcome, ...problemHeaders(error) };
     for (const [name, value] of Object.entries(trailers)) metadata.set(name, value);
-    // eslint-disable-next-line @typescript-eslint/no-unsafe-enum-assignment -- The table has the numbers of this enum.
     const code: status = CODES[problem.status] ?? ERROR_TABLE[problem.code].grpc;
     // The library throws on half a surrogate pair.
     const details = problem.detail.slice(0, DETAIL_LENGTH_MAX).replace(/\p{Cs}/gu, "");

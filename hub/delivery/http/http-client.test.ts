@@ -178,7 +178,7 @@ describe("files", () => {
     const [{ request, body } = expect.unreachable()] = requests;
     expect(request.headers["content-length"]).toBe(String(body.length));
     const headers = { "content-type": request.headers["content-type"] ?? "" };
-    // eslint-disable-next-line @typescript-eslint/no-deprecated -- It is a parser that is independent of our writer.
+    // oxlint-disable-next-line typescript/no-deprecated -- It is a parser that is independent of our writer.
     const form = await new Response(body, { headers }).formData();
     const file = form.get("file") as File;
     expect([form.get("caption"), file.name, file.type, [...(await file.bytes())]]).toEqual([

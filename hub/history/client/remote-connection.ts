@@ -233,7 +233,7 @@ export class RemoteConnection {
       };
       const start = (): void =>
         void upload().catch((error: unknown) => {
-          // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- The source threw it.
+          // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- The source threw it.
           reject(error);
           request.destroy();
         });

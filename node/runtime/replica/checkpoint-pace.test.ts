@@ -8,7 +8,11 @@ function pausesOf(slices: number, isHeavy: boolean, isAhead: (doneBytes: number,
   let pauses = 0;
   const environment = {
     defer: (next: () => void) => next(),
-    timer: (_: number, next: () => void) => ((pauses += 1), next(), () => undefined),
+    timer: (_: number, next: () => void) => {
+      pauses += 1;
+      next();
+      return () => undefined;
+    },
   };
   const pace = paced(environment, { isHeavy }, (doneBytes) => isAhead(doneBytes, pauses));
   const counts: number[] = [];

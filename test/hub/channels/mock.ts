@@ -160,7 +160,7 @@ async function read(incoming: IncomingMessage, signal: AbortSignal): Promise<Moc
   const fields = (type.includes("json") && body.length > 0 ? JSON.parse(body.toString()) : {}) as MockRequest["fields"];
   const files: MockRequest["files"] = {};
   if (type.includes("form")) {
-    // eslint-disable-next-line @typescript-eslint/no-deprecated -- It holds the body in memory, which suits a mock.
+    // oxlint-disable-next-line typescript/no-deprecated -- It holds the body in memory, which suits a mock.
     for (const [field, value] of await new Response(body, { headers: { "content-type": type } }).formData()) {
       if (typeof value === "string") fields[field] = value;
       else files[field] = { name: value.name, type: value.type, content: Buffer.from(await value.arrayBuffer()) };

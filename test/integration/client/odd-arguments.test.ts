@@ -1,4 +1,4 @@
-/* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-unsafe-return, @typescript-eslint/no-unsafe-call, @typescript-eslint/no-unsafe-member-access, @typescript-eslint/no-unsafe-argument -- these arguments deliberately violate the types */
+/* oxlint-disable typescript/no-explicit-any, typescript/no-unsafe-return, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-argument -- these arguments deliberately violate the types */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import { ConcordError } from "../../../common/errors.ts";

@@ -22,7 +22,7 @@ afterAll(async () => {
 test("every API delivers every change once, in order and with its complete txn, despite kills and compactions", async () => {
   const { events, readers } = await watchThroughFaults(cluster, EVENTS, KILLS);
   expect(events).toBeGreaterThanOrEqual(EVENTS);
-  expect(readers.map(({ api: api }) => api)).toEqual(
+  expect(readers.map(({ api }) => api)).toEqual(
     ["etcd gRPC", "JSON gateway", "REST events", "WebSocket session", "in process"].flatMap((api) => [api, api]),
   );
   for (const reader of readers) expect(reader).toMatchObject({ api: reader.api, result: NO_FAULTS });

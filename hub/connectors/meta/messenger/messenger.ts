@@ -108,7 +108,7 @@ export const messenger: Connector<MessengerSettings> = {
   ...sendApi("Messenger", ({ pageId }: MessengerSettings) => pageId),
   settings: Type.Object({ pageId: graphId("The id of the Page."), ...graphSettings("graph.facebook.com") }, CLOSED),
 
-  // eslint-disable-next-line require-yield -- The link is signed, so it needs neither a lookup nor the token.
+  // oxlint-disable-next-line require-yield -- The link is signed, so it needs neither a lookup nor the token.
   *download(url) {
     return { result: "located", request: { method: "GET", url }, name: describeFile({ url }).name };
   },

@@ -1,0 +1,65 @@
+import { defineConfig } from "oxlint";
+import { MODULES } from "./tools/lint/import-table.ts";
+import { STRICT, STRICT_WITH_TYPES } from "./tools/lint/strict.ts";
+
+const PURE = MODULES.filter(({ pure }) => pure).map(({ folder }) => `${folder}**`);
+const CLOCK_AND_IO = [
+  "process",
+  "setTimeout",
+  "setInterval",
+  "setImmediate",
+  "queueMicrotask",
+  "fetch",
+  "console",
+  "performance",
+  "crypto",
+  "Date",
+].map((name) => ({ name, message: "A pure module takes time, randomness and I/O as inputs." }));
+
+export default defineConfig({
+  ignorePatterns: ["test/compat/released/[0-9]*/**"],
+  plugins: ["typescript"],
+  jsPlugins: ["./tools/lint/plugin.ts"],
+  options: { typeAware: true, reportUnusedDisableDirectives: "error" },
+  categories: { correctness: "error" },
+  rules: {
+    ...STRICT,
+    "no-unused-vars": ["error", { ignoreUsingDeclarations: true, ignoreRestSiblings: true }],
+    "typescript/restrict-template-expressions": ["error", { allowNumber: true, allowBoolean: true }],
+    "typescript/unbound-method": ["error", { ignoreStatic: true }],
+  },
+  overrides: [
+    { files: ["**/*.{ts,tsx}"], rules: STRICT_WITH_TYPES },
+    {
+      // The compiler does not check these files.
+      files: ["**/*.js"],
+      env: { node: true },
+      rules: { "no-undef": "error", "no-redeclare": "error" },
+    },
+    {
+      files: PURE,
+      excludeFiles: ["**/*.test.ts"],
+      rules: {
+        "concord/synchronous": "error",
+        "no-restricted-globals": ["error", ...CLOCK_AND_IO],
+        "no-restricted-properties": [
+          "error",
+          { object: "Math", property: "random", message: "A pure module takes randomness as an input." },
+        ],
+      },
+    },
+    {
+      files: ["{common,node,operator,hub}/**"],
+      excludeFiles: ["**/*.test.ts", "**/*.js"],
+      rules: { "concord/import-table": "error" },
+    },
+    {
+      files: ["**/*.test.ts", "test/**", "tools/test/**"],
+      rules: {
+        "no-unsafe-optional-chaining": "off",
+        "typescript/no-non-null-assertion": "off",
+        "typescript/no-unsafe-assignment": "off",
+      },
+    },
+  ],
+});
