@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { runInNewContext } from "node:vm";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { RUNS_SLOW } from "../support/depth.ts";
+import { IS_DEEP, RUNS_SLOW } from "../support/depth.ts";
 import { FILES, ROOT, textOf } from "./documents.ts";
 import { NODE_CHECK, OUTSIDE } from "../../tools/build/bundle.ts";
 
@@ -81,21 +81,11 @@ describe.runIf(RUNS_SLOW)("outside the checkout", () => {
     execFileSync(command, argv, {
       cwd: join(directory, folder),
       encoding: "utf8",
-      env: { ...process.env, NODE_ENV: "", CONCORD_TEST_DEPTH: "", npm_config_cache: join(directory, "cache") },
+      env: { ...process.env, NODE_ENV: "", CONCORD_TEST_DEPTH: "" },
     });
 
   beforeAll(() => {
     directory = mkdtempSync(join(tmpdir(), "concord-package-"));
-    // A separate repository holds the working tree as it is now.
-    for (const path of FILES) {
-      mkdirSync(dirname(join(directory, "repository", path)), { recursive: true });
-      cpSync(join(ROOT, path), join(directory, "repository", path));
-    }
-    const git = (...argv: readonly string[]): string =>
-      run("repository", "git", "-c", "user.name=test", "-c", "user.email=test@localhost", ...argv);
-    git("init", "--quiet");
-    git("add", "--all");
-    git("commit", "--quiet", "--message=all");
   });
 
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -145,18 +135,32 @@ describe.runIf(RUNS_SLOW)("outside the checkout", () => {
     await expectHubWorks(folder);
   }
 
-  test("the package works when installed from a Git URL and from an archive", async () => {
-    const install = ["install", "--no-audit", "--no-fund"];
-    mkdirSync(join(directory, "from-git"));
-    writeFileSync(join(directory, "from-git", "package.json"), "{}");
-    run("from-git", "npm", ...install, `git+file://${join(directory, "repository")}`);
-    await expectWorks("from-git");
+  function install(folder: string, ...source: readonly string[]): void {
+    mkdirSync(join(directory, folder));
+    writeFileSync(join(directory, folder, "package.json"), "{}");
+    run(folder, "npm", "install", "--no-audit", "--no-fund", ...source);
+  }
 
-    run("repository", "npm", "ci", "--no-audit", "--no-fund");
-    const archive = run("repository", "npm", "pack", "--silent", "--ignore-scripts").trim();
-    mkdirSync(join(directory, "from-archive"));
-    writeFileSync(join(directory, "from-archive", "package.json"), "{}");
-    run("from-archive", "npm", ...install, join(directory, "repository", archive));
+  test("the package works when installed from an archive", async () => {
+    run(".", "npm", "run", "--prefix", ROOT, "build:types");
+    const archive = run(".", "npm", "pack", "--silent", "--ignore-scripts", ROOT).trim();
+    install("from-archive", join(directory, archive));
     await expectWorks("from-archive");
+  });
+
+  // npm installs all development dependencies and builds the package for this, which takes minutes.
+  test.runIf(IS_DEEP)("the package works when installed from a Git URL", async () => {
+    // A separate repository holds the working tree as it is now.
+    for (const path of FILES) {
+      mkdirSync(dirname(join(directory, "repository", path)), { recursive: true });
+      cpSync(join(ROOT, path), join(directory, "repository", path));
+    }
+    const git = (...argv: readonly string[]): string =>
+      run("repository", "git", "-c", "user.name=test", "-c", "user.email=test@localhost", ...argv);
+    git("init", "--quiet");
+    git("add", "--all");
+    git("commit", "--quiet", "--message=all");
+    install("from-git", `--cache=${join(directory, "cache")}`, `git+file://${join(directory, "repository")}`);
+    await expectWorks("from-git");
   });
 });

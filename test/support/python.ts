@@ -18,7 +18,7 @@ export class PythonClient implements Disposable {
   /** Any warning of the generator is an error, because each one means a missing function or type. */
   async generate(documentUrl: string): Promise<void> {
     await execute("python3", ["-m", "venv", join(this.#folder, "venv")]);
-    await this.#run("pip", ["install", "--quiet", ...REQUIREMENTS]);
+    await this.#run("pip", ["install", "--quiet", "--no-compile", ...REQUIREMENTS]);
     const flags = ["--url", documentUrl, "--output-path", "client", "--fail-on-warning"];
     await this.#run("openapi-python-client", ["generate", ...flags]);
   }

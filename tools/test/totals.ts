@@ -12,11 +12,14 @@ interface Result {
   readonly outcome: Outcome;
 }
 
+const ENTITIES: Readonly<Record<string, string>> = { lt: "<", gt: ">", amp: "&", apos: "'", quot: '"' };
+const unescaped = (text: string): string => text.replaceAll(/&(\w+);/g, (all, name: string) => ENTITIES[name] ?? all);
+
 function resultsOf(report: string): Result[] {
   // Runners escape "<" and ">" in attributes and text, so no more of a parser is needed.
   const cases = report.matchAll(/<testcase\b([^>]*?)(?:\/>|>(.*?)<\/testcase>)/gs);
   return [...cases].map(([, attributes = "", body = ""]) => {
-    const attribute = (name: string): string => new RegExp(` ${name}="([^"]*)"`).exec(attributes)?.[1] ?? "";
+    const attribute = (name: string): string => unescaped(new RegExp(` ${name}="([^"]*)"`).exec(attributes)?.[1] ?? "");
     const outcome = /<(failure|error)\b/.test(body) ? "failed" : body.includes("<skipped") ? "skipped" : "passed";
     return { file: attribute("classname"), name: attribute("name"), outcome };
   });

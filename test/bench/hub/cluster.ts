@@ -26,6 +26,10 @@ export interface ClusterSizes {
   readonly people: number;
 }
 
+/** A member is idle when it uses less than this over a few seconds. */
+const IDLE_CORES = 0.05;
+const IDLE_CHECK_SECONDS = 5;
+
 export const HUB_TIME = "sent: CPU time of the hubs (µs)";
 
 const KINDS: Kind[] = ["sent", "received"];
@@ -217,6 +221,12 @@ class Cluster implements AsyncDisposable {
     const write = () => store.txn({ then: Array.from({ length: ROWS_IN_TXN }, row) }, { compress: false });
     await inFlight(4, (txn) => txn * ROWS_IN_TXN < people, write);
     assert.ok((await store.count({ prefix: PEOPLE_PREFIX })) > people);
+    // A member is busy for a while after a bulk write, which would count as the cost of the next messages.
+    const busy = (): number => sum(this.deployment.members.map(({ pid }) => cpuSecondsOf(pid!)));
+    for (let before = -Infinity; busy() - before > IDLE_CORES * IDLE_CHECK_SECONDS;) {
+      before = busy();
+      await sleep(1000 * IDLE_CHECK_SECONDS);
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

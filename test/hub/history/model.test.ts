@@ -60,13 +60,14 @@ const SCENARIOS: Record<string, (run: Run) => Promise<() => Promise<void>>> = {
 
 const WRITES = /^(journal\.(append|trim)|store\.(put|delete|txn)|folder\.(write|remove))/;
 // A crash before a write leaves the same as a crash after the previous one.
-const CASES = Object.keys(SCENARIOS).flatMap((scenario) =>
-  FAULTS.filter((fault) => fault !== "crash before").map((fault) => [fault, scenario] as const),
-);
+const WRITE_FAULTS = FAULTS.filter((fault) => fault !== "crash before");
+const CASES = Object.keys(SCENARIOS).flatMap((scenario) => WRITE_FAULTS.map((fault) => [fault, scenario] as const));
+/** At the quick size, each write meets one of the faults. At the long size, it meets all of them. */
+const STRIDE = sized(WRITE_FAULTS.length, 1);
 
 test.runIf(RUNS_SLOW).each(CASES)("nothing is lost if we %s each write of %s", async (fault, scenario) => {
-  let steps = 0;
-  for (let wasHit = true; wasHit; steps += 1) {
+  let steps = WRITE_FAULTS.indexOf(fault) % STRIDE;
+  for (let wasHit = true; wasHit; steps += STRIDE) {
     await using run = await Run.start(1, { size: "small", hasSql: false });
     const operation = await SCENARIOS[scenario]!(run);
     run.rig.arm(fault, steps, WRITES);
@@ -80,5 +81,5 @@ test.runIf(RUNS_SLOW).each(CASES)("nothing is lost if we %s each write of %s", a
     });
     wasHit = run.rig.faults.length > 0;
   }
-  expect(steps).toBeGreaterThan(3);
+  expect(steps - STRIDE).toBeGreaterThan(2);
 });

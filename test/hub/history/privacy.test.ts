@@ -236,7 +236,8 @@ async function readAll(folder: string): Promise<[string, Buffer][]> {
     found.push([path, Buffer.from(path)]);
     if (!entry.isFile() || entry.name === "root-token") continue;
     const bytes = await readFile(path);
-    found.push([path, bytes]);
+    // The log's files are preallocated with zeros, in which a search for UTF-16 is very slow.
+    found.push([path, bytes.subarray(0, bytes.findLastIndex((byte) => byte !== 0) + 2)]);
     if (path.endsWith(".zst")) found.push([path, await buffer(decompress(Readable.from([bytes])))]);
     if (!path.endsWith(".parquet")) continue;
     const rows = await parquetReadObjects({ file: new Uint8Array(bytes).buffer });
