@@ -225,7 +225,7 @@ class Cluster implements AsyncDisposable {
     const busy = (): number => sum(this.deployment.members.map(({ pid }) => cpuSecondsOf(pid!)));
     for (let before = -Infinity; busy() - before > IDLE_CORES * IDLE_CHECK_SECONDS;) {
       before = busy();
-      await sleep(1000 * IDLE_CHECK_SECONDS);
+      await delay(1000 * IDLE_CHECK_SECONDS);
     }
   }
 
