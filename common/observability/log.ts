@@ -54,11 +54,3 @@ export function jsonLogger(options: JsonLoggerOptions): LeveledLogger {
 function pinoLevel(level: LogLevel): string {
   return level === "dpanic" || level === "panic" ? "fatal" : level;
 }
-
-/** Discards everything. It is used for embedding and in tests. */
-export const SILENT_LOGGER: Logger = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-};

@@ -2,7 +2,7 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../test/support/silent-logger.ts";
 import { CopyReader, textLines } from "./copies.ts";
 import { auditFiles, FileSink, type FileSizes } from "./file-sink.ts";
 import { type AuditEvent, type AuditLine, chained, type Link, newChain, readLine } from "./line.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { CHANNELS } from "./channels.ts";
 import { Delays } from "./delays.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../test/support/silent-logger.ts";
 
 test("logs slow log writes once a minute, and reports the slowest for one to two minutes", () => {
   const node = { name: "a" };

@@ -6,8 +6,6 @@ import { quorumOf } from "./quorum.ts";
  * majority of the old configuration and any of the new one share a voter.
  */
 
-export const EMPTY_CONFIGURATION: Configuration = { voters: [], learners: [] };
-
 export function isVoter(configuration: Configuration, member: MemberId): boolean {
   return configuration.voters.includes(member);
 }

@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import { WebSocket } from "ws";
 import { decodeServerMessages } from "../../node/contract/wire/responses.ts";
-import { encodeClientMessages, SESSION_PATH, SUBPROTOCOL } from "../../node/contract/wire/requests.ts";
+import { SESSION_PATH, SUBPROTOCOL } from "../../node/contract/wire/requests.ts";
+import { encodeClientMessages } from "../support/wire.ts";
 import type { ServerMessage } from "../../node/contract/wire/types.ts";
 import { prefixEnd } from "./etcd-client.ts";
 import type { WatchApi, WatchMessage } from "./watch-apis.ts";

@@ -21,7 +21,9 @@ const volume = { volume: { claimName: "backups" } };
 let commands: CommandPod;
 const stage = new Stage(NAMESPACE, async () => {
   await apply(secretOf("s3", secretKey), secretOf("wrong", "wrong"), {
-    ...{ apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "backups", namespace: NAMESPACE } },
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: { name: "backups", namespace: NAMESPACE },
     spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } },
   });
   await cluster.create({ replicas: 3 });
@@ -31,7 +33,9 @@ const stage = new Stage(NAMESPACE, async () => {
 const cluster = stage.cluster();
 
 const secretOf = (name: string, key: string, namespace = NAMESPACE) => ({
-  ...{ apiVersion: "v1", kind: "Secret", metadata: { name, namespace } },
+  apiVersion: "v1",
+  kind: "Secret",
+  metadata: { name, namespace },
   stringData: { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: key },
 });
 
@@ -150,7 +154,9 @@ scenario("a backup uses a ServiceAccount's role, at an object store with a priva
 scenario("an encrypted backup needs its key, which the status names", { level: "full", needs: "s3" }, async () => {
   const [first, second] = [randomBytes(32).toString("base64"), randomBytes(32).toString("hex")];
   const keys = (name: string, ...lines: readonly string[]) => ({
-    ...{ apiVersion: "v1", kind: "Secret", metadata: { name, namespace: NAMESPACE } },
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name, namespace: NAMESPACE },
     stringData: { "seal.key": `${lines.join("\n")}\n` },
   });
   const encrypted = (name: string) => ({ ...s3("s3"), sealKeySecretRef: { name } });

@@ -84,7 +84,9 @@ scenario("a cluster starts trusting the user's own CA", { level: "full" }, async
   await other.waitReady();
   const ca = await dataOf("other-client-ca");
   await apply({
-    ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "company", namespace: stage.namespace } },
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: "company", namespace: stage.namespace },
     data: ca,
   });
   await cluster.patch({ tls: { client: { caSecretRef: { name: "company" } } } });

@@ -143,14 +143,16 @@ scenario("a webhook that rewrites the image causes no restart loop", { level: "f
     name: c.name, image: c.image.startsWith("docker.io/") ? c.image : "docker.io/library/" + c.image})}}`;
   await apply(
     {
-      ...{ ...admission, kind: "MutatingAdmissionPolicy" },
+      ...admission,
+      kind: "MutatingAdmissionPolicy",
       spec: {
         matchConstraints: {
           resourceRules: [rule],
           objectSelector: { matchLabels: { "concord.io/cluster": cluster.name } },
         },
         mutations: [{ patchType: "ApplyConfiguration", applyConfiguration: { expression } }],
-        ...{ failurePolicy: "Fail", reinvocationPolicy: "Never" },
+        failurePolicy: "Fail",
+        reinvocationPolicy: "Never",
       },
     },
     { ...admission, kind: "MutatingAdmissionPolicyBinding", spec: { policyName: "concord-e2e-rewrite" } },

@@ -101,7 +101,9 @@ scenario("a cluster waits for a missing Secret", {}, async () => {
     "demo-client-ca",
   );
   await apply({
-    ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "company-ca", namespace: stage.namespace } },
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: "company-ca", namespace: stage.namespace },
     data: ca?.data,
   });
   await cluster.waitReady();
@@ -118,8 +120,11 @@ scenario("a cluster waits for a missing storage class", { level: "full" }, async
   const [some] = await list("default", "storageclasses");
   const { provisioner, volumeBindingMode } = some as unknown as Record<string, unknown>;
   await apply({
-    ...{ apiVersion: "storage.k8s.io/v1", kind: "StorageClass", metadata: { name: "concord-e2e-later" } },
-    ...{ provisioner, volumeBindingMode },
+    apiVersion: "storage.k8s.io/v1",
+    kind: "StorageClass",
+    metadata: { name: "concord-e2e-later" },
+    provisioner,
+    volumeBindingMode,
   });
   await cluster.waitReady();
   await kubectl("delete", "storageclass", "concord-e2e-later");

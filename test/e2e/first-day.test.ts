@@ -129,7 +129,9 @@ scenario("first day: restore a deleted cluster from its volumes", { level: "full
 scenario("first day: restore to the second before a mistake", { level: "full", needs: "s3" }, async () => {
   const [endpoint = "", accessKey = "", secretKey = "", bucket = ""] = (process.env["CONCORD_E2E_S3"] ?? "").split(" ");
   await apply({
-    ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "s3", namespace: NAMESPACE } },
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: "s3", namespace: NAMESPACE },
     stringData: { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey },
   });
   const destination = { s3: { bucket, prefix: "day-one", endpoint, credentialsSecretRef: { name: "s3" } } };

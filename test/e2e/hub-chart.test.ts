@@ -17,7 +17,9 @@ const uninstall = (): Promise<string> =>
   run("helm", ["uninstall", "concord-hub", "-n", NAMESPACE, "--wait", "--ignore-not-found"]);
 const hubs = () => list<PodObject>(NAMESPACE, "pods", "app.kubernetes.io/name=concord-hub");
 const object = (kind: string, name: string, fields: object) => ({
-  ...{ apiVersion: "v1", kind, metadata: { name, namespace: NAMESPACE } },
+  apiVersion: "v1",
+  kind,
+  metadata: { name, namespace: NAMESPACE },
   ...fields,
 });
 

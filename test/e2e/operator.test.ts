@@ -216,8 +216,12 @@ scenario("a storage class that cannot expand is reported", { level: "full" }, as
   const { provisioner, volumeBindingMode } = some as unknown as Record<string, unknown>;
   const name = "concord-e2e-fixed";
   await apply({
-    ...{ apiVersion: "storage.k8s.io/v1", kind: "StorageClass", metadata: { name } },
-    ...{ provisioner, volumeBindingMode, allowVolumeExpansion: false },
+    apiVersion: "storage.k8s.io/v1",
+    kind: "StorageClass",
+    metadata: { name },
+    provisioner,
+    volumeBindingMode,
+    allowVolumeExpansion: false,
   });
   const other = stage.cluster("fixed");
   await other.create({ replicas: 1, storage: { size: "1Gi", storageClassName: name } });
@@ -273,12 +277,16 @@ scenario("a cluster does not block the deletion of its namespace", {}, async () 
   const namespace = "concord-e2e-short";
   await apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } });
   const object = (kind: string, name: string, spec: object) => ({
-    ...{ apiVersion: "concord.io/v1alpha1", kind, metadata: { name, namespace }, spec },
+    apiVersion: "concord.io/v1alpha1",
+    kind,
+    metadata: { name, namespace },
+    spec,
   });
   await apply(
     object("ConcordCluster", "demo", { replicas: 1 }),
     object("ConcordBackup", "b", {
-      ...{ clusterRef: { name: "demo" }, deletionPolicy: "Delete" },
+      clusterRef: { name: "demo" },
+      deletionPolicy: "Delete",
       destination: { volume: { claimName: "missing" } },
     }),
   );

@@ -228,7 +228,9 @@ scenario("a namespace's admin can see and change only its own clusters", {}, asy
   const binding = { apiVersion: "rbac.authorization.k8s.io/v1", kind: "RoleBinding" };
   const who = { apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "ada" };
   await apply({
-    ...{ ...binding, metadata: { name: "ada", namespace: stage.namespace }, subjects: [who] },
+    ...binding,
+    metadata: { name: "ada", namespace: stage.namespace },
+    subjects: [who],
     roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "admin" },
   });
   const can = async (verb: string, namespace: string): Promise<string> =>

@@ -16,11 +16,9 @@ const here = (...args: string[]): Promise<string> => kubectl("-n", stage.namespa
 
 const applyUser = (spec: object): Promise<void> =>
   apply({
-    ...{
-      apiVersion: "concord.io/v1alpha1",
-      kind: "ConcordUser",
-      metadata: { name: "web", namespace: stage.namespace },
-    },
+    apiVersion: "concord.io/v1alpha1",
+    kind: "ConcordUser",
+    metadata: { name: "web", namespace: stage.namespace },
     spec: { clusterRef: { name: "demo" }, permissions: [{ prefix: "load/", access: ["Read", "Write"] }], ...spec },
   });
 

@@ -8,7 +8,7 @@ import { Users } from "../../hub/api/access/users.ts";
 import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
 import { createCa, issueCertificate } from "../../common/certificates/pki.ts";
 import { Concord } from "../../node/index.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { runCommand } from "../support/command.ts";
 import { RUNS_SLOW } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";

@@ -28,7 +28,8 @@ async function newSource() {
   await history.append("ann", { text: "hello", files: [{ id: file.id }] });
   const { items } = await history.list("ann");
   return {
-    ...{ dataDir, directory },
+    dataDir,
+    directory,
     migrate: (cluster: Concord, flags: readonly string[], env = {}) =>
       runCommand(["hub", "migrate", `--data-dir=${dataDir}`, `--endpoints=${cluster.clientUrls[0]}`, ...flags], {
         env,

@@ -10,7 +10,7 @@ import { Accounts, type AccountsOptions } from "../../hub/delivery/accounts/acco
 import { Endpoints } from "../../hub/delivery/webhooks/endpoints.ts";
 import { HttpClient } from "../../hub/delivery/http/http-client.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 
 /** No test connects to these two. */
 export const API_URL = "http://127.0.0.1:1/v2";

@@ -46,7 +46,12 @@ export async function securedHub(settings: Partial<HubSettings> = {}) {
   }
 
   return {
-    ...{ ...hub, dataDir, log, root, call, concord },
+    ...hub,
+    dataDir,
+    log,
+    root,
+    call,
+    concord,
     /** Creates a user with a role of the same name, and returns a token. A grant is like `read hub/admin`. */
     async user(name: string, ...grants: string[]) {
       await concord(`role add ${name}`);

@@ -52,7 +52,10 @@ async function startApp(fields: object = {}, hub = shared) {
     server.close().closeAllConnections();
   });
   const app = {
-    ...{ path, secret, attempts: [] as Verified[], events: [] as Verified[] },
+    path,
+    secret,
+    attempts: [] as Verified[],
+    events: [] as Verified[],
     respond: (() => 204) as (event: Verified) => number | Promise<number>,
     texts: (person: string) => app.events.filter(({ data }) => data.person === person).map(({ data }) => data.text),
     save: () => call<EndpointInfo>(hub, "PUT", path, settings),

@@ -11,7 +11,7 @@ import { HttpConnection } from "../../node/client/http-connection.ts";
 import { parseCertificate } from "../../common/certificates/certificate.ts";
 import { createCa, issueCertificate, type KeyPair } from "../../common/certificates/pki.ts";
 import { CHANNELS } from "../../node/observability/channels.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { roleUri, memberUri } from "../../node/security/identity.ts";
 import { TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "../support/local-node.ts";

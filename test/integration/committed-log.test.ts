@@ -6,7 +6,7 @@ import { decodeEntry } from "../../node/codec/entry-data.ts";
 import { type LogMark, type LogRecord, LogStreamDecoder } from "../../node/codec/log-stream.ts";
 import { CHANNELS } from "../../node/observability/channels.ts";
 import type { Checkpointed } from "../../node/observability/events.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { RUNS_SLOW } from "../support/depth.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { connect } from "../../node/client/connect.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
 test("a stopping leader transfers leadership, reports that it is not ready, and keeps serving during the shutdown delay", async () => {

@@ -6,7 +6,7 @@ import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { Concord } from "../../node/index.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { runCommand } from "../support/command.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 

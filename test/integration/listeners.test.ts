@@ -12,7 +12,7 @@ import { createCa, issueCertificate, type KeyPair } from "../../common/certifica
 import { connect } from "../../node/client/connect.ts";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { roleUri } from "../../node/security/identity.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { LEFT_OUT, MONITORS } from "../support/etcd-monitoring.ts";
 import { etcdClient } from "../support/test-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";

@@ -5,7 +5,7 @@ import { beforeEach, afterEach, expect, test } from "vitest";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";
 import { etcdClient, type EtcdTestClient } from "../support/test-server.ts";

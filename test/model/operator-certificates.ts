@@ -52,9 +52,17 @@ function fact(
   { key, issuer, seconds }: { readonly key: string; readonly issuer: string; readonly seconds: number },
 ): CertificateInfo {
   return {
-    ...{ notBefore: world.now, notAfter: world.now + seconds * 1000, commonName: "" },
-    ...{ dnsNames: [], ipAddresses: [], uris: [], isCa: key !== "leaf" },
-    ...{ publicKeyFingerprint: key, keyMatches: true, fingerprints: [fingerprint], issuerPublicKeyFingerprint: issuer },
+    notBefore: world.now,
+    notAfter: world.now + seconds * 1000,
+    commonName: "",
+    dnsNames: [],
+    ipAddresses: [],
+    uris: [],
+    isCa: key !== "leaf",
+    publicKeyFingerprint: key,
+    keyMatches: true,
+    fingerprints: [fingerprint],
+    issuerPublicKeyFingerprint: issuer,
   };
 }
 

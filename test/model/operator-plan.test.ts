@@ -319,8 +319,13 @@ function requestOperation(world: World, task: Omit<ConcordOperationSpec, "cluste
   const name = `operation-${world.operations.length}`;
   if (task.recoverQuorum !== undefined) world.renewals += 1;
   world.operations.push({
-    ...{ name, namespace: CLUSTER.namespace, uid: name, generation: 1, resourceVersion: String(world.next()) },
-    ...{ createdAt: world.now, deleting: false },
+    name,
+    namespace: CLUSTER.namespace,
+    uid: name,
+    generation: 1,
+    resourceVersion: String(world.next()),
+    createdAt: world.now,
+    deleting: false,
     spec: { clusterRef: { name: CLUSTER.name }, ...task },
     status: {},
   });

@@ -28,7 +28,9 @@ describe("the operator and backups", () => {
     const spec = { clusterRef: { name: "demo" }, destination: DESTINATION };
     // The first release left this backup at a location that is derived from names only.
     create(BACKUPS, "old", {
-      ...{ apiVersion: API_VERSION, kind: "ConcordBackup", spec },
+      apiVersion: API_VERSION,
+      kind: "ConcordBackup",
+      spec,
       metadata: { name: "old", namespace: "default" },
       status: {
         startTime: "2026-01-01T00:00:00Z",
@@ -39,7 +41,8 @@ describe("the operator and backups", () => {
       },
     });
     create("concord.io/concordbackupschedules", "yearly", {
-      ...{ apiVersion: API_VERSION, kind: "ConcordBackupSchedule" },
+      apiVersion: API_VERSION,
+      kind: "ConcordBackupSchedule",
       spec: { ...spec, schedule: "0 0 1 1 *", immediate: true, retention: { keepLast: 1 } },
       status: { backups: ["old"] },
     });
@@ -89,7 +92,8 @@ describe("the operator and backups", () => {
     fake.patchCluster("demo", { spec: { continuousBackup: { destination } } });
     await gets("demo-shipper", "keys");
     create("concord.io/concordbackupschedules", "yearly", {
-      ...{ apiVersion: API_VERSION, kind: "ConcordBackupSchedule" },
+      apiVersion: API_VERSION,
+      kind: "ConcordBackupSchedule",
       spec: { clusterRef: { name: "demo" }, destination, schedule: "0 0 1 1 *", immediate: true },
     });
     await fake.until("a backup", () => JSON.stringify(fake.server.storage.list(BACKUPS)).includes('"Saved"'));

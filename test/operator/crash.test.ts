@@ -84,7 +84,9 @@ describe("an operator that crashes after every side effect", () => {
     fake.server.storage.create(
       { resource: "concord.io/concordbackups", namespace: "default", name: "b" },
       {
-        ...{ apiVersion: "concord.io/v1alpha1", kind: "ConcordBackup", metadata: { name: "b", namespace: "default" } },
+        apiVersion: "concord.io/v1alpha1",
+        kind: "ConcordBackup",
+        metadata: { name: "b", namespace: "default" },
         spec: { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } } },
       },
       "test",

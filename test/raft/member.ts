@@ -1,6 +1,6 @@
 import { CORE_DEFAULTS, type CoreOptions } from "../../node/raft/config.ts";
 import { RaftCore } from "../../node/raft/core.ts";
-import { EMPTY_CONFIGURATION, applyChange } from "../../node/raft/membership.ts";
+import { applyChange } from "../../node/raft/membership.ts";
 import type {
   Configuration,
   Entry,
@@ -46,7 +46,7 @@ export function diskOf(configuration: Configuration, index: Index = 0): Disk {
 
 /** Returns the empty disk of a member that waits to be added. */
 export function waitingDisk(): Disk {
-  return diskOf(EMPTY_CONFIGURATION);
+  return diskOf({ voters: [], learners: [] });
 }
 
 /**

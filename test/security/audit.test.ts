@@ -9,7 +9,7 @@ import { AuditLog } from "../../node/audit/log.ts";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { ConcordError } from "../../common/errors.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { Authorizer } from "../../node/service/access/authorizer.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
 import { LocalNode } from "../support/local-node.ts";

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { RUNS_SLOW, sized } from "../support/depth.ts";
 import { etcdClient, startTestServer, type TestServer, rawExchange } from "../support/test-server.ts";
 import { get, put, SessionTester } from "../support/session-tester.ts";

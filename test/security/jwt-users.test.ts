@@ -9,7 +9,7 @@ import { FileSink } from "../../node/audit/file-sink.ts";
 import { AuditLog } from "../../node/audit/log.ts";
 import type { AccessObject, Role, User } from "../../node/machine/access/objects.ts";
 import { putOf, rangeOf } from "../../node/machine/operations.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { authSetting, newUser, putting } from "../../node/service/access/changes.ts";
 import { newIssuer } from "../../node/service/access/issuers.ts";
 import type { Principal } from "../../node/service/principal.ts";

@@ -48,7 +48,9 @@ function deliver(from: SimMember, to: SimMember, message: PeerMessage): readonly
 }
 
 const forward = (command: Command | Uint8Array): PeerMessage => ({
-  ...{ type: "forward", requestId: 1, deadlineMs: 1_000 },
+  type: "forward",
+  requestId: 1,
+  deadlineMs: 1_000,
   command: command instanceof Uint8Array ? command : encodeProposal({ command }),
 });
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createCa, issueCertificate, type KeyPair } from "../../common/certificates/pki.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { roleUri } from "../../node/security/identity.ts";
 import { TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "../support/local-node.ts";

@@ -42,7 +42,10 @@ export const SAMPLE_ISSUER = {
 export const SAMPLE_LEASE = 0xa7n;
 
 const role = (name: string, permissions: Partial<Role> = {}): Role => ({
-  ...{ kind: "role", name, permissions: [], capabilities: [] },
+  kind: "role",
+  name,
+  permissions: [],
+  capabilities: [],
   ...permissions,
 });
 

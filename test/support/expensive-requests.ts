@@ -6,7 +6,8 @@ import { WebSocket } from "ws";
 import { loadEtcdServices } from "../../node/api/etcd/definition.ts";
 import type { Operation } from "../../node/contract/operations.ts";
 import { decodeServerMessages } from "../../node/contract/wire/responses.ts";
-import { encodeClientMessages, SUBPROTOCOL } from "../../node/contract/wire/requests.ts";
+import { SUBPROTOCOL } from "../../node/contract/wire/requests.ts";
+import { encodeClientMessages } from "./wire.ts";
 import type { ClientMessage } from "../../node/contract/wire/types.ts";
 import { get, put, utf8 } from "./session-tester.ts";
 

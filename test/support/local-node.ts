@@ -186,7 +186,10 @@ export class LocalNode implements NodeApi {
       members: this.machine.members().map((member) => ({
         ...member,
         learner: member.id === OWN_ID ? this.situation.learner : member.learner,
-        ...{ matchIndex: this.#index, active: true, caughtUp: true, answers: true },
+        matchIndex: this.#index,
+        active: true,
+        caughtUp: true,
+        answers: true,
       })),
     };
   }

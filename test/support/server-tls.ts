@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { createCa, issueCertificate } from "../../common/certificates/pki.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "./silent-logger.ts";
 import { TlsSource } from "../../node/security/tls.ts";
 
 export interface ServerTls {

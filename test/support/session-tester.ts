@@ -1,7 +1,8 @@
 import { rangeOf } from "../../node/machine/operations.ts";
 import { WebSocket, type ClientOptions } from "ws";
 import { decodeServerMessages } from "../../node/contract/wire/responses.ts";
-import { encodeClientMessages, SUBPROTOCOL } from "../../node/contract/wire/requests.ts";
+import { SUBPROTOCOL } from "../../node/contract/wire/requests.ts";
+import { encodeClientMessages } from "./wire.ts";
 import type {
   ResponseMessage,
   ClientMessage,

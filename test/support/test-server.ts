@@ -10,7 +10,7 @@ import {
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { ApiServer, type ApiServerConfiguration, type ApiServerOptions } from "../../node/api/api-server.ts";
-import { SILENT_LOGGER } from "../../common/observability/log.ts";
+import { SILENT_LOGGER } from "./silent-logger.ts";
 import type { TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "./local-node.ts";
 

@@ -4,8 +4,10 @@ import { decodeMessage } from "./decode.ts";
 import { encodeMessage } from "./encode.ts";
 import { JSON_NESTING_MAX, parseJson } from "./json.ts";
 import { GATEWAY_PATHS, gatewayRoute } from "./routes.ts";
-import { messageSchema } from "./schema.ts";
+import { schemaOf } from "./schema.ts";
+import { types } from "../etcd/definition.ts";
 
+const messageSchema = (name: string) => schemaOf(types().lookupType(name));
 const read = (message: string, json: string): unknown =>
   decodeMessage(messageSchema(`etcdserverpb.${message}`), parseJson(json));
 const write = (message: string, value: object): string =>

@@ -1,5 +1,4 @@
 import protobuf from "protobufjs/light.js";
-import { types } from "../etcd/definition.ts";
 
 /** The schema of an etcd API message, with its fields in declaration order. */
 export interface MessageSchema {
@@ -34,11 +33,6 @@ export type FieldType =
 const SCALARS = ["bytes", "string", "bool", "int64", "uint64", "uint32"] as const;
 
 const schemas = new Map<protobuf.Type, MessageSchema>();
-
-/** @param name - the fully qualified name */
-export function messageSchema(name: string): MessageSchema {
-  return schemaOf(types().lookupType(name));
-}
 
 export function schemaOf(type: protobuf.Type): MessageSchema {
   const known = schemas.get(type);

@@ -91,12 +91,6 @@ export function writeClientMessage(writer: WireWriter, message: ClientMessage): 
   });
 }
 
-export function encodeClientMessages(messages: readonly ClientMessage[]): Uint8Array {
-  const writer = new WireWriter();
-  for (const message of messages) writeClientMessage(writer, message);
-  return writer.finish();
-}
-
 function writeWatch(fields: WireWriter, watch: WatchRequest): void {
   fields.bytes(1, watch.key).bytes(2, watch.rangeEnd).number(3, watch.startRevision).flag(4, watch.previous);
   fields.flag(5, watch.filterPut).flag(6, watch.filterDelete).flag(7, watch.fragment);
@@ -179,11 +173,6 @@ export function readClientMessage({ kind, id, fields }: WireRecord): ClientMessa
       return { type: "request", id, request, settings };
     }
   }
-}
-
-/** @throws WireError if the frame or one of its messages is malformed. */
-export function decodeClientMessages(frame: Uint8Array): readonly ClientMessage[] {
-  return readFrame(frame, { recordsMax: frame.length, tolerant: false }).map(readClientMessage);
 }
 
 function readWatch(fields: WireReader): WatchRequest {

@@ -105,12 +105,6 @@ export function writeChanges(
 
 export type ChangesHeader = Omit<Extract<ServerMessage, { readonly type: "changes" }>, "type" | "changes">;
 
-export function encodeServerMessages(messages: readonly ServerMessage[]): Uint8Array {
-  const writer = new WireWriter();
-  for (const message of messages) writeServerMessage(writer, message);
-  return writer.finish();
-}
-
 function writeFreshness(fields: WireWriter, { level, term, stalenessMs }: Freshness): void {
   fields.present(32, READ_LEVELS.indexOf(level)).number(33, term).optional(34, stalenessMs);
 }

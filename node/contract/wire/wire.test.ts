@@ -2,11 +2,11 @@ import { describe, expect, test } from "vitest";
 import fc from "fast-check";
 import { ERROR_TABLE, type ErrorCode } from "../../../common/errors.ts";
 import type { KeyValue, Operation } from "../operations.ts";
-import { decodeServerMessages, encodeServerMessages } from "./responses.ts";
+import { decodeServerMessages } from "./responses.ts";
 import { WireError, WireReader, WireWriter } from "./fields.ts";
 import { TXN_DEPTH_MAX } from "./operations.ts";
 import { INDEX_STATES, MATCHES } from "./query-types.ts";
-import { decodeClientMessages, encodeClientMessages } from "./requests.ts";
+import { encodeServerMessages, decodeClientMessages, encodeClientMessages } from "../../../test/support/wire.ts";
 import {
   COMPARE_RESULTS,
   READ_LEVELS,

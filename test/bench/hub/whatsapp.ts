@@ -28,9 +28,14 @@ export const sent = (message: number): Reply => [
 /** Adds an account whose rate limits are too high to delay a message. */
 export function addAccount(hub: Pick<HubProcess, "json">, apiUrl: string, account: number, token = "first") {
   return hub.json("PUT", `accounts/${accountName(account)}`, {
-    ...{ type: "whatsapp", phoneNumberId: phoneNumberId(account), apiUrl },
-    ...{ token, appSecret: APP_SECRET, verifyToken: "verify" },
-    ...{ perSecond: 1e6, perSecondInConversation: 1e6 },
+    type: "whatsapp",
+    phoneNumberId: phoneNumberId(account),
+    apiUrl,
+    token,
+    appSecret: APP_SECRET,
+    verifyToken: "verify",
+    perSecond: 1e6,
+    perSecondInConversation: 1e6,
   });
 }
 

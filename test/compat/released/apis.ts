@@ -84,7 +84,12 @@ export class GrpcClient implements Disposable {
     this.#client = new Client(new URL(url).host, credentials.createInsecure());
     const files = readdirSync(definitions).filter((name) => name.endsWith(".proto"));
     this.#definitions = loadSync(files, {
-      ...{ keepCase: true, longs: String, enums: String, bytes: String, defaults: true, oneofs: true },
+      keepCase: true,
+      longs: String,
+      enums: String,
+      bytes: String,
+      defaults: true,
+      oneofs: true,
       includeDirs: [definitions],
     });
   }

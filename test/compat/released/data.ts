@@ -31,7 +31,8 @@ const TXN = {
 /** @param round - 1 for data that ends up in a checkpoint, and 2 for data that only the log has */
 export function writesOf(round: 1 | 2): readonly HttpRequest[] {
   const many = Array.from({ length: 60 }, (_, at) => ({
-    ...{ keyText: `many/${round}/${String(at).padStart(3, "0")}`, valueText: `${round} ${at * at}` },
+    keyText: `many/${round}/${String(at).padStart(3, "0")}`,
+    valueText: `${round} ${at * at}`,
     ...(at % 7 === 0 ? { ttlSeconds: (10 + at) * DAY } : {}),
   }));
   const bootstrapped: readonly HttpRequest[] = [

@@ -10,14 +10,19 @@ export const post = (path: string, body?: object, headers: Headers = {}): HttpRe
   json("POST", path, body, headers);
 
 export const json = (method: string, path: string, body?: object, headers: Headers = {}): HttpRequest => ({
-  ...{ method, path, headers: { ...(body === undefined ? {} : { "content-type": "application/json" }), ...headers } },
+  method,
+  path,
+  headers: { ...(body === undefined ? {} : { "content-type": "application/json" }), ...headers },
   // The placeholder stands for a number that is known only when the request is sent.
   ...(body === undefined ? {} : { body: JSON.stringify(body).replaceAll('"<revision>"', "<revision>") }),
 });
 
 /** @param key - the percent-encoded key, and optionally a query string */
 export const put = (key: string, body: string, headers: Headers = {}): HttpRequest => ({
-  ...{ method: "PUT", path: `/api/v1/kv/${key}`, headers, body },
+  method: "PUT",
+  path: `/api/v1/kv/${key}`,
+  headers,
+  body,
 });
 
 export const base64 = (...bytes: readonly number[]): string => Buffer.from(bytes).toString("base64");

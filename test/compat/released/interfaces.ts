@@ -72,7 +72,8 @@ export function httpNames(document: object): readonly string[] {
   const { paths } = document as { readonly paths: Readonly<Record<string, Path>> };
   const endpoints = Object.entries(paths).flatMap(([path, { parameters: shared = [], ...methods }]) =>
     Object.entries(methods as Readonly<Record<string, Endpoint>>).map(([method, endpoint]) => ({
-      ...{ ...endpoint, at: `${method.toUpperCase()} ${path}` },
+      ...endpoint,
+      at: `${method.toUpperCase()} ${path}`,
       parameters: [...shared, ...(endpoint.parameters ?? [])],
     })),
   );

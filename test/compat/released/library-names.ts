@@ -15,8 +15,12 @@ export function libraryNames(checkout: string): readonly string[] {
   const manifest = require("./package.json") as Manifest;
   const files = Object.values(manifest.exports).map(({ types }) => join(checkout, types));
   const program = ts.createProgram(files, {
-    ...{ module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ES2023, strict: true, skipLibCheck: true },
-    ...{ types: ["node"], typeRoots: [join(checkout, "node_modules/@types")] },
+    module: ts.ModuleKind.NodeNext,
+    target: ts.ScriptTarget.ES2023,
+    strict: true,
+    skipLibCheck: true,
+    types: ["node"],
+    typeRoots: [join(checkout, "node_modules/@types")],
   });
   const checker = program.getTypeChecker();
   return Object.entries(manifest.exports).map(([subpath, { default: bundle }], at) => {

@@ -139,7 +139,8 @@ export const GATEWAY: readonly HttpRequest[] = [
 
 const request = (service: string, method: string, ...messages: readonly object[]): GrpcRequest => ({
   service: `etcdserverpb.${service}`,
-  ...{ method, messages },
+  method,
+  messages,
 });
 const ALL = { key: text("e/"), range_end: text("e0") };
 
@@ -341,6 +342,7 @@ export const COMMANDS: readonly CommandLine[] = [
 
 /** Only an error's code is recorded, because its text may change. */
 export const responseOfCommand = ({ status, out, err }: Result): object => ({
-  ...{ status, code: /\bCONCORD_[A-Z_]+\b/.exec(err)?.[0] ?? "" },
+  status,
+  code: /\bCONCORD_[A-Z_]+\b/.exec(err)?.[0] ?? "",
   out: out.split("\n").map((line) => (/^[{[]/.test(line) ? (JSON.parse(line) as unknown) : line)),
 });

@@ -1,6 +1,6 @@
 import { ApiServer } from "../../../node/api/api-server.ts";
 import { openMember } from "../../../node/assembly.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 
 /** Starts a real in-memory member that serves all its APIs on a real socket. */
 export async function openServer(): Promise<{ readonly url: string; readonly port: number; close(): Promise<void> }> {

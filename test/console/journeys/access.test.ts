@@ -7,7 +7,7 @@ import { AdminClient } from "../../../node/client/admin-client.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { loadConfiguration } from "../../../node/config/load.ts";
 import { ConfigurationSource } from "../../../node/config/source.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { freePort } from "../../support/free-port.ts";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";

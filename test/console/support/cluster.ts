@@ -1,7 +1,7 @@
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import type { RoleRequest } from "../../../node/contract/access.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { ServerCluster, STEADY_LEADER } from "../../support/server-cluster.ts";
 import { WAIT_MS } from "./tabs.ts";
 

@@ -23,12 +23,25 @@ type Members = readonly Partial<MemberHealth>[];
 /** Builds a status with real findings. The first member serves the page, and is the leader unless overridden. */
 function statusOf(given: Members, more: Partial<ClusterStatus> = {}): ClusterStatus {
   const members = given.map((member, position): MemberHealth => ({
-    ...{ id: `${position}`, name: `m${position + 1}`, role: position === 0 ? "leader" : "follower", answers: true },
-    ...{ peerUrls: [], clientUrls: [], alarms: [], state: "serving", version: "0.9.2", ...member },
+    id: `${position}`,
+    name: `m${position + 1}`,
+    role: position === 0 ? "leader" : "follower",
+    answers: true,
+    peerUrls: [],
+    clientUrls: [],
+    alarms: [],
+    state: "serving",
+    version: "0.9.2",
+    ...member,
   }));
   const awaited = more.awaited ?? [];
   return {
-    ...{ memberId: "0", memberName: "m1", clusterId: "1", clusterUid: "", atMs: NOW, awaited },
+    memberId: "0",
+    memberName: "m1",
+    clusterId: "1",
+    clusterUid: "",
+    atMs: NOW,
+    awaited,
     health: assess({ members, revision: 47, awaited, now: NOW, flags: "" }),
     members: members.map(({ id, name, answers }) => ({ id, name, ...(answers ? {} : { silentSinceMs: NOW - 9000 }) })),
     ...more,
@@ -37,26 +50,23 @@ function statusOf(given: Members, more: Partial<ClusterStatus> = {}): ClusterSta
 
 const oldest = (reported: Partial<StoreStatus>): ClusterStatus =>
   statusOfOlderMember({
-    ...{
-      state: "serving",
-      clusterId: "1",
-      memberId: "0",
-      leaderId: "0",
-      memberName: "m1",
-      role: "leader",
-      version: "0.1.0",
-    },
-    ...{
-      term: 1,
-      revision: 47,
-      compactRevision: 0,
-      databaseBytes: 0,
-      keys: 0,
-      leases: 0,
-      alarms: [],
-      valueBytesMax: 1,
-      ...reported,
-    },
+    state: "serving",
+    clusterId: "1",
+    memberId: "0",
+    leaderId: "0",
+    memberName: "m1",
+    role: "leader",
+    version: "0.1.0",
+
+    term: 1,
+    revision: 47,
+    compactRevision: 0,
+    databaseBytes: 0,
+    keys: 0,
+    leases: 0,
+    alarms: [],
+    valueBytesMax: 1,
+    ...reported,
   });
 
 const GONE = { answers: false };
@@ -127,7 +137,10 @@ test.each([
 
 test("shows a restart as one line, and highlights only ongoing problems", () => {
   const event = (seconds: number, type: ClusterEvent["type"], member: string): ClusterEvent => ({
-    ...{ atMs: seconds * 1000, type, member, seenBy: "m1" },
+    atMs: seconds * 1000,
+    type,
+    member,
+    seenBy: "m1",
   });
   const lines = eventLines([
     event(0, "memberStarted", "m3"),
@@ -169,7 +182,11 @@ test("a bar chart has a bar for each step with a value, and no two overlap", () 
 
 test("replaces samples with the same time, and keeps only one hour", () => {
   const step = (atMs: number, databaseBytes = 0): ClusterStep => ({
-    ...{ atMs, databaseBytes, writesPerSecond: 0, readsPerSecond: 0, members: [] },
+    atMs,
+    databaseBytes,
+    writesPerSecond: 0,
+    readsPerSecond: 0,
+    members: [],
   });
   const known = { cursor: "1", isComplete: true, events: [], steps: Array.from({ length: 360 }, (_, n) => step(n)) };
   const update = { cursor: "2", isComplete: false, events: [], steps: [step(359, 7), step(360)] };

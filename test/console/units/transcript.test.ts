@@ -3,8 +3,15 @@ import { Transcript } from "../../../hub/console/transcript.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
 
 const message = (position: number, fields: Partial<Message> = {}): Message => ({
-  ...{ id: `m${position}`, person: "ann", conversation: "trip", position, changed: position, time: "" },
-  ...{ status: "complete", text: `${position}`, ...fields },
+  id: `m${position}`,
+  person: "ann",
+  conversation: "trip",
+  position,
+  changed: position,
+  time: "",
+  status: "complete",
+  text: `${position}`,
+  ...fields,
 });
 const updated = (data: Message) => ({ type: "message.updated", timestamp: "", data }) as const;
 const texts = ({ messages }: Transcript) => messages.map(({ text }) => text);

@@ -122,7 +122,8 @@ export class TestCluster {
   /** Runs a ConcordOperation and returns its message. Throws if it fails. */
   async order(name: string, task: object, timeoutMs = 300_000): Promise<string> {
     await apply({
-      ...{ apiVersion: "concord.io/v1alpha1", kind: "ConcordOperation" },
+      apiVersion: "concord.io/v1alpha1",
+      kind: "ConcordOperation",
       metadata: { name, namespace: this.namespace },
       spec: { clusterRef: { name: this.name }, ...task },
     });

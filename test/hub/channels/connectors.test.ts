@@ -45,7 +45,8 @@ const CHANNELS: Channel[] = [
     mock: new MockService(),
     delivery: (messages) => ({
       messages: messages.map(({ from, id, content }) => ({
-        ...{ from, channelId: id },
+        from,
+        channelId: id,
         ...(typeof content === "string" ? { text: content } : content),
       })),
     }),

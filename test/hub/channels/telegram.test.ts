@@ -29,7 +29,9 @@ async function newBot(hub: TestHub = polling, prepare?: (mock: MockTelegram) => 
   await rest.put(name, mock.account);
   await eventually(() => mock.calls(hub === hooked ? "setWebhook" : "getUpdates")).not.toEqual([]);
   return {
-    ...{ name, mock, rest },
+    name,
+    mock,
+    rest,
     send: (fields: object) => rest.send({ account: name, to: "4711", ...fields }),
     messages: (length: number, chat = "4711") => rest.messages(`telegram:${chat}`, name, length),
     info: () => rest.account(name),
@@ -118,7 +120,9 @@ describe("sending", () => {
         { method: "sendVideo", video: "https://files.example/Tour.MP4?key=1" },
         { method: "sendVenue", latitude: 59.9, longitude: 10.7, title: "Pier 4", address: "59.9, 10.7" },
         {
-          ...{ method: "sendMessage", text: "<b>Meet</b> here?", parse_mode: "HTML" },
+          method: "sendMessage",
+          text: "<b>Meet</b> here?",
+          parse_mode: "HTML",
           reply_markup: { inline_keyboard: [[{ text: "Yes", callback_data: "yes" }]] },
         },
       ].map((fields) => ({ ...fields, chat_id, disable_notification: true })),
@@ -163,7 +167,9 @@ describe("sending", () => {
     mock.emit({ my_chat_member: { chat: { id: 4711 }, new_chat_member: { status: "kicked" } } });
     expect(await messages(1)).toMatchObject([{ role: "system", native: { my_chat_member: {} } }]);
     expect((await send({ text: "Hello?" })).error).toEqual({
-      ...{ reason: "unreachable", code: "403", detail: "Forbidden: bot was blocked by the user" },
+      reason: "unreachable",
+      code: "403",
+      detail: "Forbidden: bot was blocked by the user",
     });
   });
 

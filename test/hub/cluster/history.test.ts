@@ -229,7 +229,11 @@ test("the status adds up all hubs, and the last hub to stop leaves an empty jour
   for (const person of [a.own(), b.own()]) await a.engine.append(person, [{ text: "one" }]);
   const active = { state: "active", partitions: 2 };
   expect((await b.call("GET /v1/status")).json).toMatchObject({
-    ...{ partitions: 4, ownedPartitions: 4, unownedPartitions: 0, waitingMessages: 2, registered: true },
+    partitions: 4,
+    ownedPartitions: 4,
+    unownedPartitions: 0,
+    waitingMessages: 2,
+    registered: true,
     hubs: [
       { ...active, url: a.url },
       { ...active, url: b.url },

@@ -12,7 +12,7 @@ import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import type { Journal } from "../../../hub/journal/journal.ts";
 import type { Folder } from "../../../common/objects/location.ts";
 import { Concord } from "../../../node/index.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import type { HookRequest } from "../delivery/chaos-channels.ts";
 import { openDelivery, until } from "../delivery/rig.ts";
 import { injected } from "../model/rig.ts";
@@ -72,9 +72,13 @@ export class HubCluster {
       trim: (...args) => real.trim(...args),
     };
     const wrapFolder = (folder: Folder): Folder => ({
-      ...{ name: folder.name, list: (below) => folder.list(below), readEnd: (...args) => folder.readEnd(...args) },
+      name: folder.name,
+      list: (below) => folder.list(below),
+      readEnd: (...args) => folder.readEnd(...args),
       location: (name) => ({
-        ...{ name, read: () => folder.location(name).read(), remove: () => folder.location(name).remove() },
+        name,
+        read: () => folder.location(name).read(),
+        remove: () => folder.location(name).remove(),
         write: (bytes) => step(`folder.write ${name}`, () => folder.location(name).write(bytes)),
       }),
     });
@@ -83,15 +87,25 @@ export class HubCluster {
     const engine = await openEngine(settings, true);
     const delivery = await openDelivery(engine, store, { testing: { graceMs: 60_000, checkpointMs: 50 } });
     const access = new Access({
-      ...{ auth: "off", store: { endpoints: ["http://127.0.0.1:1"] }, prefix: "hub/", logger, ...options.access },
-      ...{ secrets: engine, hubs: engine.hubs, auditDir: mkdtempSync(join(dataDir, "audit-")) },
+      auth: "off",
+      store: { endpoints: ["http://127.0.0.1:1"] },
+      prefix: "hub/",
+      logger,
+      ...options.access,
+      secrets: engine,
+      hubs: engine.hubs,
+      auditDir: mkdtempSync(join(dataDir, "audit-")),
     });
     const observer = await Observer.open({ engine, delivery, audit: access.audit, logger });
     const parts = { engine, delivery, access, observer, logger, testing: { overload: new Overload() } };
     const api = await serveApi({ ...parts, host: "127.0.0.1", port: 0, ...options.api });
     const { ownership } = engine.hubs;
     const hub = {
-      ...{ engine, delivery, api, cut, url: api.url },
+      engine,
+      delivery,
+      api,
+      cut,
+      url: api.url,
       call: (line: string, body?: unknown, headers = {}) => send(api.url, undefined, line, body, headers),
       receive: (account: string, { headers, body }: HookRequest) =>
         delivery.receive(account, { headers, body: Buffer.from(body) }, () => Promise.resolve()),

@@ -25,7 +25,10 @@ export interface Channel {
 
 function telegram(mock: MockTelegram): Channel {
   return {
-    ...{ name: "telegram", prefix: "telegram", mock, rejection: telegramError(403, "Forbidden: bot was blocked") },
+    name: "telegram",
+    prefix: "telegram",
+    mock,
+    rejection: telegramError(403, "Forbidden: bot was blocked"),
     write(address, text) {
       const message = mock.message(address, text);
       return () => {
@@ -38,7 +41,10 @@ function telegram(mock: MockTelegram): Channel {
 
 function meta(type: string, mock: MockWhatsApp | MockMessenger, name = type): Channel {
   return {
-    ...{ name, prefix: type, mock, rejection: graphError(100) },
+    name,
+    prefix: type,
+    mock,
+    rejection: graphError(100),
     write(address, text) {
       const hook = mock.hook(mock.message(address, text));
       return () => hook;
@@ -57,7 +63,10 @@ function meta(type: string, mock: MockWhatsApp | MockMessenger, name = type): Ch
 
 function service(mock: MockService): Channel {
   return {
-    ...{ name: "service", prefix: "service", mock, rejection: { status: 422 } },
+    name: "service",
+    prefix: "service",
+    mock,
+    rejection: { status: 422 },
     write: (from, text) => () => mock.hook({ messages: [{ from, text, channelId: text }] }),
     receipt: (to, { request }, status) => mock.hook({ receipts: [{ to, id: request.fields["id"], status }] }),
   };

@@ -26,7 +26,9 @@ function faultless() {
   const entry = { direction: "out", startedMs: 0, mayFail: false } as const;
   const event = { ...call, type: "message.sent", timestamp: "" } as const;
   return {
-    ...{ person: "ann", isHealthy: true, history: { changed: 2, messages } },
+    person: "ann",
+    isHealthy: true,
+    history: { changed: 2, messages },
     entries: [["mk1a", "mk1z"], ["mk2z"]].map((marks, at) => ({ ...entry, marks, ids: [`ms${at + 1}`] })),
     shown: ["mk1a", "mk1z", "mk2z"].map((mark) => ({ ...call, marks: [mark] })),
     events: { app: messages.map((data) => ({ ...event, data, webhookId: data.id })) },

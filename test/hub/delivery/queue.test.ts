@@ -30,7 +30,9 @@ function queueWith(
   const calls: (readonly [name: string, atMs: number])[] = [];
   const finished: string[] = [];
   const queue = new Queue({
-    ...{ ...TIMES, parallel: 8, ...options },
+    ...TIMES,
+    parallel: 8,
+    ...options,
     async run(task, attempt) {
       calls.push([nameOf(task), performance.now() - startMs]);
       return respond(nameOf(task), attempt);

@@ -27,7 +27,11 @@ describe.each(Object.entries(WAYS))("%s", (_, open) => {
 
   test("a message is returned as it was stored", async () => {
     const fields = {
-      ...{ id: "m", conversation: "a+b &c=d", role: "user", sender: "Zoë", text: "a\u0000b\u2028 😀 <b>\r\n" },
+      id: "m",
+      conversation: "a+b &c=d",
+      role: "user",
+      sender: "Zoë",
+      text: "a\u0000b\u2028 😀 <b>\r\n",
       content: JSON.parse('{"__proto__": [1e21, 0.1, null], "id": "122097329108006499"}'),
       metadata: { model: "small" },
     };

@@ -9,7 +9,7 @@ import type { Journal } from "../../../hub/journal/journal.ts";
 import { KafkaJournal, type KafkaJournalOptions } from "../../../hub/journal/kafka-journal.ts";
 import { JournalWriter, recordsOf } from "../../../hub/journal/writer.ts";
 import { Concord } from "../../../node/index.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";

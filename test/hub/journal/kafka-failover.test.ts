@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { KafkaJournal } from "../../../hub/journal/kafka-journal.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { hasKafka, type KafkaBroker, KafkaCluster } from "../../support/kafka.ts";
 

@@ -42,7 +42,13 @@ export async function runAtScale(options: ScaleOptions): Promise<Result> {
   const flags = ["--flush-after=1s", `--partitions=${PARTITIONS}`, ...(hasKafka ? [`--kafka-topic=${TOPIC}`] : [])];
   const deployment = parts.use(
     await Deployment.start({
-      ...{ directory, flags, hubs: 3, members: 3, history: "bucket", proxies: true, env: HUB_ENV },
+      directory,
+      flags,
+      hubs: 3,
+      members: 3,
+      history: "bucket",
+      proxies: true,
+      env: HUB_ENV,
       kafka: hasKafka ? { brokers: 3 } : undefined,
     }),
   );

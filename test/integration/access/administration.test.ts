@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { processIo, runProgram } from "../../../node/cli/program.ts";
 import { AdminClient, type CreatedToken, type Permission } from "../../../node/client/index.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
 import { ServerCluster, STEADY_LEADER } from "../../support/server-cluster.ts";
 

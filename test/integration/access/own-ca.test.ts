@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
 import type { KeyPair } from "../../../common/certificates/pki.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { TlsSource } from "../../../node/security/tls.ts";
 import { changeCa } from "../../../operator/tls/ca.ts";
 import { issueLeaves } from "../../../operator/tls/leaves.ts";
@@ -19,12 +19,22 @@ async function certificates(root: KeyPair, ca: KeyPair): Promise<Readonly<Record
   const pair = { certificate: data["tls.crt"] ?? "", privateKey: data["tls.key"] ?? "" };
   const material = { pair, trust: data["ca.crt"] ?? "", roots: data["issuer.crt"] ?? "" };
   const leaf = (name: "server" | "client") => ({
-    ...{ authority: "client" as const, certificateKey: `${name}.crt`, privateKeyKey: `${name}.key`, commonName: name },
-    ...{ dnsNames: ["localhost"], ipAddresses: ["127.0.0.1"], uris: [], usages: [`${name}Auth` as const] },
-    ...{ durationSeconds: 3600, givenBy: undefined },
+    authority: "client" as const,
+    certificateKey: `${name}.crt`,
+    privateKeyKey: `${name}.key`,
+    commonName: name,
+    dnsNames: ["localhost"],
+    ipAddresses: ["127.0.0.1"],
+    uris: [],
+    usages: [`${name}Auth` as const],
+    durationSeconds: 3600,
+    givenBy: undefined,
   });
   const trust = [false, true].map((withRoots) => ({
-    ...{ key: withRoots ? "ca.crt" : "client-ca.crt", authority: "client" as const, withRoots, alsoOf: undefined },
+    key: withRoots ? "ca.crt" : "client-ca.crt",
+    authority: "client" as const,
+    withRoots,
+    alsoOf: undefined,
   }));
   return issueLeaves({ leaves: [leaf("server"), leaf("client")], trust }, { client: material, peer: material });
 }

@@ -5,7 +5,7 @@ import { AdminClient } from "../../../node/client/admin-client.ts";
 import { connect } from "../../../node/client/connect.ts";
 import type { ConcordError } from "../../../common/errors.ts";
 import { CHANNELS } from "../../../node/observability/channels.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 

@@ -8,7 +8,7 @@ import { parseCertificate } from "../../../common/certificates/certificate.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { createCa, issueCertificate, type KeyPair } from "../../../common/certificates/pki.ts";
 import { revocationList } from "../../../common/certificates/revocation-list.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { keepSelfSigned } from "../../../node/security/self-signed.ts";
 import { TlsSource, type TlsSourceOptions } from "../../../node/security/tls.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
@@ -18,7 +18,11 @@ import { startTestServer, rawExchange } from "../../support/test-server.ts";
 const ca = await createCa({ commonName: "ca", days: 10 });
 const leaf = (commonName: string, dnsNames: readonly string[] = []): Promise<KeyPair> =>
   issueCertificate(ca, {
-    ...{ commonName, days: 1, dnsNames, ipAddresses: ["127.0.0.1"], usages: ["serverAuth", "clientAuth"] },
+    commonName,
+    days: 1,
+    dnsNames,
+    ipAddresses: ["127.0.0.1"],
+    usages: ["serverAuth", "clientAuth"],
   });
 
 let directory: string;
@@ -38,7 +42,9 @@ async function start(options: Partial<TlsSourceOptions>, more: Readonly<Record<s
   for (const [name, text] of Object.entries({ ...contents, ...more })) writeFileSync(path(name), text, { mode: 0o600 });
   const tls = new TlsSource(
     {
-      ...{ certificateFile: path("tls.crt"), privateKeyFile: path("tls.key"), trustedCaFile: path("ca.crt") },
+      certificateFile: path("tls.crt"),
+      privateKeyFile: path("tls.key"),
+      trustedCaFile: path("ca.crt"),
       revocationsFile: "ca.crl" in more ? path("ca.crl") : undefined,
     },
     { logger: SILENT_LOGGER, ...options },

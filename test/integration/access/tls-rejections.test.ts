@@ -7,7 +7,7 @@ import type { ClientTls } from "../../../node/client/client-tls.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
 import { createCa, issueCertificate, type KeyPair } from "../../../common/certificates/pki.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { TlsSource } from "../../../node/security/tls.ts";
 import { etcdClient, startTestServer, type TestServer } from "../../support/test-server.ts";
 
@@ -18,7 +18,9 @@ const otherCa = await createCa({ commonName: "another", days: 1 });
 const leaf = (issuer: KeyPair, options: Partial<Parameters<typeof issueCertificate>[1]> = {}): Promise<KeyPair> =>
   issueCertificate(issuer, { commonName: "app", days: 1, usages: ["clientAuth"], ...options });
 const clientTls = ({ certificate, privateKey }: KeyPair, ca = clientCa): ClientTls => ({
-  ...{ ca: ca.certificate, cert: certificate, key: privateKey },
+  ca: ca.certificate,
+  cert: certificate,
+  key: privateKey,
 });
 
 let directory: string;

@@ -62,8 +62,16 @@ afterEach(async () => {
 
 /** Returns the ConcordBackup `b1` as it is after its manifest was applied. */
 const applied = (uid: string, status: ConcordBackupStatus = {}): BackupInfo => ({
-  ...{ name: "b1", namespace: NAMES.namespace, uid, generation: 1, resourceVersion: "1", createdAt: NOW },
-  ...{ deleting: false, labels: {}, finalizers: [], status },
+  name: "b1",
+  namespace: NAMES.namespace,
+  uid,
+  generation: 1,
+  resourceVersion: "1",
+  createdAt: NOW,
+  deleting: false,
+  labels: {},
+  finalizers: [],
+  status,
   spec: { clusterRef: { name: NAMES.name }, destination: DESTINATION },
 });
 

@@ -5,7 +5,8 @@ import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { loadConfiguration } from "../../../node/config/load.ts";
 import { ConfigurationSource } from "../../../node/config/source.ts";
-import { type Logger, SILENT_LOGGER } from "../../../common/observability/log.ts";
+import type { Logger } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -33,7 +34,11 @@ async function member(name: string) {
   const logger: Logger = { ...SILENT_LOGGER, warn: (...line) => void warnings.push(JSON.stringify(line)) };
   const tokenFile = join(dataDir, "root-token");
   return {
-    ...{ url, dataDir, tokenFile, warnings, entry: `${name}=${peerUrl}` },
+    url,
+    dataDir,
+    tokenFile,
+    warnings,
+    entry: `${name}=${peerUrl}`,
     restore: (...flags: string[]) => concord("snapshot", "restore", backup, ...own, ...flags),
     async start(...more: string[]): Promise<NodeServer> {
       const flags = [...own, `--listen-client-urls=${url}`, `--listen-peer-urls=${peerUrl}`, "--audit=off", ...more];

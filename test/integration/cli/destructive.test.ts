@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import { op } from "../../../node/client/store/operations.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../../support/command.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { programPath } from "../../repository/programs.ts";

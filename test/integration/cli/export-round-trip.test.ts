@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import { op } from "../../../node/client/store/operations.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { FORMATS } from "../../../node/transfer/formats.ts";
 import { runCommand } from "../../support/command.ts";
 import { RUNS_SLOW, sized } from "../../support/depth.ts";

@@ -5,7 +5,7 @@ import { restCall } from "../../../node/client/rest-call.ts";
 import type { CreatedToken } from "../../../node/contract/access.ts";
 import type { GrantedLease, Written } from "../../../node/contract/rest.ts";
 import type { ChangeOrigins, LeasePage, QueuePage } from "../../../node/contract/rest-inspection.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { runCommand } from "../../support/command.ts";
 import { ServerCluster, STEADY_LEADER } from "../../support/server-cluster.ts";
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { DgramSocket } from "node-unix-socket";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LAUNCHER_VARIABLE, ServiceManager } from "../../../common/service-manager.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { packagePath } from "../../../common/package.ts";
 import { freePort } from "../../support/free-port.ts";
 

@@ -10,7 +10,7 @@ import type { MergeRequest, RevertRequest } from "../../../node/contract/wire/qu
 import { type AccessObject, MEMBER } from "../../../node/machine/access/objects.ts";
 import type { Command } from "../../../node/machine/commands.ts";
 import { EMPTY } from "../../../node/machine/key-range.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { ConcordNode } from "../../../node/runtime/node.ts";
 import { ValueCompression } from "../../../node/runtime/value-compression.ts";
 import type { ConditionalService } from "../../../node/service/conditional/service.ts";

@@ -2,7 +2,7 @@ import { connect } from "node:net";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { WebSocket } from "ws";
 import { ConcordError, ERROR_TABLE } from "../../../common/errors.ts";
-import { encodeClientMessages } from "../../../node/contract/wire/requests.ts";
+import { encodeClientMessages } from "../../support/wire.ts";
 import type { SessionRequest } from "../../../node/contract/wire/types.ts";
 import { etcdClient, startTestServer, rawExchange } from "../../support/test-server.ts";
 import { serverForEach } from "../../support/server-fixture.ts";

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { ClusterSettings } from "../../../node/contract/cluster/settings.ts";
 import { ClusterStatus } from "../../../node/contract/cluster/status.ts";
 import type { LeasePage } from "../../../node/contract/rest-inspection.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 
 /** A request through a proxy does not get the permissions of a local connection. */

@@ -229,7 +229,9 @@ it("a client that connects to the peer address gets an error that says so, with 
   }
   // curl and browsers connect with these ALPN protocols.
   const socket = connectTls({
-    ...{ host: "127.0.0.1", port: Number(new URL(secure.urls[0]!).port), ca: peers.certificate },
+    host: "127.0.0.1",
+    port: Number(new URL(secure.urls[0]!).port),
+    ca: peers.certificate,
     ALPNProtocols: ["h2", "http/1.1"],
   });
   await once(socket, "secureConnect");

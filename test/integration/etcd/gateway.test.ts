@@ -9,7 +9,7 @@ import { ConsoleFiles } from "../../../node/api/http/console-files.ts";
 import { HttpApi } from "../../../node/api/http/api.ts";
 import { OwnPages } from "../../../node/api/http/own-page.ts";
 import { RequestEvents } from "../../../node/api/request-events.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { Services } from "../../../node/service/services.ts";
 import { LocalNode } from "../../support/local-node.ts";
 import { etcdClient, startTestServer, rawExchange, type TestServer } from "../../support/test-server.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { AdminClient } from "../../../node/client/admin-client.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { hasPython, PythonClient } from "../../support/python.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";

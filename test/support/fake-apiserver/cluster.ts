@@ -123,8 +123,10 @@ export class FakeCluster {
     return this.server.storage.create(
       { resource: "concord.io/concordoperations", namespace, name },
       {
-        ...{ apiVersion: "concord.io/v1alpha1", kind: "ConcordOperation" },
-        ...{ metadata: { name, namespace }, spec: { clusterRef: { name: cluster }, ...task } },
+        apiVersion: "concord.io/v1alpha1",
+        kind: "ConcordOperation",
+        metadata: { name, namespace },
+        spec: { clusterRef: { name: cluster }, ...task },
       },
       "test",
     );

@@ -20,7 +20,9 @@ export function runJob(storage: Storage, members: FakeMembers, job: StoredObject
     storage.create(
       pod,
       {
-        ...{ apiVersion: "v1", kind: "Pod", spec: {} },
+        apiVersion: "v1",
+        kind: "Pod",
+        spec: {},
         metadata: { name: pod.name, namespace, labels: { "batch.kubernetes.io/job-name": name } },
       },
       "job-controller",

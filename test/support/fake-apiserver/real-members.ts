@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadConfiguration } from "../../../node/config/load.ts";
 import { ConfigurationSource } from "../../../node/config/source.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../silent-logger.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { freePort } from "../free-port.ts";
 import { FakeMembers, type MemberFiles } from "./members.ts";

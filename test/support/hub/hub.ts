@@ -93,7 +93,17 @@ export async function startTestHub(options: TestHubOptions = {}): Promise<TestHu
   const port = Number(new URL(url).port);
   const running = parts.move();
   return {
-    ...{ url, grpcAddress, port, token, dataDir, storeUrl, engine, delivery, access, overload, log },
+    url,
+    grpcAddress,
+    port,
+    token,
+    dataDir,
+    storeUrl,
+    engine,
+    delivery,
+    access,
+    overload,
+    log,
     fetch: (method, path, { json, headers, ...rest } = {}) =>
       fetch(new URL(path, url), {
         method,
