@@ -205,10 +205,10 @@ export class Load {
   async finish(times: Pick<Recording, "periods" | "faults">): Promise<Result> {
     await this.drain();
     this.findings.count(
-      "7 messages that waited for the broken account",
+      "5 messages that waited for the broken account",
       await this.#waiting(`accounts/${BROKEN_ACCOUNT}`),
     );
-    this.findings.count("7 events that waited for the broken endpoint", await this.#waiting("endpoints/broken"));
+    this.findings.count("5 events that waited for the broken endpoint", await this.#waiting("endpoints/broken"));
 
     // Nothing restarts from here on, because a restart could bring back work that a running process has lost.
     const repairedMs = performance.now();

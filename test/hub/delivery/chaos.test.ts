@@ -79,7 +79,7 @@ test.each<[string, string[], Spoil]>([
   ["a follower with a repeat", ["3"], ({ followers, events: { app } }) => followers.push([app[0]!, ...app])],
   ["a copy that its group lacks", ["3"], ({ history }) => (history.messages[0]!.group = "team")],
   ["a response without the journal", ["1"], ({ entries }) => Object.assign(entries[0]!, { confirmedMs: 1 })],
-  ["a message that waited for the repair", ["7"], ({ shown }) => (shown[2]!.atMs = 200)],
+  ["a message that waited for the repair", ["5"], ({ shown }) => (shown[2]!.atMs = 200)],
 ])("for %s, the ledger reports the rules %j", (_, rules, spoil) => {
   const conversation = faultless();
   spoil(conversation);

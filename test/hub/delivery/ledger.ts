@@ -297,7 +297,7 @@ interface Latency {
   readonly what: string;
 }
 
-/** Rule 7: healthy conversations finish while the broken parts still fail. Their latency is reported, not checked. */
+/** Rule 5: healthy conversations finish while the broken parts still fail. Their latency is reported, not checked. */
 function checkIsolation(
   { conversations, healthyEndpoint, periods, repairedMs }: Recording,
   findings: Findings,
@@ -310,7 +310,7 @@ function checkIsolation(
     };
     for (const { marks, direction, startedMs } of entries) {
       const arrivedMs = pendingMembers[direction === "out" ? "out" : "in"].get(marks.at(-1)!) ?? Infinity;
-      findings.require(arrivedMs < repairedMs, 7, `${marks.at(-1)} of ${person} waited for the broken parts`);
+      findings.require(arrivedMs < repairedMs, 5, `${marks.at(-1)} of ${person} waited for the broken parts`);
       const what = direction === "out" ? "request to channel" : "channel to endpoint";
       if (direction !== "group") latencies.push({ startedMs, ms: arrivedMs - startedMs, what });
     }
@@ -320,7 +320,7 @@ function checkIsolation(
     for (const [what, list] of Map.groupBy(within, (each) => each.what)) {
       const times = list.map(({ ms }) => ms);
       for (const percent of [50, 99])
-        findings.count(`7 ${what}, p${percent} in ms, ${period}`, Math.round(quantile(times, percent / 100)));
+        findings.count(`5 ${what}, p${percent} in ms, ${period}`, Math.round(quantile(times, percent / 100)));
     }
   }
   return latencies;
